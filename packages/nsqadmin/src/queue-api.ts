@@ -49,7 +49,11 @@ export interface JobFacts {
   /** How a finished job has ended: `completed`, or the reason for its removal. */
   readonly outcome?: string | undefined
   readonly added?: number | undefined
-  /** When the attempt that finished it began. */
+  /** Present if runs have ended with their worker, and so have used no attempt. */
+  readonly interruptions?: number | undefined
+  /** Present if the record is of a dead job that was retried, or of a rerun. */
+  readonly repeat?: 'retry' | 'rerun' | undefined
+  /** When its current or last attempt began. */
   readonly started?: number | undefined
   /** When it was finished, removed or dead-lettered. */
   readonly finished?: number | undefined

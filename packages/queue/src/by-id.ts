@@ -79,9 +79,37 @@ export async function locate(
     due: state === 'delayed' && own?.due !== undefined ? new Date(own.due) : undefined,
     error: own?.error,
     ...labelsOf(found.headers),
+    ...runsOf(own ?? { state: 'waiting' }, found.headers, found.publishedMs),
     ...(own && recordedOf(own)),
   }
   return { job, messageId: found.id ?? id, node: found.nodes[0]!.node, message: found }
+}
+
+/** A job's interruptions, and its times if it is pending or dead. */
+export function runsOf(
+  {
+    state,
+    interruptions,
+    startedMs,
+  }: Pick<MessageInChannel, 'state' | 'interruptions' | 'startedMs'>,
+  headers: MessageStatus['headers'],
+  publishedMs: number | undefined,
+): Partial<StoredJob> {
+  const dead = state === 'dead' ? headers : undefined
+  const isPending = state !== 'dead' && state !== 'finished'
+  const added = dateOf(isPending ? publishedMs : dead?.['##dead_added'])
+  const started = dateOf(startedMs ?? dead?.['##dead_started'])
+  const died = dateOf(dead?.['##dead_at'])
+  return {
+    ...(interruptions !== undefined && { interruptions }),
+    ...(added && { added }),
+    ...(started && { started }),
+    ...(died && { died }),
+  }
+}
+
+function dateOf(time: unknown): Date | undefined {
+  return typeof time === 'string' || typeof time === 'number' ? new Date(time) : undefined
 }
 
 /** What a job's record says, if it has one. */
@@ -90,12 +118,13 @@ export function recordedOf({
   client,
 }: Pick<MessageInChannel, 'record' | 'client'>): Partial<StoredJob> {
   if (record === undefined) return {}
-  const { outcome, added, started, finished } = record
+  const { outcome, added, started, finished, repeat } = record
   return {
     ...(outcome === 'completed' || outcome === 'unknown' ? { outcome } : { state: outcome }),
     added: new Date(added),
     ...(started !== undefined && { started: new Date(started) }),
     finished: new Date(finished),
+    ...(repeat !== undefined && { repeat }),
     ...(client !== undefined && { worker: client }),
   }
 }
@@ -155,7 +184,8 @@ export async function cancelJob(
     if (result?.ok === false) throw failureOf(result)
     const state = (await find(admin, topic, connector, id))?.state ?? 'not_found'
     // As without records, only the call that has cancelled a job resolves to `cancelled`.
-    if (state === 'cancelled' || state === 'replaced' || state === 'expired') return 'not_found'
+    if (state === 'cancelled' || state === 'replaced' || state === 'expired' || state === 'dropped')
+      return 'not_found'
     if (state !== 'waiting' && state !== 'delayed') return state
     // The job became cancellable between the two requests: its run failed, or it was just added.
     throw new Unsettled(`job ${id} is ${state}, but nsqd did not cancel it`)

@@ -5,7 +5,7 @@ import type { FoundJob, JobOptions, RemovedState } from './types.ts'
 export interface ListOptions {
   /**
    * `pending`, the default, stands for `waiting`, `delayed` and `running`. `finished` lists the
-   * records of `keepFinished`, which include the cancelled, replaced and expired jobs.
+   * records of `keepFinished`, which include the cancelled, replaced, expired and dropped jobs.
    */
   readonly state?: 'pending' | 'waiting' | 'delayed' | 'running' | 'dead' | 'finished' | undefined
   /** Only jobs with this value in their data, such as `json:/customer/id=c7`. */

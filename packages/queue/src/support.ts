@@ -12,6 +12,7 @@ import {
   labelsOf,
   locate,
   recordedOf,
+  runsOf,
   STATES,
 } from './by-id.ts'
 import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
@@ -76,6 +77,7 @@ function jobOf({
     due: state === 'deferred' && due !== undefined ? new Date(due) : undefined,
     error,
     ...labelsOf(headers),
+    ...runsOf({ state, ...rest }, headers, Number(BigInt(rest.timestampNs) / 1_000_000n)),
     ...recordedOf(rest),
   }
 }
@@ -153,7 +155,13 @@ export function dropJob(
 }
 
 export function stateOf(job: FoundJob | undefined): OtherState<never> | 'outbox' {
-  if (job === undefined || job.state === 'cancelled' || job.state === 'replaced') return 'not_found'
+  if (
+    job === undefined ||
+    job.state === 'cancelled' ||
+    job.state === 'replaced' ||
+    job.state === 'dropped'
+  )
+    return 'not_found'
   return job.outcome === 'unknown' || job.state === 'expired' ? 'finished_or_removed' : job.state
 }
 

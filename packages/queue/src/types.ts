@@ -213,8 +213,8 @@ export interface CancelOptions {
  */
 export type CancelResult = 'cancelled' | 'outbox' | 'running' | 'finished' | 'dead' | 'not_found'
 
-/** How a job with a record has ended, if no handler has finished it. */
-export type RemovedState = 'cancelled' | 'replaced' | 'expired'
+/** How a job with a record has ended, if no handler has finished it. A `dropped` job was dead before. */
+export type RemovedState = 'cancelled' | 'replaced' | 'expired' | 'dropped'
 
 export interface FoundJob<Input = unknown> {
   readonly id: string
@@ -230,13 +230,19 @@ export interface FoundJob<Input = unknown> {
   readonly outcome?: 'completed' | 'unknown'
   /** The job's data as it was added. nsqd may no longer have the data of a finished job. */
   readonly data: Input | undefined
-  /** How many times the job has run. Undefined for a finished job without a record. */
+  /** How many attempts the job has used. Undefined for a finished job without a record. */
   readonly attempts: number | undefined
-  /** When the job was added. This and the next three come from the record of `keepFinished`. */
+  /** Present if runs have ended with their worker, and so have used no attempt. */
+  readonly interruptions?: number
+  /** Present if the record is of a dead job that was retried, or of a rerun. */
+  readonly repeat?: 'retry' | 'rerun' | undefined
+  /** When the job was added, updated, retried or rerun. Once it has ended, this needs `keepFinished`. */
   readonly added?: Date
-  /** When nsqd sent the job to the worker that finished it. */
+  /** When nsqd sent the job to the worker that runs it, or that ran it last. */
   readonly started?: Date
-  /** When the job ended. */
+  /** When a dead job failed for the last time. */
+  readonly died?: Date
+  /** When the job ended. Present if it has a record. */
   readonly finished?: Date
   /** The worker that finished it. */
   readonly worker?: string
@@ -246,7 +252,7 @@ export interface FoundJob<Input = unknown> {
   readonly name?: string
   readonly key?: string
   readonly priority?: number
-  /** The last error of a dead job, or of one that waits for a retry while nsqd remembers it. */
+  /** The last error of a dead or recorded job, or of one that waits for a retry while nsqd remembers it. */
   readonly error: string | undefined
 }
 

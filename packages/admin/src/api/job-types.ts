@@ -117,6 +117,8 @@ export interface ListedMessage {
   readonly state: 'waiting' | 'deferred' | 'in_flight' | 'dead' | 'finished'
   /** Present in the state `finished`. */
   readonly record?: FinishedRecord
+  /** Present in a dead letter or a record, if runs have ended with their worker. */
+  readonly interruptions?: number
   /** When the message was published or its dead letter or record written, in Unix nanoseconds. */
   readonly timestampNs: string
   /** Deliveries so far. */
@@ -127,7 +129,7 @@ export interface ListedMessage {
   readonly client: string | undefined
   /** How the last delivery of a dead letter failed. */
   readonly why: string | undefined
-  /** The last error of a dead letter, or of a leased message that waits for a retry. */
+  /** The last error of a dead letter or a record, or of a leased message that waits for a retry. */
   readonly error: string | undefined
   /** A number that JavaScript would change is an object: use `String(value)`. */
   readonly headers: Readonly<Record<string, unknown>>

@@ -304,11 +304,13 @@ export interface SettledDeadLetters {
 /** How and when a message ended, as `keep_finished` has recorded it. Times are in ISO 8601. */
 export interface FinishedRecord {
   /** `unknown`: a client such as go-nsq has probably discarded it at its own limit of attempts. */
-  readonly outcome: 'completed' | 'cancelled' | 'replaced' | 'expired' | 'unknown'
+  readonly outcome: 'completed' | 'cancelled' | 'replaced' | 'expired' | 'dropped' | 'unknown'
   readonly added: string
   /** When the delivery that finished it began. */
   readonly started?: string | undefined
   readonly finished: string
+  /** Present if the record is of a dead job that was retried, or of a rerun. */
+  readonly repeat?: 'retry' | 'rerun' | undefined
 }
 
 /** What has become of a message in one channel. */
@@ -319,6 +321,10 @@ export interface MessageInChannel {
   /** Present if a consumer is known to have finished it, which takes a lease or a record. */
   readonly completed?: true
   readonly record?: FinishedRecord
+  /** Present if runs have ended with their worker, and so have used no attempt. */
+  readonly interruptions?: number
+  /** When a message in flight was delivered, in Unix ms. */
+  readonly startedMs?: number
   /** Deliveries so far. Undefined for a finished message without a record. */
   readonly attempts: number | undefined
   /** When a deferred message comes due, or one in flight times out, in ISO 8601. */
@@ -327,7 +333,7 @@ export interface MessageInChannel {
   readonly client: string | undefined
   /** How the last delivery of a dead letter failed. */
   readonly why: string | undefined
-  /** The last error of a dead letter, or of a leased message that waits for a retry. */
+  /** The last error of a dead letter or a record, or of a leased message that waits for a retry. */
   readonly error: string | undefined
 }
 

@@ -66,4 +66,4 @@ export const RESPONSES = {
 /** The type that a handler must return. */
 export type ResponseBody<Name extends keyof typeof RESPONSES> = TypeOf<(typeof RESPONSES)[Name]>
 
-export { recordIn } from './records.ts'
+export { recordedErrorIn, recordIn } from './records.ts'

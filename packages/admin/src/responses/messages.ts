@@ -143,10 +143,14 @@ const MESSAGE_IN_CHANNEL = object(
     client: text(
       'The consumer that has the message in flight, or that had it last if it has a dead letter or a record.',
     ),
+    interruptions: integer(
+      'How many runs ended with their worker, and so used no attempt. Absent if none is known.',
+    ),
+    started: integer('When a message in flight was delivered, in Unix milliseconds.'),
     record: RECORD,
     why: text('How the last delivery of a dead letter failed.'),
     error: text(
-      'The last error that a consumer reported for a dead letter, or for a leased message that waits for a retry.',
+      'The last error that a consumer reported for a dead letter or a record, or for a leased message that waits for a retry.',
     ),
   },
 )

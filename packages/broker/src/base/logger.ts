@@ -10,6 +10,7 @@ type StatusNote = {
     | 'discovery'
     | 'disk'
     | 'input'
+    | 'jobs'
     | 'loss'
     | 'nats_config'
     | 'nats_space'

@@ -364,7 +364,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     const own = this.#host.kept?.settingsOf(this.name, given) ?? given
     const settings = this.traits.dropsAtMaxDepth ? own : { ...own, maxDepth }
     this.settings = settings
-    this.#setRecording(settings.keepFinished !== 'off')
+    this.#setRecording(settings.keepFinished !== 'off' || settings.droppedTo !== undefined)
     // Damaged settings may have lost a `max_attempts`. Cap the attempts that clients see, so that
     // they do not discard a message that would have been dead-lettered.
     const highest = settings.isDamaged ? CLIENT_MAX_ATTEMPTS : MAX_ATTEMPTS
@@ -382,6 +382,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
         part: this.#host,
         window: this.#window,
         clock: this.#shared.clock,
+        messages: this.#messages,
         recordLog: () => this.#host.recordLog(this),
       })
     } else {

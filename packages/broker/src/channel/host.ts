@@ -36,8 +36,14 @@ export interface ChannelHost<C> {
   readonly log: TopicLog
   readonly moves: Moves
   readonly pins: Set<Pin>
+  readonly intake: { idOf(sequence: number): string }
   /** Set for a log of dead letters or records. */
-  readonly kept: { settingsOf(name: ChannelName, given: ChannelValues): ChannelValues } | undefined
+  readonly kept:
+    | {
+        settingsOf(name: ChannelName, given: ChannelValues): ChannelValues
+        isOutdated(sequence: number): boolean
+      }
+    | undefined
   /**
    * The possible prefixes of its message ids, starting with the prefix of new messages. Fixed once
    * it has a channel.

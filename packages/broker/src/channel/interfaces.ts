@@ -31,6 +31,7 @@ export interface ChannelView {
   readonly dueTimes: Pick<DueTimes, 'offsetMs'>
   readonly times: Pick<ChannelTimes, 'searchDueTimes'>
   readonly messages: {
+    interruptionsOf(sequence: number): number
     subscriberIdOf(sequence: number): number
     readonly completions: { has(sequence: number): boolean } | undefined
     readonly lastErrors: { get(sequence: number, attempts: number): string | undefined } | undefined

@@ -5,7 +5,7 @@ import type { Owner, Subscriber } from './consumers/subscriber.ts'
 import type { Completions } from './leases/completions.ts'
 import type { Interruptions } from './leases/interruptions.ts'
 import type { UnhandledJobs } from './leases/unhandled-jobs.ts'
-import type { LastErrors } from './leases/last-errors.ts'
+import { LastErrors } from './leases/last-errors.ts'
 import type { Grant } from './leases/holder.ts'
 import type { LeaseTable } from './leases/table.ts'
 import type { ChannelTimes } from './time/channel-times.ts'
@@ -149,8 +149,27 @@ export class Messages {
 
   /** Called when a message's handler has run to its end, with any result. */
   handled(sequence: number): void {
+    this.#keepInterruptions(sequence)
     this.interruptions?.acquit(sequence)
     this.forgetHistory(sequence)
+  }
+
+  /** How many of a pending message's runs are known to have ended with their worker. */
+  interruptionsOf(sequence: number): number {
+    const earlier = this.lastErrors?.latest(sequence)?.interruptions ?? 0
+    return earlier + (this.interruptions?.countOf(sequence) ?? 0)
+  }
+
+  #keepInterruptions(sequence: number): void {
+    const count = this.interruptions?.countOf(sequence) ?? 0
+    if (count === 0 || this.#window.stateOf(sequence) === SETTLED) return
+    this.lastErrors ??= new LastErrors()
+    this.lastErrors.addInterruptions(sequence, count)
+  }
+
+  /** How many messages were dropped without being cancelled or replaced. */
+  get discardedCount(): number {
+    return this.#counts.dropped - this.#counts.cancelled
   }
 
   /** Forgets that a message was interrupted or passed on. */

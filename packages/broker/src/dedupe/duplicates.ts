@@ -7,6 +7,7 @@ import type { Clock } from '../time/clock.ts'
 import type { JsonValue } from '../json/json-value.ts'
 import type { TopicValues } from '../settings/table.ts'
 import { ValueFinder } from '../json/value-finder.ts'
+import { isRerun } from '../base/repeats.ts'
 import { WarningThreshold } from '../base/warning-threshold.ts'
 import { CANCEL, cancelledBy, directiveIn } from './directives.ts'
 import { MAX_STAGED, PublishedIds } from './published-ids.ts'
@@ -141,6 +142,20 @@ export class Duplicates {
   /** Records the id of a message that was stored unchecked, unless it is known. */
   remember(body: Buffer, sequence: number): void {
     if (this.firstOf(body, 0, body.length) === 0) this.#add(sequence, this.#checkedMs)
+  }
+
+  /** Makes a rerun hold its id, unless the original still does. A cancellation may have freed it. */
+  rememberRerun(
+    sequence: number,
+    source: Buffer,
+    headers: number,
+    body: number,
+    end: number,
+    publishedMs = this.#clock.wallMs(),
+  ): void {
+    if (!isRerun(source, headers, body)) return
+    const atMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
+    if (this.#firstOf(source, headers, body, end, atMs) === 0) this.#add(sequence, atMs)
   }
 
   /** A warning about messages without an id, if one is due. */

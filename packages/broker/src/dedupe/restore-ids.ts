@@ -57,8 +57,9 @@ export function restoreBatch(
 ): void {
   const { firstSequence, count, hasHeaders, dueMs } = scanner.header
   const isCancellation = dueMs === CANCELLATION_MARKER
-  // Single-channel messages are exempt from deduplication.
-  if ((dueMs < 0 && !isCancellation) || firstSequence + count <= from) return
+  // Single-channel messages are exempt from deduplication, but a rerun holds its id.
+  const isForOneChannel = dueMs < 0 && !isCancellation
+  if ((isForOneChannel && !hasHeaders) || firstSequence + count <= from) return
   const frames = scanner.frames()
   let at = 0
   for (let sequence = firstSequence; sequence < firstSequence + count; sequence++) {
@@ -69,7 +70,9 @@ export function restoreBatch(
     const publishedMs = publishedMsAt(frames, at)
     const isOurs = prefix === undefined || readIdPrefix(frames, at + MESSAGE_ID_OFFSET) === prefix
     if (isOurs && publishedMs >= sinceMs && sequence >= from) {
-      duplicates.restore(sequence, publishedMs, frames, headers, body, end, isCancellation)
+      if (isForOneChannel)
+        duplicates.rememberRerun(sequence, frames, headers, body, end, publishedMs)
+      else duplicates.restore(sequence, publishedMs, frames, headers, body, end, isCancellation)
     }
     at = end
   }

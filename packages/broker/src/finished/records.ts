@@ -2,7 +2,7 @@
 
 import { type ChannelName, frameBytesAt } from '@tsq/protocol'
 
-import { recordTopicName } from '../base/dead-letter-names.ts'
+import { deadTopicName, recordTopicName } from '../base/dead-letter-names.ts'
 import type { Steps } from '../base/steps.ts'
 import { sequenceOf } from '../history/positions.ts'
 import { firstKeptIn } from '../kept/kept-index.ts'
@@ -34,6 +34,8 @@ export interface RecordCoverage {
 /** The topic with a channel's records, including those of this turn. Undefined before the first. */
 export function recordsOf(topics: Topics, topic: Topic, channel: ChannelName): Topic | undefined {
   for (const part of topic.parts) part.channels.get(channel)?.recorder?.flush()
+  for (const part of topics.find(deadTopicName(topic.name, channel) ?? '')?.parts ?? [])
+    part.flushRecords()
   return topics.find(recordTopicName(topic.name, channel) ?? '')
 }
 

@@ -1,10 +1,9 @@
-import type { ChannelName } from '@tsq/protocol'
+import { type ChannelName, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
 import { messageOfRecord } from '../channel/finished/format.ts'
 import { ReturnTargets } from '../dead/return-targets.ts'
 import { publishIdFinder } from '../kept/kept-index.ts'
 import { diskFailure, whenStored } from '../log/outcomes.ts'
-import type { FoundFrame } from '../log/reading/log-reader.ts'
 import type { KeptEntry } from '../peek/kept.ts'
 import { checkRoomToReturn } from '../publishing/max-depth.ts'
 import type { Topic } from '../topic/topic.ts'
@@ -21,8 +20,11 @@ export async function rerunRecord(
   messageId: string,
   { part: records, frame }: KeptEntry,
 ): Promise<'added' | 'pending'> {
-  if (isIdPending(topic, frame)) return 'pending'
-  const message = { bytes: messageOfRecord(frame), hasHeaders: true }
+  const { dedupeBy } = topic.settings.forTopic()
+  const hasId = publishIdFinder(dedupeBy).findInFrame(frame.bytes, frame.start, frame.hasHeaders)
+  // A job without a publish id goes by its first message id, which must find the rerun too.
+  const message = { bytes: messageOfRecord(frame, !hasId && dedupeBy === 'id'), hasHeaders: true }
+  if (isIdPending(topic, message.bytes)) return 'pending'
   const targets = new ReturnTargets(topic)
   const part = targets.partFor(records, messageId)
   const { intake } = part ?? targets.publisherFor(message)
@@ -32,9 +34,10 @@ export async function rerunRecord(
   return 'added'
 }
 
-function isIdPending(topic: Topic, { bytes, start, hasHeaders }: FoundFrame): boolean {
+function isIdPending(topic: Topic, message: Buffer): boolean {
   const id = publishIdFinder(topic.settings.forTopic().dedupeBy)
-  if (!id.findInFrame(bytes, start, hasHeaders)) return false
+  const body = HEADERS_LENGTH_BYTES + message.readUInt16BE(0)
+  if (!id.find(message, HEADERS_LENGTH_BYTES, body, message.length)) return false
   const { value } = id
   return topic.parts.some(({ intake }) => {
     const pending = intake.tracked?.pending

@@ -197,7 +197,7 @@ export class KeptLog {
   #warn(text: string): void {
     if (this.#clock.now() < this.#nextWarningMs) return
     this.#nextWarningMs = this.#clock.now() + WARN_INTERVAL_MS
-    this.#part.logger.warn(text)
+    this.#part.logger.warn(text, { about: 'jobs' })
   }
 }
 

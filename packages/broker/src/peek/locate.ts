@@ -18,6 +18,10 @@ export interface Whereabouts {
   readonly attempts?: number
   /** Unix ms at which a deferred message comes due, or one in flight times out. */
   readonly dueMs?: number
+  /** Present if runs have ended with their worker. */
+  readonly interruptions?: number
+  /** Unix ms at which a message in flight was delivered. */
+  readonly startedMs?: number
   /** The id of the subscriber that has it in flight. */
   readonly owner?: number
   /** Present for a message that waits for a retry, if the error of its last attempt is known. */
@@ -47,7 +51,7 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
       const laterMs = dueMs !== marker && dueMs > wallMs ? dueMs : undefined
       const view = channel.view()
       const found: Whereabouts = isStored
-        ? whereabouts(view, sequence, laterMs)
+        ? withRuns(whereabouts(view, sequence, laterMs), view, sequence)
         : { state: 'finished' }
       const isCompleted = view.messages.completions?.has(sequence) === true
       channels.set(channel.name, isCompleted ? { ...found, completed: true } : found)
@@ -55,6 +59,22 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
     return { isStored, channels }
   }
   return undefined
+}
+
+function withRuns(
+  found: Whereabouts,
+  { window, dueTimes, messages }: ChannelView,
+  sequence: number,
+): Whereabouts {
+  if (found.state === 'finished') return found
+  const interruptions = messages.interruptionsOf(sequence)
+  return {
+    ...found,
+    ...(interruptions > 0 && { interruptions }),
+    ...(found.state === 'in_flight' && {
+      startedMs: Math.floor(window.deliveredAtOf(sequence) + dueTimes.offsetMs()),
+    }),
+  }
 }
 
 /** @param laterMs the due time in the log, if it has not come yet. */

@@ -262,6 +262,7 @@ export class Intake extends Appender {
     const headers = hasHeaders ? HEADERS_LENGTH_BYTES : 0
     const body = hasHeaders ? headers + message.readUInt16BE(0) : 0
     this.tracked?.pending.remember(sequence, message, headers, body, message.length)
+    this.#duplicates?.rememberRerun(sequence, message, headers, body, message.length)
   }
 
   /**

@@ -4,7 +4,7 @@
 import type { ChannelValues } from './table.ts'
 import { MAX_KEPT } from './values/keep-finished.ts'
 
-export type DeadLimits = Pick<ChannelValues, 'maxDead' | 'keepDeadForMs'>
+export type DeadLimits = Pick<ChannelValues, 'maxDead' | 'keepDeadForMs' | 'droppedTo'>
 
 export const NO_DEAD_LIMITS: DeadLimits = { maxDead: Infinity, keepDeadForMs: 0 }
 
@@ -17,7 +17,7 @@ export function recordLimitsOf({ keepFinished, isDamaged }: ChannelValues): Dead
 /** Adds limits to the settings of a `kept` channel, unless it has its own of the same kind. */
 export function withDeadLimits(
   kept: ChannelValues,
-  { maxDead, keepDeadForMs }: DeadLimits,
+  { maxDead, keepDeadForMs, droppedTo }: DeadLimits,
 ): ChannelValues {
   const { messages, bytes } = kept.maxDepth
   // A `max_depth` that refuses has no effect on dead letters.
@@ -30,5 +30,6 @@ export function withDeadLimits(
       whenFull: 'drop_oldest',
     }
   if (keepDeadForMs > 0 && typeof kept.ttl !== 'number') values = { ...values, ttl: keepDeadForMs }
+  if (droppedTo !== undefined && kept.keepFinished === 'off') values = { ...values, droppedTo }
   return values
 }

@@ -334,6 +334,8 @@ export type TopicValues = ValuesOf<typeof topicTable>
 export type ChannelValues = ValuesOf<typeof channelTable> & {
   /** Set while the stored settings are unknown. */
   readonly isDamaged?: true
+  /** For a channel that keeps dead letters: the topic that gets a record of each dropped one. */
+  readonly droppedTo?: string | undefined
 }
 
 /** What a full channel compares its keys by. Undefined unless it drops from the largest. */

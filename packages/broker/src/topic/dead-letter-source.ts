@@ -3,7 +3,7 @@ import { isRecordTopic, RECORDS_SUFFIX } from '@tsq/protocol'
 import { DEAD, deadTopicName, recordTopicName } from '../base/dead-letter-names.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Topic } from './topic.ts'
-import { NO_DEAD_LIMITS, recordLimitsOf } from '../settings/dead-limits.ts'
+import { type DeadLimits, NO_DEAD_LIMITS, recordLimitsOf } from '../settings/dead-limits.ts'
 
 export interface Topics {
   find(name: string): Topic | undefined
@@ -35,6 +35,15 @@ export function sourceOfDeadLetters(
   return undefined
 }
 
+function deadLimitsOf(
+  topic: Topic,
+  { name, settings }: Pick<Channel, 'name' | 'settings'>,
+): DeadLimits {
+  const { maxDead, keepDeadForMs, keepFinished } = settings
+  const droppedTo = keepFinished === 'off' ? undefined : recordTopicName(topic.name, name)
+  return { maxDead, keepDeadForMs, droppedTo }
+}
+
 /**
  * Passes the limits on dead letters and records from channels to the topics that keep them. Call it when a topic
  * of either kind is opened or deleted, and when its settings or channels change.
@@ -49,11 +58,15 @@ export function passDeadLimits(
   const source = sourceOfDeadLetters(topics, topic.name)
   if (source !== undefined) {
     const { settings } = source.channel
-    topic.limitDeadLetters(isRecordTopic(topic.name) ? recordLimitsOf(settings) : settings)
+    topic.limitDeadLetters(
+      isRecordTopic(topic.name)
+        ? recordLimitsOf(settings)
+        : deadLimitsOf(source.topic, source.channel),
+    )
   }
   for (const { name, settings, isExiting } of channels) {
     const dead = topics.find(deadTopicName(topic.name, name) ?? '')
-    dead?.limitDeadLetters(isExiting ? NO_DEAD_LIMITS : settings)
+    dead?.limitDeadLetters(isExiting ? NO_DEAD_LIMITS : deadLimitsOf(topic, { name, settings }))
     const records = topics.find(recordTopicName(topic.name, name) ?? '')
     records?.limitDeadLetters(isExiting ? NO_DEAD_LIMITS : recordLimitsOf(settings))
   }

@@ -6,7 +6,7 @@ import { deadTopicName, isKeptTopic, recordTopicName } from '../base/dead-letter
 import type { Channel } from '../channel/channel.ts'
 import { DeliveryGate } from '../part/delivery-gate.ts'
 import { TopicSaver } from '../part/topic-saver.ts'
-import { ownIdPrefix } from '../storage/id-ranges.ts'
+import { deadLetterIdPrefix, ownIdPrefix } from '../storage/id-ranges.ts'
 import type { TopicReplica } from '../log/replicator.ts'
 import { ChannelLog } from '../channel/channel-log.ts'
 import type { ChannelContext, ChannelHost } from '../channel/host.ts'
@@ -375,14 +375,19 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   recordLog(channel: ChannelLog): RecordLog | undefined {
-    const target = this.#host.recordTopic(recordTopicName(this.name, channel.name)!, this.#idPrefix)
+    const { droppedTo } = channel.settings
+    const name = droppedTo ?? recordTopicName(this.name, channel.name)
+    // The function is its own inverse, so this gives the prefix of the jobs' own log.
+    const prefix = droppedTo === undefined ? this.#idPrefix : deadLetterIdPrefix(this.#idPrefix)
+    const target = this.#host.recordTopic(name as TopicName, prefix)
     if (target === undefined) return undefined
     return {
       log: target.log,
       append: (record) => target.intake.publishRecord(record),
       commit: () => {
         target.commit()
-        target.kept!.updateIndex(this.#dedupeBy)
+        // The index goes by the `dedupe_by` of the jobs' own topic.
+        if (droppedTo === undefined) target.kept!.updateIndex(this.#dedupeBy)
       },
       markMissing: (untilMs) => target.kept!.markMissing(untilMs),
     }

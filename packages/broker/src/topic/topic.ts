@@ -322,11 +322,11 @@ export class Topic implements PartSet, PartOwner, Publisher {
   }
 
   /** For a dead-letter topic: applies the limits of the channel that its messages come from. */
-  limitDeadLetters({ maxDead, keepDeadForMs }: DeadLimits): void {
+  limitDeadLetters({ maxDead, keepDeadForMs, droppedTo }: DeadLimits): void {
     const before = this.settings.deadLimits
-    if (this.isExiting || (maxDead === before.maxDead && keepDeadForMs === before.keepDeadForMs))
-      return
-    this.settings.deadLimits = { maxDead, keepDeadForMs }
+    const isSame = maxDead === before.maxDead && keepDeadForMs === before.keepDeadForMs
+    if (this.isExiting || (isSame && droppedTo === before.droppedTo)) return
+    this.settings.deadLimits = { maxDead, keepDeadForMs, droppedTo }
     this.channels.get(KEPT)?.apply(this.settings.forChannel(KEPT))
     this.#forEachPart((part) => part.applyTtl())
   }

@@ -5,6 +5,7 @@ import { withHeaders } from '@tsq/protocol'
 
 import { recordTopicName } from '../../src/base/dead-letter-names.ts'
 import { coverageOf } from '../../src/finished/records.ts'
+import { resolvePublishId } from '../../src/peek/publish-id.ts'
 import { keepFinished } from '../../src/settings/values/keep-finished.ts'
 import { FiniteDisk } from '../full-disk/finite-disk.ts'
 import { ManualBroker } from '../support/manual-broker.ts'
@@ -109,6 +110,22 @@ test('a kill does not record a replacement twice', () => {
   assert.deepEqual(
     recordsIn(broker.afterKill()).map(({ name, ending }) => [name, ending]),
     [['old', 'replaced']],
+  )
+})
+
+test('a rerun holds its id after a restart, unlike other messages for one channel', async () => {
+  const broker = withSettings({ ...ON, ...IDS, dedupe_for: '1h' })
+  broker.channel('t', 'c')
+  for (const json of ['{"##id":"a","##repeat":"rerun"}', '{"##id":"b"}'])
+    broker.t.intake.publishFor(C, withHeaders(Buffer.from(json), Buffer.from('x')), true)
+  const consumer = broker.consume()
+  broker.run()
+  consumer.finishAll()
+  assert.equal(resolvePublishId(broker.t, 'a').length, 1)
+  const { t: topic } = await broker.reopen()
+  assert.deepEqual(
+    ['a', 'b'].map((id) => resolvePublishId(topic, id).length),
+    [1, 0],
   )
 })
 

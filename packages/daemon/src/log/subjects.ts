@@ -17,6 +17,7 @@ export type ShownSubject =
   | 'discovery'
   | 'disk'
   | 'input'
+  | 'jobs'
   | 'loss'
   | 'nats_config'
   | 'nats_space'

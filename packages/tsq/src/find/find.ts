@@ -1,4 +1,4 @@
-import type { MessageInChannel, MessageStatus } from '@tsq/admin/api'
+import { AdminError, type MessageInChannel, type MessageStatus } from '@tsq/admin/api'
 import { boolean, text } from '@tsq/daemon'
 import { defineVerb } from '@tsq/daemon/command'
 import { formatDuration } from '@tsq/protocol'
@@ -38,15 +38,27 @@ export const find = defineVerb({
     return onCluster(
       call,
       async (admin) => {
-        const found = await byId(admin, call, (id) =>
-          admin.findMessage(call.args.topic, id, options),
-        )
+        const found = await byId(admin, call, async (id) => {
+          const first = await admin.findMessage(call.args.topic, id, options)
+          if (typeof id !== 'string' || !first.channels.some(({ record }) => record)) return first
+          // The rerun of a message without a publish id has the first message id as its own.
+          const rerun = await admin
+            .findMessage(call.args.topic, { publishId: id }, options)
+            .catch(unlessUnknown)
+          return rerun !== undefined && rerun.nodes.length > 0 ? rerun : first
+        })
         return json ? { ...withJsonBody(found), nodes: found.nodes.map(withJsonBody) } : found
       },
       ({ nodes }) => nodes.flatMap(linesOf),
     )
   },
 })
+
+/** A topic or an nsqd that supports no publish ids has no such message either. */
+function unlessUnknown(error: unknown): undefined {
+  if (error instanceof AdminError && error.code !== 'UNREACHABLE') return undefined
+  throw error
+}
 
 function linesOf(found: MessageStatus & { readonly node: string }): string[] {
   const { node, stored, channels, body, bodyBytes = 0, headers } = found
@@ -57,11 +69,19 @@ function linesOf(found: MessageStatus & { readonly node: string }): string[] {
       ', ',
     ),
     ...channels.flatMap((one) => [
-      `  ${one.channel}: ${stateOf(one)}${one.attempts === undefined ? '' : `, ${counted(one.attempts, 'attempt')}`}`,
+      `  ${one.channel}: ${[stateOf(one), ...runsOf(one)].join(', ')}`,
       ...(one.error?.split(/\r?\n/).map((line) => `    ${line}`) ?? []),
     ]),
     ...(body?.toString().split(/\r?\n/) ?? []),
     ...rest,
+  ]
+}
+
+function runsOf({ attempts, interruptions, record }: MessageInChannel): string[] {
+  return [
+    ...(attempts === undefined ? [] : [counted(attempts, 'attempt')]),
+    ...(interruptions === undefined ? [] : [counted(interruptions, 'interrupted run')]),
+    ...(record?.repeat === undefined ? [] : [`as a ${record.repeat}`]),
   ]
 }
 
@@ -75,6 +95,7 @@ export function stateOf({
 }: Pick<MessageInChannel, 'state' | 'completed' | 'due' | 'client' | 'why' | 'record'>): string {
   if (record !== undefined) {
     const { outcome, added, started, finished } = record
+    if (outcome === 'dropped') return `failed, and dropped at ${finished}, added at ${added}`
     if (started === undefined) return `${outcome} at ${finished}, added at ${added}`
     const verb = outcome === 'completed' ? 'finished' : 'probably given up'
     const took = formatDuration(Math.max(0, Date.parse(finished) - Date.parse(started)))

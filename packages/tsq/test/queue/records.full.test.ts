@@ -24,7 +24,7 @@ async function finishedIn(queue: Queue, options: ListOptions = {}): Promise<stri
 test('a record has the data, times, attempts and worker, and lasts from the end of the job', async (t) => {
   const { broker, open } = await setUp(t)
   const queue = open({ keepFinished: '7d', retry: '1h' })
-  queue.work(({ attempts }) => assert.equal(attempts, 2))
+  queue.work(({ attempts }) => assert.ok(attempts === 2, new Error('busy')))
   await queue.add({ user: 17 }, { id: 'trial', delay: '14d', name: 'remind', key: 'k' })
   await broker.advance(20 * DAY_MS)
   const { added, started, finished, worker, ...job } = (await queue.find('trial'))!
@@ -35,7 +35,7 @@ test('a record has the data, times, attempts and worker, and lasts from the end 
     data: { user: 17 },
     attempts: 2,
     due: undefined,
-    error: undefined,
+    error: 'Error: busy',
     name: 'remind',
     key: 'k',
   })
@@ -164,7 +164,103 @@ test('a success does not hide a later failure, even once that is discarded', asy
   assert.equal((await queue.find('sync'))?.state, 'dead')
   await broker.advance(2 * DAY_MS)
   assert.deepEqual(
-    [await queue.find('sync'), await finishedIn(queue)],
-    [undefined, ['finished true']],
+    [(await queue.find('sync'))?.state, await finishedIn(queue)],
+    ['dropped', ['dropped false', 'finished true']],
+  )
+})
+
+test('a dead job that is dropped or evicted has a record, unless its id was used again', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open({ attempts: 1, keepFinished: '7d', keepDead: { count: 1 } })
+  queue.work(({ data }) => assert.ok(data === 'good', new Error('550')))
+  for (const [id, data] of [
+    ['a', 1],
+    ['a', 'good'],
+    ['b', 2],
+    ['c', 3],
+  ] as const) {
+    await queue.add(data, { id, reuseId: true })
+    await broker.advance(1_000)
+  }
+  assert.deepEqual([await queue.drop('c'), await queue.drop('c')], ['dropped', 'not_found'])
+  assert.deepEqual(await finishedIn(queue), ['dropped 3', 'dropped 2', 'finished "good"'])
+  for (const id of ['b', 'c']) {
+    const { state, attempts, error } = (await queue.find(id))!
+    assert.deepEqual([state, attempts, error], ['dropped', 1, 'Error: 550'])
+  }
+  assert.deepEqual(await queue.recordsSince(), (await queue.find('a'))!.finished)
+  assert.equal(await queue.rerun('c'), 'added')
+})
+
+test('the records go back only to the last jobs that were discarded unread', async (t) => {
+  const { broker, admin, open } = await setUp(t)
+  const queue = open({ keepFinished: '7d' })
+  await queue.add(1, { id: 'a' })
+  const { added } = (await queue.find('a'))!
+  assert.equal(await queue.recordsSince(), undefined)
+  await broker.advance(HOUR_MS)
+  await admin.emptyChannel('mail', 'workers')
+  await broker.advance(HOUR_MS)
+  assert.equal(Math.round((Number(await queue.recordsSince()) - Number(added)) / HOUR_MS), 1)
+})
+
+test('a job has times in every state, and its record tells of a retry or a rerun', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open({ attempts: 1, keepFinished: '7d' })
+  const find = async () => (await queue.find('a'))!
+  await queue.add(1, { id: 'a' })
+  const { added } = await find()
+  await broker.advance(HOUR_MS)
+  const hoursTo = (time?: Date): number => Math.round((Number(time) - Number(added)) / HOUR_MS)
+  const slow = gate()
+  let runs = 0
+  queue.work(() => slow.opened.then(() => assert.ok(++runs > 1, new Error('550'))))
+  await until('it runs', async () => (await find()).state === 'running')
+  const running = await find()
+  slow.open()
+  await broker.advance(HOUR_MS)
+  const dead = await find()
+  assert.deepEqual(
+    [running.started, dead.added, dead.started, dead.died].map(hoursTo),
+    [1, 0, 1, 1],
+  )
+  for (const [how, expected] of [
+    ['retry', 'Error: 550'],
+    ['rerun', undefined],
+  ] as const) {
+    await queue[how]('a')
+    await broker.advance(1_000)
+    const { state, repeat, error } = await find()
+    assert.deepEqual([state, repeat, error], ['finished', how, expected])
+  }
+})
+
+test('the rerun of a cancelled job holds its id', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open({ keepFinished: '7d' })
+  const seen = collect(queue)
+  await queue.add(1, { id: 'a', delay: '1d' })
+  await queue.cancel('a')
+  await queue.rerun('a')
+  await broker.advance(1_000)
+  assert.deepEqual([seen, (await queue.add(2, { id: 'a' })).status], [[1], 'duplicate'])
+})
+
+test('the rerun of a job without an id of its own goes by the same id', async (t) => {
+  const { broker, admin, open } = await setUp(t)
+  const queue = open({ keepFinished: '7d', schedules: { tick: { every: '1h', data: 1 } } })
+  const ids: string[] = []
+  queue.work(({ id }) => ids.push(id))
+  await queue.counts()
+  await broker.advance(HOUR_MS + 1_000)
+  const id = ids[0]!
+  await queue.pause()
+  assert.deepEqual([await queue.rerun(id), await queue.rerun(id)], ['added', 'waiting'])
+  assert.equal((await admin.rerun('mail', 'workers', id)).result, 'pending')
+  await queue.resume()
+  await broker.advance(1_000)
+  assert.deepEqual(
+    [ids.filter((one) => one === id).length, (await queue.find(id))?.repeat],
+    [2, 'rerun'],
   )
 })

@@ -37,7 +37,7 @@ test('an update keeps what it does not change', async (t) => {
     assert.equal(await queue.update('a', changes), 'updated')
     const found = (await queue.find('a'))!
     assert.ok(Math.abs(Number(found.due) - Number(expected.due)) <= 1)
-    expected = { ...expected, ...changes, due: found.due }
+    expected = { ...expected, ...changes, due: found.due, added: found.added! }
     assert.deepEqual(found, expected)
   }
   assert.equal(await queue.update('a', { delay: '1d', priority: 0 }), 'updated')

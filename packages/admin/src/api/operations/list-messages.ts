@@ -4,7 +4,7 @@ import { whereWarnings } from '@tsq/protocol/values'
 
 import { readAs, type TypeOf } from '../../responses/fields.ts'
 import { MESSAGE_PAGES, type MessageBody } from '../../responses/messages.ts'
-import { recordIn } from '../../responses/records.ts'
+import { recordedErrorIn, recordIn } from '../../responses/records.ts'
 import { ShapeError } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
 import type { ListedMessage, ListMessagesOptions, MessagePage } from '../job-types.ts'
@@ -166,6 +166,7 @@ function messageOf(
     typeof headers[name] === 'string' ? headers[name] : undefined
   const ofEnd = (name: string): string | undefined =>
     hasEnded ? text(`##${state}_${name}`) : undefined
+  const interruptions = Number(ofEnd('interruptions'))
   const due = new Date(message.due || Number.NaN)
   return {
     node,
@@ -178,7 +179,11 @@ function messageOf(
     due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
     client: ofEnd('by') ?? (message.client || undefined),
     why: ofEnd('why'),
-    error: ofEnd('error') ?? (message.error || undefined),
+    ...(interruptions > 0 && { interruptions }),
+    error:
+      state === 'finished'
+        ? recordedErrorIn(headers)
+        : (ofEnd('error') ?? (message.error || undefined)),
     headers,
     body: Buffer.from(message.body_base64, 'base64'),
     bodyBytes: message.body_bytes,

@@ -172,6 +172,8 @@ function inChannel(found: MessageInChannelBody): MessageInChannel {
     ...(found.completed === true && { completed: true }),
     ...(found.record !== undefined && { record: found.record }),
     attempts: found.attempts,
+    ...(found.interruptions !== undefined && { interruptions: found.interruptions }),
+    ...(found.started !== undefined && { startedMs: found.started }),
     due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
     client: found.client || undefined,
     why: found.why || undefined,

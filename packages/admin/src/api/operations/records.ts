@@ -25,7 +25,9 @@ export async function countRecords(
   const all = pages.flatMap(({ records }) => records ?? [])
   if (all.length === 0) return {}
   const oldestMs = Math.min(...all.map(({ oldest = Infinity }) => oldest))
-  const since = new Date(Math.max(oldestMs, ...all.map((one) => one.missing_until ?? 0)))
+  const gapEnds = all.map((one) => one.missing_until ?? 0)
+  const sinceMs = Math.max(oldestMs < Infinity ? oldestMs : 0, ...gapEnds)
+  const since = new Date(sinceMs || Number.NaN)
   return {
     finished: sum(all, 'count'),
     ...(!Number.isNaN(since.getTime()) && { recordsSince: since.toISOString() }),

@@ -60,6 +60,7 @@ const SUBJECTS: Readonly<Record<ShownSubject, Subject>> = {
   disk: { explainedBy: ['DELETED_EARLY', 'DISK_FAILING', 'SEGMENT_UNREADABLE', 'STATE_UNSAVED'] },
   // Anyone who reaches a port can cause these, so they are kept apart from the other warnings.
   input: { explainedBy: [] },
+  jobs: { explainedBy: [], isSerious: true },
   loss: {
     explainedBy: [
       'CHANGES_LOST',

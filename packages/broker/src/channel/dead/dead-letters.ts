@@ -248,6 +248,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
         by: this.#consumers.get(waiting.at(3)),
         error: this.#errors.get(sequence)?.error,
         stack: this.#errors.get(sequence)?.stack,
+        runs: this.#errors.get(sequence)?.runs,
         hasAddedTime: this.#channel.settings.keepFinished !== 'off',
       })
       const isOutdated = this.#host.reusedIds?.died(this.#channel.name, sequence, chunk) === true

@@ -1,3 +1,5 @@
+import type { Runs } from './format.ts'
+
 /** The memory for the texts of one channel. It fills only while dead letters cannot be stored. */
 const MAX_BYTES = 32 * 1024 * 1024
 const ENTRY_BYTES = 64
@@ -5,6 +7,7 @@ const ENTRY_BYTES = 64
 export interface ErrorText {
   readonly error: string | undefined
   readonly stack?: string
+  readonly runs?: Runs
 }
 
 /** What consumers said about the messages whose dead letters are not stored yet. Texts beyond the limit are omitted. */
@@ -18,7 +21,8 @@ export class ErrorTexts {
 
   set(sequence: number, text: ErrorText | undefined): void {
     this.delete(sequence)
-    if (text?.error === undefined || this.#bytes + bytesOf(text) > MAX_BYTES) return
+    if (text === undefined || (text.error === undefined && text.runs === undefined)) return
+    if (this.#bytes + bytesOf(text) > MAX_BYTES) return
     this.#texts.set(sequence, text)
     this.#bytes += bytesOf(text)
   }

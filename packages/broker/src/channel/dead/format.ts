@@ -13,6 +13,14 @@ import {
 
 import type { Failure } from '../responses/failures.ts'
 import { EXACT_TO_MS, publishedMsAt } from '../../log/reading/frame-time.ts'
+import { isRepeatHeader, isWithinHeaderLimits, MAX_ERROR_LENGTH } from '../../base/repeats.ts'
+
+/** What a dead letter says of its message's runs, with `keep_finished`. */
+export interface Runs {
+  /** When the last one began, in Unix ms. */
+  readonly startedMs: number | undefined
+  readonly interruptions: number
+}
 
 /** The failure details recorded in a dead letter's headers. */
 export interface FailureDetails {
@@ -30,6 +38,7 @@ export interface FailureDetails {
   readonly stack?: string | undefined
   /** Whether to add the message's publish time, which a finished record has too. */
   readonly hasAddedTime?: boolean
+  readonly runs?: Runs | undefined
 }
 
 /** The prefix of the headers that only dead letters have. */
@@ -40,10 +49,12 @@ export function encodeDeadLetter(
   frames: Buffer,
   start: number,
   hasHeaders: boolean,
-  { from, epoch, attempts, atMs, why, by, error, stack, hasAddedTime }: FailureDetails,
+  { from, epoch, attempts, atMs, why, by, error, stack, hasAddedTime, runs }: FailureDetails,
 ): Buffer {
   const body = start + MESSAGE_BODY_OFFSET
   const id = frames.toString('latin1', body - MESSAGE_ID_BYTES, body)
+  const addedMs = publishedMsAt(frames, start) + EXACT_TO_MS
+  const { startedMs, interruptions = 0 } = runs ?? {}
   return changeHeaders(frames, start, hasHeaders, (name) => name.startsWith(DEAD_HEADER_PREFIX), {
     [`${DEAD_HEADER_PREFIX}from`]: from,
     [`${DEAD_HEADER_PREFIX}id`]: `${id}/${epoch}`,
@@ -54,10 +65,12 @@ export function encodeDeadLetter(
     ...(error === undefined ? {} : { [`${DEAD_HEADER_PREFIX}error`]: error }),
     ...(stack === undefined ? {} : { [`${DEAD_HEADER_PREFIX}stack`]: stack }),
     ...(hasAddedTime === true && {
-      [`${DEAD_HEADER_PREFIX}added`]: new Date(
-        publishedMsAt(frames, start) + EXACT_TO_MS,
-      ).toISOString(),
+      [`${DEAD_HEADER_PREFIX}added`]: new Date(addedMs).toISOString(),
     }),
+    ...(startedMs !== undefined && {
+      [`${DEAD_HEADER_PREFIX}started`]: new Date(Math.max(startedMs, addedMs)).toISOString(),
+    }),
+    ...(interruptions > 0 && { [`${DEAD_HEADER_PREFIX}interruptions`]: String(interruptions) }),
   })
 }
 
@@ -69,6 +82,15 @@ export interface Message {
 
 /** Rebuilds the original message from the dead letter at `start`, without its original delay. */
 export function readMessage(frames: Buffer, start: number, hasHeaders: boolean): Message {
+  const failure = failureHeadersOf(frames, start, hasHeaders)
+  // Only the dead letters of a channel with `keep_finished` have this header.
+  if (failure.has('added')) {
+    const error = failure.get('error')?.slice(0, MAX_ERROR_LENGTH)
+    const marks = { '##repeat': 'retry', ...(error !== undefined && { '##repeat_error': error }) }
+    const isLeftOut = (name: string): boolean => isDeadLetterHeader(name) || isRepeatHeader(name)
+    const marked = changeHeaders(frames, start, true, isLeftOut, marks)
+    if (isWithinHeaderLimits(marked)) return { bytes: marked, hasHeaders: true }
+  }
   const bytes = changeHeaders(frames, start, hasHeaders, isDeadLetterHeader, {})
   const body = HEADERS_LENGTH_BYTES + bytes.readUInt16BE(0)
   // The headers are `{}`. Omitting them keeps the topic in the format that older versions can read.
@@ -76,7 +98,24 @@ export function readMessage(frames: Buffer, start: number, hasHeaders: boolean):
   return { bytes, hasHeaders: true }
 }
 
-function isDeadLetterHeader(name: string): boolean {
+/** The `##dead_` headers of the dead letter at `start`, by the rest of their names. */
+export function failureHeadersOf(
+  frames: Buffer,
+  start: number,
+  hasHeaders: boolean,
+): Map<string, string> {
+  const at = start + MESSAGE_BODY_OFFSET
+  const all = hasHeaders
+    ? headerEntries(frames, at + HEADERS_AT, at + extensionBytesAt(frames, at))
+    : []
+  return new Map(
+    all
+      .filter(([name, json]) => name.startsWith(DEAD_HEADER_PREFIX) && json.startsWith('"'))
+      .map(([name, json]) => [name.slice(DEAD_HEADER_PREFIX.length), JSON.parse(json) as string]),
+  )
+}
+
+export function isDeadLetterHeader(name: string): boolean {
   return name.startsWith(DEAD_HEADER_PREFIX) || name === '##defer'
 }
 

@@ -7,6 +7,8 @@
 //   ##finished_added     when the message was published, in ISO 8601
 //   ##finished_started   when the delivery that finished it began; absent if none did
 //   ##finished_by        the consumer of that delivery, if known
+//   ##finished_error     the error of the last failed attempt, if known
+//   ##finished_interruptions  how many runs ended with their worker; absent if none did
 
 import {
   extensionBytesAt,
@@ -20,10 +22,18 @@ import {
 
 import { EXACT_TO_MS, publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { FoundFrame } from '../../log/reading/log-reader.ts'
-import { changeHeaders } from '../dead/format.ts'
+import { changeHeaders, failureHeadersOf, isDeadLetterHeader } from '../dead/format.ts'
+import { isRepeatHeader, isWithinHeaderLimits, MAX_ERROR_LENGTH } from '../../base/repeats.ts'
 
 /** `unknown` is for a FIN with which a client has probably given up, without calling its handler. */
-export const ENDINGS = ['completed', 'cancelled', 'replaced', 'expired', 'unknown'] as const
+export const ENDINGS = [
+  'completed',
+  'cancelled',
+  'replaced',
+  'expired',
+  'dropped',
+  'unknown',
+] as const
 export type Ending = (typeof ENDINGS)[number]
 
 /** What a record adds to its message. Messages that end together share one object. */
@@ -34,14 +44,15 @@ export interface EndDetails {
   /** In Unix ms. */
   readonly startedMs: number | undefined
   readonly by: string | undefined
+  readonly interruptions?: number
+  readonly error?: string | undefined
 }
 
 const PREFIX = '##finished_'
 export const RECORD_ID = new HeaderFinder(`${PREFIX}id`)
 export const RECORD_ENDING = new HeaderFinder(`${PREFIX}as`)
-const ALL_HEADERS = ['id', 'as', 'attempts', 'added', 'started', 'by'].map(
-  (name) => new HeaderFinder(PREFIX + name),
-)
+const NAMES = ['id', 'as', 'attempts', 'added', 'started', 'by', 'error', 'interruptions']
+const ALL_HEADERS = NAMES.map((name) => new HeaderFinder(PREFIX + name))
 const BEFORE_ID = Buffer.from(`"${PREFIX}id":"`)
 const NO_HEADERS = Buffer.from('{}')
 const MAX_NAME_LENGTH = 512
@@ -82,6 +93,18 @@ export function encodeRecord(frame: FoundFrame, details: EndDetails): Buffer {
   return record.subarray(0, at + bytes.copy(record, at, body, end))
 }
 
+/** Builds the record of a dead letter that was dropped, from what the letter says of its message. */
+export function encodeDroppedRecord({ bytes, start, hasHeaders }: FoundFrame): Buffer {
+  const failure = failureHeadersOf(bytes, start, hasHeaders).set('as', 'dropped')
+  // The record's time is that of the drop, so a start would suggest that the job ran until then.
+  failure.delete('started')
+  const added = [...failure]
+    .filter(([name]) => NAMES.includes(name))
+    .map(([name, text]) => [PREFIX + name, text.slice(0, MAX_ERROR_LENGTH)] as const)
+  const isLeftOut = (name: string): boolean => isDeadLetterHeader(name) || isRecordHeader(name)
+  return changeHeaders(bytes, start, hasHeaders, isLeftOut, Object.fromEntries(added))
+}
+
 /** The message's headers as JSON, without any that could be mistaken for those of the record. */
 function ownHeadersOf({ bytes, start }: FoundFrame, from: number, to: number): Buffer {
   if (HeaderFinder.firstOf(ALL_HEADERS, bytes, from, to) === undefined)
@@ -93,21 +116,35 @@ function ownHeadersOf({ bytes, start }: FoundFrame, from: number, to: number): B
 /** The JSON that follows the message id. Consecutive records often have the same. */
 function suffixOf(details: EndDetails, addedMs: number): Buffer {
   if (lastSuffix?.details === details && lastSuffix.addedMs === addedMs) return lastSuffix.bytes
-  const { ending, epoch, attempts, startedMs, by } = details
+  const { ending, epoch, attempts, startedMs, by, interruptions = 0, error } = details
   const members = JSON.stringify({
     '##finished_as': ending,
     '##finished_attempts': String(attempts),
     '##finished_added': new Date(addedMs).toISOString(),
-    '##finished_started': startedMs === undefined ? undefined : new Date(startedMs).toISOString(),
+    // The two times come from different clocks, which can differ by a millisecond.
+    '##finished_started':
+      startedMs === undefined ? undefined : new Date(Math.max(startedMs, addedMs)).toISOString(),
     '##finished_by': by?.slice(0, MAX_NAME_LENGTH),
+    '##finished_error': error?.slice(0, MAX_ERROR_LENGTH),
+    '##finished_interruptions': interruptions > 0 ? String(interruptions) : undefined,
   })
   lastSuffix = { details, addedMs, bytes: Buffer.from(`/${epoch}",${members.slice(1)}`) }
   return lastSuffix.bytes
 }
 
-/** Rebuilds the message of a record in PUB_EXT format, without its original delay. */
-export function messageOfRecord({ bytes, start }: FoundFrame): Buffer {
-  return changeHeaders(bytes, start, true, (name) => isRecordHeader(name) || name === '##defer', {})
+/**
+ * Rebuilds the message of a record in PUB_EXT format, without its original delay.
+ *
+ * @param needsId whether it gets its original message id as its publish id.
+ */
+export function messageOfRecord({ bytes, start }: FoundFrame, needsId: boolean): Buffer {
+  const marks: Record<string, string> = { '##repeat': 'rerun' }
+  if (needsId && RECORD_ID.findInFrame(bytes, start))
+    marks['##id'] = bytes.toString('latin1', RECORD_ID.start, RECORD_ID.start + MESSAGE_ID_BYTES)
+  const isLeftOut = (name: string): boolean =>
+    isRecordHeader(name) || isRepeatHeader(name) || name === '##defer' || Object.hasOwn(marks, name)
+  const marked = changeHeaders(bytes, start, true, isLeftOut, marks)
+  return isWithinHeaderLimits(marked) ? marked : changeHeaders(bytes, start, true, isLeftOut, {})
 }
 
 function isRecordHeader(name: string): boolean {

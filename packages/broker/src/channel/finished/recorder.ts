@@ -6,7 +6,8 @@ import type { Moves } from '../../storage/moves.ts'
 import type { Clock } from '../../time/clock.ts'
 import type { WindowView } from '../../window/window.ts'
 import type { Owner } from '../consumers/subscriber.ts'
-import { encodeRecord, type EndDetails, type Ending } from './format.ts'
+import type { LastErrors } from '../leases/last-errors.ts'
+import { encodeDroppedRecord, encodeRecord, type EndDetails, type Ending } from './format.ts'
 
 /** Records are written once they take this much memory. */
 const WRITE_BYTES = 256 * 1024
@@ -27,15 +28,26 @@ export interface RecordLog {
 
 /** What recording needs of the channel and its log. */
 export interface RecorderHost {
-  readonly channel: { readonly name: string; readonly epoch: number; requestTurn(): void }
+  readonly channel: {
+    readonly name: string
+    readonly epoch: number
+    readonly settings: { readonly droppedTo?: string | undefined }
+    requestTurn(): void
+  }
   readonly part: {
     readonly log: TopicLog
     readonly moves: Moves
     readonly pins: Set<{ from: number }>
     readonly logger: Logger
+    readonly kept: { isOutdated(sequence: number): boolean } | undefined
   }
   readonly window: WindowView
   readonly clock: Clock
+  readonly messages: {
+    readonly discardedCount: number
+    readonly lastErrors: LastErrors | undefined
+    interruptionsOf(sequence: number): number
+  }
   /** Undefined while the logs are still being opened. @throws {PublishFailure} */
   recordLog(): RecordLog | undefined
 }
@@ -49,7 +61,7 @@ export interface RecorderHost {
  * message and delay the checkpoints.
  */
 export class Recorder {
-  /** When a record was last given up, in Unix ms; 0 if none was. */
+  /** When a message last ended without a record, in Unix ms; 0 if none did. */
   missingUntilMs = 0
   readonly #host: RecorderHost
   /** The messages without a record yet, and the details of each. */
@@ -60,10 +72,13 @@ export class Recorder {
   /** To add to a time on the broker's clock to get Unix ms. It is read once a turn. */
   #offsetMs = 0
   #missingCount = 0
+  /** The channel's count of discarded messages at the last flush. */
+  #discardedCount: number
   #nextWarningMs = 0
 
   constructor(host: RecorderHost) {
     this.#host = host
+    this.#discardedCount = host.messages.discardedCount
   }
 
   /** How many records wait for the end of the turn. */
@@ -77,7 +92,10 @@ export class Recorder {
    * @param consumer the one that has finished it.
    */
   add(sequence: number, ending: Ending, consumer?: Owner): void {
-    const { channel, part, window, clock } = this.#host
+    const { channel, part, window, clock, messages } = this.#host
+    // The record of an earlier job's dead letter would pass for the latest with its id. A consumer
+    // of dead letters may have handled or moved them, which is no drop.
+    if (this.isForDeadLetters && (consumer !== undefined || part.kept!.isOutdated(sequence))) return
     if (this.count === 0) {
       this.#offsetMs = clock.wallMs() - clock.now()
       part.pins.add(this.#pin)
@@ -88,15 +106,32 @@ export class Recorder {
     const attempts = window.find(sequence) === -1 ? 0 : window.attemptsOf(sequence)
     const startedMs = consumer && Math.floor(window.deliveredAtOf(sequence) + this.#offsetMs)
     const by = consumer?.name
+    const interruptions = messages.interruptionsOf(sequence)
+    const error = messages.lastErrors?.latest(sequence)?.text
     const last = this.#details.at(-1)
     const isAlike =
       last?.ending === ending &&
       last.epoch === epoch &&
       last.attempts === attempts &&
       last.startedMs === startedMs &&
-      last.by === by
+      last.by === by &&
+      last.interruptions === interruptions &&
+      last.error === error
     this.#sequences.push(sequence)
-    this.#details.push(isAlike ? last : { ending, epoch, attempts, startedMs, by })
+    this.#details.push(
+      isAlike ? last : { ending, epoch, attempts, startedMs, by, interruptions, error },
+    )
+  }
+
+  /** Whether the channel keeps dead letters, whose records join those of their jobs' channel. */
+  get isForDeadLetters(): boolean {
+    return this.#host.channel.settings.droppedTo !== undefined
+  }
+
+  /** Records a dead letter that the channel counts as dropped, which then leaves no gap. */
+  addDropped(sequence: number): void {
+    this.#discardedCount += 1
+    this.add(sequence, 'dropped')
   }
 
   /** Leaves out the messages that were recorded before a crash. */
@@ -108,7 +143,8 @@ export class Recorder {
 
   /** Writes the waiting records. It must not be called during a delivery or another write. */
   flush(): void {
-    if (this.count === 0) return
+    const hasNewGap = this.#noteDiscards()
+    if (this.count === 0 && !hasNewGap) return
     let target: RecordLog | undefined
     let next = 0
     try {
@@ -116,7 +152,7 @@ export class Recorder {
       if (target === undefined) return
       while (next < this.count) next = this.#writeSome(target, next)
     } catch (error) {
-      this.#giveUp(this.count - next, error as Error)
+      if (next < this.count) this.#giveUp(this.count - next, error as Error)
       if (!(error instanceof PublishFailure)) {
         this.clear()
         throw error
@@ -124,6 +160,15 @@ export class Recorder {
     }
     this.clear()
     target?.markMissing(this.missingUntilMs)
+  }
+
+  /** An empty, a seek, sampling and `max_depth` do not read what they discard, so they leave a gap. */
+  #noteDiscards(): boolean {
+    const { messages, clock } = this.#host
+    const hasNew = messages.discardedCount > this.#discardedCount
+    this.#discardedCount = messages.discardedCount
+    if (hasNew) this.missingUntilMs = clock.wallMs()
+    return hasNew
   }
 
   /** Makes one write, and returns the index of the first message that is not in it. */
@@ -142,7 +187,9 @@ export class Recorder {
           this.#giveUp(1, found.error ?? new Error('the message is no longer stored'))
           continue
         }
-        const record = encodeRecord(found, this.#details[next]!)
+        const record = this.isForDeadLetters
+          ? encodeDroppedRecord(found)
+          : encodeRecord(found, this.#details[next]!)
         target.append(record)
         bytes += record.length
       }
@@ -168,6 +215,7 @@ export class Recorder {
     this.#nextWarningMs = clock.now() + WARN_INTERVAL_MS
     part.logger.warn(
       `channel(${channel.name}): messages end without a record, despite keep_finished (${this.#missingCount} so far) - ${message}`,
+      { about: 'jobs' },
     )
   }
 

@@ -35,6 +35,11 @@ export class Interruptions {
     return this.#histories.size === 0
   }
 
+  countOf(sequence: number): number {
+    const history = this.#histories.get(sequence)
+    return history === undefined ? 0 : history.stops + history.crashes.length
+  }
+
   isSuspect(sequence: number): boolean {
     return (this.#histories.get(sequence)?.crashes.length ?? 0) >= CRASHES_TO_SUSPECT
   }

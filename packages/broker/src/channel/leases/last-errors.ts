@@ -4,7 +4,9 @@ const ENTRY_BYTES = 128
 
 interface LastError {
   readonly attempts: number
-  readonly text: string
+  readonly text: string | undefined
+  /** The interrupted runs that no longer count towards a limit, and are kept only to be shown. */
+  readonly interruptions: number
 }
 
 /**
@@ -18,19 +20,33 @@ export class LastErrors {
 
   /** @param attempts of the message, once this failure is counted. */
   add(sequence: number, attempts: number, text: string): void {
-    const bytes = ENTRY_BYTES + 2 * text.length
+    const interruptions = this.latest(sequence)?.interruptions ?? 0
+    this.#set(sequence, { attempts, text, interruptions })
+  }
+
+  addInterruptions(sequence: number, count: number): void {
+    const { attempts = 0, text, interruptions = 0 } = this.latest(sequence) ?? {}
+    this.#set(sequence, { attempts, text, interruptions: interruptions + count })
+  }
+
+  latest(sequence: number): LastError | undefined {
+    return this.#current.get(sequence) ?? this.#previous?.get(sequence)
+  }
+
+  #set(sequence: number, entry: LastError): void {
+    const bytes = ENTRY_BYTES + 2 * (entry.text?.length ?? 0)
     if (this.#bytes + bytes > GENERATION_BYTES) {
       this.#previous = this.#current
       this.#current = new Map()
       this.#bytes = 0
     }
-    this.#current.set(sequence, { attempts, text })
+    this.#current.set(sequence, entry)
     this.#bytes += bytes
   }
 
   /** Undefined if the message has had another attempt since, which the error does not describe. */
   get(sequence: number, attempts: number): string | undefined {
-    const last = this.#current.get(sequence) ?? this.#previous?.get(sequence)
+    const last = this.latest(sequence)
     return last?.attempts === attempts ? last.text : undefined
   }
 }

@@ -133,6 +133,9 @@ export class Administration {
    */
   take(sequences: readonly number[], isDone: boolean): readonly number[] {
     const taken = this.#drop(sequences, isDone ? 'finished' : 'dropped')
+    const { recorder } = this.#state.messages
+    if (!isDone && recorder?.isForDeadLetters === true)
+      for (const sequence of taken) recorder.addDropped(sequence)
     this.#channel.checkpoints.markChanged()
     return taken
   }

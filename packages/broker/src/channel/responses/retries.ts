@@ -29,6 +29,7 @@ import type { WindowView } from '../../window/window.ts'
 
 /** The longest random delay for a suspect, as a fraction of the message timeout. */
 const SUSPECT_JITTER = 0.25
+const SUSPECT_WARNING_MS = 60_000
 
 /** `isSilent` is set if nsqd itself reports the failure, for a worker that has fallen silent. */
 type Report = ReportedFailure & { readonly isSilent?: boolean }
@@ -46,6 +47,7 @@ interface RetryingLog extends DeadLetterSource {
 interface RetryingHost<C> extends DeadLetterHost<C> {
   readonly releasedSequence: number
   readonly logger: Logger
+  readonly intake: { idOf(sequence: number): string }
 }
 
 /** Decides whether a failed message is redelivered now, redelivered later or dead-lettered. */
@@ -63,6 +65,7 @@ export class Retries<C extends RetryingLog> {
   readonly #maxDelayMs: number
   readonly #invalidHeaders = new WarningThreshold()
   #invalidCount = 0
+  #nextSuspectWarningMs = 0
   /** Created for the first dead letter. */
   #dead: DeadLetters<C> | undefined
   /** The dead letters of crashed workers that no other worker has been told of yet. */
@@ -181,8 +184,10 @@ export class Retries<C extends RetryingLog> {
   ): void {
     let fatalCount = 0
     if (maxAttempts > 0) {
-      this.#messages.interruptions ??= new Interruptions()
-      fatalCount = this.#messages.interruptions.add(sequence, crash, maxAttempts)
+      const interruptions = (this.#messages.interruptions ??= new Interruptions())
+      const wasSuspect = interruptions.isSuspect(sequence)
+      fatalCount = interruptions.add(sequence, crash, maxAttempts)
+      if (!wasSuspect && interruptions.isSuspect(sequence)) this.#warnOfSuspect(sequence)
     }
     if (fatalCount === 0) {
       this.#window.uncount(sequence)
@@ -198,6 +203,16 @@ export class Retries<C extends RetryingLog> {
       error,
       isSilent,
     })
+  }
+
+  #warnOfSuspect(sequence: number): void {
+    // One crash can make suspects of all the jobs of a worker.
+    if (this.#clock.now() < this.#nextSuspectWarningMs) return
+    this.#nextSuspectWarningMs = this.#clock.now() + SUSPECT_WARNING_MS
+    this.#host.logger.warn(
+      `channel(${this.#channelLog.name}): job ${this.#host.intake.idOf(sequence)} has lost its worker twice, and is suspected of crashing it; tsq find shows the job`,
+      { about: 'jobs' },
+    )
   }
 
   #passOn(sequence: number, consumer: Owner, policy: RetryPolicy, report: ReportedFailure): void {
@@ -308,6 +323,7 @@ export class Retries<C extends RetryingLog> {
   }
 
   #deadLetter(sequence: number, why: Failure, consumer: Owner | undefined, report?: Report): void {
+    const interruptions = this.#messages.interruptionsOf(sequence)
     this.#messages.forgetHistory(sequence)
     if (!this.storesDeadLetters) {
       this.#channelLog.settler.settleDead(sequence, false)
@@ -320,7 +336,11 @@ export class Retries<C extends RetryingLog> {
       alarms: this.#alarms,
     }
     this.#dead ??= new DeadLetters(this.#channelLog, this.#host, state)
-    this.#dead.add(sequence, why, consumer, report)
+    const offsetMs = this.#clock.wallMs() - this.#clock.now()
+    const startedMs = consumer && this.#window.deliveredAtOf(sequence) + offsetMs
+    const runs =
+      this.#channelLog.settings.keepFinished === 'off' ? undefined : { startedMs, interruptions }
+    this.#dead.add(sequence, why, consumer, runs ? { error: undefined, ...report, runs } : report)
     const isLost = why === 'connection lost' || report?.isSilent === true
     if (isLost && consumer instanceof Grant) {
       this.#lost ??= new LostJobs()

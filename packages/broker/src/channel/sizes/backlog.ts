@@ -231,12 +231,22 @@ export class Backlog {
     return this.dropBelow(log.countBack(releasedSequence, limit.messages + deferred + gone))
   }
 
+  /** Records the dead letters that a limit drops, unless they are too many to read in one turn. */
+  #recordDeadLetters(from: number, to: number): void {
+    const { recorder } = this.#messages
+    if (recorder?.isForDeadLetters !== true || to - from > MAX_AT_ONCE) return
+    for (let at = from; at < to; at++)
+      if (this.#host.log.exists(at) && this.#window.droppedAhead.skip(at) === at)
+        recorder.addDropped(at)
+  }
+
   /** Drops the new messages below `sequence`, but not deferred ones. Returns whether it moved the cursor. */
   dropBelow(sequence: number): boolean {
     const { cursor, droppedAhead } = this.#window
     if (cursor >= sequence) return false
     const deferred = this.#deferral.aheadCount
     const gone = droppedAhead.countIn(cursor, sequence)
+    if (deferred === 0) this.#recordDeadLetters(cursor, sequence)
     this.#deferral.jumpTo(sequence)
     const passed = deferred - this.#deferral.aheadCount
     this.#messages.countSettled(

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 
+import { locateMessage } from '../../../src/peek/locate.ts'
+import { C, recordsIn } from '../../finished/reading.ts'
 import { deadLetters, type MemoryBroker, withSettings } from '../../support/memory-broker.ts'
 import { GRACE_MS, holderOf, Worker } from './worker.ts'
 
@@ -56,6 +58,30 @@ describe('interrupted runs', () => {
       assert.deepEqual(deadLetters(broker), bodies)
     })
   }
+
+  test('they are reported, also after a failed attempt, and a suspect is logged', (t) => {
+    const broker = withJobs({ max_attempts: 3, keep_finished: '1h' }, 'a')
+    const warn = t.mock.method(broker.logger, 'warn')
+    const id = broker.t.intake.idOf(1)
+    for (const count of [1, 2, 3]) {
+      crash(broker)
+      assert.equal(locateMessage(broker.t, id, 0)!.channels.get(C)!.interruptions, count)
+      assert.equal(warn.mock.callCount(), count < 2 ? 0 : 1)
+    }
+    assert.match(
+      warn.mock.calls[0]!.arguments[0],
+      new RegExp(`job ${id} has lost its worker twice`),
+    )
+    const worker = connect(broker)
+    worker.req(worker.takeLeased()[0]!)
+    broker.pass(10)
+    worker.fin(worker.takeLeased()[0]!)
+    const { headers } = recordsIn(broker)[0]!
+    assert.deepEqual(
+      [headers['##finished_attempts'], headers['##finished_interruptions']],
+      ['2', '3'],
+    )
+  })
 
   test('a job that every worker gives back dies after 20 runs', () => {
     const broker = withJobs({ max_attempts: 1 }, 'a')

@@ -34,7 +34,9 @@ export async function findJob(
     second = await lookUp(admin, address, run)
     // Nodes with the same --node-id give one message id to different jobs. A run that has no known
     // outcome is not worth showing: that is all that remains of a dead job after its retry.
-    const earlier = second.jobs.find((one) => one.publish_id === id && !isForgotten(one))
+    const earlier = second.jobs.find(
+      (one) => (one.publish_id ?? one.id) === id && !isForgotten(one),
+    )
     if (earlier !== undefined) job = { ...earlier, superseded: latest !== undefined }
   } else if (latest === undefined && isMessageId(id)) {
     // A job from a schedule or another client may have no id but nsqd's.

@@ -45,7 +45,15 @@ export function jobDetailOf(
 
 /** @param publishedMs when the job's own message was published, if that is known. */
 function factsOf(
-  { state, completed, record, why, error }: Partial<MessageInChannel> & Pick<JobFacts, 'state'>,
+  {
+    state,
+    completed,
+    record,
+    why,
+    error,
+    interruptions,
+    startedMs,
+  }: Partial<MessageInChannel> & Pick<JobFacts, 'state'>,
   headers: Headers,
   publishedMs: number | undefined,
 ): JobFacts {
@@ -55,7 +63,9 @@ function factsOf(
     publish_id: textOf(headers['##id']),
     outcome: record?.outcome ?? (completed && 'completed'),
     added: timeOf(record?.added ?? dead['##dead_added']) ?? publishedMs,
-    started: timeOf(record?.started),
+    started: timeOf(record?.started ?? dead['##dead_started']) ?? startedMs,
+    interruptions,
+    repeat: record?.repeat,
     finished: timeOf(record?.finished ?? dead['##dead_at']),
     why,
     error,

@@ -51,6 +51,7 @@ export function countText(counts: JobCounts | undefined, state: JobState): strin
 export function stateText({ state, outcome = 'unknown' }: JobFacts): string {
   if (state !== 'finished') return STATE_LABELS[state].toLowerCase()
   if (outcome === 'unknown') return 'finished or removed'
+  if (outcome === 'dropped') return 'failed and dropped'
   return outcome === 'completed' ? 'finished' : outcome
 }
 
@@ -62,6 +63,12 @@ export function failureText({ why }: JobFacts): string | undefined {
 export function durationText({ started, finished }: JobFacts): string | undefined {
   if (started === undefined || finished === undefined || finished < started) return undefined
   return finished === started ? '<1ms' : formatDuration((finished - started) * 1e6)
+}
+
+/** The browser's time zone at that time, such as `UTC` or `GMT+2`. */
+export function zoneOf(atMs: number): string {
+  const parts = new Intl.DateTimeFormat('en', { timeZoneName: 'short' }).formatToParts(atMs)
+  return parts.find(({ type }) => type === 'timeZoneName')!.value
 }
 
 /** `5m ago`, `in 14d` or `now`. */

@@ -41,14 +41,22 @@ export function messageRoute(host: MessageHost): Route {
       for (const channel of names) {
         const found = located?.channels.get(channel)
         const mayHaveEnded = found === undefined || found.state === 'finished'
+        // A rerun in another channel may hold the publish id, and must not hide this channel's job.
+        const isForAnother = only !== undefined && publishId !== undefined && located && !found
         const end = mayHaveEnded
-          ? await endOf(host, topic, channel, { id, publishId }, maxBytes)
+          ? await endOf(
+              host,
+              topic,
+              channel,
+              { id: isForAnother ? undefined : id, publishId },
+              maxBytes,
+            )
           : undefined
         if (end !== undefined && (body === undefined || end.message.id !== id))
           message = end.message
         // Only the dead letter's headers have the time and the stack of this channel's failure.
         if (only !== undefined && end?.view.state === 'dead') message = end.message
-        const known = end?.view ?? (found && viewOf(host, found))
+        const known = end?.view ?? (found && viewOf(host, found, publishedMs))
         if (known === undefined) continue
         // A handler's error may quote the message, which a mere publisher may not read.
         const mayRead = grantOf(request)?.allows('subscribe', topic.name, channel) ?? true
@@ -81,7 +89,11 @@ export function messageRoute(host: MessageHost): Route {
 
 function viewOf(
   host: MessageHost,
-  { state, completed, attempts, dueMs, owner = 0, error }: Whereabouts,
+  { state, completed, attempts, dueMs, owner = 0, error, interruptions, startedMs }: Whereabouts,
+  publishedMs = 0,
 ): ChannelView {
-  return { state, completed, attempts, due: dueMs, client: clientName(host, owner), error }
+  // The two times come from different clocks, which can differ by a millisecond.
+  const started = startedMs === undefined ? undefined : Math.max(startedMs, publishedMs)
+  const client = clientName(host, owner)
+  return { state, completed, attempts, interruptions, started, due: dueMs, client, error }
 }

@@ -1,6 +1,6 @@
 // What a dead letter or a finished record says of its message, for `GET /message`.
 
-import { recordIn, type ResponseBody } from '@tsq/admin/responses'
+import { recordedErrorIn, recordIn, type ResponseBody } from '@tsq/admin/responses'
 import {
   type Broker,
   coverageOf,
@@ -58,7 +58,10 @@ export async function endOf(
     const end = endIn(state, showKept(entry.frame, maxBytes))
     // A message id, which may be the dead letter's own, names only one message.
     if (publishId !== undefined && !isCurrent(end.message.id, id)) continue
-    if (latest === undefined || end.timeNs >= latest.timeNs) latest = end
+    // A crash can undo the drop of a dead letter and leave its record.
+    const isUndone =
+      latest?.view.record?.outcome === 'dropped' && latest.message.id === end.message.id
+    if (latest === undefined || isUndone || end.timeNs >= latest.timeNs) latest = end
   }
   return latest
 }
@@ -84,7 +87,9 @@ function endIn(state: 'finished' | 'dead', entry: ReturnType<typeof showKept>): 
       ...(record?.outcome === 'completed' && { completed: true }),
       attempts: Number(text('attempts')) || 0,
       client: text('by'),
-      ...(record === undefined ? { why: text('why'), error: text('error') } : { record }),
+      interruptions: Number(text('interruptions')) || undefined,
+      error: record === undefined ? text('error') : recordedErrorIn(headers),
+      ...(record === undefined ? { why: text('why') } : { record }),
     },
     message: {
       id: text('id')?.split('/')[0],

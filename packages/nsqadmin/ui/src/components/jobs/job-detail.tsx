@@ -5,7 +5,7 @@ import { Notice, Panel } from '@tsq/ui'
 import { formatBytes, formatDate } from '@tsq/ui/format'
 
 import type { JobDetail } from '../../../../src/queue-api.ts'
-import { durationText, failureText, optionsOf, relativeTime } from '../../lib/jobs.ts'
+import { durationText, failureText, optionsOf, relativeTime, zoneOf } from '../../lib/jobs.ts'
 import { readBody, showBody } from '../../lib/messages/body.ts'
 import { channelPath, nodePath } from '../../lib/routes.ts'
 import { useMay } from '../../state/session.tsx'
@@ -62,7 +62,8 @@ function factsOf(job: JobDetail, nowMs: number): Fact[] {
   const time = (atMs: number | undefined): ReactNode =>
     atMs === undefined ? undefined : (
       <time dateTime={new Date(atMs).toISOString()} title={new Date(atMs).toISOString()}>
-        {formatDate(atMs)} <span className={styles['soft']}>({relativeTime(atMs, nowMs)})</span>
+        {formatDate(atMs)} {zoneOf(atMs)}{' '}
+        <span className={styles['soft']}>({relativeTime(atMs, nowMs)})</span>
       </time>
     )
   const node = <Link to={nodePath(job.node)}>{job.node}</Link>
@@ -73,6 +74,8 @@ function factsOf(job: JobDetail, nowMs: number): Fact[] {
     [job.state === 'dead' ? 'Failed' : 'Ended', time(job.finished)],
     ['Duration', durationText(job)],
     ['Attempts', job.attempts],
+    ['Interrupted runs', job.interruptions],
+    ['Origin', job.repeat && (job.repeat === 'retry' ? 'Retry of a dead job' : 'Rerun')],
     ['Worker', job.client],
     ['Message id', job.id],
     ['Node', node],

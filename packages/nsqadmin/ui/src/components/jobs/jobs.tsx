@@ -111,6 +111,8 @@ function Filter({ selection }: { readonly selection: JobSelection }) {
           size={30}
           value={where}
           placeholder="json:/customer/id=c7"
+          pattern=" *(json:.*)?"
+          title="Name the field too: json:/customer/id=c7 finds the jobs whose data.customer.id is c7."
           onText={setWhere}
         />
       </Field>

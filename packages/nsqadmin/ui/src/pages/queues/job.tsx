@@ -10,7 +10,7 @@ import { StateLabel } from '../../components/jobs/labels.tsx'
 import { Page } from '../../components/layout/page.tsx'
 import { Link, QueryResult, Warnings } from '../../components/ui.tsx'
 import { explain } from '../../lib/explain.ts'
-import { queueName } from '../../lib/jobs.ts'
+import { queueName, zoneOf } from '../../lib/jobs.ts'
 import { maySee } from '../../lib/roles.ts'
 import { channelPath, jobPath, jobsPath, topicPath } from '../../lib/routes.ts'
 import { useParams } from '../../state/location.ts'
@@ -115,7 +115,7 @@ function UnknownJob({
       <strong>No job with this id is known.</strong>
       <p>
         {since
-          ? `It was never added, or has no record. The records go back to ${formatDate(since)}.`
+          ? `It was never added, or has no record. The records go back to ${formatDate(since)} ${zoneOf(since)}.`
           : message}
       </p>
     </Notice>

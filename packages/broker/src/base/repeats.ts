@@ -1,0 +1,34 @@
+// With `keep_finished`, a message that nsqd publishes again says so, and its record inherits that:
+//
+//   ##repeat        `retry` for a returned dead letter, `rerun` for the message of a record
+//   ##repeat_error  the beginning of that dead letter's error
+
+import {
+  headerEntries,
+  HeaderFinder,
+  HEADERS_LENGTH_BYTES,
+  MAX_HEADERS,
+  MAX_HEADERS_BYTES,
+} from '@tsq/protocol'
+
+const REPEAT = new HeaderFinder('##repeat')
+/** How much of an error is kept beyond its dead letter. */
+export const MAX_ERROR_LENGTH = 500
+
+/** Whether a message, whose headers end where its body begins, was published by a rerun. */
+export function isRerun(source: Buffer, headers: number, body: number): boolean {
+  if (headers === body || !REPEAT.find(source, headers, body)) return false
+  return source.toString('latin1', REPEAT.start, REPEAT.end) === 'rerun'
+}
+
+export function isRepeatHeader(name: string): boolean {
+  return name === '##repeat' || name === '##repeat_error'
+}
+
+/** Whether a relay could still publish a message in PUB_EXT format to which headers were added. */
+export function isWithinHeaderLimits(message: Buffer): boolean {
+  const bytes = message.readUInt16BE(0)
+  if (bytes > MAX_HEADERS_BYTES) return false
+  const entries = headerEntries(message, HEADERS_LENGTH_BYTES, HEADERS_LENGTH_BYTES + bytes)
+  return entries.length <= MAX_HEADERS
+}
