@@ -259,6 +259,7 @@ test('replication does not import partitions, and neither imports backups', () =
   const folder = at('cluster/src')
   const order = [
     'json-codec.ts',
+    'detection',
     'replication',
     'partitions',
     'diagnosis',

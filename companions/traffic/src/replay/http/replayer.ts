@@ -197,7 +197,7 @@ export class HttpReplayer {
           while (this.#reads.has(job) || this.#writes.has(job)) await this.#nextResult()
         }
         if (isSerial) await this.#awaitEarlier(plan)
-        while (this.#isFull) await this.#nextResult()
+        while (this.#isFull()) await this.#nextResult()
         for (const target of baselines.length > 0
           ? [...plan.targets, ...baselines]
           : plan.targets) {
@@ -208,7 +208,7 @@ export class HttpReplayer {
     }
   }
 
-  get #isFull(): boolean {
+  #isFull(): boolean {
     return this.open >= MAX_OPEN || this.#openBytes >= MAX_OPEN_BYTES
   }
 
@@ -216,7 +216,7 @@ export class HttpReplayer {
     if (step === undefined || this.isStopped) return false
     // In these cases the next request may not come before the stream has ended.
     const { liveDelayMs, feedBack } = this.#options
-    const mayStall = this.#isFull || liveDelayMs !== undefined || feedBack !== undefined
+    const mayStall = this.#isFull() || liveDelayMs !== undefined || feedBack !== undefined
     if (!mayStall && this.#reachedUs < endedUs) return true
     for (const jobs of [this.#writes, this.#reads])
       for (const job of jobs) if (!this.#streams.has(job) && job.plan.beganUs < endedUs) return true
