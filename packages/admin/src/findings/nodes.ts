@@ -94,6 +94,8 @@ export function nodeFindings(report: NodeReport): Finding[] {
       cause: `${address} refuses publishes: ${health.replace(/^NOK - /, '')}.`,
       ...diskAdvice(errorCode, report),
     })
+  } else if (node?.disk_read_only === true) {
+    add('DISK_FAILING', { cause: `${address} cannot write to its data path.`, advice: 'read_only' })
   } else if (isOutOfSpace(node) || isAlmostFull(free, size)) {
     const isOut = isOutOfSpace(node)
     add('DISK_ALMOST_FULL', {

@@ -42,6 +42,7 @@ const NOT_ABANDONED = { firstMs: Infinity, lastMs: -Infinity }
 export interface Stall {
   readonly reason: StallReason
   readonly cause?: HandoverCause
+  readonly isKeyFailing?: boolean
   readonly count: number
   readonly sinceMs: number
 }
@@ -58,6 +59,7 @@ export class BacklogWatch {
   #emptyMs: number
   /** Whether a message has timed out, and when one was last requeued, since the last progress. */
   #hasTimedOut = false
+  #timedOutMs = -Infinity
   #requeuedMs = -Infinity
   /** When the latest run of requeues began. */
   #firstRequeuedMs = Infinity
@@ -95,7 +97,7 @@ export class BacklogWatch {
       // With max_attempts, the failing message makes way by itself.
       const reason = channel.settings.maxAttempts > 0 ? 'busy_key' : 'blocked_key'
       if (hasRoom || !hasLasted(this.#progressMs))
-        return { reason, count: heldCount, sinceMs: this.#held.sinceMs }
+        return { reason, isKeyFailing: true, count: heldCount, sinceMs: this.#held.sinceMs }
     }
     const bottleneck = isServed ? this.#orderBottleneck(channel, nowMs) : undefined
     if (bottleneck !== undefined) return bottleneck
@@ -146,7 +148,10 @@ export class BacklogWatch {
     if (hasFinished || isRestarted) {
       this.#hasTimedOut = false
       this.#requeuedMs = -Infinity
-    } else if (stats.timeoutCount > last.timeoutCount) this.#hasTimedOut = true
+    } else if (stats.timeoutCount > last.timeoutCount) {
+      this.#hasTimedOut = true
+      this.#timedOutMs = nowMs
+    }
     if (stats.requeueCount > last.requeueCount) {
       if (nowMs - this.#requeuedMs >= BACKOFF_MS) this.#firstRequeuedMs = nowMs
       this.#failedMs = this.#requeuedMs = nowMs
@@ -213,6 +218,14 @@ export class BacklogWatch {
     return window.attemptsOf(first) - running > 1
   }
 
+  /** If a whole timeout has passed without another, the consumers are extending their messages or waiting for a rate. */
+  #keepsTimingOut({ subscribers }: Channel, nowMs: number): boolean {
+    const quietMs = nowMs - this.#timedOutMs - MIN_STALL_MS
+    // The timeouts of other nodes' consumers are not known here.
+    const isOver = subscribers.length > 0 && subscribers.every((one) => quietMs > one.msgTimeoutMs)
+    return this.#hasTimedOut && !isOver
+  }
+
   #whyNoProgress(
     channel: Channel,
     { count, hasRoom, isWorking }: ConsumerSummary,
@@ -223,7 +236,7 @@ export class BacklogWatch {
     if (this.#keepsDisconnecting && !this.#hasTimedOut) return 'disconnecting'
     // A client whose handlers hang stops answering heartbeats, and is disconnected.
     if (count === 0) return this.#hasTimedOut ? 'unanswered' : 'no_consumer'
-    if (this.#hasTimedOut && (isWorking || hasRoom)) return 'unanswered'
+    if (this.#keepsTimingOut(channel, nowMs) && (isWorking || hasRoom)) return 'unanswered'
     if (isRateLimited) return 'rate'
     if (hasRoom && this.#last.heldCount > 0) return 'busy_key'
     if (nowMs - this.#requeuedMs < BACKOFF_MS) {

@@ -47,22 +47,33 @@ export class FailureStreaks {
     const more = this.#increase(topic, own)
     if (more.failures > 0 && !this.#shares.has(own)) this.#shares.set(own, new FailureShare(nowMs))
     this.#shares.get(own)?.add(more.failures, more.finished - more.givenUp, nowMs)
-    const streak = this.#update(own, more, nowMs)
-    if (streak === undefined || own.isPaused || topic.isPaused) return undefined
-    const { messages, dead, firstMs, lastMs, reason } = streak
-    if (messages < MIN_MESSAGES || lastMs - firstMs < FAILING_MS) return undefined
-    const awaitsRetry = messages > dead && own.stats().deferredCount > 0
-    return nowMs - lastMs < (awaitsRetry ? HISTORY_MS : RECENT_MS)
-      ? { reason, count: messages, sinceMs: firstMs }
-      : undefined
+    this.#update(own, more, nowMs)
+    const streak = this.#current(topic, own, nowMs)
+    if (streak === undefined || streak.lastMs - streak.firstMs < FAILING_MS) return undefined
+    return { reason: streak.reason, count: streak.messages, sinceMs: streak.firstMs }
   }
 
-  /** As of the last sample. */
-  mostlyFailing(own: Channel): Stall | undefined {
+  /** Failures that are no error as of the last sample, because they were brief or among successes. */
+  mostlyFailing(topic: Topic, own: Channel, nowMs: number): Stall | undefined {
+    const streak = this.#current(topic, own, nowMs)
+    // A rate or a long backoff can put the next failure far off.
+    if (streak !== undefined && nowMs - streak.firstMs >= FAILING_MS)
+      return { reason: 'mostly_failing', count: streak.messages, sinceMs: streak.firstMs }
     return this.#shares.get(own)?.stall
   }
 
-  #update(own: Channel, more: Counters, nowMs: number): Streak | undefined {
+  #current(topic: Topic, own: Channel, nowMs: number): Streak | undefined {
+    const streak = this.#streaks.get(own)
+    if (streak === undefined || streak.messages < MIN_MESSAGES) return undefined
+    const isHeld = topic.own.gate.whyNotDelivering(own.own) === 'timed pause'
+    if (isHeld || own.isPaused || topic.isPaused) return undefined
+    const { deferredCount, depth } = own.stats()
+    const isWaiting = deferredCount > 0 || (depth > 0 && own.settings.rate !== 0)
+    const awaitsRetry = streak.messages > streak.dead && isWaiting
+    return nowMs - streak.lastMs < (awaitsRetry ? HISTORY_MS : RECENT_MS) ? streak : undefined
+  }
+
+  #update(own: Channel, more: Counters, nowMs: number): void {
     const countsRequeues = own.settings.countRequeues
     // With `count_requeues=no`, the operator says that the requeues so far were no failures.
     if (!countsRequeues && this.#streaks.get(own)?.countsRequeues === true)
@@ -70,9 +81,9 @@ export class FailureStreaks {
     // A client that gives up on a message finishes it too.
     if (more.finished > more.givenUp) {
       this.#streaks.delete(own)
-      return undefined
+      return
     }
-    if (more.failures === 0) return this.#streaks.get(own)
+    if (more.failures === 0) return
     const streak = this.#streaks.get(own) ?? {
       messages: 0,
       dead: 0,
@@ -86,7 +97,6 @@ export class FailureStreaks {
     streak.lastMs = nowMs
     streak.reason = reasonOf(more)
     this.#streaks.set(own, streak)
-    return streak
   }
 
   #increase(topic: Topic, own: Channel): Counters {

@@ -5,12 +5,10 @@ import type { ChannelName } from '@tsq/protocol'
 import { BacklogWatch, MIN_STALL_MS, type Stall } from './backlog-watch.ts'
 import { FailureStreaks } from './failure-streak.ts'
 
+const FAILURES = ['failing', 'unanswered', 'disconnecting', 'retrying'] as const
 /** What a backlog shows of a channel whose messages all fail. */
 const SYMPTOMS_OF_FAILURE = new Set<StallReason>([
-  'failing',
-  'unanswered',
-  'disconnecting',
-  'retrying',
+  ...FAILURES,
   'busy',
   'busy_key',
   'falling_behind',
@@ -35,6 +33,7 @@ export class Stalls {
         channel,
         reason,
         ...(cause && { cause }),
+        ...((stall.isKeyFailing === true || other?.key_failing === true) && { key_failing: true }),
         count: count + (other?.count ?? 0),
         stalled_ms: ms,
       })
@@ -60,7 +59,8 @@ export class Stalls {
     for (const channel of topic.channels.values()) {
       const streak = this.#streaks.sample(topic, channel, nowMs)
       if (streak === undefined) {
-        add(channel.name, this.#streaks.mostlyFailing(channel))
+        const isExplained = FAILURES.some((reason) => found.has(`${channel.name} ${reason}`))
+        if (!isExplained) add(channel.name, this.#streaks.mostlyFailing(topic, channel, nowMs))
         continue
       }
       for (const reason of SYMPTOMS_OF_FAILURE) found.delete(`${channel.name} ${reason}`)

@@ -1,4 +1,4 @@
-import { statfs } from 'node:fs'
+import { access, constants, statfs } from 'node:fs'
 
 import type { Broker } from '@tsq/broker'
 
@@ -19,6 +19,8 @@ const MOVED_ADVICE =
 export class DiskSpace {
   #space: VolumeSpace | undefined
   #freeInodes: number | undefined
+  #isReadOnly = false
+  #isTestingAccess = false
   readonly #folder: string
   readonly #trend = new DiskTrend()
   #readAtMs = Number.NEGATIVE_INFINITY
@@ -70,6 +72,11 @@ export class DiskSpace {
     return this.#freeInodes
   }
 
+  /** An idle node has no write that would find this out. */
+  get isReadOnly(): boolean {
+    return this.#isReadOnly
+  }
+
   /** The age of these values. */
   get ageMs(): number | undefined {
     return this.#space && Math.round(performance.now() - this.#readAtMs)
@@ -97,7 +104,17 @@ export class DiskSpace {
       const isLimited = error === null && stats.files > 0 && Number.isSafeInteger(stats.ffree)
       this.#freeInodes = isLimited ? stats.ffree : undefined
       if (this.#space !== undefined) this.#trend.add(this.#readAtMs, this.#space.freeBytes)
+      this.#testAccess()
       this.#afterRead?.()
+    })
+  }
+
+  #testAccess(): void {
+    if (this.#isTestingAccess) return
+    this.#isTestingAccess = true
+    access(this.#folder, constants.W_OK, (error) => {
+      this.#isTestingAccess = false
+      this.#isReadOnly = error?.code === 'EROFS'
     })
   }
 }

@@ -269,9 +269,6 @@ function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): No
   const fullInMs = disk.fullInMs(broker.reserve.bytes)
   const denials = flow?.refusals.denials
   const refused = flow?.refusals.connections ?? []
-  const logged = source.warnings?.lines.map(({ text, ...line }) =>
-    includeLogTexts === true ? { ...line, text } : line,
-  )
   const { lostMessages } = broker.logContext.metrics
   const { lostLines, problem } = logLosses()
   const stalledMs = Math.round(broker.logContext.openFiles.stalledMs)
@@ -286,6 +283,10 @@ function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): No
   const truncated = parts
     .flatMap(({ log }) => (isAnswering ? log.findRemovedFiles() : []).concat(log.truncatedFiles))
     .slice(0, MAX_UNREADABLE)
+  // Read last, since looking for removed files may log.
+  const logged = source.warnings?.lines.map(({ text, ...line }) =>
+    includeLogTexts === true ? { ...line, text } : line,
+  )
   const staging = unfinishedRestore?.()
   return {
     memory_bytes: processStats().residentBytes,
@@ -298,6 +299,7 @@ function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): No
     disk_full: isFull(broker.failure()),
     ...(errorCode !== '' && { disk_error_code: errorCode }),
     ...(freeInodes !== undefined && { disk_free_inodes: freeInodes }),
+    ...(disk.isReadOnly && { disk_read_only: true }),
     ...(ageMs !== undefined && { disk_age_ms: ageMs }),
     ...(fullInMs !== undefined && { disk_full_in_ms: fullInMs }),
     ...(isAuthUnavailable === true && { auth_unavailable: true }),

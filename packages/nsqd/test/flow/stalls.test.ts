@@ -115,7 +115,7 @@ test('a consumer that backs off is a notice, unless it never resumes', () => {
 
 for (const [attempts, expected] of [
   [0, /^error DELIVERY_STALLED .*key is blocked.*$/],
-  [500, /^notice DELIVERY_STALLED .*same key.*$/],
+  [500, /^notice DELIVERY_STALLED .*same key.*keeps failing.*$/],
 ] as const) {
   test(`a failing key is found while others move, with max_attempts=${attempts}`, () => {
     const { broker, pass, status } = monitored({ order_by: 'json:/k', max_attempts: attempts })
@@ -353,4 +353,22 @@ test('a few successes do not hide that most deliveries fail', () => {
   assert.match(status(), /^notice DELIVERY_STALLED .*most of its deliveries fail/m)
   pass(120, work(1))
   assert.doesNotMatch(status(), /DELIVERY_STALLED/)
+})
+
+for (const settings of [{ rate: '10/h' }, { retry: '10m..1h' }]) {
+  test(`a burst of failures is reported while ${Object.keys(settings)[0]} delays the next`, () => {
+    const { broker, pass, status } = monitored(settings)
+    const consumer = broker.consume()
+    broker.mpub(Array.from({ length: 20 }, () => 'm'))
+    pass(90, () => consumer.take().forEach((one) => consumer.requeue(one, 0)))
+    assert.match(status(), /^notice DELIVERY_STALLED .*deliveries fail/m)
+  })
+}
+
+test('one timeout is no lasting error for a channel that waits for its quota', () => {
+  const { broker, pass, status } = monitored({ rate: '1/h' })
+  broker.consume('c', { msgTimeoutMs: 20_000 })
+  broker.pub('1', '2')
+  pass(90)
+  assert.match(status(), /^notice DELIVERY_STALLED .*its rate.*$/)
 })

@@ -241,6 +241,31 @@ const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegEx
     /: no \(a disk/,
     /^1 error/,
   ],
+  [
+    'a disk is read-only',
+    withStats({ node: { disk_read_only: true } }),
+    /: no \(a disk/,
+    /^1 error/,
+  ],
+  [
+    'input keeps being ignored',
+    withStats({ node: { logged: [{ level: 'warn', about: 'input', count: 2 }] } }),
+    /: yes$/,
+    /ongoing: PROBLEM_LOGGED/,
+  ],
+  [
+    'dead letters keep being dropped',
+    withStats({
+      flow: [
+        {
+          topic_name: 't.c.dead',
+          discards: [{ channel: 'kept', reason: 'dropped', ...run(80_000, 1_000) }],
+        },
+      ],
+    }),
+    /: yes$/,
+    /ongoing: MESSAGES_DISCARDED$/,
+  ],
 ]
 
 for (const [name, staged, stop, verdict] of CASES) {

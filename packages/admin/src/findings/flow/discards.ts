@@ -21,13 +21,15 @@ const RECENT_LOSS_MS = 3_600_000
 
 export function discardFindings(nodes: readonly NodeReport[]): TopicFinding[] {
   const groups = groupBy(
-    observed(nodes, (flow) => flow.discards).filter((one) => !isDeadLetterDrop(one)),
+    observed(nodes, (flow) => flow.discards).filter(
+      (one) => !isDeadLetterDrop(one) || keepsRecurring(one),
+    ),
     ({ topic, channel, reason }) => `${topic} ${channel} ${reason}`,
   )
   return Array.from(groups.values(), (group) => ({ ...findingOf(group), topic: group[0]!.topic }))
 }
 
-/** An operator, `max_dead` or the letters' own limits have asked for that. */
+/** An operator, `max_dead` or the letters' own limits have asked for that. It matters only if it goes on. */
 function isDeadLetterDrop({ topic, channel, reason }: Observed<DiscardSnapshot>): boolean {
   return reason === 'dropped' && channel === 'kept' && topic.endsWith('.dead')
 }

@@ -19,6 +19,8 @@ import { lastAgeOf, totalOf } from './observed.ts'
 
 /** A serious line is a warning for this long, and then a notice. */
 const RECENT_MS = 300_000
+/** Ignored input is logged once a minute for as long as it arrives. */
+const REPEATED_MS = 90_000
 
 interface Subject {
   /**
@@ -133,6 +135,12 @@ function isSerious(line: DaemonLine): boolean {
   return subject.isSerious === true && line.before_restart !== true
 }
 
+function isOngoing(line: DaemonLine): boolean {
+  if (line.lasting === true) return line.level !== 'warn'
+  const isRepeated = line.count > 1 && line.last_age_ms < REPEATED_MS
+  return line.about === 'input' && isRepeated && line.before_restart !== true
+}
+
 /** @param group has the latest line first. */
 function findingOf(group: readonly DaemonLine[]): Finding {
   const last = group[0]!
@@ -144,7 +152,7 @@ function findingOf(group: readonly DaemonLine[]): Finding {
   return finding('PROBLEM_LOGGED', {
     level: isSerious(last) ? 'warning' : 'notice',
     cause: `${daemons} logged ${count}${restart}, the last ${waitText(lastAgeOf(group))} ago${lasting}${text}`,
-    isOngoing: last.level !== 'warn' && group.some((one) => one.lasting === true),
+    isOngoing: group.some(isOngoing),
     advice: last.text === undefined ? 'withheld' : 'read',
   })
 }

@@ -198,18 +198,19 @@ function findingOf(group: readonly Stall[], maxUnconsumedMs: number | undefined)
     return finding('ORDER_BOTTLENECK', { cause, advice: 'one_per_key', ...facts })
   }
   if (reason === 'mostly_failing') {
-    const cause = `${nameOf(first)} has had most of its deliveries fail ${where}: ${totalOf(group, 'attempt')} in a minute ended in a requeue, a timeout or a disconnect`
+    const cause = `${nameOf(first)} has had most of its deliveries fail ${where}: ${totalOf(group, 'recent attempt')} ended in a requeue, a timeout or a disconnect`
     return finding('DELIVERY_STALLED', { cause, advice: 'failing', isOngoing: true, ...facts })
   }
   const kind = kindOf(first)
   const source = first.set_by === undefined ? '' : `, as set by ${sourceText(first.set_by)}`
   const failures = `${nameOf(first)} has had no success ${where}, and ${messages} failed or waiting`
+  const isKeyFailing = reason === 'busy_key' && group.some((one) => one.key_failing === true)
   const isBackoff = reason === 'not_ready' && first.backs_off === true
   return finding('DELIVERY_STALLED', {
     level: ms >= (kind.errorAfterMs ?? Infinity) ? 'error' : 'notice',
-    cause: `${kind.isFailure === true ? failures : backlog}: ${kind.why}${source}`,
+    cause: `${kind.isFailure === true ? failures : backlog}: ${kind.why}${source}${isKeyFailing ? ', and keeps failing' : ''}`,
     // It would be wrong to call it healthy while it is on its way to an error.
-    isOngoing: kind.errorAfterMs !== undefined,
+    isOngoing: kind.errorAfterMs !== undefined || isKeyFailing || reason === 'retrying',
     advice: diskCauseOf(group) ?? (isBackoff ? 'backoff' : kind.advice),
     ...facts,
   })

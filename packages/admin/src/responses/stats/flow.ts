@@ -94,6 +94,7 @@ const STALL = object(
       `What a \`handover\` waits for: one of ${HANDOVER_CAUSES.map((one) => `\`${one}\``).join(', ')}.`,
     ),
     set_by: setBy,
+    key_failing: boolean('True if the message that holds up its key has failed more than once.'),
     backs_off: boolean(
       'True if, in the last 150 s, the consumers have requeued a message and then had RDY 0.',
     ),

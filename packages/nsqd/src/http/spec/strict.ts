@@ -4,6 +4,7 @@ import {
   HttpError,
   type HttpRequest,
   isSelectorName,
+  nearest,
   type Route,
   type RouteInput,
 } from '@tsq/daemon'
@@ -49,7 +50,7 @@ function checkParameters(
   const matters = (name: string, value: string): boolean => {
     // `_` is the usual cache buster.
     if (refuses === 'all') return name !== '_'
-    if (/^dry.?run$/i.test(name)) return true
+    if (/^dry/i.test(name) || nearest(name, ['dry_run']) !== undefined) return true
     return refuses === 'selectors' && value !== '' && isSelectorName(name)
   }
   const query = new URLSearchParams(/\?(.*)/.exec(request.url)?.[1])

@@ -167,6 +167,8 @@ void test('a selector or a dry run is honoured or refused, never ignored', async
     [`/topic/delete?${mail}`, 'UNSUPPORTED_ARG'],
     [`/topic/empty?${mail}`, 'UNSUPPORTED_ARG'],
     [`/channel/empty?${mail}&limit=1`, 'UNSUPPORTED_ARG'],
+    [`/channel/empty?${mail}&dry=1`, 'UNSUPPORTED_ARG'],
+    [`/channel/empty?${mail}&dy_run=true`, 'UNSUPPORTED_ARG'],
     [`/channel/delete?${mail}&dry-run=true`, 'UNSUPPORTED_ARG'],
     [`/channel/pause?${mail}&dry_run=true`, 'UNSUPPORTED_ARG'],
     [`/message/cancel?${mail}&id=${id}`, 'UNSUPPORTED_ARG'],
