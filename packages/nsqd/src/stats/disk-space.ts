@@ -1,4 +1,5 @@
-import { access, constants, statfs } from 'node:fs'
+import { close, open, statfs } from 'node:fs'
+import path from 'node:path'
 
 import type { Broker } from '@tsq/broker'
 
@@ -41,6 +42,7 @@ export class DiskSpace {
    */
   watch(volume: PinnedVolume, { logContext, logger }: Pick<Broker, 'logContext' | 'logger'>): void {
     this.#afterRead = (): void => {
+      this.#testAccess()
       const error = volume.findMove()
       if (error !== undefined && logContext.disk.markUnusable(error))
         logger.error(`DISK: refusing publishes - ${error.message}. ${MOVED_ADVICE}`, {
@@ -104,17 +106,19 @@ export class DiskSpace {
       const isLimited = error === null && stats.files > 0 && Number.isSafeInteger(stats.ffree)
       this.#freeInodes = isLimited ? stats.ffree : undefined
       if (this.#space !== undefined) this.#trend.add(this.#readAtMs, this.#space.freeBytes)
-      this.#testAccess()
       this.#afterRead?.()
     })
   }
 
+  /** Opens a file without writing to it. After an error ext4 refuses that, although `access` still passes. */
   #testAccess(): void {
     if (this.#isTestingAccess) return
     this.#isTestingAccess = true
-    access(this.#folder, constants.W_OK, (error) => {
-      this.#isTestingAccess = false
+    const done = (): void => void (this.#isTestingAccess = false)
+    open(path.join(this.#folder, 'topics', '.running'), 'r+', (error, descriptor) => {
       this.#isReadOnly = error?.code === 'EROFS'
+      if (error === null) close(descriptor, done)
+      else done()
     })
   }
 }

@@ -157,7 +157,7 @@ const NODE = object(
       'Up to ten checkpoints and other files whose last write failed, each with its `topic`, `what` it is, the `error` and its `code`.',
       MAX_ITEMS,
     ),
-    disk_read_only: boolean('True if the volume of the data path is mounted read-only.'),
+    disk_read_only: boolean('True if the volume of the data path has become read-only.'),
     truncated_segments: list(
       text(),
       'Up to ten segments that another program has truncated or removed while nsqd was running.',
