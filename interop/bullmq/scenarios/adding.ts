@@ -300,7 +300,7 @@ export const ADDING: readonly Scenario[] = [
   },
   {
     row: '`changeDelay`, `changePriority`, `updateData`',
-    says: 'To change a dead job, add it with `replace: true`',
+    says: 'To change a dead job, add it with `replace: true` and `drop` the old one',
     options: { attempts: 1 },
     async play(side) {
       await side.add('bad')
@@ -311,11 +311,19 @@ export const ADDING: readonly Scenario[] = [
           await (await job('bad')).updateData('fixed')
           await (await job('bad')).retry()
         },
-        tsq: ({ queue }) => queue.add('fixed', { id: 'bad', replace: true }),
+        tsq: async ({ queue }) => {
+          await queue.add('fixed', { id: 'bad', replace: true })
+          await queue.drop('bad')
+        },
       })
-      return side.settle()
+      const runs = await side.settle()
+      const dead = await side.call({
+        bullmq: async ({ queue }) => (await queue.getJobCounts()).failed,
+        tsq: async ({ queue }) => (await queue.counts()).dead,
+      })
+      return [runs, dead]
     },
-    both: ['bad', 'fixed'],
+    both: [['bad', 'fixed'], 0],
   },
   {
     row: '`upsertJobScheduler`',

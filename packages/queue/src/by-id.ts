@@ -52,10 +52,11 @@ export async function find(
 export async function locate(
   admin: Admin,
   topic: string,
-  { channel, maxMessageBytes }: QueueConnector,
+  connector: QueueConnector,
   id: string,
 ): Promise<Located | undefined> {
-  const found = await byEitherId(id, (target) =>
+  const { channel, maxMessageBytes } = connector
+  const found = await byEitherId(connector, id, (target) =>
     admin.findMessage(topic, target, { channel, maxBytes: maxMessageBytes }),
   )
   if (found === undefined) return undefined
@@ -151,11 +152,21 @@ export function isMessageId(id: string): boolean {
  * schedule or another client may have no id of its own, and then goes by nsqd's.
  */
 export async function byEitherId<T>(
+  connector: QueueConnector,
   id: string,
   send: (target: string | PublishId) => Promise<T>,
 ): Promise<T | undefined> {
-  const result = await send({ publishId: id }).catch(unlessNotFound)
-  return result ?? (isMessageId(id) ? send(id).catch(unlessNotFound) : undefined)
+  let notFound: AdminResult | undefined
+  for (const target of [{ publishId: id }, ...(isMessageId(id) ? [id] : [])]) {
+    try {
+      return await send(target)
+    } catch (error) {
+      if (!(error instanceof AdminError) || error.code !== 'MESSAGE_NOT_FOUND') throw error
+      notFound = error.result
+    }
+  }
+  if (notFound !== undefined) connector.checkDeparted(notFound)
+  return undefined
 }
 
 export async function cancelJob(
@@ -170,7 +181,7 @@ export async function cancelJob(
     if (result?.failed.some(mayHaveArrived)) doubtful.push(result)
   }
   const outcome = await connector.request(async (admin): Promise<CancelResult> => {
-    const result = await byEitherId(id, async (target) => {
+    const result = await byEitherId(connector, id, async (target) => {
       // Cancelling by nsqd's id needs the permission `manage`, which a queue usually lacks. So that
       // is tried only for a message that exists.
       if (typeof target === 'string') await admin.findMessage(topic, target, { channel })
@@ -234,9 +245,4 @@ export function dataOf(text: string | undefined): unknown {
   } catch {
     return undefined
   }
-}
-
-function unlessNotFound(error: unknown): undefined {
-  if (error instanceof AdminError && error.code === 'MESSAGE_NOT_FOUND') return undefined
-  throw error
 }

@@ -111,6 +111,8 @@ export class QueueConnector {
   /** nsqd's response to the last declaration that it accepted. */
   #declared: TotalResult<Declared> | undefined
   #clients: Clients | undefined
+  /** The stopped node of the last warning. */
+  #departedNode: string | undefined
   /** Why the last attempt to declare the queue has failed. */
   #problem: Error | undefined
   #attempt: Promise<unknown> = Promise.resolve()
@@ -211,6 +213,23 @@ export class QueueConnector {
         if (!(await this.#pause(pauseMs))) throw isUnsettled ? this.closedError() : error
       }
     }
+  }
+
+  /**
+   * For use within a request. A node that has just stopped is probably restarting, so the request is
+   * repeated for half of `timeoutMs`. After that it may be gone for good, which must not fail
+   * every call, and the result comes with a warning.
+   *
+   * @throws {Unsettled}
+   */
+  checkDeparted<R extends AdminResult>(result: R): R {
+    const { departed } = result
+    if (departed !== undefined) {
+      if (departed.ageMs < this.#timeoutMs / 2) throw new Unsettled(departed.warning)
+      if (departed.node !== this.#departedNode) this.#events.onWarning(departed.warning)
+    }
+    this.#departedNode = departed?.node
+    return result
   }
 
   /**

@@ -10,7 +10,7 @@ const MAX_CORRECTED_HOLD_MS = 3_650 * 86_400_000
 
 export async function countJobs(connector: QueueConnector, topic: string): Promise<JobCounts> {
   const { waiting, deferred, inFlight, dead, finished } = await connector.request(async (admin) =>
-    complete(await admin.countMessages(topic, connector.channel)),
+    connector.checkDeparted(complete(await admin.countMessages(topic, connector.channel))),
   )
   return {
     waiting,
@@ -26,7 +26,7 @@ export async function recordsSince(
   topic: string,
 ): Promise<Date | undefined> {
   const counts = await connector.request(async (admin) =>
-    complete(await admin.countMessages(topic, connector.channel)),
+    connector.checkDeparted(complete(await admin.countMessages(topic, connector.channel))),
   )
   return counts.recordsSince === undefined ? undefined : new Date(counts.recordsSince)
 }
@@ -42,7 +42,7 @@ export async function setPaused(
 ): Promise<void> {
   const method = paused ? 'pauseChannel' : 'unpauseChannel'
   await connector.request(async (admin): Promise<AdminResult> =>
-    complete(await admin[method](topic, connector.channel)),
+    connector.checkDeparted(complete(await admin[method](topic, connector.channel))),
   )
 }
 

@@ -53,8 +53,9 @@ export async function listJobs(
     const page = await admin.listMessages(topic, connector.channel, query)
     if (page.nodes.length === 0) throw failureOf(page)
     const failures = page.failed.map(({ node, message }) => `${node}: ${message}`)
-    const warnings = page.complete ? whereWarnings(options.where) : [...page.warnings, ...failures]
-    return { jobs: page.messages.map(jobOf), next: page.next, complete: page.complete, warnings }
+    const complete = page.complete && page.departed === undefined
+    const warnings = complete ? whereWarnings(options.where) : [...page.warnings, ...failures]
+    return { jobs: page.messages.map(jobOf), next: page.next, complete, warnings }
   })
 }
 
@@ -89,7 +90,9 @@ export function promoteJob(
 ): Promise<'promoted' | OtherState<'delayed'>> {
   const { channel } = connector
   return act(connector, topic, id, 'delayed', async (admin) => {
-    const result = await byEitherId(id, (target) => admin.promote(topic, target, { channel }))
+    const result = await byEitherId(connector, id, (target) =>
+      admin.promote(topic, target, { channel }),
+    )
     if (result?.promoted.includes(channel) === true) return 'promoted'
     if (result?.ok === false) throw failureOf(result)
     return undefined

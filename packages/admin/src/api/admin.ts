@@ -374,7 +374,9 @@ export class Admin implements Disposable {
    * partition has no leader or moves.
    */
   countMessages(topic: string, channel: string): Promise<AdminResult & MessageCounts> {
-    return this.#run({ topic, channel }, [], (op) => countMessages(op, topic, channel))
+    return this.#runOnAll('lists', { topic, channel }, [], (op) =>
+      countMessages(op, topic, channel),
+    )
   }
 
   /** Ends the delay of a deferred message or a retry, in `channel` or else in every channel. */

@@ -11,6 +11,7 @@ import type { AdminResult } from './types.ts'
 
 /** How many nodes one warning names. */
 const MAX_NAMED = 10
+const NO_RESULT: AdminResult = { ok: true, nodes: [], failed: [], absent: [], warnings: [] }
 
 /** What to do when such a node is back. */
 export const REPAIRS = {
@@ -38,13 +39,18 @@ export async function namingDeparted<R extends AdminResult>(
 ): Promise<R> {
   const result = await work().catch(async (error: unknown) => {
     if (!(error instanceof AdminError) || !error.code.endsWith('_NOT_FOUND')) throw error
-    const warning = await warningOf(operation, repair)
-    if (warning === undefined) throw error
-    throw new AdminError(error.code, `${error.message}; ${warning}`, error.result)
+    const departed = await departedOf(operation, repair)
+    if (departed === undefined) throw error
+    const message = `${error.message}; ${departed.warning}`
+    throw new AdminError(error.code, message, { ...(error.result ?? NO_RESULT), departed })
   })
   if (isSettled(result)) return result
-  const warning = await warningOf(operation, repair, result)
-  return warning === undefined ? result : { ...result, warnings: [...result.warnings, warning] }
+  return withDeparted(result, await departedOf(operation, repair, result))
+}
+
+function withDeparted<R extends AdminResult>(result: R, departed: AdminResult['departed']): R {
+  if (departed === undefined) return result
+  return { ...result, departed, warnings: [...result.warnings, departed.warning] }
 }
 
 /** The warning for a request that was made without Admin, in a cluster without replication. */
@@ -52,15 +58,15 @@ export async function departedWarnings(
   transport: Transport,
   repair: keyof typeof REPAIRS,
 ): Promise<string[]> {
-  const warning = await warningOf(new Operation(transport, true), REPAIRS[repair])
-  return warning === undefined ? [] : [warning]
+  const departed = await departedOf(new Operation(transport, true), REPAIRS[repair])
+  return departed === undefined ? [] : [departed.warning]
 }
 
-async function warningOf(
+async function departedOf(
   { transport, isWholeCluster, hasReplication, failed }: Operation,
   repair: string,
   result?: AdminResult,
-): Promise<string | undefined> {
+): Promise<AdminResult['departed']> {
   if (!isWholeCluster || hasReplication) return undefined
   const known = new Set([...failed, ...(result?.nodes ?? [])].map(({ node }) => node))
   const lookupds = transport.lookupds.filter((one) => !failed.some(({ node }) => node === one))
@@ -78,10 +84,11 @@ async function warningOf(
   }
   if (ages.size === 0) return undefined
   const sorted = [...ages].toSorted(([, a], [, b]) => a - b)
-  const [newest] = sorted[0]!
+  const [newest, ageMs] = sorted[0]!
   const names = sorted.slice(0, MAX_NAMED).map(([node, ms]) => `${node} (left ${roughly(ms)} ago)`)
   const more = ages.size > MAX_NAMED ? ` and ${ages.size - MAX_NAMED} more` : ''
-  return `not reached: ${names.join(', ')}${more}; if such a node returns, ${repair}; if it is gone for good, run "tsq forget ${newest}"`
+  const warning = `not reached: ${names.join(', ')}${more}; if such a node returns, ${repair}; if it is gone for good, run "tsq forget ${newest}"`
+  return { node: newest, ageMs, warning }
 }
 
 function roughly(ms: number): string {

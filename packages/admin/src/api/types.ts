@@ -80,6 +80,14 @@ export interface AdminResult<T = object> {
   /** The nsqds that have the topic but not the channel or message, so there was nothing to do. */
   readonly absent: readonly NodeFailure[]
   readonly warnings: readonly string[]
+  /** Present if the result may depend on nodes without replication that have left discovery. */
+  readonly departed?: {
+    /** The one that has left last, and how long ago. */
+    readonly node: string
+    readonly ageMs: number
+    /** Names them all. It is also among the warnings, or in the error's message. */
+    readonly warning: string
+  }
 }
 
 /** A result with the fields of `T` both per node and combined over all nodes. */

@@ -185,7 +185,8 @@ test('a dead job that is dropped or evicted has a record, unless its id was used
   assert.deepEqual([await queue.drop('c'), await queue.drop('c')], ['dropped', 'not_found'])
   assert.deepEqual(await finishedIn(queue), ['dropped 3', 'dropped 2', 'finished "good"'])
   for (const id of ['b', 'c']) {
-    const { state, attempts, error } = (await queue.find(id))!
+    const { state, attempts, error, started } = (await queue.find(id))!
+    assert.ok(started instanceof Date)
     assert.deepEqual([state, attempts, error], ['dropped', 1, 'Error: 550'])
   }
   assert.deepEqual(await queue.recordsSince(), (await queue.find('a'))!.finished)

@@ -96,8 +96,6 @@ export function encodeRecord(frame: FoundFrame, details: EndDetails): Buffer {
 /** Builds the record of a dead letter that was dropped, from what the letter says of its message. */
 export function encodeDroppedRecord({ bytes, start, hasHeaders }: FoundFrame): Buffer {
   const failure = failureHeadersOf(bytes, start, hasHeaders).set('as', 'dropped')
-  // The record's time is that of the drop, so a start would suggest that the job ran until then.
-  failure.delete('started')
   const added = [...failure]
     .filter(([name]) => NAMES.includes(name))
     .map(([name, text]) => [PREFIX + name, text.slice(0, MAX_ERROR_LENGTH)] as const)

@@ -47,6 +47,10 @@ async function count(
     dead: counts.dead,
     complete: counts.ok && departed.length === 0,
     // Not every node has the topic.
-    message: messageOf({ ...counts, warnings: [...counts.warnings, ...departed], absent: [] }),
+    message: messageOf({
+      ...counts,
+      warnings: [...counts.warnings, ...(counts.departed ? [] : departed)],
+      absent: [],
+    }),
   }
 }
