@@ -98,10 +98,12 @@ export function reportOf(
     unreachable.filter((one) => one.kind === kind).map(({ node }) => node)
   const ok = findings.every(({ level }) => level !== 'error' && level !== 'warning')
   const nats = natsStatus(nodes)
-  const silent = [
-    ...new Set([...unreachable.map(({ node }) => node), ...absent, ...(cluster?.departed ?? [])]),
-  ]
-  const missing = [...silent, ...(nats?.unavailableServers ?? [])]
+  const silent = [...new Set([...unreachable.map(({ node }) => node), ...absent])]
+  const departed = cluster?.departed ?? []
+  // In a replicated cluster, a node that still has a replica stream is among the silent ones. The
+  // others depend on no further node, so one that was replaced must not hold up their restarts.
+  const awaited = nats === null ? [...silent, ...departed] : silent
+  const missing = [...silent, ...departed, ...(nats?.unavailableServers ?? [])]
   const unchecked = [...new Set(findings.flatMap((one) => one.unchecked ?? []))]
   // A node has no finding while it is starting, but is not known to work either.
   const starting = nodes.filter(({ replication }) => replication?.state === 'connecting')
@@ -117,7 +119,7 @@ export function reportOf(
     missing,
     unchecked,
     ongoing: [...new Set(ongoing)],
-    okToStop: okToStopOf(nodes, silent, findings, lookupds.length),
+    okToStop: okToStopOf(nodes, awaited, findings, lookupds.length),
     daemons,
     lookupds: lookupds.map((address) => ({
       address,

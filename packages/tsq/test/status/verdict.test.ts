@@ -130,9 +130,13 @@ const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegEx
     /^no errors.*missing: d:4151$/,
   ],
   [
-    'a node has left',
-    { ...onOne({}), departed: ['d:4151'] },
-    /: no \(no answer from d:4151\)/,
+    'a node without a replica stream has left',
+    {
+      ...onOne({}),
+      departed: ['d:4151'],
+      findings: [finding('NODE_LEFT', { cause: 'left', advice: 'start', node: 'd:4151' })],
+    },
+    /: yes \(a node has already left\)/,
     /^no errors.*missing: d:4151$/,
   ],
   [
