@@ -31,7 +31,8 @@ export function retryAfterMsOf(delay: Duration | Date, nowMs: number): number {
   const text = typeof delay === 'string' ? delay.trim() : ''
   if (HTTP_DATE.test(text)) return delayMsOf(new Date(text), nowMs)
   if (ASCTIME_DATE.test(text)) return delayMsOf(new Date(`${text} GMT`), nowMs)
-  if (!/^\d+$/.test(text)) return delayMsOf(delay, nowMs)
+  // Some providers send fractions, although HTTP allows none.
+  if (!/^\d+(?:\.\d+)?$/.test(text)) return delayMsOf(delay, nowMs)
   const seconds = Number(text)
   if (isTimestamp(seconds, nowMs)) refuseTimestamp(text, 'ms')
   if (isTimestamp(seconds * 1_000, nowMs)) refuseTimestamp(text, 'seconds * 1000')

@@ -64,6 +64,13 @@ test('a handler passes Retry-After on as it is, and a timestamp holds nothing', 
   assert.equal(runs, 1)
   await broker.advance(2_000)
   assert.equal(runs, 3)
+
+  await queue.hold('60.5')
+  await queue.add(3)
+  await broker.advance(30_000)
+  assert.equal(runs, 3)
+  await broker.advance(32_000)
+  assert.equal(runs, 4)
 })
 
 test('each name has its own schema, which gives its types', async (t) => {
