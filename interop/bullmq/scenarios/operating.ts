@@ -342,7 +342,11 @@ export const OPERATING: readonly Scenario[] = [
               connection,
               defaultJobOptions: { attempts: version },
             })
-            await queue.add('job', `bad ${version}`).finally(() => queue.close())
+            try {
+              await queue.add('job', `bad ${version}`)
+            } finally {
+              await queue.close()
+            }
           },
           tsq: async ({ broker }) => {
             await using queue = new Queue('jobs', {

@@ -72,11 +72,15 @@ export const WITH_PROCESSES: readonly Scenario[] = [
     async play(side) {
       return side.call({
         bullmq: ({ library, connection, queue: { name } }) =>
-          logIn((password) => {
+          logIn(async (password) => {
             const queue = new library.Queue(name, {
               connection: { ...connection, password, retryStrategy: () => null },
             }).on('error', () => {})
-            return queue.add('job', 'a').finally(() => queue.close())
+            try {
+              return await queue.add('job', 'a')
+            } finally {
+              await queue.close()
+            }
           }),
         tsq: async () => {
           using folder = new TempFolder('users')

@@ -391,7 +391,11 @@ export const PROCESSING: readonly Scenario[] = [
           }
           const telemetry = { tracer: { startSpan }, contextManager }
           const queue = new library.Queue(name, { connection, telemetry })
-          await queue.add('job', 'a').finally(() => queue.close())
+          try {
+            await queue.add('job', 'a')
+          } finally {
+            await queue.close()
+          }
           await side.work({ bullmqOptions: { telemetry } })
         },
         tsq: async ({ broker }) => {

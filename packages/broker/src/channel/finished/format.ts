@@ -99,8 +99,7 @@ export function encodeDroppedRecord({ bytes, start, hasHeaders }: FoundFrame): B
   const added = [...failure]
     .filter(([name]) => NAMES.includes(name))
     .map(([name, text]) => [PREFIX + name, text.slice(0, MAX_ERROR_LENGTH)] as const)
-  const isLeftOut = (name: string): boolean => isDeadLetterHeader(name) || isRecordHeader(name)
-  return changeHeaders(bytes, start, hasHeaders, isLeftOut, Object.fromEntries(added))
+  return changeHeaders(bytes, start, hasHeaders, isEndingHeader, Object.fromEntries(added))
 }
 
 /** The message's headers as JSON, without any that could be mistaken for those of the record. */
@@ -147,4 +146,8 @@ export function messageOfRecord({ bytes, start }: FoundFrame, needsId: boolean):
 
 function isRecordHeader(name: string): boolean {
   return name.startsWith(PREFIX)
+}
+
+function isEndingHeader(name: string): boolean {
+  return isDeadLetterHeader(name) || isRecordHeader(name)
 }
