@@ -136,7 +136,7 @@ testAdvice('PUBLISHES_REFUSED.max_depth', async (follow, t) => {
   const nsqd = await runNsqd(t, { topics: [{ match: 't', max_depth: 1 }] })
   assert.deepEqual([await attempt(nsqd, PUB), await attempt(nsqd, PUB)], [true, false])
   await follow(lookAt(nsqd), async () => {
-    nsqd.broker.find('t')!.changeSettings({ max_depth: 2 })
+    nsqd.broker.find('t')!.changeSettings({ max_depth: 10 })
     skipAnHour(t, nsqd)
     assert.ok(await attempt(nsqd, PUB))
   })

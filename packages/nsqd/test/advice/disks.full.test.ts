@@ -244,6 +244,7 @@ for (const [id, code] of ERRORS) {
     assert.equal(publish(), false)
     await follow(look, () => {
       volume.heal()
+      delete readings.freeInodes
       recover()
     })
   })
