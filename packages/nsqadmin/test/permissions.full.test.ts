@@ -191,6 +191,13 @@ void suite('logging in', () => {
     assert.equal((await admin.request('GET /api/topics', undefined, session)).status, 401)
   })
 
+  void test('repeating an old password does not block the new one', async (t) => {
+    const admin = await withUsers(t)
+    const send = (password: string) => admin.request('POST /api/login', { user: 'ann', password })
+    for (let i = 0; i < 60; i++) assert.equal((await send('old')).status, 401)
+    assert.equal((await send('correct horse')).status, 200)
+  })
+
   void test('a wrong password is refused, and repeated attempts are rate limited', async (t) => {
     const admin = await withUsers(t)
     for (let i = 0; i < 5; i++) {
@@ -270,13 +277,13 @@ void suite('login components', () => {
   void test('the login limit resets after five minutes', () => {
     let now = 0
     const limit = new LoginLimit(() => now)
-    for (let i = 0; i < 5; i++) limit.failed('1.2.3.4', 'ann')
+    for (let i = 0; i < 5; i++) limit.failed('1.2.3.4', 'ann', `guess ${i}`)
     assert.equal(limit.waitMs('1.2.3.4', 'ann'), 300_000)
     assert.equal(limit.waitMs('1.2.3.4', 'bob'), 0)
     assert.equal(limit.waitMs('5.6.7.8', 'ann'), 0, 'nobody is locked out from elsewhere')
     now = 300_000
     assert.equal(limit.waitMs('1.2.3.4', 'ann'), 0)
-    for (let i = 0; i < 60; i++) limit.failed('1.2.3.4', `name ${i}`)
+    for (let i = 0; i < 60; i++) limit.failed('1.2.3.4', `name ${i}`, 'guess')
     assert.ok(limit.waitMs('1.2.3.4', 'fresh name') > 0, 'one address, many names')
   })
 

@@ -104,6 +104,7 @@ export class Gatekeeper {
     if (this.#limit.waitMs(remoteAddress, name) > 0 || this.#loginsNow >= MAX_LOGINS_AT_A_TIME) {
       throw new HttpError(429, 'TOO_MANY_ATTEMPTS')
     }
+    if (this.#limit.hasFailed(remoteAddress, name, password)) throw new HttpError(401, 'BAD_LOGIN')
     // An unknown name takes as long as a known one.
     const known = this.#users.get(name)
     const [firstUser] = this.#users.values()
@@ -111,7 +112,7 @@ export class Gatekeeper {
     this.#loginsNow += 1
     const isRight = await isPassword(password, hash).finally(() => (this.#loginsNow -= 1))
     if (known === undefined || !isRight) {
-      this.#limit.failed(remoteAddress, name)
+      this.#limit.failed(remoteAddress, name, password)
       throw new HttpError(401, 'BAD_LOGIN')
     }
     this.#limit.succeeded(remoteAddress, name)

@@ -1,3 +1,5 @@
+import { createHmac, randomBytes } from 'node:crypto'
+
 import { LRUCache } from 'lru-cache'
 
 const WINDOW_MS = 5 * 60_000
@@ -11,11 +13,14 @@ interface Failures {
   readonly since: number
 }
 
-/** Slows down guessing of passwords. */
+/** Slows down guessing of passwords. Each wrong one counts once, so that a script with an old password blocks nobody. */
 export class LoginLimit {
   readonly #now: () => number
   /** Read with `peek`, so that the oldest window is evicted first. */
   readonly #failures = new LRUCache<string, Failures>({ max: MAX_KEPT })
+  readonly #digestKey = randomBytes(32)
+  /** Digests of the logins that have failed. Users change only at a restart. */
+  readonly #wrong = new LRUCache<string, true>({ max: MAX_KEPT })
 
   constructor(now: () => number) {
     this.#now = now
@@ -29,13 +34,23 @@ export class LoginLimit {
     )
   }
 
-  failed(address: string, user: string): void {
+  hasFailed(address: string, user: string, password: string): boolean {
+    return this.#wrong.get(this.#digestOf(address, user, password)) === true
+  }
+
+  failed(address: string, user: string, password: string): void {
+    if (this.hasFailed(address, user, password)) return
+    this.#wrong.set(this.#digestOf(address, user, password), true)
     this.#count(address)
     this.#count(`${address} ${user}`)
   }
 
   succeeded(address: string, user: string): void {
     this.#failures.delete(`${address} ${user}`)
+  }
+
+  #digestOf(...login: string[]): string {
+    return createHmac('sha256', this.#digestKey).update(JSON.stringify(login)).digest('base64')
   }
 
   #waitOf(key: string, limit: number): number {

@@ -11,6 +11,7 @@ import { AuthRateLimiter } from './rate-limiter.ts'
 
 /** The most recently used grants are kept. */
 const MAX_GRANTS = 1_000
+const MAX_REFUSED = 1_000
 
 interface CachedGrant {
   readonly grant: Grant
@@ -23,6 +24,8 @@ export class HttpAuth {
   readonly #rateLimiter: AuthRateLimiter
   /** Grants by secret and client. An expired one stays until it is used again. */
   readonly #grants = new LRUCache<string, CachedGrant>({ max: MAX_GRANTS })
+  /** The secrets whose last query failed, by the same keys. */
+  readonly #refused = new LRUCache<string, true>({ max: MAX_REFUSED })
   /** Queries in progress, so that concurrent requests with the same secret share one. */
   readonly #pending = new Map<string, Promise<Grant>>()
 
@@ -75,11 +78,17 @@ export class HttpAuth {
     let grant: Grant | undefined
     const check = async (): Promise<boolean> => {
       grant = await this.#authenticator.authenticate(secret, client, new AbortController().signal)
-      return grant?.isEmpty === false
+      const isValid = grant?.isEmpty === false
+      if (isValid) this.#refused.delete(key)
+      else this.#refused.set(key, true)
+      return isValid
     }
-    const wasRefused = (await this.#rateLimiter.attempt(client.remoteIp, check)) === undefined
-    if (wasRefused && !wasValid) throw new HttpError(429, 'TOO_MANY_ATTEMPTS')
-    if (wasRefused) await check()
+    // Repeating a refused secret is not a new guess, so it must not use up the attempts of its
+    // address, which may be a proxy's. It may have become valid, so it is checked under a limit of its own.
+    const source = this.#refused.get(key) ? key : client.remoteIp
+    const isLimited = (await this.#rateLimiter.attempt(source, check)) === undefined
+    if (isLimited && !wasValid) throw new HttpError(429, 'TOO_MANY_ATTEMPTS')
+    if (isLimited) await check()
     if (grant === undefined) throw unauthorized('AUTH_FAILED')
     if (grant.isEmpty) throw new HttpError(403, 'UNAUTHORIZED')
     this.#grants.set(key, { grant, expiresAt: this.#authenticator.clock.now() + grant.ttlMs })

@@ -17,6 +17,7 @@ import type { User } from './user-table.ts'
 /** About 5 s of hashing, after which clients have given up. */
 const MAX_QUEUED_HASHES = 100
 const MAX_KNOWN_LOGINS = 10_000
+const WRONG_PASSWORD = 'wrong password'
 
 export interface UsersContext {
   readonly clock: Clock
@@ -30,6 +31,7 @@ export class Users implements Authenticator {
   readonly clock: Clock
   readonly #context: UsersContext
   readonly #rateLimiter: AuthRateLimiter
+  readonly #warningLimiter: AuthRateLimiter
   readonly #digestKey = randomBytes(32)
   #users: ReadonlyMap<string, User> = new Map()
   readonly #owners = new WeakMap<Grant, User>()
@@ -37,6 +39,8 @@ export class Users implements Authenticator {
   readonly #digests = new Map<string, string>()
   /** Logins that have succeeded from an address. They are exempt from its rate limit. */
   readonly #known = new LRUCache<string, true>({ max: MAX_KNOWN_LOGINS })
+  /** Logins from an address whose password was wrong. A repeat is not a new guess, and does not count. */
+  readonly #wrong = new LRUCache<string, true>({ max: MAX_KNOWN_LOGINS })
   /** Checks in progress, so that many connections of one client share an attempt. */
   readonly #pending = new Map<string, Promise<boolean>>()
   #lastHash: Promise<unknown> = Promise.resolve()
@@ -46,6 +50,7 @@ export class Users implements Authenticator {
     this.clock = context.clock
     this.#context = context
     this.#rateLimiter = new AuthRateLimiter(context.clock)
+    this.#warningLimiter = new AuthRateLimiter(context.clock)
     this.replace(users)
   }
 
@@ -77,17 +82,23 @@ export class Users implements Authenticator {
     client: AuthClient,
     signal: AbortSignal,
   ): Promise<Grant | undefined> {
-    const { fallback, logger } = this.#context
+    const { fallback } = this.#context
     const logins = this.#loginsIn(headerText(secret), client.basicUser ?? '')
     for (const [user, password] of logins) {
       if (await this.#isRight(user, password, client.remoteIp)) return this.current(user.grant)
     }
-    if (logins.length === 0 && fallback === undefined && this.#rateLimiter.begin(client.remoteIp))
-      logger.warn(
-        `AUTH: the secret from ${client.remoteIp} names no user; expected name:password`,
-        { about: 'client' },
+    if (logins.length === 0 && fallback === undefined)
+      this.#warn(
+        client.remoteIp,
+        `the secret from ${client.remoteIp} names no user; expected name:password`,
       )
     return fallback?.authenticate(secret, client, signal)
+  }
+
+  /** For failures that the limit on guesses does not count, and so does not keep from flooding the log. */
+  #warn(address: string, text: string): void {
+    if (this.#warningLimiter.begin(address))
+      this.#context.logger.warn(`AUTH: ${text}`, { about: 'client' })
   }
 
   #loginsIn(secret: string, basicUser: string): (readonly [User, string])[] {
@@ -107,10 +118,15 @@ export class Users implements Authenticator {
     const digest = hmac.update(password.normalize()).digest('base64')
     const login = `${address} ${digest}`
     if (this.#known.get(login)) return true
+    if (this.#wrong.get(login)) {
+      this.#warn(address, `user ${user.name} from ${address}: ${WRONG_PASSWORD}`)
+      return false
+    }
     const pending = this.#pending.get(login)
     if (pending !== undefined) return pending
     const check = async (): Promise<boolean> => {
       const problem = await this.#compare(user, password, digest)
+      if (problem === WRONG_PASSWORD) this.#wrong.set(login, true)
       if (problem === undefined) this.#known.set(login, true)
       else
         this.#context.logger.warn(`AUTH: user ${user.name} from ${address}: ${problem}`, {
@@ -147,6 +163,6 @@ export class Users implements Authenticator {
       }
     }
     // The digests have a secret key, so the time of this comparison reveals nothing.
-    return this.#digests.get(user.hashText) === digest ? undefined : 'wrong password'
+    return this.#digests.get(user.hashText) === digest ? undefined : WRONG_PASSWORD
   }
 }

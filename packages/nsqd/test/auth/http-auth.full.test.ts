@@ -5,6 +5,7 @@ import { ManualClock } from '@tsq/broker'
 import { HttpClient, silentLogger } from '@tsq/daemon'
 
 import { AuthServers } from '../../src/auth/auth-servers.ts'
+import { Grant } from '../../src/auth/grant.ts'
 import { HttpAuth } from '../../src/auth/http-auth.ts'
 import type { Nsqd } from '../../src/nsqd.ts'
 import { allowAll, FakeAuthServer } from '../support/fake-auth-server.ts'
@@ -177,12 +178,38 @@ void test('a grant is cached for its ttl, and a valid secret is renewed despite 
   assert.equal(check('good'), undefined)
   assert.equal(server.queries.length, 1)
   clock.advance(1)
-  for (let i = 0; i < 50; i++) await assert.rejects(async () => check('bad'), /AUTH_FAILED/)
+  for (let i = 0; i < 50; i++) await assert.rejects(async () => check(`bad-${i}`), /AUTH_FAILED/)
   await assert.rejects(async () => check('bad'), /TOO_MANY_ATTEMPTS/)
   await check('good')
   assert.equal(server.queries.length, 52)
   clock.advance(1_000)
   await assert.rejects(async () => check('bad'), /AUTH_FAILED/)
+})
+
+void test('a repeated secret has a limit of its own, and works once it is valid', async () => {
+  const clock = new ManualClock()
+  const valid = new Set(['good'])
+  const auth = new HttpAuth({
+    clock,
+    authenticate: async (secret) => (valid.has(String(secret)) ? new Grant(allowAll()) : undefined),
+  })
+  const request = { remoteAddress: '10.0.0.1', raw: { socket: {} }, query: new Map() }
+  const check = async (secret: string) =>
+    auth.check({ ...request, headers: bearer(secret) } as never, undefined)
+  for (const secret of ['old', 'early']) {
+    for (let i = 0; i <= 50; i++) await assert.rejects(check(secret), /AUTH_FAILED/)
+    await assert.rejects(check(secret), /TOO_MANY_ATTEMPTS/)
+  }
+  await check('good')
+
+  for (let i = 0; i < 48; i++) await assert.rejects(check(`guess-${i}`), /AUTH_FAILED/)
+  // A guess that was never checked does not become a repeat.
+  for (let i = 0; i < 2; i++) await assert.rejects(check('one more'), /TOO_MANY_ATTEMPTS/)
+
+  valid.add('early')
+  clock.advance(1_000)
+  await assert.rejects(check('old'), /AUTH_FAILED/)
+  await check('early')
 })
 
 void test('the password of an auth server is neither shown nor logged', async (t) => {

@@ -88,6 +88,16 @@ test('an address that keeps guessing is limited, except for logins that it has m
   assert.equal(await logIn('bob:b'), 'bob')
 })
 
+test('an old password and a removed user do not lock out their address', async () => {
+  const { users, logIn, hashing } = setUp({ ann: 'new', bob: 'b' })
+  for (let i = 0; i < 200; i++)
+    assert.deepEqual([await logIn('ann:old'), await logIn('gone:g')], [undefined, undefined])
+  assert.equal(hashing.count, 1)
+  assert.deepEqual([await logIn('ann:new'), await logIn('bob:b')], ['ann', 'bob'])
+  users.replace(table({ ann: 'old' }))
+  assert.equal(await logIn('ann:old'), 'ann')
+})
+
 test('a replaced password stops working, also while it is being hashed', async () => {
   const { users, logIn } = setUp({ ann: 'a', bob: 'b' })
   await logIn('ann:a')
