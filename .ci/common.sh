@@ -40,7 +40,7 @@ install_tools() {
   for tool in chromium:chromium ip:iproute2 nginx:nginx-light pg_ctlcluster:postgresql promtool:prometheus \
     openssl:openssl ps:procps systemd-analyze:systemd tcpdump:tcpdump tshark:tshark \
     nft:nftables zstd:zstd lz4:lz4 pgbouncer:pgbouncer redis-server:redis-server \
-    chromium-headless-shell:chromium-headless-shell; do
+    chromium-headless-shell:chromium-headless-shell haproxy:haproxy; do
     command -v "${tool%:*}" >/dev/null || missing+=("${tool#*:}")
   done
   [[ -e /usr/lib/nginx/modules/ngx_stream_module.so ]] || missing+=(libnginx-mod-stream)

@@ -105,14 +105,19 @@ services:
     restart: unless-stopped
     stop_grace_period: 10s
 
-  # Port 4450 is for producers, and 4550 for the consumers of partitioned topics. Start it with --profile balancer.
+  # Port 4450 is for producers, and 4550 for the consumers of partitioned topics. HTTP is on 4451 and 4551.
+  # Start it with --profile balancer.
   haproxy:
     image: docker.io/library/haproxy:3.2-alpine
     profiles: [balancer]
     depends_on: [nsqd-1, nsqd-2, nsqd-3]
     restart: unless-stopped
     stop_grace_period: 10s
-    ports: ['127.0.0.1:4450:4150', '127.0.0.1:4550:4250']
+    ports:
+      - 127.0.0.1:4450:4150
+      - 127.0.0.1:4451:4151
+      - 127.0.0.1:4550:4250
+      - 127.0.0.1:4551:4251
     volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro']
 
   # Evaluates the alert rules. Start it with --profile monitoring.

@@ -133,6 +133,11 @@ resolvers dns
   parse-resolv-conf
 `
 
+const HAPROXY_HTTP_BALANCE = [
+  '# A client that reconnects after an error must not get the same node for being the least busy.',
+  'balance roundrobin',
+]
+
 /**
  * The servers that follow DNS are only backups, because HAProxy's resolver knows no `/etc/hosts` and
  * no search domains, and disables a server while DNS is down.
@@ -143,6 +148,7 @@ export function haproxyConfig(plan: Plan): string {
     [
       `listen ${name}`,
       `bind :${bound}`,
+      ...(port === PORTS.https ? HAPROXY_HTTP_BALANCE : []),
       'option httpchk',
       'http-check connect',
       `http-check send meth GET uri ${probe}`,
@@ -161,10 +167,11 @@ ${named.length === 0 ? '' : HAPROXY_RESOLVERS}
 defaults
   mode tcp
   balance leastconn
-  option redispatch
+  # A connection that fails is tried on another node at once.
+  option redispatch 1
   option allbackups
   timeout connect 2s
-  # Longer than the longest heartbeat interval.
+  # Longer than the longest heartbeat interval, and the longest wait of /receive.
   timeout client 5m
   timeout server 5m
   default-server check port ${PORTS.http} inter 2s fall 3 rise 1 init-addr libc,none
@@ -176,6 +183,7 @@ ${listener('producers', PORTS.tcp, '/ready', PORTS.tcp)}
 ${listener('https-producers', PORTS.https, '/ready', PORTS.https)}
 
 # These two are only for partitioned topics. Consumers of other topics must connect to every machine.
+# Programs that both publish and consume use them too.
 ${listener('consumers', CONSUMERS_PORT, '/delivering', PORTS.tcp)}
 
 ${listener('https-consumers', HTTPS_CONSUMERS_PORT, '/delivering', PORTS.https)}
