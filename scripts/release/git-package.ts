@@ -18,13 +18,16 @@ const INPUTS = [
   ...CONTRIB_FILES,
 ]
 
-/** `npx tsq` in a checkout runs a launcher too, and must get the current build instead of the bundle. */
+/**
+ * `npx tsq` in a checkout runs a launcher too, and must get the current build instead of the bundle.
+ * It has no top-level await, so that an old Node gets as far as the check of its version.
+ */
 function launcher(command: string): string {
   return `#!/usr/bin/env node
 import { existsSync } from 'node:fs'
 
 const checkout = new URL('../../packages/tsq/bin/${command}.js', import.meta.url)
-await import(existsSync(checkout) ? checkout.href : '../tsq/bin/${command}.js')
+import(existsSync(checkout) ? checkout.href : '../tsq/bin/${command}.js')
 `
 }
 

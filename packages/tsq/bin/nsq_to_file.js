@@ -1,6 +1,4 @@
 #!/usr/bin/env node
-import { useCompileCache } from '../dist/src/compile-cache.js'
+import { launch } from '../dist/src/launch.js'
 
-useCompileCache()
-const { nsqToFile } = await import('@tsq/tools')
-await nsqToFile(process.argv.slice(2))
+void launch(async () => (await import('@tsq/tools')).nsqToFile)

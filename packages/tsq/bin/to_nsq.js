@@ -1,6 +1,4 @@
 #!/usr/bin/env node
-import { useCompileCache } from '../dist/src/compile-cache.js'
+import { launch } from '../dist/src/launch.js'
 
-useCompileCache()
-const { toNsq } = await import('@tsq/tools')
-await toNsq(process.argv.slice(2))
+void launch(async () => (await import('@tsq/tools')).toNsq)

@@ -1,0 +1,48 @@
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import path from 'node:path'
+import { test } from 'node:test'
+
+import { packageFolder } from '../../src/package-folder.ts'
+
+const LAUNCH = new URL('../../src/launch.js', import.meta.url).href
+const WORKS = "async () => async () => console.log('ran')"
+const FAILS_TO_LOAD = "() => import('node:absent')"
+const read = (name: string): string => readFileSync(path.join(packageFolder, name), 'utf8')
+const manifest = JSON.parse(read('package.json')) as {
+  engines: { node: string }
+  bin: Record<string, string>
+}
+const oldest = manifest.engines.node.replace('>=', '')
+
+function launchOn(version: string, load: string) {
+  const script = `Object.defineProperty(process.versions, 'node', { value: '${version}' })
+    import('${LAUNCH}').then(({ launch }) => launch(${load}))`
+  return spawnSync(process.execPath, ['-e', script], { encoding: 'utf8' })
+}
+
+test('an old Node gets an explanation instead of a stack trace, and still runs what it can', () => {
+  const failed = launchOn('20.9.0', FAILS_TO_LOAD)
+  assert.equal(failed.status, 1)
+  assert.match(failed.stderr, new RegExp(`^tsq needs Node ${oldest} .* is 20.9.0.\n.*\n$`))
+  const { status, stdout, stderr } = launchOn('20.9.0', WORKS)
+  assert.deepEqual([status, stdout, stderr], [0, 'ran\n', failed.stderr])
+})
+
+test('a supported Node gets no warning, and no failure is hidden', () => {
+  assert.equal(launchOn(`${oldest}.0`, WORKS).stderr, '')
+  assert.match(launchOn('22.0.0', FAILS_TO_LOAD).stderr, /ERR_UNKNOWN_BUILTIN_MODULE/)
+  assert.equal(launchOn('22.0.0', 'async () => () => new Promise(() => {})').status, 13)
+})
+
+test('nothing before the check uses syntax or imports that Node 12 lacks', () => {
+  for (const file of [...Object.values(manifest.bin), 'dist/src/launch.js']) {
+    const code = read(file).replaceAll(/^\/\/.*/gm, '')
+    assert.doesNotMatch(
+      code,
+      /\?[.?]|^(?:const .* = )?await |^import (?!.*(?:launch\.js|node:v8))/m,
+      file,
+    )
+  }
+})
