@@ -5,7 +5,7 @@ set -eu
 cd /var/backups/tsq
 now=$(date -u +%Y%m%dT%H%M%SZ)
 status=0
-rm -f nightly-*.partial
+rm -f nightly-*.partial incomplete*.partial
 
 back_up() (
   # The disk may be the brokers' too. This counts blocks of 512 bytes, so a file can take half of the free space.
@@ -13,9 +13,9 @@ back_up() (
   exec tsq backup "$@"
 )
 
-back_up /var/lib/nsqd "nightly-$now-node.tsqbackup" || status=1
-# An incomplete backup of the cluster must not displace a complete one.
-rm -f incomplete.tsqbackup
+# An incomplete backup must not displace a complete one, so each gets its name only after it has succeeded.
+rm -f incomplete-node.tsqbackup incomplete.tsqbackup
+back_up /var/lib/nsqd incomplete-node.tsqbackup && mv incomplete-node.tsqbackup "nightly-$now-node.tsqbackup" || status=1
 back_up incomplete.tsqbackup && mv incomplete.tsqbackup "nightly-$now-cluster.tsqbackup" || status=1
 
 total=0 count=0 kinds=
