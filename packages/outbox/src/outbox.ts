@@ -16,7 +16,10 @@ export interface OutboxOptions {
 export interface OutboxMessageOptions {
   /** The ordering key. */
   readonly key?: string | undefined
-  /** The deduplication id; a random UUID by default. */
+  /**
+   * The deduplication id; a random UUID by default.
+   * It must be unique in the topic, not only within a key, and a repeat must have the same key.
+   */
   readonly id?: string | undefined
   /** Minimum delay before delivery, counted from this call. */
   readonly delayMs?: number | undefined

@@ -19,7 +19,10 @@ export interface PublishOptions {
    * The ordering key. A channel that orders by key delivers the messages of one key one at a time.
    */
   readonly key?: string | undefined
-  /** Identifies the message. A topic with `dedupe_by=id` drops a second one with this id. */
+  /**
+   * Identifies the message. A topic with `dedupe_by=id` drops a second one with this id.
+   * It must be unique in the topic, not only within a key, and a repeat must have the same key.
+   */
   readonly id?: string | undefined
   /** The message's time to live, in ms. nsqd does not deliver it once that has passed. */
   readonly ttlMs?: number | undefined

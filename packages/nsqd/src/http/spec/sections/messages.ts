@@ -44,7 +44,9 @@ export const MESSAGES = {
       defer,
       delay,
       key: anyText('The key by which `order_by` and `fair_by` group messages.'),
-      id: anyText('The publish id, by which `dedupe_by` recognizes duplicates.'),
+      id: anyText(
+        'The publish id, by which `dedupe_by` recognizes duplicates. It must be unique in the topic, not only within a key, and a repeat must have the same key.',
+      ),
       ttl,
       priority,
       channel: described(
