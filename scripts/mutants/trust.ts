@@ -68,6 +68,15 @@ export const TRUST_MUTANTS: readonly Mutant[] = [
     'return this.#shouldVacate(state, nowMs)',
     'return false',
   ),
+  leaders('turns a short stall into an election', LEADERS, ' && wasSilent', ''),
+  leaders(
+    'waits for a relapse under packet loss',
+    LEADERS,
+    'if (state.beganOnProbation)',
+    'if (false)',
+  ),
+  pace('misses lost packets', 'partitions/peers/pace', 'tookMs + RESENT_PING_MS', 'Infinity'),
+  pace('takes silence for recovery', 'partitions/peers/pace', 'cannotTell ?', 'false ?'),
   leaders('hands over to any NATS server', LEADERS, 'failures(name) === fewest', 'true'),
   leaders('hands all streams to one server', LEADERS, 'state.turn++ % best.length', '0'),
   flapping(

@@ -65,7 +65,7 @@ export const ANNOUNCED_MS = 3 * POLL_MS
 export const CUT_OFF_MS = 4_500
 /** The interval of the requests for a single stream. They overlap, since those sent during an election get no response. */
 export const PROBE_MS = POLL_MS / 4
-/** A shard with a leader is asked for too, once no listing has shown it for this long. */
+/** A shard whose leader is stalled or late is asked for at each poll, once no listing has shown it for this long. */
 export const STALE_MS = POLL_MS + 2 * PROBE_MS
 /** After a longer time without a response, the stream may have had no NATS leader, or this node may have been paused or cut off. */
 export const MAX_GAP_MS = STALE_MS + POLL_MS
@@ -109,6 +109,8 @@ export const WRITES_AGAIN_MS = ELECTION_MS + HEARTBEAT_MS + WRITE_RETRY_MS
 export const PING_MS = 500
 /** Longer than a round trip between continents. */
 export const LATE_PING_MS = 400
+/** A response is also late if it takes this much longer than the quickest. TCP waits at least that long to resend a lost packet. */
+export const RESENT_PING_MS = 200
 export const PING_TIMEOUT_MS = 5_000
 /**
  * A node's score rises in a second with a late response, and falls by one in any other. It is named
@@ -119,6 +121,8 @@ export const SLOW_SCORE = { late: 2, named: 16, max: 20 }
 export const PAUSED_MS = 5_000
 /** A verdict lasts this many ticks. A process that was blocked ticks before it reads the announcements. */
 export const VERDICT_TICKS = 3
+/** Likewise while fewer than two nodes are heard, and none contradicts it. Its own fault is the likeliest cause of their silence. */
+export const UNHEARD_VERDICT_TICKS = SLOW_SCORE.max
 /** How long a slow node closes its consumers: enough for a load balancer to notice the failing probe. */
 export const CLOSING_MS = 10_000
 /** For this many ticks the others wait for a slow node to step aside, which takes it several round trips. */

@@ -158,7 +158,7 @@ export class Coordinator implements RouterHost {
     const tombstones = new StoredTombstones(streams.files, context.dataPath, streams.logger)
     this.departure = new Departure({ ...streams, ...shared }, tombstones)
     this.shards.standsDown = () => this.departure.isStandingDown
-    this.shards.isSlow = () => this.pace?.isSlow === true
+    this.shards.isSlow = () => this.pace?.leavesShards === true
     this.shards.isOverdue = (id) => this.pace?.isOverdue(id) === true
     this.shards.leaseInFlight = (parts) => this.#remote.handOver(parts)
     this.backlogs = new Backlogs(transport.bus, clock, peers, catalog)

@@ -131,7 +131,7 @@ test('two nodes send no pings, and old ones get none', async () => {
   assert.equal(state.pings, 0)
 })
 
-test('a slow node closes its consumers only at first, and resumes when another node fails', async () => {
+test('a slow node closes its consumers only at first, and resumes when another node drains', async () => {
   const { state, pace, pass } = pinging()
   state.others = [node('b', ['a']), node('c', ['a'])]
   await pass(9)
@@ -139,7 +139,34 @@ test('a slow node closes its consumers only at first, and resumes when another n
   state.others = [node('b', ['a', 'c']), node('c', ['a', 'b'])]
   await pass(5)
   assert.deepEqual([pace.isSlow, pace.closesConsumers], [true, false])
-  state.others.pop()
+  state.others[1] = node('c', ['a'], false)
   await pass(3)
   assert.equal(pace.isSlow, false)
+})
+
+for (const [heard, others, isSlow, leavesShards] of [
+  ['nobody', [], true, false],
+  ['one node that still names it', [node('b', ['a'])], true, true],
+  ['one node that takes no shards', [node('b', ['a'], false)], false, false],
+  ['one node that no longer names it', [node('b', [])], false, false],
+] as const) {
+  test(`a slow node that hears ${heard} ${isSlow ? 'stays slow for 20 s' : 'resumes'}`, async () => {
+    const { state, pace, pass } = pinging()
+    state.others = [node('b', ['a']), node('c', ['a'])]
+    await pass(1)
+    state.others = [...others]
+    await pass(3)
+    assert.deepEqual([pace.isSlow, pace.leavesShards], [isSlow, leavesShards])
+    await pass(17)
+    assert.deepEqual([pace.isSlow, pace.leavesShards], [false, false])
+  })
+}
+
+test('a nearby node is named if its responses keep waiting for a resent packet', async () => {
+  const { state, pass } = pinging()
+  await pass(2)
+  state.delayMs = 150
+  assert.deepEqual(await pass(30), [])
+  state.delayMs = 205
+  assert.deepEqual(await pass(10), ['b'])
 })

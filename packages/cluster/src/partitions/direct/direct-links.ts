@@ -21,14 +21,14 @@ export class DirectLinks implements DirectPath {
     this.#peers = peers
   }
 
-  request(node: string, request: Buffer): Promise<Buffer> | undefined {
+  request(node: string, request: Buffer, isPing = false): Promise<Buffer> | undefined {
     let link = this.#outgoing.get(node)
     if (link === undefined) {
       const direct = this.#peers.find(node)?.direct
       if (direct?.address === undefined) return undefined
       this.#outgoing.set(node, (link = new OutgoingLink(this.#context, direct.address, direct.key)))
     }
-    return link.request(request)
+    return link.request(request, isPing)
   }
 
   serve(respond: Responder): void {

@@ -32,6 +32,7 @@ export class OutgoingLink {
   /** By frame id, oldest first. */
   readonly #pending = new Map<number, Pending>()
   #lastId = 0
+  #lastPingId = -1
   #wire: Wire | undefined
   #isOpen = false
   #connectAtMs = 0
@@ -45,16 +46,19 @@ export class OutgoingLink {
   }
 
   /** Returns undefined, and sends nothing, unless the connection is open and responsive. A rejection leaves the outcome unknown. */
-  request(body: Buffer): Promise<Buffer> | undefined {
+  request(body: Buffer, isPing = false): Promise<Buffer> | undefined {
     const nowMs = this.#context.clock.now()
     if (this.#wire === undefined && nowMs >= this.#connectAtMs) this.#connect()
     if (!this.#isOpen) return undefined
     const [oldest] = this.#pending.values()
     const waitedMs = nowMs - (oldest?.sentMs ?? nowMs)
     if (waitedMs >= STUCK_MS) this.close()
-    // Otherwise every request would wait for its retransmission while the network drops packets.
-    if (waitedMs >= FIRST_INTERVAL_MS) return undefined
+    // While the network drops packets, every request would wait for its retransmission. But a publish
+    // may merely be waiting for NATS, and a ping through NATS would then make a healthy node look slow.
+    const isSuspect = isPing ? this.#pending.has(this.#lastPingId) : waitedMs >= FIRST_INTERVAL_MS
+    if (isSuspect || !this.#isOpen) return undefined
     const id = (this.#lastId = (this.#lastId + 1) >>> 0)
+    if (isPing) this.#lastPingId = id
     this.#wire!.write(encodeFrame(id, body))
     return new Promise((resolve, reject) => {
       this.#pending.set(id, { sentMs: nowMs, resolve, reject })

@@ -14,7 +14,9 @@ import {
   PAUSED_MS,
   PING_MS,
   PING_TIMEOUT_MS,
+  RESENT_PING_MS,
   SLOW_SCORE,
+  UNHEARD_VERDICT_TICKS,
   VERDICT_TICKS,
 } from '../../detection/times.ts'
 import type { Delay } from '../../detection/trust.ts'
@@ -58,6 +60,8 @@ interface Pinged {
   heardMs: number
   /** When the ping that has no response yet was sent. */
   sentMs: number
+  /** A response that takes this long is late. It falls with the quickest response. */
+  lateMs: number
   /** Whether a response has come late since the last tick. */
   wasLate: boolean
   /** The consecutive ticks at which all others found it slow. */
@@ -73,7 +77,9 @@ export class Pace {
   /** By node id. */
   readonly #pinged = new Map<string, Pinged>()
   #timelyResponses = 0
-  #verdictTicks = 0
+  #isSlow = false
+  /** The ticks since the others last confirmed that this node is slow. */
+  #verdictAge = 0
   #slowSinceMs = -Infinity
 
   constructor(context: PaceContext) {
@@ -81,9 +87,16 @@ export class Pace {
     context.requests.handle('ping', async () => undefined)
   }
 
-  /** Whether this node should leave its shards and consumers to the others. */
+  /** Whether new consumers should go to the other nodes. */
   get isSlow(): boolean {
-    return this.#verdictTicks > 0
+    return this.#isSlow
+  }
+
+  /** Whether it should lead no shard. If it hears nobody, it may be the last node. */
+  get leavesShards(): boolean {
+    return (
+      this.isSlow && (this.#verdictAge < VERDICT_TICKS || this.#context.peers.others.length > 0)
+    )
   }
 
   get closesConsumers(): boolean {
@@ -111,8 +124,17 @@ export class Pace {
       this.#pinged.set(id, pinged)
       if (!pinged.isPinging) void this.#keepPinging(id, pinged)
     }
-    if (this.#verdictTicks === 1) this.#context.logger.info(`no longer ${SLOW}`)
-    this.#verdictTicks = Math.max(this.#verdictTicks - 1, 0)
+    if (this.#isSlow) this.#ageVerdict()
+  }
+
+  #ageVerdict(): void {
+    const { logger, peers } = this.#context
+    const { self, others } = peers
+    const agrees = ({ isAvailable, slowNodes = [] }: Status): boolean =>
+      isAvailable && slowNodes.includes(self.id)
+    const cannotTell = others.length < 2 && others.every(agrees)
+    this.#isSlow = ++this.#verdictAge < (cannotTell ? UNHEARD_VERDICT_TICKS : VERDICT_TICKS)
+    if (!this.#isSlow) logger.info(`no longer ${SLOW}`)
   }
 
   /** Call when a node has announced itself. A process that stutters may not run until its next tick. */
@@ -125,7 +147,8 @@ export class Pace {
         about: 'cluster',
       })
     }
-    this.#verdictTicks = VERDICT_TICKS
+    this.#isSlow = true
+    this.#verdictAge = 0
   }
 
   /** Of two nodes, neither could tell which is the slow one. */
@@ -136,7 +159,7 @@ export class Pace {
 
   #score(id: string, pinged: Pinged): void {
     const { clock, peers } = this.#context
-    const isLate = pinged.wasLate || clock.now() - pinged.sentMs >= LATE_PING_MS
+    const isLate = pinged.wasLate || clock.now() - pinged.sentMs >= pinged.lateMs
     pinged.heardMs = Math.max(pinged.heardMs, peers.heardMs(id))
     const step = isLate && clock.now() - pinged.heardMs < PAUSED_MS ? SLOW_SCORE.late : -1
     pinged.wasLate = false
@@ -166,8 +189,11 @@ export class Pace {
       if (tookMs >= DROPOUT_MS - PING_MS && haveOthersAnswered) {
         this.onDropout(id, { sinceMs: pinged.sentMs, wasAnswered: response !== undefined })
       }
-      if (tookMs >= LATE_PING_MS) pinged.wasLate = true
-      else if (response !== undefined) this.#timelyResponses += 1
+      if (tookMs >= pinged.lateMs) pinged.wasLate = true
+      if (response !== undefined && tookMs < LATE_PING_MS) {
+        this.#timelyResponses += 1
+        pinged.lateMs = Math.min(pinged.lateMs, tookMs + RESENT_PING_MS)
+      }
       pinged.sentMs = Infinity
       await pause(clock, PING_MS, signal).catch(() => undefined)
     }
@@ -182,6 +208,7 @@ function unmeasured(): Pinged {
     isPinging: false,
     heardMs: 0,
     sentMs: Infinity,
+    lateMs: LATE_PING_MS,
     wasLate: false,
     slowTicks: 0,
   }

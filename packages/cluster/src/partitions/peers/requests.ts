@@ -58,7 +58,7 @@ export type Responder = (request: Buffer) => Promise<Buffer> | undefined
 /** Connections that bypass NATS. */
 export interface DirectPath {
   /** Returns undefined if nothing was sent. After a rejection the outcome is unknown. */
-  request(node: string, request: Buffer): Promise<Buffer> | undefined
+  request(node: string, request: Buffer, isPing?: boolean): Promise<Buffer> | undefined
   serve(respond: Responder): void
 }
 
@@ -157,7 +157,7 @@ export class Requests {
     const isPublish = request[1] === METHOD.publish
     let direct = DIRECT_METHODS.has(request[1]!) ? this.#context.direct : undefined
     const transmit = (leftMs: number): Promise<Buffer> => {
-      const sent = direct?.request(node, request)
+      const sent = direct?.request(node, request, request[1] === METHOD.ping)
       direct = undefined
       if (isPublish) this.forwarded[sent === undefined ? 'nats' : 'direct'] += 1
       return sent ?? this.#bus.request(subjectOf(node), request, leftMs)

@@ -130,6 +130,10 @@ export class Moves {
     return done
   }
 
+  get #isImpaired(): boolean {
+    return this.#host.isSlow() || shouldHandOver(this.#peers.self, this.#peers.others)
+  }
+
   get #isOptional(): boolean {
     return this.#stop === undefined && !this.#host.isLeaving
   }
@@ -152,8 +156,8 @@ export class Moves {
     firstId: string,
   ): Promise<{ successor: Successor; isReady: boolean }> {
     const { clock } = this.#context
-    // On a slow node the requests to read ahead would take longer than what a standby has left.
-    const standbys = this.#host.isSlow() ? this.#peers.find(firstId)?.standbys : undefined
+    // On a slow or failing node the requests to read ahead would take longer than what a standby has left.
+    const standbys = this.#isImpaired ? this.#peers.find(firstId)?.standbys : undefined
     if (standbys?.some(({ shard, hasCaughtUp }) => shard === led.shard && hasCaughtUp) === true) {
       return { successor: { id: firstId, requests: this.#requests, neededBytes: 0 }, isReady: true }
     }

@@ -217,7 +217,7 @@ export class JetStreamReplicas implements ReplicaStreams {
       },
       replaceLeader: () => {
         const stream = this.#names.stream(streamName)
-        if (this.#slowLeaders.isAtFault(stream, this.#now())) this.#replaceLeader(stream)
+        if (this.#slowLeaders.unanswered(stream, this.#now())) this.#replaceLeader(stream)
       },
     }
   }

@@ -26,12 +26,17 @@ export class SlowLeaders {
   #quickMs = -Infinity
   /** The streams that this node has written to. */
   readonly #streams = new Map<string, WrittenStream>()
+  /** The servers that took long over a write which began during their probation. */
+  readonly #stillSlow = new Set<string>()
 
   /** Call before each attempt to write. */
   writing(stream: string, nowMs: number): void {
     const state = this.#stateOf(stream)
     state.writtenMs = nowMs
     state.isAttemptOutdated = false
+    if (state.leader === undefined) return
+    state.beganOnProbation = this.trust.probationOf(state.leader, nowMs) !== undefined
+    if (!state.beganOnProbation) this.#stillSlow.delete(state.leader)
   }
 
   /** Takes the names of a stream's NATS leader and its followers from a listing. */
@@ -57,7 +62,12 @@ export class SlowLeaders {
     const isOvertaken = this.#quickMs >= startMs
     if (isSlow && state.leader !== undefined && (isOvertaken || this.#leadsAll(state, nowMs))) {
       this.trust.failed(state.leader, nowMs, { sinceMs: startMs, wasAnswered: true })
+      if (state.beganOnProbation) this.#stillSlow.add(state.leader)
     }
+    const { isSilent } = state
+    state.isSilent = false
+    // After an election, the successor acknowledges quickly.
+    if (isSilent && isSlow) return true
     if (isSlow && isOvertaken && ++state.slowWrites % SLOW_WRITES === 0) return true
     return this.#shouldVacate(state, nowMs)
   }
@@ -66,10 +76,10 @@ export class SlowLeaders {
   #shouldVacate({ leader, followers, lastAskedMs }: WrittenStream, nowMs: number): boolean {
     const probation = leader === undefined ? undefined : this.trust.probationOf(leader, nowMs)
     if (probation === undefined || nowMs - lastAskedMs < ELECTION_MS) return false
-    return shouldVacate(
-      probation,
-      followers.map((name) => this.trust.probationOf(name, nowMs)),
-    )
+    const others = followers.map((name) => this.trust.probationOf(name, nowMs))
+    // Under packet loss a handover cannot wait for a relapse: by then the routes are too congested to carry it.
+    const areOthersTrusted = others.filter((other) => other === undefined).length >= 2
+    return (areOthersTrusted && this.#stillSlow.has(leader!)) || shouldVacate(probation, others)
   }
 
   /** Whether the stream's leader also leads all others that this node writes to. */
@@ -84,12 +94,19 @@ export class SlowLeaders {
   }
 
   /**
-   * Whether the leader of a stream that has fallen silent should hand over. If the streams of
-   * several servers stall, their leaders are not at fault, and might hand over to a worse one.
+   * Call when an attempt to write has got no answer. Returns whether the stream's leader should hand over now.
+   *
+   * If the streams of several servers stall, their leaders are not at fault, and might hand over to a worse one.
+   *
+   * A leader that has not heard from its followers for 3 s steps down without a successor, which turns
+   * a short stall into an election. So it has one more attempt's time to acknowledge, and is asked then.
    */
-  isAtFault(stream: string, nowMs: number): boolean {
-    if (nowMs - this.#acknowledgedMs < OTHERS_WORK_MS) return true
-    return this.#leadsAll(this.#stateOf(stream), nowMs)
+  unanswered(stream: string, nowMs: number): boolean {
+    const state = this.#stateOf(stream)
+    const wasSilent = state.isSilent
+    const isAtFault = nowMs - this.#acknowledgedMs < OTHERS_WORK_MS || this.#leadsAll(state, nowMs)
+    state.isSilent ||= isAtFault
+    return isAtFault && wasSilent
   }
 
   /**
@@ -137,8 +154,12 @@ class WrittenStream {
   leader: string | undefined
   followers: readonly string[] = []
   writtenMs = -Infinity
+  /** Whether its leader was on probation when the last attempt began. */
+  beganOnProbation = false
   /** The slow writes that were overtaken since its last quick one. */
   slowWrites = 0
+  /** Whether its leader has left an attempt unanswered since the last acknowledgement. */
+  isSilent = false
   /** When a handover was requested, until NATS responds. */
   askedMs = -Infinity
   /** Likewise, whatever came of it. */

@@ -123,9 +123,9 @@ test("a silent stream's leader is asked to hand over while other streams take wr
   const replicaStreams = new JetStreamReplicas({ ...natsWith([]), request }, () => now)
   await replicaStreams.stream('7_well').append(Buffer.alloc(24), 0)
   now = 1_000
-  replicaStreams.ofShards().stream('0').replaceLeader!()
+  for (let i = 0; i < 2; i++) replicaStreams.ofShards().stream('0').replaceLeader!()
   now = 3_000
-  replicaStreams.ofShards().stream('1').replaceLeader!()
+  for (let i = 0; i < 2; i++) replicaStreams.ofShards().stream('1').replaceLeader!()
   assert.deepEqual(subjects.slice(1), ['$JS.API.STREAM.LEADER.STEPDOWN.TSQSHARD_0'])
 })
 
@@ -154,7 +154,7 @@ for (const [leaders, expected] of [
     for (const shard of ['0', '1']) write(shard)
     await shards.list()
     now = 13_000
-    shards.stream('0').replaceLeader!()
+    for (let i = 0; i < 2; i++) shards.stream('0').replaceLeader!()
     assert.equal(subjects.filter((subject) => subject.includes('STEPDOWN')).length, expected)
   })
 }

@@ -65,3 +65,36 @@ test("a server's streams are spread, and a repeated request names the other foll
   }
   assert.deepEqual(successors, ['b', 'c', 'b', 'c'])
 })
+
+function ledByA(...streams: string[]): SlowLeaders {
+  const leaders = new SlowLeaders()
+  for (const stream of streams) {
+    leaders.writing(stream, 0)
+    leaders.listed(stream, 'a', ['b', 'c'])
+  }
+  return leaders
+}
+
+test('a silent leader hands over at its late acknowledgement, or after a second attempt', () => {
+  const leaders = ledByA('stalled', 'hung', 'elected')
+  for (const stream of ['stalled', 'hung', 'elected']) assert.ok(!leaders.unanswered(stream, 3_000))
+  assert.ok(leaders.acknowledged('stalled', 100, 0, 3_200))
+  assert.ok(!leaders.acknowledged('elected', 100, 4_000, 4_005))
+  assert.ok(leaders.unanswered('hung', 5_000))
+  assert.ok(!leaders.unanswered('elected', 5_000))
+})
+
+test('a leader that is still slow on probation hands all streams over, if its followers are trusted', () => {
+  for (const areTrusted of [true, false]) {
+    const leaders = ledByA('one', 'two')
+    if (!areTrusted) leaders.trust.failed('b', 0)
+    const write = (stream: string, startMs: number, tookMs: number): boolean => {
+      leaders.writing(stream, startMs)
+      return leaders.acknowledged(stream, 100, startMs, startMs + tookMs)
+    }
+    assert.deepEqual([write('one', 0, 1_200), write('two', 1_300, 5)], [false, false])
+    assert.deepEqual([write('one', 1_400, 1_200), write('two', 2_700, 5)], [areTrusted, areTrusted])
+    // One slow write after the probation moves nothing.
+    assert.equal(write('one', 2_000_000, 1_200), false)
+  }
+})

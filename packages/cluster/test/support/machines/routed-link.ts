@@ -225,7 +225,7 @@ export class RoutedLink implements Bus {
             this.choice.leave(this.#slowLeaders.leaderOf(groupOf(name)))
         },
         replaceLeader: () => {
-          if (this.#slowLeaders.isAtFault(groupOf(name), this.#clock.now()))
+          if (this.#slowLeaders.unanswered(groupOf(name), this.#clock.now()))
             this.#stepDown(groupOf(name))
         },
       }),

@@ -58,6 +58,7 @@ export class Vacancies {
       this.#noteAnnouncements(shard, watched)
       if (this.#isUnreadable(shard, watched)) void this.#readReplicas(shard, watched)
       else watched.replicas = undefined
+      if (this.#needsView(shard, watched.watch)) this.#describe(shard)
     }
     if (this.#cancelProbe === undefined) this.#probe()
   }
@@ -94,22 +95,40 @@ export class Vacancies {
     else if (watched.standby && peers.find(watched.standby.id)) watched.standby = undefined
   }
 
-  /** Asks for the streams concerned one by one, because a listing waits for the elections of all. */
+  /** Asks for the streams of vacant shards one by one, because a listing waits for the elections of all. */
   #probe(): void {
+    const { clock } = this.#context
+    const due = this.#watched.filter(
+      ([shard, { watch }]) => this.#isClaimable(shard, watch) && !this.#isAnnounced(shard),
+    )
+    this.#cancelProbe = due.length === 0 ? undefined : clock.after(PROBE_MS, () => this.#probe())
+    for (const [shard] of due) this.#describe(shard)
+  }
+
+  #isClaimable(shard: number, watch: StreamWatch): boolean {
+    return !watch.isUnused && this.#host.mayClaim(shard)
+  }
+
+  /**
+   * Whether the listings are late for a shard whose leader may be failing. Other shards can wait: if a
+   * congested route delays the listings, further requests would delay NATS's own heartbeats and votes too.
+   */
+  #needsView(shard: number, watch: StreamWatch): boolean {
+    const staleMs = this.#context.clock.now() - STALE_MS
+    if (watch.sentMs >= staleMs || !this.#isClaimable(shard, watch)) return false
+    const leader = this.#peers.leaderOf(shard)
+    if (leader?.isServing !== true || leader.isStalled === true) return this.#isAnnounced(shard)
+    return this.#peers.heardMs(leader.node.id) < staleMs
+  }
+
+  #describe(shard: number): void {
     const { clock, replicaStreams } = this.#context
     const sentMs = clock.now()
-    const due = this.#watched.filter(([shard, { watch }]) => {
-      if (watch.isUnused || !this.#host.mayClaim(shard)) return false
-      return !this.#isAnnounced(shard) || sentMs - watch.sentMs > STALE_MS
-    })
-    this.#cancelProbe = due.length === 0 ? undefined : clock.after(PROBE_MS, () => this.#probe())
-    for (const [shard] of due) {
-      // The watch notices missing responses, and a listing a deleted stream.
-      void replicaStreams.describe(String(shard)).then(
-        (view) => this.#observe(shard, view, sentMs),
-        () => undefined,
-      )
-    }
+    // The watch notices missing responses, and a listing a deleted stream.
+    void replicaStreams.describe(String(shard)).then(
+      (view) => this.#observe(shard, view, sentMs),
+      () => undefined,
+    )
   }
 
   /** Whether another node leads the shard, or is claiming it. An overdue leader does not count. */

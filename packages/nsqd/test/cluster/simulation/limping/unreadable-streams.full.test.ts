@@ -60,3 +60,16 @@ test('after all three machines were cut off from each other, no shard has moved 
     [],
   )
 })
+
+test('while listings are late, nobody asks for the streams of shards that are served', async (t) => {
+  const [cluster, { jetStream }] = await startMachines(SEED)
+  await cluster.timeline.pass(4_000)
+  t.mock.method(jetStream, 'list', () => undefined)
+  const { mock } = t.mock.method(jetStream, 'read')
+  await cluster.timeline.pass(10_000)
+  const groups = mock.calls.map(({ arguments: [, group] }) => String(group))
+  assert.deepEqual(
+    groups.filter((group) => group.startsWith('shards')),
+    [],
+  )
+})
