@@ -125,46 +125,38 @@ function keyOf(secret: Buffer, { remoteIp, isTls, commonName, basicUser }: AuthC
   return hash.update(secret).digest('base64')
 }
 
+/** For what a route requires, the words of an authorization that permit it. */
+const PERMISSION_WORDS = {
+  subscribe: '"subscribe_only" or "subscribe"',
+  manage_channel: '"subscribe"',
+  publish: '"publish_only" or "manage"',
+  declare: '"manage" or "declare"',
+  manage: '"manage"',
+} as const
+
 /** @throws {HttpError} 403 `UNAUTHORIZED` */
 function checkPermission(grant: Grant, { query }: HttpRequest, needed?: RoutePermission): void {
   if (needed === 'operate') {
     if (grant.mayOperate) return
-    throw new HttpError(403, 'UNAUTHORIZED')
+    throw new HttpError(403, 'UNAUTHORIZED', {}, 'this needs the permission "operate"')
   }
   const topic = query.get('topic')
   // The handler refuses a request without a topic.
   if (needed === undefined || topic === undefined) return
   const channel = isOnChannel(needed) ? (query.get('channel') ?? '') : ''
   if (grant.allows(needed, topic, channel)) return
-  throw new HttpError(
-    403,
-    'UNAUTHORIZED',
-    {},
-    adviceFor(grant, needed, topic, query.get('channel') ?? ''),
-  )
+  throw new HttpError(403, 'UNAUTHORIZED', {}, adviceFor(needed, topic, channel))
 }
 
 function isOnChannel(needed: RoutePermission): boolean {
   return needed === 'subscribe' || needed === 'manage_channel'
 }
 
-function adviceFor(
-  grant: Grant,
-  needed: RoutePermission,
-  topic: string,
-  channel: string,
-): string | undefined {
-  // The settings of a channel need a permission for its topic.
-  const isSubscriber = channel !== '' && grant.allows('subscribe', topic, channel)
-  if (needed === 'manage' && (isSubscriber || grant.allows('publish', topic, '')))
-    return 'this needs the permission "manage"'
-  if (needed === 'declare' && (isSubscriber || grant.allows('publish', topic, '')))
-    return 'this needs the permission "manage" or "declare"'
-  if (needed === 'manage_channel' && isSubscriber) return 'this needs the permission "subscribe"'
-  if (needed === 'publish' && isSubscriber)
-    return 'this needs the permission "publish_only" or "manage"'
-  if (!isOnChannel(needed) || channel !== '') return undefined
-  return 'name a channel, or have the permission "subscribe" for all channels'
+function adviceFor(needed: keyof typeof PERMISSION_WORDS, topic: string, channel: string): string {
+  if (isOnChannel(needed) && channel === '')
+    return 'name a channel, or have the permission "subscribe" for all channels'
+  const target = isOnChannel(needed) ? `channel ${topic}/${channel}` : `topic ${topic}`
+  return `this needs the permission ${PERMISSION_WORDS[needed]} for ${target}`
 }
 
 function unauthorized(code: 'AUTH_FIRST' | 'AUTH_FAILED'): HttpError {

@@ -113,7 +113,8 @@ void suite('HTTP with --http-auth', () => {
       assert.equal(response.status, status, line)
       if (line === 'GET /peek?topic=in')
         assert.match(response.text, /"UNAUTHORIZED".*name a channel/)
-      else if (status === 403) assert.equal(response.text, '{"message":"UNAUTHORIZED"}')
+      else if (status === 403)
+        assert.match(response.text, /"UNAUTHORIZED".*needs the permission \W+\w+/, line)
     }
   })
 
