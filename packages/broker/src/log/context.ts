@@ -52,6 +52,15 @@ export interface LogContext {
   readonly options: LogOptions
 }
 
+/**
+ * The context for a log of records. No client waits for a record, and a checkpoint syncs those that
+ * it depends on, so `--ack-after=fsync` would only add a sync to every turn.
+ */
+export function withoutSyncedAcks(context: LogContext): LogContext {
+  if (context.options.ackAfter !== 'fsync') return context
+  return { ...context, options: { ...context.options, ackAfter: 'write' } }
+}
+
 export interface LogEvents {
   /** A sync has ended, so more publishes are acknowledged or have failed. Never called within a turn. */
   onAcked(): void

@@ -1,12 +1,13 @@
 // Hot: commit runs in every turn in which something was published.
 
-import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
+import { type ChannelName, isEphemeralName, isRecordTopic, type TopicName } from '@tsq/protocol'
 
 import { deadTopicName, isKeptTopic, recordTopicName } from '../base/dead-letter-names.ts'
 import type { Channel } from '../channel/channel.ts'
 import { DeliveryGate } from '../part/delivery-gate.ts'
 import { TopicSaver } from '../part/topic-saver.ts'
 import { deadLetterIdPrefix, ownIdPrefix } from '../storage/id-ranges.ts'
+import { withoutSyncedAcks } from '../log/context.ts'
 import type { TopicReplica } from '../log/replicator.ts'
 import { ChannelLog } from '../channel/channel-log.ts'
 import type { ChannelContext, ChannelHost } from '../channel/host.ts'
@@ -167,7 +168,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
       onDamagedCopy: this.leadership?.onDamage.bind(this.leadership),
       logger: this.logger,
     }
-    this.log = new TopicLog(folder?.path, context, events, this.replica)
+    const logContext = isRecordTopic(name) ? withoutSyncedAcks(context) : context
+    this.log = new TopicLog(folder?.path, logContext, events, this.replica)
     if (folder !== undefined && isKeptTopic(name)) this.kept = new KeptLog(this, host, folder.state)
     this.fanout = new Fanout(this, host.channelLimits)
     this.retention = new Retention(this.log, host, () => this.#expire())
