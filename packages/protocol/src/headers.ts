@@ -368,3 +368,17 @@ export function withHeaders(headers: Uint8Array, body: Uint8Array): Buffer {
   bytes.set(body, HEADERS_LENGTH_BYTES + headers.length)
   return bytes
 }
+
+/**
+ * When a job was added, in Unix ms. That is before its publish if it has waited in an outbox.
+ *
+ * @param header the value of `##added`, which comes from another clock and may be anything.
+ */
+export function addedMsOf<T extends number | undefined>(
+  header: unknown,
+  publishedMs: T,
+): T | number {
+  if (typeof header !== 'string' || !isDigits(header) || publishedMs === undefined)
+    return publishedMs
+  return Math.min(Number(header), publishedMs)
+}

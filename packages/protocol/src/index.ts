@@ -101,6 +101,7 @@ export {
   UNCOUNTED,
 } from './commands.ts'
 export {
+  addedMsOf,
   checkHeaders,
   checkHeadersForDelay,
   extensionBytesAt,

@@ -12,6 +12,7 @@ import {
 } from '@tsq/protocol'
 
 const REPEAT = new HeaderFinder('##repeat')
+const OF_ONE_PUBLISH = new Set(['##repeat', '##repeat_error', '##added', '##cancel', '##unsent'])
 /** How much of an error is kept beyond its dead letter. */
 export const MAX_ERROR_LENGTH = 500
 
@@ -21,8 +22,9 @@ export function isRerun(source: Buffer, headers: number, body: number): boolean 
   return source.toString('latin1', REPEAT.start, REPEAT.end) === 'rerun'
 }
 
+/** Whether a header describes one publish of a message, and is left out of the next. */
 export function isRepeatHeader(name: string): boolean {
-  return name === '##repeat' || name === '##repeat_error'
+  return OF_ONE_PUBLISH.has(name)
 }
 
 /** Whether a relay could still publish a message in PUB_EXT format to which headers were added. */

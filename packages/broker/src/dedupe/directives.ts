@@ -16,6 +16,8 @@ export const REUSE = new HeaderFinder('##reuse')
 export const AFTER = new HeaderFinder('##after')
 /** The id of the only message that a replacement may supersede. It needs `Intake.replace`. */
 export const EXPECTS = new HeaderFinder('##expects')
+/** A cancellation that stands for a job that was never published, so that it gets a record. */
+export const UNSENT = new HeaderFinder('##unsent')
 const TRUE = Buffer.from('true')
 
 /**

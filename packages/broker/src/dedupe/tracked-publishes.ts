@@ -3,7 +3,7 @@
 import { HEADERS_LENGTH_BYTES, readSequence } from '@tsq/protocol'
 
 import { diskFailure, type ReplaceResult, TopicFull } from '../log/outcomes.ts'
-import { AFTER, CANCEL, directiveIn, EXPECTS, isSet, REPLACE, REUSE } from './directives.ts'
+import { AFTER, CANCEL, directiveIn, EXPECTS, isSet, REPLACE, REUSE, UNSENT } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
 import { type PendingIds, type Removal, REMOVALS } from './pending-ids.ts'
 import { NO_RUNS } from './running-ids.ts'
@@ -54,6 +54,8 @@ export class TrackedPublishes {
   #uncommitted: Successor[] = []
   /** Those whose earlier message is in an adopted log. That has a stream of its own, so the removal waits for this one. */
   #unreplicated: Successor[] = []
+  /** The cancellations with `##unsent` that are not committed yet, and get a record. */
+  #unsent: number[] = []
 
   constructor(pending: PendingIds, duplicates: Duplicates, intake: Appender) {
     this.pending = pending
@@ -134,6 +136,10 @@ export class TrackedPublishes {
     } else {
       sequence = this.#intake.store(source, start, end, delayMs, flags)
     }
+    if (cancels && earlier === 0 && isSet(UNSENT, source, headers, body)) {
+      // A duplicate would not have become a job, and its record would hide that of the original.
+      if (recent === 0 || isSet(REUSE, source, headers, body)) this.#unsent.push(sequence)
+    }
     if (cancels) duplicates.release(recent)
     else duplicates.stored(sequence)
     if (directive !== undefined) duplicates.storedToken(sequence)
@@ -171,6 +177,7 @@ export class TrackedPublishes {
 
   /** Removes the messages that this turn has superseded. Runs after the write and before any delivery. */
   committed(): void {
+    if (this.#unsent.length > 0) this.#recordUnsent()
     if (this.#uncommitted.length === 0) return
     const { pending } = this
     const all = this.#uncommitted
@@ -198,6 +205,15 @@ export class TrackedPublishes {
     }
     for (const { runs, sequence } of all) if (runs.length > 0) pending.deliverAfter(runs, sequence)
     this.acked()
+  }
+
+  #recordUnsent(): void {
+    const { log, channels } = this.pending.part
+    const stored = this.#unsent.filter((sequence) => log.exists(sequence))
+    this.#unsent = []
+    for (const { recorder } of channels.values()) {
+      for (const sequence of stored) recorder?.add(sequence, 'cancelled')
+    }
   }
 
   /** Call when more messages are acknowledged. @param end Infinity if no more calls follow. */

@@ -36,6 +36,8 @@ interface Job {
   readonly mayExpire: boolean
   attempts: number
   ending?: string
+  /** Of its last delivery. A restart forgets one that has failed. */
+  worker?: string | undefined
 }
 
 export async function runRecordsModel(seed: number): Promise<void> {
@@ -160,6 +162,7 @@ class Scenario {
     this.#consumer.leave()
     await this.#broker.close()
     this.#broker = this.#start(this.#files, this.#broker.clock.wallMs())
+    for (const job of this.#jobs.values()) if (job.ending === undefined) job.worker = undefined
     this.#consumer = this.#subscribe()
   }
 
@@ -168,6 +171,7 @@ class Scenario {
       const job = this.#jobs.get(delivery.body.trim())!
       assert.equal(job.ending, undefined, `${job.name} is delivered after its end`)
       job.attempts = delivery.attempts
+      job.worker = 'w'
       this.#running.set(job, delivery)
     }
     const records = recordsIn(this.#broker, this.#random.pick([7, 1_000]))
@@ -176,7 +180,7 @@ class Scenario {
       if (job.mayExpire && !this.#running.has(job)) job.ending ??= 'expired'
       assert.deepEqual(
         [name, ending, Number(headers['##finished_attempts']), headers['##finished_by']],
-        [name, job.ending, job.attempts, ending === 'completed' ? 'w' : undefined],
+        [name, job.ending, job.attempts, job.worker],
       )
     }
     const ended = [...this.#jobs.values()].filter(({ ending }) => ending !== undefined)

@@ -97,6 +97,8 @@ export function stateOf({
     const { outcome, added, started, finished } = record
     if (outcome === 'dropped') return `failed, and dropped at ${finished}, added at ${added}`
     if (started === undefined) return `${outcome} at ${finished}, added at ${added}`
+    if (outcome !== 'completed' && outcome !== 'unknown')
+      return `${outcome} at ${finished}, last started at ${started} by ${client}, added at ${added}`
     const verb = outcome === 'completed' ? 'finished' : 'probably given up'
     const took = formatDuration(Math.max(0, Date.parse(finished) - Date.parse(started)))
     return `${verb} at ${finished} by ${client} after ${took}, added at ${added}`

@@ -265,3 +265,23 @@ test('the rerun of a job without an id of its own goes by the same id', async (t
     [2, 'rerun'],
   )
 })
+
+test('a job that fails and is then removed has the start and the worker of its last run', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open({ keepFinished: '7d', retry: '5h', settings: { ttl: '2h' } })
+  queue.work(() => assert.fail('busy'))
+  for (const id of ['cancelled', 'replaced', 'expired']) await queue.add(1, { id })
+  await broker.advance(HOUR_MS)
+  await queue.cancel('cancelled')
+  await queue.add(2, { id: 'replaced', replace: true, delay: '5d' })
+  await broker.advance(DAY_MS)
+  const { jobs } = await queue.list({ state: 'finished' })
+  assert.deepEqual(
+    jobs.map(({ state }) => state),
+    ['expired', 'replaced', 'cancelled'],
+  )
+  for (const { added, started, worker } of jobs) {
+    assert.equal(Math.round((Number(started) - Number(added)) / HOUR_MS), 0)
+    assert.match(worker!, /\w/)
+  }
+})

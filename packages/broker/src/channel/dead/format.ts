@@ -1,9 +1,11 @@
 // The format of dead letters.
 
 import {
+  addedMsOf,
   extensionBytesAt,
   frameBytesAt,
   headerEntries,
+  HeaderFinder,
   HEADERS_AT,
   HEADERS_LENGTH_BYTES,
   MESSAGE_BODY_OFFSET,
@@ -44,6 +46,15 @@ export interface FailureDetails {
 /** The prefix of the headers that only dead letters have. */
 const DEAD_HEADER_PREFIX = '##dead_'
 
+export const ADDED = new HeaderFinder('##added')
+
+/** When the message at `start` was published, or else written to an outbox, in whole Unix ms. */
+export function addedMsAt(frames: Buffer, start: number, mayHaveHeader: boolean): number {
+  const publishedMs = Math.floor(publishedMsAt(frames, start) + EXACT_TO_MS)
+  if (!mayHaveHeader || !ADDED.findInFrame(frames, start)) return publishedMs
+  return addedMsOf(frames.toString('latin1', ADDED.start, ADDED.end), publishedMs)
+}
+
 /** Builds a dead letter from the message at `start`, in PUB_EXT format: length(uint16) JSON body. */
 export function encodeDeadLetter(
   frames: Buffer,
@@ -53,7 +64,7 @@ export function encodeDeadLetter(
 ): Buffer {
   const body = start + MESSAGE_BODY_OFFSET
   const id = frames.toString('latin1', body - MESSAGE_ID_BYTES, body)
-  const addedMs = publishedMsAt(frames, start) + EXACT_TO_MS
+  const addedMs = addedMsAt(frames, start, hasHeaders)
   const { startedMs, interruptions = 0 } = runs ?? {}
   return changeHeaders(frames, start, hasHeaders, (name) => name.startsWith(DEAD_HEADER_PREFIX), {
     [`${DEAD_HEADER_PREFIX}from`]: from,

@@ -4,8 +4,8 @@
 //   ##finished_id        the message id and the channel's epoch, as in a dead letter
 //   ##finished_as        one of ENDINGS
 //   ##finished_attempts  the number of deliveries
-//   ##finished_added     when the message was published, in ISO 8601
-//   ##finished_started   when the delivery that finished it began; absent if none did
+//   ##finished_added     when the message was published, or its `##added`, in ISO 8601
+//   ##finished_started   when its last delivery began, if known
 //   ##finished_by        the consumer of that delivery, if known
 //   ##finished_error     the error of the last failed attempt, if known
 //   ##finished_interruptions  how many runs ended with their worker; absent if none did
@@ -20,9 +20,14 @@ import {
   MESSAGE_ID_BYTES,
 } from '@tsq/protocol'
 
-import { EXACT_TO_MS, publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { FoundFrame } from '../../log/reading/log-reader.ts'
-import { changeHeaders, failureHeadersOf, isDeadLetterHeader } from '../dead/format.ts'
+import {
+  ADDED,
+  addedMsAt,
+  changeHeaders,
+  failureHeadersOf,
+  isDeadLetterHeader,
+} from '../dead/format.ts'
 import { isRepeatHeader, isWithinHeaderLimits, MAX_ERROR_LENGTH } from '../../base/repeats.ts'
 
 /** `unknown` is for a FIN with which a client has probably given up, without calling its handler. */
@@ -52,7 +57,8 @@ const PREFIX = '##finished_'
 export const RECORD_ID = new HeaderFinder(`${PREFIX}id`)
 export const RECORD_ENDING = new HeaderFinder(`${PREFIX}as`)
 const NAMES = ['id', 'as', 'attempts', 'added', 'started', 'by', 'error', 'interruptions']
-const ALL_HEADERS = NAMES.map((name) => new HeaderFinder(PREFIX + name))
+/** The headers that few messages have, so that one scan rules them all out. */
+const RARE_HEADERS = [...NAMES.map((name) => new HeaderFinder(PREFIX + name)), ADDED]
 const BEFORE_ID = Buffer.from(`"${PREFIX}id":"`)
 const NO_HEADERS = Buffer.from('{}')
 const MAX_NAME_LENGTH = 512
@@ -71,8 +77,11 @@ export function encodeRecord(frame: FoundFrame, details: EndDetails): Buffer {
   const begin = start + MESSAGE_BODY_OFFSET
   const body = hasHeaders ? begin + extensionBytesAt(bytes, begin) : begin
   const end = start + frameBytesAt(bytes, start)
-  const own = body > begin + HEADERS_AT ? ownHeadersOf(frame, begin + HEADERS_AT, body) : NO_HEADERS
-  const suffix = suffixOf(details, Math.floor(publishedMsAt(bytes, start) + EXACT_TO_MS))
+  const json = begin + HEADERS_AT
+  const rare = body > json ? HeaderFinder.firstOf(RARE_HEADERS, bytes, json, body) : undefined
+  let own = body > json ? bytes.subarray(json, body) : NO_HEADERS
+  if (rare !== undefined && rare !== ADDED) own = ownHeadersOf(frame)
+  const suffix = suffixOf(details, addedMsAt(bytes, start, rare !== undefined))
   const maxHeaders = own.length + BEFORE_ID.length + MESSAGE_ID_BYTES + suffix.length
   const maxBytes = HEADERS_LENGTH_BYTES + maxHeaders + end - body
   const record = maxBytes <= scratch.length ? scratch : Buffer.allocUnsafeSlow(maxBytes)
@@ -103,9 +112,7 @@ export function encodeDroppedRecord({ bytes, start, hasHeaders }: FoundFrame): B
 }
 
 /** The message's headers as JSON, without any that could be mistaken for those of the record. */
-function ownHeadersOf({ bytes, start }: FoundFrame, from: number, to: number): Buffer {
-  if (HeaderFinder.firstOf(ALL_HEADERS, bytes, from, to) === undefined)
-    return bytes.subarray(from, to)
+function ownHeadersOf({ bytes, start }: FoundFrame): Buffer {
   const copy = changeHeaders(bytes, start, true, isRecordHeader, {})
   return copy.subarray(HEADERS_LENGTH_BYTES, HEADERS_LENGTH_BYTES + copy.readUInt16BE(0))
 }

@@ -104,10 +104,13 @@ export class Recorder {
     this.#pin.from = Math.min(this.#pin.from, sequence)
     const { epoch } = channel
     const attempts = window.find(sequence) === -1 ? 0 : window.attemptsOf(sequence)
-    const startedMs = consumer && Math.floor(window.deliveredAtOf(sequence) + this.#offsetMs)
-    const by = consumer?.name
+    const failure = messages.lastErrors?.latest(sequence)
+    const startedMs = consumer
+      ? Math.floor(window.deliveredAtOf(sequence) + this.#offsetMs)
+      : failure?.run?.startedMs
+    const by = consumer ? consumer.name : failure?.run?.by
     const interruptions = messages.interruptionsOf(sequence)
-    const error = messages.lastErrors?.latest(sequence)?.text
+    const error = failure?.text
     const last = this.#details.at(-1)
     const isAlike =
       last?.ending === ending &&

@@ -2,11 +2,20 @@
 const GENERATION_BYTES = 512 * 1024
 const ENTRY_BYTES = 128
 
+/** A delivery that has not settled its message. */
+export interface LastRun {
+  /** In Unix ms. */
+  readonly startedMs: number
+  readonly by: string | undefined
+}
+
 interface LastError {
   readonly attempts: number
   readonly text: string | undefined
   /** The interrupted runs that no longer count towards a limit, and are kept only to be shown. */
   readonly interruptions: number
+  /** Kept only with `keep_finished`, for a message that is then cancelled or expires. */
+  readonly run: LastRun | undefined
 }
 
 /**
@@ -20,13 +29,18 @@ export class LastErrors {
 
   /** @param attempts of the message, once this failure is counted. */
   add(sequence: number, attempts: number, text: string): void {
-    const interruptions = this.latest(sequence)?.interruptions ?? 0
-    this.#set(sequence, { attempts, text, interruptions })
+    const { interruptions = 0, run } = this.latest(sequence) ?? {}
+    this.#set(sequence, { attempts, text, interruptions, run })
   }
 
   addInterruptions(sequence: number, count: number): void {
+    const { attempts = 0, text, interruptions = 0, run } = this.latest(sequence) ?? {}
+    this.#set(sequence, { attempts, text, interruptions: interruptions + count, run })
+  }
+
+  addRun(sequence: number, run: LastRun): void {
     const { attempts = 0, text, interruptions = 0 } = this.latest(sequence) ?? {}
-    this.#set(sequence, { attempts, text, interruptions: interruptions + count })
+    this.#set(sequence, { attempts, text, interruptions, run })
   }
 
   latest(sequence: number): LastError | undefined {
@@ -34,7 +48,9 @@ export class LastErrors {
   }
 
   #set(sequence: number, entry: LastError): void {
-    const bytes = ENTRY_BYTES + 2 * (entry.text?.length ?? 0)
+    const bytes = bytesOf(entry)
+    const replaced = this.#current.get(sequence)
+    if (replaced !== undefined) this.#bytes -= bytesOf(replaced)
     if (this.#bytes + bytes > GENERATION_BYTES) {
       this.#previous = this.#current
       this.#current = new Map()
@@ -49,4 +65,8 @@ export class LastErrors {
     const last = this.latest(sequence)
     return last?.attempts === attempts ? last.text : undefined
   }
+}
+
+function bytesOf({ text }: LastError): number {
+  return ENTRY_BYTES + 2 * (text?.length ?? 0)
 }

@@ -177,7 +177,7 @@ export class Leases {
   renewFor(source: Buffer, offset: number, by: Renewer | undefined): LeaseOutcome {
     return this.#renew(source, offset, by?.holder, (named) => {
       const holder = this.#table.holder(named, by!.msgTimeoutMs)
-      holder.name = by!.name ?? holder.name
+      this.#table.name(holder, by!.name)
       return holder
     })
   }

@@ -67,11 +67,18 @@ export class LeaseTable {
     const holder = this.holder(named, subscriber.msgTimeoutMs)
     this.#detach(holder)
     holder.subscriber = subscriber
-    holder.name = subscriber.name ?? holder.name
+    this.name(holder, subscriber.name)
     holder.departure = undefined
     subscriber.inFlight += holder.count
     this.#linked.set(subscriber, holder)
     return holder
+  }
+
+  /** Also names the holder's connections from a checkpoint, whose leases it may finish without renewing them. */
+  name(holder: Holder, name: string | undefined): void {
+    if (name === undefined) return
+    holder.name = name
+    for (const earlier of this.holdersOf(holder.id)) if (earlier.isRestored) earlier.name = name
   }
 
   unlink(holder: Holder): void {

@@ -114,6 +114,7 @@ export class Retries<C extends RetryingLog> {
       this.#deadLetter(sequence, isRejected ? 'rejected' : why, consumer, report)
       return
     }
+    this.#keepRun(sequence, consumer)
     if (!counts) this.#window.uncount(sequence)
     if (consumer instanceof Grant) this.#keepError(sequence, report?.error)
     const isReplaced = forcesBackoff && policy.retry !== 'off'
@@ -137,6 +138,7 @@ export class Retries<C extends RetryingLog> {
       this.#deadLetter(sequence, 'connection lost', consumer)
       return
     }
+    this.#keepRun(sequence, consumer)
     if (isExhausted) this.#repeatLastAttempt(sequence)
     let isSuspect = false
     let due = this.#clock.now() + this.#backoffMs(attempts, policy)
@@ -161,6 +163,7 @@ export class Retries<C extends RetryingLog> {
       this.#interruptRun(sequence, consumer, policy, crash, silence)
       return
     }
+    this.#keepRun(sequence, consumer)
     // Without a limit the count rises as in NSQ, and the backoff slows down an endless crash loop.
     const dueAt = sinceMs + this.#backoffMs(this.#window.attemptsOf(sequence), policy)
     this.#keepError(sequence, silence)
@@ -190,6 +193,7 @@ export class Retries<C extends RetryingLog> {
       if (!wasSuspect && interruptions.isSuspect(sequence)) this.#warnOfSuspect(sequence)
     }
     if (fatalCount === 0) {
+      this.#keepRun(sequence, consumer)
       this.#window.uncount(sequence)
       this.#keepError(sequence, silence)
       this.deliverSoon(sequence)
@@ -235,6 +239,18 @@ export class Retries<C extends RetryingLog> {
       `channel(${this.#channelLog.name}): jobs are waiting for a worker that has a handler for them; start one within a day, or cancel them (${said})`,
       { lasts: () => this.#messages.unhandled === jobs && !this.#channelLog.isExiting },
     )
+  }
+
+  #keepRun(sequence: number, consumer: Owner | undefined): void {
+    if (consumer === undefined || this.#messages.recorder === undefined) return
+    const startedMs = Math.floor(this.#deliveredMsOf(sequence))
+    this.#messages.lastErrors ??= new LastErrors()
+    this.#messages.lastErrors.addRun(sequence, { startedMs, by: consumer.name })
+  }
+
+  /** When the delivery of a message in flight began, in Unix ms. */
+  #deliveredMsOf(sequence: number): number {
+    return this.#window.deliveredAtOf(sequence) + this.#clock.wallMs() - this.#clock.now()
   }
 
   #keepError(sequence: number, error: string | undefined): void {
@@ -336,8 +352,9 @@ export class Retries<C extends RetryingLog> {
       alarms: this.#alarms,
     }
     this.#dead ??= new DeadLetters(this.#channelLog, this.#host, state)
-    const offsetMs = this.#clock.wallMs() - this.#clock.now()
-    const startedMs = consumer && this.#window.deliveredAtOf(sequence) + offsetMs
+    const startedMs = consumer
+      ? this.#deliveredMsOf(sequence)
+      : this.#messages.lastErrors?.latest(sequence)?.run?.startedMs
     const runs =
       this.#channelLog.settings.keepFinished === 'off' ? undefined : { startedMs, interruptions }
     this.#dead.add(sequence, why, consumer, runs ? { error: undefined, ...report, runs } : report)

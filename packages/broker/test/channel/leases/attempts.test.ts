@@ -179,3 +179,12 @@ describe('a job without a handler', () => {
     assert.deepEqual(worker.takeRuns(), ['b#1'])
   })
 })
+
+test('a record names the worker that finishes a lease from before a restart', async () => {
+  const first = withJobs({ keep_finished: '1h' }, 'a')
+  const worker = new Worker(first.c, holderOf(1), { name: 'web-1' })
+  first.pass(10)
+  const broker = await first.reopen()
+  new Worker(broker.c, holderOf(1, 2), { name: 'web-1' }).fin(worker.takeLeased()[0]!)
+  assert.equal(recordsIn(broker)[0]!.headers['##finished_by'], 'web-1')
+})

@@ -1,6 +1,7 @@
 // Converts what Admin reports of a message to a job in nsqadmin's API.
 
 import type { ListedMessage, MessageInChannel, MessageStatus } from '@tsq/admin/api'
+import { addedMsOf } from '@tsq/protocol'
 
 import type { JobDetail, JobFacts, ListedJob } from '../../queue-api.ts'
 
@@ -62,7 +63,8 @@ function factsOf(
     state,
     publish_id: textOf(headers['##id']),
     outcome: record?.outcome ?? (completed && 'completed'),
-    added: timeOf(record?.added ?? dead['##dead_added']) ?? publishedMs,
+    added:
+      timeOf(record?.added ?? dead['##dead_added']) ?? addedMsOf(headers['##added'], publishedMs),
     started: timeOf(record?.started ?? dead['##dead_started']) ?? startedMs,
     interruptions,
     repeat: record?.repeat,

@@ -61,8 +61,8 @@ export function failureText({ why }: JobFacts): string | undefined {
 
 /** How long the last attempt took. Undefined if that is unknown, or a clock was set back during it. */
 export function durationText({ started, finished, outcome }: JobFacts): string | undefined {
-  // Such a job has ended with the drop, and not with its attempt.
-  if (outcome === 'dropped') return undefined
+  // Such a job has ended with its removal, and not with its attempt.
+  if (outcome !== undefined && outcome !== 'completed' && outcome !== 'unknown') return undefined
   if (started === undefined || finished === undefined || finished < started) return undefined
   return finished === started ? '<1ms' : formatDuration((finished - started) * 1e6)
 }
