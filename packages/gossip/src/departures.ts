@@ -4,6 +4,8 @@ const KEPT_MS = 24 * 3_600_000
 /** The oldest are forgotten first. */
 export const MAX_DEPARTED = 100
 const MAX_HOST_LENGTH = 255
+/** A node that had more topics counts as having had any. */
+const MAX_TOPICS = 1_000
 
 /** What tells the nodes apart. */
 export interface NodeAddress {
@@ -24,6 +26,8 @@ interface Left {
   readonly atMs: number
   /** The HTTP addresses of the nodes that ran beside it with the same host name and port. */
   readonly namesakes: readonly string[]
+  /** Undefined if they are not known. */
+  readonly topics: readonly string[] | undefined
 }
 
 /**
@@ -36,8 +40,16 @@ export class Departures {
   /** The HTTP addresses of present nodes whose next departure is meant to be final. */
   readonly #retiring = new CappedSet<string>(MAX_DEPARTED)
 
-  /** @param concurrent the nodes that ran at the same time, and so cannot be this one at a new address. */
-  add(about: NodeAddress, nowMs: number, concurrent: readonly NodeAddress[] = []): void {
+  /**
+   * @param concurrent the nodes that ran at the same time, and so cannot be this one at a new address.
+   * @param had the topics with which it may return, if they are known.
+   */
+  add(
+    about: NodeAddress,
+    nowMs: number,
+    concurrent: readonly NodeAddress[] = [],
+    had?: readonly string[],
+  ): void {
     if (about.httpPort <= 0 || about.broadcastAddress.length > MAX_HOST_LENGTH) return
     const node = httpAddressOf(about)
     this.#left.delete(node)
@@ -46,7 +58,8 @@ export class Departures {
       ...concurrent.filter((one) => hasSameName(one, about)).map(httpAddressOf),
       ...[...this.#left].flatMap(([other, left]) => (left.namesakes.includes(node) ? other : [])),
     ]
-    this.#left.set(node, { about, atMs: nowMs, namesakes })
+    const topics = had !== undefined && had.length <= MAX_TOPICS ? had : undefined
+    this.#left.set(node, { about, atMs: nowMs, namesakes, topics })
     if (this.#left.size > MAX_DEPARTED) this.#left.delete(this.#left.keys().next().value!)
   }
 
@@ -67,8 +80,12 @@ export class Departures {
     return isListed ? [{ node, age_ms: Math.round(ageMs) }] : []
   }
 
-  /** Those that are not among `present`. A container may return with its name but a new address. */
-  list(present: readonly NodeAddress[], nowMs: number): Departure[] {
+  /**
+   * Those that are not among `present`. A container may return with its name but a new address.
+   *
+   * @param topic leaves out the nodes that are known not to have had it.
+   */
+  list(present: readonly NodeAddress[], nowMs: number, topic?: string): Departure[] {
     const isBack = ({ about, namesakes }: Left): boolean =>
       present.some(
         (one) =>
@@ -77,6 +94,7 @@ export class Departures {
       )
     return [...this.#left]
       .filter(([, left]) => nowMs - left.atMs < KEPT_MS && !isBack(left))
+      .filter(([, { topics }]) => topic === undefined || topics?.includes(topic) !== false)
       .map(([node, { atMs }]) => ({ node, age_ms: Math.max(0, Math.round(nowMs - atMs)) }))
   }
 }

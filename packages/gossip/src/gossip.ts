@@ -136,13 +136,14 @@ export class Gossip {
     node.goneAt = this.#context.now()
     const aliveAt = Math.max(node.about.startedAt, node.goneAt - MAX_DETECTION_MS)
     const concurrent = this.#present.filter(({ startedAt }) => startedAt <= aliveAt)
-    this.directory.departures.add(node.about, node.goneAt, concurrent)
+    this.directory.departures.add(node.about, node.goneAt, concurrent, topicsOf(node))
   }
 
   nodeLeft(name: string): void {
     const { nodes, departures } = this.directory
     const node = nodes.get(name)
-    if (node !== undefined) departures.add(node.about, this.#context.now(), this.#present)
+    if (node !== undefined)
+      departures.add(node.about, this.#context.now(), this.#present, topicsOf(node))
     nodes.delete(name)
   }
 
@@ -323,4 +324,9 @@ export class Gossip {
       if (!node.isAlive && now - node.goneAt > KEEP_DEAD_MS) nodes.delete(node.name)
     }
   }
+}
+
+/** Undefined unless the node's latest list has arrived. */
+function topicsOf({ version, latestVersion, topics }: KnownNode): string[] | undefined {
+  return version > 0 && version >= latestVersion ? [...topics.keys()] : undefined
 }

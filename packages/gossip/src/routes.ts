@@ -34,9 +34,9 @@ export function directoryRoutes(directory: Directory): Route[] {
     {
       method: 'GET',
       path: '/departed',
-      handle: () => {
+      handle: ({ query }) => {
         const present = directory.listed().map(({ about }) => about)
-        return { departed: directory.departures.list(present, Date.now()) }
+        return { departed: directory.departures.list(present, Date.now(), query.get('topic')) }
       },
     },
   ]

@@ -70,18 +70,8 @@ async function departedOf(
   if (!isWholeCluster || hasReplication) return undefined
   const known = new Set([...failed, ...(result?.nodes ?? [])].map(({ node }) => node))
   const lookupds = transport.lookupds.filter((one) => !failed.some(({ node }) => node === one))
-  // NSQ's nsqlookupd lacks the route, so a failure here is not one of the operation.
-  const answers = await new Operation(transport, true).read(
-    lookupds,
-    '/departed',
-    {},
-    (json) => readAs(DEPARTED, json),
-    'nsqlookupd',
-  )
-  const ages = new Map<string, number>()
-  for (const one of answers.flatMap(({ departed }) => departed)) {
-    if (one !== undefined && !known.has(one.node)) ages.set(one.node, one.age_ms)
-  }
+  const ages = await departureAges(transport, lookupds)
+  for (const node of known) ages.delete(node)
   if (ages.size === 0) return undefined
   const sorted = [...ages].toSorted(([, a], [, b]) => a - b)
   const [newest, ageMs] = sorted[0]!
@@ -89,6 +79,27 @@ async function departedOf(
   const more = ages.size > MAX_NAMED ? ` and ${ages.size - MAX_NAMED} more` : ''
   const warning = `not reached: ${names.join(', ')}${more}; if such a node returns, ${repair}; if it is gone for good, run "tsq forget ${newest}"`
   return { node: newest, ageMs, warning }
+}
+
+/** How long ago each node has left. With a topic, only the nodes that may have had it. */
+export async function departureAges(
+  transport: Transport,
+  lookupds: readonly string[],
+  topic?: string,
+): Promise<Map<string, number>> {
+  // NSQ's nsqlookupd lacks the route, so a failure here is not one of the operation.
+  const answers = await new Operation(transport, true).read(
+    lookupds,
+    '/departed',
+    topic === undefined ? {} : { topic },
+    (json) => readAs(DEPARTED, json),
+    'nsqlookupd',
+  )
+  const ages = new Map<string, number>()
+  for (const one of answers.flatMap(({ departed }) => departed)) {
+    if (one !== undefined) ages.set(one.node, one.age_ms)
+  }
+  return ages
 }
 
 function roughly(ms: number): string {

@@ -57,3 +57,7 @@ export type {
   TotalResult,
 } from './types.ts'
 export { jobHeadersOf } from './job-headers.ts'
+
+// For `Queue` and the outbox relay. The `tsq` package does not export these.
+export { TopicNodes } from './topic-nodes.ts'
+export type { StoppedNodes } from './topic-nodes.ts'

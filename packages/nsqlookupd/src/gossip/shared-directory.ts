@@ -54,13 +54,13 @@ export class SharedDirectory {
   }
 
   /** A node that is still a member, or still registered, has not left. */
-  departed(): Departure[] {
+  departed(topic?: string): Departure[] {
     const { directory } = this.#gossip
     const members = directory.listed().map(({ about }) => about)
     const registered = Array.from(this.#registry.nodes, ({ identity }) => identity)
     const all = [
-      ...this.#registry.departed(members),
-      ...directory.departures.list([...members, ...registered], Date.now()),
+      ...this.#registry.departed(members, topic),
+      ...directory.departures.list([...members, ...registered], Date.now(), topic),
     ]
     return [...new Map(all.map((one) => [one.node, one])).values()]
   }

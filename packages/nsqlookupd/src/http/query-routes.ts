@@ -47,7 +47,10 @@ export function queryRoutes(registry: Registry, shared?: SharedDirectory): Route
     {
       method: 'GET',
       path: '/departed',
-      handle: () => ({ departed: (shared ?? registry).departed() }),
+      handle: ({ query }) => {
+        const topic = query.get('topic')
+        return { departed: shared?.departed(topic) ?? registry.departed([], topic) }
+      },
     },
     {
       method: 'GET',

@@ -21,6 +21,7 @@ const PARAMETERS: Readonly<Record<string, readonly string[]>> = {
   // The others are for an nsqd that serves as nsqlookupd. Admin cannot tell the two apart.
   '/topic/delete': ['topic', 'cluster', 'request_id'],
   '/topic/tombstone': ['topic', 'node'],
+  '/departed': ['topic'],
   '/departed/forget': ['node'],
   '/channel/create': ['topic', 'channel'],
   '/channel/delete': ['topic', 'channel'],

@@ -100,9 +100,17 @@ export class Registry {
     const concurrent = [...this.#nodes]
       .filter(({ connectedAt }) => connectedAt <= node.lastUpdate + PING_INTERVAL_MS)
       .map(({ identity }) => identity)
-    this.#departures.add(node.identity, this.#clock.now(), concurrent)
+    this.#departures.add(node.identity, this.#clock.now(), concurrent, this.#topicsOf(node))
     for (const topic of node.topics()) this.#unregisterTopic(node, topic)
     assert.equal(node.registrations, 0)
+  }
+
+  /** Leaves out the topics from which a tombstone is retiring the node. */
+  #topicsOf(node: RegisteredNode): string[] {
+    return node
+      .topics()
+      .filter((topic) => !this.isTombstoned(topic.tombstonedAt(node)))
+      .map(({ name }) => name)
   }
 
   ping(node: RegisteredNode): void {
@@ -248,8 +256,10 @@ export class Registry {
   /**
    * The nodes that have disconnected recently, and have not returned here or among `others`. Also
    * the inactive ones, which lookups omit although they are connected.
+   *
+   * @param topic leaves out the nodes that did not have it.
    */
-  departed(others: readonly NodeAddress[] = []): Departure[] {
+  departed(others: readonly NodeAddress[] = [], topic?: string): Departure[] {
     const now = this.#clock.now()
     const nodes = [...this.#nodes]
     const active = nodes.filter((node) => this.isActive(node)).map(({ identity }) => identity)
@@ -259,10 +269,12 @@ export class Registry {
       ),
     )
     const silent = nodes
+      .filter((node) => !this.isActive(node))
+      .filter((node) => topic === undefined || this.#topicsOf(node).includes(topic))
       .flatMap(({ identity, lastUpdate }) => this.#departures.ofSilent(identity, now - lastUpdate))
       .filter(({ node }) => !responding.has(node))
     const present = [...nodes.map(({ identity }) => identity), ...others]
-    return [...this.#departures.list(present, now), ...silent].slice(-MAX_DEPARTED)
+    return [...this.#departures.list(present, now, topic), ...silent].slice(-MAX_DEPARTED)
   }
 
   /** Records that the node with this HTTP address is gone for good. Returns whether it was known. */

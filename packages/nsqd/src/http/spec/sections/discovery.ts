@@ -24,6 +24,7 @@ export const DISCOVERY = {
   'GET /departed': {
     summary: 'List the nodes that have recently left',
     ...gossip,
+    optional: { topic: anyText('Leave out the nodes that are known not to have had this topic.') },
     returns: ['Departed'],
   },
   'GET /topics': { summary: "List the cluster's topics", ...gossip, returns: ['Topics'] },

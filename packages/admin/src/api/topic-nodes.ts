@@ -1,0 +1,109 @@
+// Tells `Queue` and the outbox relay which nodes without replication may have a job. See ADR 76.
+
+import { SourceError } from '../http/upstream-error.ts'
+import { readAs } from '../responses/fields.ts'
+import { CANCELLED } from '../responses/messages.ts'
+import { INFO } from '../responses/nodes.ts'
+import { serversOf } from './arguments.ts'
+import { departureAges } from './departed.ts'
+import { AdminError } from './error.ts'
+import { Operation } from './operation.ts'
+import type { Transport } from './transport.ts'
+import type { AdminOptions } from './types.ts'
+
+/** The codes with which a node says that it has no message with an id. */
+const UNKNOWN_ID = new Set(['MESSAGE_NOT_FOUND', 'TOPIC_NOT_FOUND', 'INVALID_ARG_PUBLISH_ID'])
+
+/** For the HTTP address of each node, how many milliseconds ago it has stopped. */
+export type StoppedNodes = ReadonlyMap<string, number>
+
+/** Both are empty in a cluster with replication. */
+export interface TopicSurvey {
+  /** For the HTTP address of each running node with the topic, its TCP address. */
+  readonly running: ReadonlyMap<string, string>
+  /** Includes those that are listed but fail to respond, with the age 0. */
+  readonly stopped: StoppedNodes
+}
+
+export class TopicNodes {
+  readonly #options: AdminOptions
+  #transport: Promise<Transport> | undefined
+  #hasReplication = false
+  #isClosed = false
+
+  constructor(options: AdminOptions) {
+    this.#options = options
+  }
+
+  /**
+   * The nodes that had the topic when they left discovery, unless they were retired, tombstoned or
+   * forgotten. While there are none, this costs one request to each nsqlookupd.
+   */
+  async departed(topic: string): Promise<StoppedNodes> {
+    if (this.#hasReplication) return new Map()
+    const transport = await this.#connect()
+    const ages = await departureAges(transport, transport.lookupds, topic)
+    if (ages.size === 0) return ages
+    const { addresses, hasReplication = false } = await transport.discover()
+    this.#hasReplication = hasReplication
+    // A node may have lost only one of its nsqlookupds.
+    return new Map(hasReplication ? [] : [...ages].filter(([node]) => !addresses.includes(node)))
+  }
+
+  /** @throws {AdminError} if no nsqlookupd responds. */
+  async survey(topic: string): Promise<TopicSurvey> {
+    const replicated = { running: new Map(), stopped: new Map() }
+    // A node that returns during the discovery is on the first list, and one that leaves on the second.
+    const before = await this.departed(topic)
+    if (this.#hasReplication) return replicated
+    const operation = new Operation(await this.#connect(), true)
+    const addresses = await operation.discover(topic)
+    this.#hasReplication = operation.hasReplication
+    if (this.#hasReplication) return replicated
+    const [infos, after] = await Promise.all([
+      operation.read(addresses, '/info', {}, (json) => ({ info: readAs(INFO, json) })),
+      this.departed(topic),
+    ])
+    const failed = operation.failed.filter(({ kind }) => kind === 'nsqd')
+    const stopped = new Map([...failed.map(({ node }) => [node, 0] as const), ...before, ...after])
+    const running = new Map<string, string>()
+    for (const { node, info } of infos) {
+      stopped.delete(node)
+      const { hostname } = new URL(node.includes('://') ? node : `http://${node}`)
+      if (info.features.includes('jobs')) running.set(node, `${hostname}:${info.tcp_port}`)
+    }
+    return { running, stopped }
+  }
+
+  /** What one node has under a publish id. The permission to publish is enough. Rejects if it cannot tell. */
+  async lookUp(node: string, topic: string, id: string): Promise<'waiting' | 'started' | 'none'> {
+    const transport = await this.#connect()
+    const params = { topic, publish_id: id, dry_run: 'true' }
+    try {
+      const json = await transport.request(node, {
+        method: 'POST',
+        path: '/message/cancel',
+        params,
+      })
+      const { cancelled, late } = readAs(CANCELLED, json)
+      return cancelled.length === 0 && late.length > 0 ? 'started' : 'waiting'
+    } catch (error) {
+      if (error instanceof SourceError && UNKNOWN_ID.has(error.serverCode ?? '')) return 'none'
+      throw error
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#transport?.then((transport) => transport.close()).catch(() => undefined)
+  }
+
+  #connect(): Promise<Transport> {
+    if (this.#isClosed) throw new AdminError('CLOSED', 'this Admin is closed')
+    const options = this.#options
+    this.#transport ??= import('./connect.ts').then(({ connect }) =>
+      connect(serversOf(options), options),
+    )
+    return this.#transport
+  }
+}
