@@ -3,7 +3,9 @@
 import assert from 'node:assert/strict'
 import { after, type TestContext, test } from 'node:test'
 
-import { until } from '@tsq/testing'
+import { Nsqd } from '@tsq/nsqd'
+import { Nsqlookupd } from '@tsq/nsqlookupd'
+import { findFreePort, TempFolder, until } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 import { Admin, openBroker, Queue, startOutboxRelay } from 'tsq'
 
@@ -200,3 +202,102 @@ test("rows that wait for nsqd's delay limit keep their effect", { skip }, async 
   await broker.advance(DAY_MS)
   assert.deepEqual([seen, await queue.find('a')], [[], undefined])
 })
+
+test(
+  'records say when a job entered the outbox, and that it was cancelled there',
+  { skip },
+  async (t) => {
+    const { broker, queue, seen, transaction, within, relay } = await setUp(t, 'tsq.recorded')
+    await using recording = new Queue('mail', { connection: broker, keepFinished: '7d' })
+    recording.on('warning', () => {})
+    await recording.add('ran', { id: 'ran' })
+    await broker.advance(DAY_MS)
+    await within('COMMIT', async () => {
+      for (const id of ['kept', 'gone']) await queue.add(id, { id, name: 'n', transaction })
+      await queue.add('later', { id: 'later', delay: '5d', transaction })
+      for (const id of ['ran', 'gone']) await queue.cancel(id, { transaction })
+    })
+    assert.deepEqual(
+      [(await queue.find('ran'))?.state, await queue.promote('ran'), await queue.update('ran', {})],
+      ['finished', 'finished', 'finished'],
+    )
+    const times = () =>
+      Promise.all(['kept', 'later'].map(async (id) => (await queue.find(id))!.added!.getTime()))
+    const before = await times()
+    await broker.advance(DAY_MS)
+    await relay()
+    await broker.advance(0)
+    assert.deepEqual([await times(), seen], [before, ['ran', 'kept']])
+    const { state, data, name, attempts } = (await queue.find('gone'))!
+    assert.deepEqual([state, data, name, attempts], ['cancelled', 'gone', 'n', 0])
+    assert.equal((await queue.counts()).finished, 3)
+
+    await queue.rerun('gone')
+    await broker.advance(0)
+    assert.deepEqual(seen, ['ran', 'kept', 'gone'])
+    assert.ok(Number((await queue.find('gone'))!.added) >= before[0]! + DAY_MS)
+  },
+)
+
+for (const how of ['discovered', 'named']) {
+  test(
+    `rows wait for the ${how} node that has their jobs, and others pass them`,
+    { skip },
+    async (t) => {
+      const table = `tsq.${how}`
+      const { db, queue, transaction, within } = await setUp(t, table)
+      const local = {
+        tcpAddress: '127.0.0.1:0',
+        httpAddress: '127.0.0.1:0',
+        broadcastAddress: '127.0.0.1',
+      }
+      await using lookupd = await Nsqlookupd.start(local)
+      using ownerFolder = new TempFolder('owner')
+      using otherFolder = new TempFolder('other')
+      const common = { ...local, nsqlookupdTcpAddresses: [lookupd.tcpAddress] }
+      const tcpAddress = `127.0.0.1:${await findFreePort()}`
+      const httpAddress = `127.0.0.1:${await findFreePort()}`
+      const options = { ...common, tcpAddress, httpAddress, nodeId: 1, dataPath: ownerFolder.path }
+      await using owner = await Nsqd.start(options)
+      await using other = await Nsqd.start({ ...common, nodeId: 2, dataPath: otherFolder.path })
+      // With several ids, some are on another node than a pool would choose.
+      const [cancelled, replaced] = [
+        ['a', 'b', 'c', 'd'],
+        ['e', 'f', 'g', 'h'],
+      ]
+      for (const nsqd of [owner, other]) {
+        await using direct = new Queue('mail', { connection: nsqd.httpAddress })
+        const ids = nsqd === owner ? [...cancelled, ...replaced] : ['near']
+        await direct.addBulk(ids.map((id) => ({ id, data: 'old', delay: '1h' })))
+      }
+      await until('both are listed', async () => {
+        const response = await fetch(`http://${lookupd.httpAddress}/lookup?topic=mail`)
+        return ((await response.json()) as { producers?: unknown[] }).producers?.length === 2
+      })
+      await owner.close()
+      await within('COMMIT', async () => {
+        for (const id of [...cancelled, 'near']) await queue.cancel(id, { transaction })
+        for (const id of replaced)
+          await queue.add('new', { id, replace: true, delay: '1h', transaction })
+        await queue.add('new', { id: 'passing', transaction })
+      })
+      const servers =
+        how === 'named'
+          ? { nsqd: [tcpAddress, other.tcpAddress], nsqdHttp: [httpAddress, other.httpAddress] }
+          : { lookupd: lookupd.httpAddress }
+      await using _relay = await startOutboxRelay({ postgresUrl, table, logger, ...servers })
+      await until('only the rows of the stopped node are left', async () => {
+        const { rows } = await db.query(`SELECT DISTINCT id FROM ${table} ORDER BY id`)
+        return rows.map(({ id }) => id).join('') === 'abcdefgh'
+      })
+      await using _restarted = await Nsqd.start(options)
+      await emptied(db, table)
+      using admin = new Admin({ nsqd: [httpAddress, other.httpAddress] })
+      const { messages } = await admin.listMessages('mail', 'workers')
+      assert.deepEqual(
+        messages.map(({ publishId, body }) => `${publishId} ${body.toString()}`).toSorted(),
+        [...replaced, 'passing'].map((id) => `${id} "new"`),
+      )
+    },
+  )
+}

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import { planLanes, supersedes } from '../src/relay/superseding.ts'
+import { cancels, planLanes, supersedes } from '../src/relay/superseding.ts'
 import type { Row } from '../src/sql/table.ts'
 
 const plan = fc.record({
@@ -21,7 +21,9 @@ test('no row can overtake or follow a cancellation or replacement of its id out 
       assert.notEqual(rows.length, 0)
       for (const successor of rows.filter(supersedes)) {
         const same = rows.filter(({ id }) => id === successor.id)
-        assert.equal(same[0], successor)
+        // Only the record of a cancelled job precedes it, and that is a cancellation too.
+        const hasRecord = cancels(successor) && cancels(same[0]!) && !supersedes(same[0]!)
+        assert.equal(same[hasRecord ? 1 : 0], successor)
         assert.equal(new Set(same.map(laneOf)).size, 1)
       }
       // Whatever is left out before the last row is deleted with its successor.

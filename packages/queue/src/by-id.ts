@@ -12,8 +12,10 @@ import {
 } from '@tsq/admin/api'
 import { canRetryHelp } from '@tsq/daemon/error-codes'
 import type { JobWrite } from '@tsq/outbox'
+import { addedMsOf } from '@tsq/protocol'
 
 import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
+import { notReached } from './stopped-nodes.ts'
 import type { AddResult, CancelResult, FoundJob } from './types.ts'
 
 type StoredJob = FoundJob & { readonly state: Exclude<FoundJob['state'], 'outbox'> }
@@ -32,12 +34,34 @@ export const STATES = {
   dead: 'dead',
 } as const
 
+/** The states and results of a call that has met no pending job, and has changed nothing. */
+const ENDED: ReadonlySet<string> = new Set(['not_found', 'finished', 'finished_or_removed', 'dead'])
+
+/** Runs a call for one job. Unless it meets a pending job, a stopped node may have a later one. */
+export function onAnyNode<R extends string>(
+  connector: QueueConnector,
+  method: string,
+  id: string,
+  run: () => Promise<R>,
+): Promise<R> {
+  return connector.search(`${method} of job ${id}`, run, (result) => !ENDED.has(result))
+}
+
+/** Whether a cancellation or a replacement would still remove the job. */
+export function hasNotStarted(job: FoundJob | undefined): boolean {
+  return job?.state === 'waiting' || job?.state === 'delayed'
+}
+
 export function findJob(
   connector: QueueConnector,
   topic: string,
   id: string,
 ): Promise<StoredJob | undefined> {
-  return connector.request((admin) => find(admin, topic, connector, id))
+  return connector.search(
+    `find of job ${id}`,
+    () => connector.request((admin) => find(admin, topic, connector, id)),
+    (job) => hasNotStarted(job) || job?.state === 'running',
+  )
 }
 
 export async function find(
@@ -56,7 +80,7 @@ export async function locate(
   id: string,
 ): Promise<Located | undefined> {
   const { channel, maxMessageBytes } = connector
-  const found = await byEitherId(connector, id, (target) =>
+  const found = await byEitherId(id, (target) =>
     admin.findMessage(topic, target, { channel, maxBytes: maxMessageBytes }),
   )
   if (found === undefined) return undefined
@@ -98,7 +122,9 @@ export function runsOf(
 ): Partial<StoredJob> {
   const dead = state === 'dead' ? headers : undefined
   const isPending = state !== 'dead' && state !== 'finished'
-  const added = dateOf(isPending ? publishedMs : dead?.['##dead_added'])
+  const added = dateOf(
+    isPending ? addedMsOf(headers?.['##added'], publishedMs) : dead?.['##dead_added'],
+  )
   const started = dateOf(startedMs ?? dead?.['##dead_started'])
   const died = dateOf(dead?.['##dead_at'])
   return {
@@ -152,20 +178,16 @@ export function isMessageId(id: string): boolean {
  * schedule or another client may have no id of its own, and then goes by nsqd's.
  */
 export async function byEitherId<T>(
-  connector: QueueConnector,
   id: string,
   send: (target: string | PublishId) => Promise<T>,
 ): Promise<T | undefined> {
-  let notFound: AdminResult | undefined
   for (const target of [{ publishId: id }, ...(isMessageId(id) ? [id] : [])]) {
     try {
       return await send(target)
     } catch (error) {
       if (!(error instanceof AdminError) || error.code !== 'MESSAGE_NOT_FOUND') throw error
-      notFound = error.result
     }
   }
-  if (notFound !== undefined) connector.checkDeparted(notFound)
   return undefined
 }
 
@@ -181,7 +203,7 @@ export async function cancelJob(
     if (result?.failed.some(mayHaveArrived)) doubtful.push(result)
   }
   const outcome = await connector.request(async (admin): Promise<CancelResult> => {
-    const result = await byEitherId(connector, id, async (target) => {
+    const result = await byEitherId(id, async (target) => {
       // Cancelling by nsqd's id needs the permission `manage`, which a queue usually lacks. So that
       // is tried only for a message that exists.
       if (typeof target === 'string') await admin.findMessage(topic, target, { channel })
@@ -229,13 +251,38 @@ export async function replaceJob(
     afterRun: headers?.['##after'] !== undefined,
     checkDeparted: false,
   }
+  // A replacement that meets no job adds one, so it cannot be repeated until a node returns.
+  const call = `replace of job ${id}`
+  const mustSearch = (await connector.departed()).size > 0
+  if (mustSearch) await connector.search(call, () => isReplaceable(connector, topic, id), Boolean)
   const { result } = await connector.request(
     (admin) => admin.replace(topic, id, body!, options),
     delayMs,
   )
+  if (result === 'added' && !mustSearch) {
+    // The job is stored, so the call succeeds even if this check fails.
+    const stopped = await connector.departed().catch(() => undefined)
+    if (stopped?.size) connector.warn(notReached(call, stopped))
+  }
   // `duplicate` means that nsqd has seen the token, so an earlier attempt of this call succeeded.
   // `changed` needs the option `ifId`.
   return { id, status: result === 'added' || result === 'running' ? result : 'replaced' }
+}
+
+/** Whether the job waits on a running node. Unlike `find`, this needs no permission to subscribe. */
+function isReplaceable(
+  connector: QueueConnector,
+  topic: string,
+  publishId: string,
+): Promise<boolean> {
+  return connector.request(async (admin) => {
+    try {
+      return (await admin.cancel(topic, { publishId }, { dryRun: true })).cancelled.length > 0
+    } catch (error) {
+      if (error instanceof AdminError && error.code === 'MESSAGE_NOT_FOUND') return false
+      throw error
+    }
+  })
 }
 
 /** Parses a job's body. Returns undefined if it is not JSON, as another client's may not be. */

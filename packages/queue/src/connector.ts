@@ -15,6 +15,8 @@ import {
   type AdminResult,
   type Declaration,
   type Declared,
+  type StoppedNodes,
+  TopicNodes,
   type TotalResult,
 } from '@tsq/admin/api'
 import { backoffMs, systemTimers, withTimeout } from '@tsq/daemon'
@@ -32,6 +34,7 @@ import {
 } from './declaration-state.ts'
 import type { EmbeddedBroker } from './embedded-broker.ts'
 import { declarationOf, DEFAULT_CHANNEL } from './options.ts'
+import { type Search, searchAllNodes } from './stopped-nodes.ts'
 import type { QueueOptions } from './types.ts'
 
 const DEFAULT_ADDRESS = '127.0.0.1:4161'
@@ -111,8 +114,8 @@ export class QueueConnector {
   /** nsqd's response to the last declaration that it accepted. */
   #declared: TotalResult<Declared> | undefined
   #clients: Clients | undefined
-  /** The stopped node of the last warning. */
-  #departedNode: string | undefined
+  /** Undefined without discovery, where a stopped node makes a request fail. */
+  #nodes: TopicNodes | undefined
   /** Why the last attempt to declare the queue has failed. */
   #problem: Error | undefined
   #attempt: Promise<unknown> = Promise.resolve()
@@ -215,21 +218,30 @@ export class QueueConnector {
     }
   }
 
-  /**
-   * For use within a request. A node that has just stopped is probably restarting, so the request is
-   * repeated for half of `timeoutMs`. After that it may be gone for good, which must not fail
-   * every call, and the result comes with a warning.
-   *
-   * @throws {Unsettled}
-   */
-  checkDeparted<R extends AdminResult>(result: R): R {
-    const { departed } = result
-    if (departed !== undefined) {
-      if (departed.ageMs < this.#timeoutMs / 2) throw new Unsettled(departed.warning)
-      if (departed.node !== this.#departedNode) this.#events.onWarning(departed.warning)
+  /** The nodes without replication that have left discovery with this queue, and may return. */
+  async departed(): Promise<StoppedNodes> {
+    await this.ready()
+    const nodes = this.#nodes
+    const isPartitioned = Number(this.#declared!.settings['partitions']) > 0
+    if (nodes === undefined || isPartitioned) return new Map()
+    return this.request(() => nodes.departed(this.#topic))
+  }
+
+  /** Runs a call whose result may depend on such a node. */
+  search<T>(call: string, run: Search<T>['run'], isFinal?: Search<T>['isFinal']): Promise<T> {
+    const host = {
+      timeoutMs: this.#timeoutMs,
+      departed: () => this.departed(),
+      sleep: async (ms: number) => {
+        if (!(await this.#pause(ms))) throw this.closedError()
+      },
+      warn: (text: string) => this.warn(text),
     }
-    this.#departedNode = departed?.node
-    return result
+    return searchAllNodes(host, { call, run, isFinal })
+  }
+
+  warn(text: string): void {
+    this.#events.onWarning(text)
   }
 
   /**
@@ -335,6 +347,7 @@ export class QueueConnector {
     this.#closing.abort()
     for (const waiter of this.#waiters) waiter.reject(this.closedError())
     this.#clients?.admin.close()
+    this.#nodes?.close()
     await this.#clients?.producer.close()
   }
 
@@ -418,6 +431,7 @@ export class QueueConnector {
       closeTimeoutMs: CLOSE_STEP_MS,
     }
     const admin = new Admin({ ...(servers?.admin ?? { nsqd: broker }), allowPartial: true })
+    if (servers?.admin.lookupd !== undefined) this.#nodes = new TopicNodes(servers.admin)
     const producer = servers
       ? new ProducerPool({ ...servers.client, ...own })
       : new Producer({ nsqd: broker!, ...own })

@@ -1,6 +1,6 @@
 // What concerns a queue as a whole: its counts, pausing it, and holding it back.
 
-import type { AdminResult, ChannelSummary, TopicSummary } from '@tsq/admin/api'
+import type { Admin, AdminResult, ChannelSummary, TopicSummary } from '@tsq/admin/api'
 
 import { complete, type QueueConnector } from './connector.ts'
 import type { JobCounts } from './types.ts'
@@ -9,8 +9,10 @@ import type { JobCounts } from './types.ts'
 const MAX_CORRECTED_HOLD_MS = 3_650 * 86_400_000
 
 export async function countJobs(connector: QueueConnector, topic: string): Promise<JobCounts> {
-  const { waiting, deferred, inFlight, dead, finished } = await connector.request(async (admin) =>
-    connector.checkDeparted(complete(await admin.countMessages(topic, connector.channel))),
+  const { waiting, deferred, inFlight, dead, finished } = await askAll(
+    connector,
+    'counts',
+    (admin) => admin.countMessages(topic, connector.channel),
   )
   return {
     waiting,
@@ -25,14 +27,16 @@ export async function recordsSince(
   connector: QueueConnector,
   topic: string,
 ): Promise<Date | undefined> {
-  const counts = await connector.request(async (admin) =>
-    connector.checkDeparted(complete(await admin.countMessages(topic, connector.channel))),
+  const counts = await askAll(connector, 'recordsSince', (admin) =>
+    admin.countMessages(topic, connector.channel),
   )
   return counts.recordsSince === undefined ? undefined : new Date(counts.recordsSince)
 }
 
 export async function isPaused(connector: QueueConnector, topic: string): Promise<boolean> {
-  return (await statsOf(connector, topic)).some(({ paused }) => paused)
+  const read = async (): Promise<boolean> =>
+    (await statsOf(connector, topic)).some(({ paused }) => paused)
+  return connector.search('isPaused', read, (paused) => paused)
 }
 
 export async function setPaused(
@@ -41,8 +45,8 @@ export async function setPaused(
   paused: boolean,
 ): Promise<void> {
   const method = paused ? 'pauseChannel' : 'unpauseChannel'
-  await connector.request(async (admin): Promise<AdminResult> =>
-    connector.checkDeparted(complete(await admin[method](topic, connector.channel))),
+  await askAll(connector, paused ? 'pause' : 'resume', (admin) =>
+    admin[method](topic, connector.channel),
   )
 }
 
@@ -70,6 +74,17 @@ export async function holdUntil(
   const endMs = Date.parse(effective) || 0
   if (untilMs === null ? endMs > connector.nowMs : isDeclined && endMs < untilMs)
     throw new Error(`the hold is not changed: an operator has set hold_until=${effective}`)
+}
+
+/** Sends a request that every node with the queue must answer. */
+function askAll<R extends AdminResult>(
+  connector: QueueConnector,
+  call: string,
+  send: (admin: Admin) => Promise<R>,
+): Promise<R> {
+  return connector.search(call, () =>
+    connector.request(async (admin) => complete(await send(admin))),
+  )
 }
 
 function statsOf(

@@ -11,7 +11,7 @@ import { asError } from '@tsq/protocol'
 import { addJobs } from './adding.ts'
 import { holdMsOf } from './arguments/delay.ts'
 import { hasSchema, schemaFor, withSchemas } from './arguments/schemas.ts'
-import { cancelJob, dataOf, findJob, labelsOf } from './by-id.ts'
+import { cancelJob, dataOf, findJob, hasNotStarted, labelsOf, onAnyNode } from './by-id.ts'
 import { checkAddArguments } from './add-arguments.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
 import { countJobs, holdUntil, isPaused, recordsSince, setPaused } from './control.ts'
@@ -20,7 +20,7 @@ import { EndedRuns } from './ended-runs.ts'
 import { JOB_OPTIONS, type NewJob, newJob, settingsFor } from './new-job.ts'
 import { checkNames, checkOptions, checkText, refuse } from './options.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
-import { dropJob, listJobs, promoteJob, rerunJob, retryJob } from './support.ts'
+import { dropJob, listJobs, promoteJob, rerunJob, retryJob, stateOf } from './support.ts'
 import type {
   DropResult,
   JobChanges,
@@ -203,11 +203,29 @@ export class Queue<Input = unknown, Output = Input>
       const row = (await this.#outbox?.read([id]))?.get(id)
       if (row === undefined)
         return (await findJob(this.#connector, this.name, id)) as FoundJob<Input> | undefined
-      if (row.isCancelled) return undefined
+      if (row.isCancelled)
+        return (await this.#despiteCancellation(id)) as FoundJob<Input> | undefined
       const data = dataOf(row.body) as Input | undefined
       const labels = labelsOf({ ...row.headers, '##key': row.key })
-      return { id, state: 'outbox', data, attempts: 0, due: row.due, error: undefined, ...labels }
+      const addedMs = Number(row.headers['##added'])
+      const times = { due: row.due, ...(addedMs > 0 && { added: new Date(addedMs) }) }
+      return { id, state: 'outbox', data, attempts: 0, error: undefined, ...times, ...labels }
     })
+  }
+
+  /** The job for which a cancellation in the outbox comes too late, if there is one. */
+  async #despiteCancellation(id: string): Promise<FoundJob | undefined> {
+    const job = await findJob(this.#connector, this.name, id)
+    return hasNotStarted(job) ? undefined : job
+  }
+
+  /** Runs a call for one job in nsqd, on whichever node has it. */
+  #onAnyNode<R extends string>(
+    method: string,
+    id: string,
+    run: (connector: QueueConnector, topic: string, id: string) => Promise<R>,
+  ): Promise<R> {
+    return onAnyNode(this.#connector, method, id, () => run(this.#connector, this.name, id))
   }
 
   /** Cancels a job in every channel, unless the job has started. Its id can then be used again. */
@@ -231,8 +249,10 @@ export class Queue<Input = unknown, Output = Input>
       if (isInOutbox)
         await this.#write(undefined, [{ action: 'cancel', id, key: row.key, body: row.body }])
       // nsqd may have an earlier job with this id. Cancel it now, or it could start before the
-      // relay applies the row.
-      const result = await cancelJob(this.#connector, this.name, id)
+      // relay applies the row. The relay also takes care of a node that is stopped.
+      const result = await (isInOutbox
+        ? cancelJob(this.#connector, this.name, id)
+        : this.#onAnyNode('cancel', id, cancelJob))
       return isInOutbox && result !== 'running' ? 'outbox' : result
     })
   }
@@ -246,7 +266,8 @@ export class Queue<Input = unknown, Output = Input>
 
   /**
    * Changes a waiting or delayed job, and keeps its other options and its due time. The job then
-   * goes behind those that are waiting, with all its attempts. A job in the outbox is changed there,
+   * goes behind those that are waiting, with all its attempts. With `orderBy` that changes the order of
+   * its key, so the queue emits a `warning`. A job in the outbox is changed there,
    * with the result `outbox`. For any other job nothing changes, and it resolves to the state.
    *
    * @throws {ValidationError} if the data does not match the schema.
@@ -264,12 +285,23 @@ export class Queue<Input = unknown, Output = Input>
         data === undefined || hasOneSchema
           ? undefined
           : this.#validate([{ ...changed, headers: { name: name as string } }])
-      const update = { changes: { ...options, data }, changed, validateFor }
+      const onMoved = (key: string | undefined): void => {
+        const { orderBy } = this.#connector
+        if (orderBy === undefined || (orderBy === 'key' && key === undefined)) return
+        this.#connector.warn(
+          `update has moved job ${id} behind any other jobs with its orderBy value`,
+        )
+      }
+      const update = { changes: { ...options, data }, changed, validateFor, onMoved }
       const result = this.#outbox && (await updateRow(this.#outbox, update))
       if (result === 'outbox') this.#enableLater([changed])
+      if (result === 'not_found')
+        return stateOf(await this.#despiteCancellation(id)) as UpdateResult
       if (result !== undefined) return result
       await this.#enable([changed])
-      return updateJob(this.#connector, this.name, update)
+      return this.#onAnyNode('update', id, (connector, topic) =>
+        updateJob(connector, topic, update),
+      )
     })
   }
 
@@ -282,7 +314,9 @@ export class Queue<Input = unknown, Output = Input>
     return this.#inOrder('request', [`id ${id}`], async () => {
       const update = { changes: { delay: 0 }, changed: newJob(this.#connector, null, { id }) }
       const result = this.#outbox && (await updateRow(this.#outbox, update))
-      return result ?? promoteJob(this.#connector, this.name, id)
+      if (result === 'not_found')
+        return stateOf(await this.#despiteCancellation(id)) as PromoteResult
+      return result ?? this.#onAnyNode('promote', id, promoteJob)
     })
   }
 
@@ -292,7 +326,7 @@ export class Queue<Input = unknown, Output = Input>
    */
   async retry(id: string): Promise<RetryResult> {
     checkText('id', id)
-    return this.#inOrder('request', [`id ${id}`], () => retryJob(this.#connector, this.name, id))
+    return this.#inOrder('request', [`id ${id}`], () => this.#onAnyNode('retry', id, retryJob))
   }
 
   /**
@@ -303,7 +337,7 @@ export class Queue<Input = unknown, Output = Input>
     checkText('id', id)
     return this.#inOrder('request', [`id ${id}`], async () => {
       const isInOutbox = (await this.#outbox?.read([id]))?.has(id) === true
-      return isInOutbox ? 'outbox' : rerunJob(this.#connector, this.name, id)
+      return isInOutbox ? 'outbox' : this.#onAnyNode('rerun', id, rerunJob)
     })
   }
 
@@ -313,7 +347,7 @@ export class Queue<Input = unknown, Output = Input>
    */
   async drop(id: string): Promise<DropResult> {
     checkText('id', id)
-    return this.#inOrder('request', [`id ${id}`], () => dropJob(this.#connector, this.name, id))
+    return this.#inOrder('request', [`id ${id}`], () => this.#onAnyNode('drop', id, dropJob))
   }
 
   /** Counts the jobs in each state. Waits for a failover, and rejects if a node stays unreachable. */
@@ -520,13 +554,14 @@ export class Queue<Input = unknown, Output = Input>
   ): Promise<void> {
     if (this.#outbox === undefined)
       refuse('a transaction needs the queue option outbox: { db, table }')
+    const added = { '##added': String(Math.floor(this.#connector.nowMs)) }
     const rows = jobs.map(({ action, id, key, delayMs, body, headers }) => ({
       action,
       id,
       key,
       delayMs,
       body,
-      headers,
+      headers: action === 'cancel' ? headers : { ...headers, ...added },
     }))
     if (rows.length > 0) await this.#outbox.write(transaction, rows)
   }
@@ -566,7 +601,9 @@ export class Queue<Input = unknown, Output = Input>
   ): Promise<unknown> {
     const emitter = this as EventEmitter
     const print = (problem: string, error: unknown): void => {
-      if (this.#printed.has(problem) || this.#printed.size >= MAX_PRINTED) return
+      // Warnings that name a job must leave room for errors.
+      const limit = event === 'warning' ? MAX_PRINTED / 2 : MAX_PRINTED
+      if (this.#printed.has(problem) || this.#printed.size >= limit) return
       this.#printed.add(problem)
       const detail = event === 'failed' ? (error as Error).stack : undefined
       process.emitWarning(`queue ${this.name}: ${problem}`, { type: 'TsqWarning', detail })

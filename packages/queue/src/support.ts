@@ -17,6 +17,7 @@ import {
 } from './by-id.ts'
 import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
 import { checkNames, refuse } from './options.ts'
+import { notReached } from './stopped-nodes.ts'
 import type { JobPage, ListOptions, OtherState, RerunResult } from './support-types.ts'
 import type { FoundJob } from './types.ts'
 
@@ -50,10 +51,13 @@ export async function listJobs(
     maxBytes: connector.maxMessageBytes,
   }
   return connector.request(async (admin) => {
+    const before = await connector.departed()
     const page = await admin.listMessages(topic, connector.channel, query)
     if (page.nodes.length === 0) throw failureOf(page)
     const failures = page.failed.map(({ node, message }) => `${node}: ${message}`)
-    const complete = page.complete && page.departed === undefined
+    const stopped = before.size > 0 ? before : await connector.departed()
+    if (stopped.size > 0 && page.departed === undefined) failures.push(notReached('list', stopped))
+    const complete = page.complete && stopped.size === 0
     const warnings = complete ? whereWarnings(options.where) : [...page.warnings, ...failures]
     return { jobs: page.messages.map(jobOf), next: page.next, complete, warnings }
   })
@@ -90,9 +94,7 @@ export function promoteJob(
 ): Promise<'promoted' | OtherState<'delayed'>> {
   const { channel } = connector
   return act(connector, topic, id, 'delayed', async (admin) => {
-    const result = await byEitherId(connector, id, (target) =>
-      admin.promote(topic, target, { channel }),
-    )
+    const result = await byEitherId(id, (target) => admin.promote(topic, target, { channel }))
     if (result?.promoted.includes(channel) === true) return 'promoted'
     if (result?.ok === false) throw failureOf(result)
     return undefined

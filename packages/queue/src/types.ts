@@ -245,7 +245,7 @@ export interface FoundJob<Input = unknown> {
   readonly died?: Date
   /** When the job ended. Present if it has a record. */
   readonly finished?: Date
-  /** The worker that finished it. */
+  /** The worker that ran it last. Present only with a record. */
   readonly worker?: string
   /** When a delayed job or a retry is due. */
   readonly due: Date | undefined

@@ -26,12 +26,14 @@ export interface Update {
   readonly changed: NewJob
   /** Rejects if the new data does not suit a job with this name. */
   readonly validateFor?: (name: unknown) => Promise<unknown> | undefined
+  /** Called if the job was due, and has lost its place although the caller has not asked for a delay. */
+  readonly onMoved?: (key: string | undefined) => void
 }
 
 /** Updates a job that is in the outbox, by adding its replacement there. Undefined if it has no row. */
 export async function updateRow(
   outbox: OutboxJobs,
-  { changes, changed, validateFor }: Update,
+  { changes, changed, validateFor, onMoved }: Update,
 ): Promise<'outbox' | 'not_found' | undefined> {
   const { id } = changed
   const changesOnlyDelay = Object.entries(changes).every(
@@ -52,10 +54,12 @@ export async function updateRow(
     const kept = keptOf(
       row.headers,
       changes,
-      keepsDelay && delayMs ? ['##after', '##due'] : ['##after'],
+      keepsDelay && delayMs ? ['##after', '##added', '##due'] : ['##after', '##added'],
     )
     const headers = { ...kept, ...changed.headers }
-    if (await outbox.replaceRow(row, { id, key: row.key, body, delayMs, headers })) return 'outbox'
+    if (!(await outbox.replaceRow(row, { id, key: row.key, body, delayMs, headers }))) continue
+    if (row.delayMs === 0 && delayMs === undefined) onMoved?.(row.key)
+    return 'outbox'
   }
   throw new Error(`job ${id} is not updated: it keeps changing in the outbox`)
 }
@@ -63,7 +67,7 @@ export async function updateRow(
 export function updateJob(
   connector: QueueConnector,
   topic: string,
-  { changes, changed, validateFor }: Update,
+  { changes, changed, validateFor, onMoved }: Update,
 ): Promise<UpdateResult> {
   const { id } = changed
   return connector.request(async (admin): Promise<UpdateResult> => {
@@ -92,8 +96,12 @@ export function updateJob(
       () => admin.replace(topic, id, body, options),
       timing.delayMs,
     )
-    if (result !== 'changed') return 'updated'
-    throw new Unsettled(`job ${id} keeps changing, or its new data has another orderBy value`)
+    if (result === 'changed')
+      throw new Unsettled(`job ${id} keeps changing, or its new data has another orderBy value`)
+    // A job that waits for a retry holds up its key, whereas one that was added with a delay does not.
+    const hadPlace = job.state === 'waiting' || job.attempts > 0
+    if (hadPlace && changed.delayMs === undefined) onMoved?.(job.key)
+    return 'updated'
   }, changed.delayMs)
 }
 

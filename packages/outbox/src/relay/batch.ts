@@ -1,11 +1,13 @@
 // Publishes one batch of rows: keys in parallel, and each key's next row only after the previous one's OK.
 
-import { ArgumentError, type ProducerPool, type PublishOptions, ServerError } from '@tsq/client'
+import { ArgumentError, type PublishOptions, ServerError } from '@tsq/client'
 import { encodeHeaders, RawJson, withLimitHint } from '@tsq/protocol'
 
 import type { Failure, Row } from '../sql/table.ts'
+import type { JobRouter } from './job-router.ts'
 import type { Limits } from './limits.ts'
 import { planLanes } from './superseding.ts'
+import type { Publisher, Send } from './topic-route.ts'
 
 /** nsqd's refusals of the message itself. Any other error is about the topic, the node or the relay's permissions. */
 const INVALID_MESSAGE_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_BAD_TOPIC'])
@@ -27,13 +29,12 @@ export interface BatchResult {
 export interface BatchOptions {
   readonly maxMessageBytes: number
   readonly limits: Limits
+  readonly router?: Pick<JobRouter, 'route'> | undefined
   /** When it is aborted, no further row is sent. */
   readonly stopping: AbortSignal
   /** When it is aborted, no response is waited for. */
   readonly abandoning: AbortSignal
 }
-
-type Publisher = Pick<ProducerPool, 'publish'>
 
 export function publishBatch(
   producer: Publisher,
@@ -84,7 +85,7 @@ class Batch {
   }
 
   async #publishInOrder(lane: readonly Row[], topic: AbortController): Promise<void> {
-    const { limits, stopping } = this.#options
+    const { limits, stopping, router } = this.#options
     for (const row of lane) {
       if (topic.signal.aborted || stopping.aborted) return
       // A deferred message is exempt from its key's order, so the key's later rows continue.
@@ -94,9 +95,13 @@ class Batch {
       if (isDoubtful) this.#doubtful.set(row, controller)
       try {
         const options = optionsOf(row, controller.signal)
-        await this.#producer.publish(row.topic, (row.body ?? row.bytes)!, options)
-        this.#result.published.push(row)
-        limits.acceptedBytes = Math.max(limits.acceptedBytes, row.size)
+        const send: Send = (to = this.#producer) =>
+          to.publish(row.topic, (row.body ?? row.bytes)!, options)
+        const isHeld = (await (router?.route(row, send) ?? send())) === false
+        if (!isHeld) {
+          this.#result.published.push(row)
+          limits.acceptedBytes = Math.max(limits.acceptedBytes, row.size)
+        }
       } catch (error) {
         if (error === controller.signal.reason) this.#setAsideForSize(row)
         else this.#onFailed(row, error as Error, topic)

@@ -4,6 +4,7 @@ import { type Logger, Producer, ProducerPool } from '@tsq/client'
 import { postgresUrlProblem } from '@tsq/postgres'
 
 import { DEFAULT_TABLE, isTableName, TABLE_RULE } from '../names.ts'
+import { routerServersOf } from './job-router.ts'
 import { POOL_DEFAULTS, PRODUCER_DEFAULTS, Relay, type RelaySettings } from './relay.ts'
 import { TopicCheck } from './topic-check.ts'
 import type { OutboxRelay, OutboxRelayOptions } from './types.ts'
@@ -25,14 +26,10 @@ export async function startInProcess(given: OutboxRelayOptions): Promise<OutboxR
   const broker = typeof nsqd === 'object' && 'close' in nsqd ? nsqd : undefined
   if (broker !== undefined && (lookupd ?? nsqdHttp) !== undefined)
     throw new TypeError('an embedded broker takes neither lookupd nor nsqdHttp')
+  const poolOptions = { ...POOL_DEFAULTS, ...common, nsqd: nsqd as string[] | undefined, lookupd }
   const producer =
     broker === undefined
-      ? new ProducerPool({
-          ...POOL_DEFAULTS,
-          ...common,
-          nsqd: nsqd as string[] | undefined,
-          lookupd,
-        })
+      ? new ProducerPool(poolOptions)
       : new Producer({ ...common, nsqd: broker, keepConnected: true })
   const nodes = (): readonly { isConnected: boolean }[] =>
     producer instanceof Producer ? [producer] : producer.nodes
@@ -43,7 +40,10 @@ export async function startInProcess(given: OutboxRelayOptions): Promise<OutboxR
   try {
     const direct = broker ?? nsqdHttp
     const servers = direct === undefined ? lookupd && { lookupd } : { nsqd: direct }
-    if (!servers) logger.warn('cannot check that topics deduplicate without the option nsqdHttp')
+    if (!servers)
+      logger.warn(
+        'cannot check that topics deduplicate without the option nsqdHttp, nor find the node of a job to cancel or replace',
+      )
     topicCheck = new TopicCheck(
       servers
         ? { ...servers, authSecret: given.producer?.authSecret, tls: given.producer?.lookupdTls }
@@ -52,7 +52,15 @@ export async function startInProcess(given: OutboxRelayOptions): Promise<OutboxR
       (topic, text) => logger.warn(`${topic}: ${text}`),
     )
     const isConnected = (): boolean => nodes().some((node) => node.isConnected)
-    relay = await Relay.start({ options, producer, isConnected, topicCheck, logger })
+    relay = await Relay.start({
+      options,
+      producer,
+      isConnected,
+      topicCheck,
+      logger,
+      servers:
+        producer instanceof Producer ? undefined : routerServersOf(producer, poolOptions, nsqdHttp),
+    })
   } catch (error) {
     topicCheck?.close()
     await producer.close()

@@ -10,6 +10,7 @@ import { type BatchResult, publishBatch } from './batch.ts'
 import { ineffective, OutboxDatabaseError } from '../sql/database-error.ts'
 import { OutboxSession } from '../sql/session.ts'
 import { type Backlog, BATCH_ROWS, type Filter, OutboxTable, type Row } from '../sql/table.ts'
+import { JobRouter, type RouterServers } from './job-router.ts'
 import { Limits } from './limits.ts'
 import { mayHaveLaterSuccessor, supersedes } from './superseding.ts'
 import type { TopicCheck } from './topic-check.ts'
@@ -57,6 +58,8 @@ export interface RelayContext {
   readonly producer: Pick<ProducerPool, 'publish'>
   readonly isConnected: () => boolean
   readonly topicCheck: TopicCheck
+  /** Undefined with a single nsqd, or without HTTP addresses. */
+  readonly servers: RouterServers | undefined
   readonly logger: Logger
 }
 
@@ -67,6 +70,7 @@ export class Relay {
   /** The topics whose last publish failed, and when. Their rows wait; those of other topics pass. */
   readonly refusedAt = new Map<string, number>()
   readonly #context: RelayContext
+  readonly #router: JobRouter | undefined
   readonly #stopping = new AbortController()
   readonly #abandoning = new AbortController()
   #backlog = UNKNOWN
@@ -124,6 +128,7 @@ export class Relay {
 
   private constructor(context: RelayContext) {
     this.#context = context
+    this.#router = context.servers && new JobRouter(context.servers, (text) => this.warn(text))
   }
 
   /** NaN while PostgreSQL cannot be read. */
@@ -150,7 +155,7 @@ export class Relay {
     const forPostgres = setTimeout(() => void this.#session.disconnect(), 2 * CLOSE_STEP_MS)
     try {
       await this.#loops
-      await this.#session[Symbol.asyncDispose]()
+      await Promise.all([this.#session[Symbol.asyncDispose](), this.#router?.close()])
     } finally {
       clearTimeout(forNsqd)
       clearTimeout(forPostgres)
@@ -225,6 +230,8 @@ export class Relay {
     }
 
     await this.#tryNextTopic()
+    // Rows may have been superseded while they were held.
+    if (this.#router?.release() === true) this.#prunedThrough = -1n
     const now = performance.now()
     // The map is in the order of refusal.
     const waiting = [...this.refusedAt]
@@ -241,6 +248,7 @@ export class Relay {
     const result = await publishBatch(producer, rows, {
       maxMessageBytes,
       limits: this.#limits,
+      router: this.#router,
       stopping: this.#stopping.signal,
       abandoning: this.#abandoning.signal,
     })
@@ -286,7 +294,12 @@ export class Relay {
 
   #filter(exceptTopics: readonly string[]): Filter {
     const maxRowBytes = this.#context.options.maxMessageBytes
-    return { maxRowBytes, exceptTopics, limits: this.#limits }
+    return {
+      maxRowBytes,
+      exceptTopics,
+      exceptRows: this.#router?.heldRows ?? [],
+      limits: this.#limits,
+    }
   }
 
   /** Returns undefined if it had to set rows aside first. */
@@ -351,6 +364,7 @@ export class Relay {
   #setActive(isActive: boolean): void {
     this.isActive = isActive
     this.refusedAt.clear()
+    this.#router?.reset()
     this.#limits = new Limits()
     this.#prunedThrough = -1n
     const how = this.#session.isPooled ? ' through a pooler' : ''

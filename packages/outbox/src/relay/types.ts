@@ -15,7 +15,7 @@ export interface OutboxRelayOptions {
   readonly nsqd?: string | readonly string[] | EmbeddedBroker | undefined
   /** nsqlookupd to discover nsqd from. */
   readonly lookupd?: string | readonly string[] | undefined
-  /** The HTTP address of each `nsqd`, to check that topics deduplicate. */
+  /** The HTTP address of each `nsqd`, to check that topics deduplicate and to find the node of a job. */
   readonly nsqdHttp?: string | readonly string[] | undefined
   /** How often to look for new rows while the outbox is empty; 100 by default. */
   readonly pollIntervalMs?: number | undefined

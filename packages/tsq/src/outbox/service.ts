@@ -12,7 +12,13 @@ import {
   versionText,
 } from '@tsq/daemon'
 import type { Service } from '@tsq/daemon/command'
-import { POOL_DEFAULTS, PRODUCER_DEFAULTS, Relay, TopicCheck } from '@tsq/outbox/relay'
+import {
+  POOL_DEFAULTS,
+  PRODUCER_DEFAULTS,
+  Relay,
+  routerServersOf,
+  TopicCheck,
+} from '@tsq/outbox/relay'
 import { VERSION } from '@tsq/protocol'
 import { connectionOptionsOf } from '@tsq/tools'
 
@@ -55,7 +61,7 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
   const cluster = clusterOf(options)
   const authSecret = readNsqdSecret(cluster.secretFile)
   const { lookupdTls } = options.producerOpt.consumer
-  const producer = new ProducerPool({
+  const poolOptions = {
     ...PRODUCER_DEFAULTS,
     ...POOL_DEFAULTS,
     ...(authSecret !== '' && { authSecret, lookupdAuthorization: false }),
@@ -65,12 +71,16 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
     lookupdTls,
     maxMessageBytes: options.maxMessageBytes,
     userAgent: `tsq-outbox/${VERSION}`,
-  })
+  }
+  const producer = new ProducerPool(poolOptions)
   let running: Relay | undefined
   producer.on('error', ({ message }) => (running ?? logger).warn(message))
   const { lookupd, nsqdHttp } = cluster
   const canCheck = lookupd.length + nsqdHttp.length > 0
-  if (!canCheck) logger.warn('cannot check that topics deduplicate without --nsqd-http-address')
+  if (!canCheck)
+    logger.warn(
+      'cannot check that topics deduplicate without --nsqd-http-address, nor find the node of a job to cancel or replace',
+    )
   const servers = nsqdHttp.length > 0 ? { nsqd: nsqdHttp } : { lookupd }
   const topicCheck = new TopicCheck(
     canCheck ? { ...servers, authSecret, tls: lookupdTls } : undefined,
@@ -78,7 +88,14 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
     (topic, text) => logger.child({ topic }).warn(text),
   )
   const isConnected = (): boolean => producer.nodes.some((node) => node.isConnected)
-  const context = { options, producer, isConnected, topicCheck, logger }
+  const context = {
+    options,
+    producer,
+    isConnected,
+    topicCheck,
+    logger,
+    servers: routerServersOf(producer, poolOptions, nsqdHttp),
+  }
   const started = (running = await Relay.start(context))
   const routes = [...probeRoutes(() => started.whyNotReady()), relayMetrics(started).route()]
   const address = options.httpAddress

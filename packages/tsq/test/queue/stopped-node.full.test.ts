@@ -14,7 +14,7 @@ const LOCAL = {
   broadcastAddress: '127.0.0.1',
 }
 
-test('a cancellation waits for a node that restarts, and one that stays away is named', async (t) => {
+test('calls wait for a node that restarts, name one that stays away, and ignore a tombstoned one', async (t) => {
   const lookupd = await Nsqlookupd.start(LOCAL)
   t.after(() => lookupd.close())
   const connection = lookupd.httpAddress
@@ -30,24 +30,55 @@ test('a cancellation waits for a node that restarts, and one that stays away is 
   let owner = await Nsqd.start(options)
   t.after(() => owner.close().finally(() => folder[Symbol.dispose]()))
   const other = await startNsqd(t, 2, discovery)
-  for (const [id, nsqd] of Object.entries({ owner, other })) {
+  for (const nsqd of [owner, other]) {
     await using direct = new Queue('mail', { connection: nsqd.httpAddress })
-    await direct.add('reminder', { id, delay: '1h' })
+    const ids = nsqd === owner ? ['find', 'cancel', 'replace', 'promote', 'update'] : ['other']
+    await direct.addBulk(ids.map((id) => ({ id, data: 'old', delay: '1h' })))
+    if (nsqd === owner) await direct.pause()
   }
   await untilListed(2)
   await owner.close()
   await untilListed(1)
 
   await using patient = new Queue('mail', { connection, timeoutMs: 120_000 })
-  const cancelled = patient.cancel('owner')
-  await using hasty = new Queue('mail', { connection, timeoutMs: 8_000 })
+  const waiting = Promise.all([
+    patient.find('find').then((job) => job?.state),
+    patient.cancel('cancel'),
+    patient.add('new', { id: 'replace', replace: true, delay: '1h' }).then(({ status }) => status),
+    patient.promote('promote'),
+    patient.update('update', { data: 'new' }),
+    patient.isPaused(),
+  ])
+  // Neither a job on a running node nor a queue that the stopped node never had waits for it.
+  const replacement = await patient.add('new', { id: 'other', replace: true, delay: '1h' })
+  assert.equal(replacement.status, 'replaced')
   const warnings: string[] = []
+  await using unrelated = new Queue('sms', { connection, timeoutMs: 120_000 })
+  unrelated.on('warning', (text) => warnings.push(text))
+  assert.deepEqual(
+    [await unrelated.cancel('a'), (await unrelated.list()).complete],
+    ['not_found', true],
+  )
+
+  await using hasty = new Queue('mail', { connection, timeoutMs: 5_000 })
   hasty.on('warning', (text) => warnings.push(text))
   assert.equal((await hasty.list()).complete, false)
-  assert.equal(await hasty.find('owner'), undefined)
+  assert.equal(await hasty.find('find'), undefined)
   assert.equal((await hasty.counts()).delayed, 1)
-  assert.equal(warnings.filter((text) => text.includes(`not reached: ${httpAddress}`)).length, 1)
+  assert.equal((await hasty.add(1, { id: 'new', replace: true })).status, 'added')
+  assert.deepEqual(
+    warnings.map((text) => text.split(` has not reached ${httpAddress}`)[0]),
+    ['find of job find', 'counts', 'replace of job new'],
+  )
 
   owner = await Nsqd.start(options)
-  assert.equal(await cancelled, 'cancelled')
+  assert.deepEqual(await waiting, ['delayed', 'cancelled', 'replaced', 'promoted', 'updated', true])
+
+  await untilListed(2)
+  await fetch(`http://${connection}/topic/tombstone?topic=mail&node=${httpAddress}`, {
+    method: 'POST',
+  })
+  await owner.close()
+  assert.equal(await hasty.find('find'), undefined)
+  assert.equal(warnings.length, 3)
 })

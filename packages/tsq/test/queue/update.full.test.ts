@@ -87,3 +87,16 @@ test('an invalid update changes nothing', async (t) => {
   assert.equal(await queue.update('a', { priority: 1 }), 'updated')
   assert.equal((await queue.find('a'))!.data, 1)
 })
+
+test('an update that changes the order of a key says so', async (t) => {
+  const { queue } = await setUp(t, { orderBy: 'key' })
+  const warnings: string[] = []
+  queue.on('warning', (text) => warnings.push(text))
+  await queue.add(1, { id: 'first', key: 'k' })
+  await queue.add(1, { id: 'delayed', key: 'k', delay: '1h' })
+  await queue.add(1, { id: 'keyless' })
+  for (const id of ['first', 'delayed', 'keyless']) await queue.update(id, { data: 2 })
+  assert.deepEqual(warnings, [
+    'update has moved job first behind any other jobs with its orderBy value',
+  ])
+})

@@ -1,0 +1,252 @@
+// One topic's nodes, and its rows that wait for a stopped one. See ADR 76.
+//
+// A held row stays in the outbox and is left out of the batches, so other rows pass it. Rows with its
+// id are held too, and so are the later jobs with a held job's key.
+
+import type { TopicNodes } from '@tsq/admin/api'
+import { ArgumentError, type ProducerPool, ServerError } from '@tsq/client'
+
+import type { Row } from '../sql/table.ts'
+import { cancels, supersedes } from './superseding.ts'
+
+/** How long a job waits for a stopped node. It is the default `timeoutMs` of a `Queue`. */
+export const JOB_WAIT_MS = 30_000
+/** A cancellation delays no job, so it waits for as long as discovery remembers a node. */
+export const CANCELLATION_WAIT_MS = 24 * 3_600_000
+export const MAX_HELD_ROWS = 10_000
+const SURVEY_INTERVAL_MS = 1_000
+/** nsqd's refusals of a row's content, which the batch knows how to handle. */
+const ROW_ERRORS: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_INVALID'])
+
+export type Publisher = Pick<ProducerPool, 'publish'>
+/** Publishes a row to one node, or else through the pool. */
+export type Send = (node?: Publisher) => Promise<void>
+
+export interface RouteContext {
+  readonly nodes: Pick<TopicNodes, 'survey' | 'lookUp'>
+  isUsable(tcpAddress: string): boolean
+  producerFor(tcpAddress: string): Publisher
+  /** Limits how many lookups run at once. `work` must not reject. */
+  inTurn<T>(work: () => Promise<T>): Promise<T>
+  now(): number
+  warn(text: string): void
+}
+
+/** How far the relay has got with an id's cancellation or replacement. */
+interface Progress {
+  readonly seq: string
+  readonly sinceMs: number
+  /** The nodes that a cancellation is done with. A job that they get later is not its job. */
+  readonly cleared: Set<string>
+  /** Whether a later row has its id, and waits for it. */
+  isAwaited: boolean
+}
+
+export class TopicRoute {
+  heldRows: string[] = []
+  readonly #topic: string
+  readonly #context: RouteContext
+  readonly #progress = new Map<string, Progress>()
+  readonly #heldIds = new Set<string>()
+  readonly #heldKeys = new Set<string | null>()
+  readonly #firstSurvey: Promise<void>
+  /** TCP addresses by HTTP address. Empty if the pool is left to choose the node. */
+  #running = new Map<string, string>()
+  /** When each node has stopped or failed, by HTTP address. */
+  #stoppedAt = new Map<string, number>()
+  /** False after one that has failed or was slow, since no batch should wait for such a survey again. */
+  #wasSurveyQuick = true
+  /** Infinity during a survey. */
+  #nextSurveyMs = Infinity
+  /** When the held rows are to be read again. */
+  #retryAtMs = Infinity
+
+  constructor(topic: string, context: RouteContext) {
+    this.#topic = topic
+    this.#context = context
+    this.#firstSurvey = this.#survey()
+  }
+
+  /** Whether it knows nothing that a new one would not quickly find out. */
+  get isIdle(): boolean {
+    const count = this.#stoppedAt.size + this.#progress.size + this.heldRows.length
+    return count === 0 && this.#wasSurveyQuick
+  }
+
+  /** Call it between batches. Surveys run in the background, so that a hung node delays none. */
+  release(): boolean {
+    if (!this.isIdle && this.#context.now() >= this.#nextSurveyMs) void this.#survey()
+    if (this.#context.now() < this.#retryAtMs) return false
+    this.#retryAtMs = Infinity
+    this.heldRows = []
+    this.#heldIds.clear()
+    this.#heldKeys.clear()
+    return true
+  }
+
+  /** Resolves to false if the row is held. Undefined if the pool can publish it as any other. */
+  route(row: Row, send: Send): Promise<boolean> | undefined {
+    if (!this.#heldIds.has(row.id) && (cancels(row) || !this.#heldKeys.has(row.key)))
+      return supersedes(row) ? this.#supersede(row, send) : undefined
+    const progress = this.#progress.get(row.id)
+    // An earlier row is superseded by the held one, and only waits to be deleted with it.
+    const isLater = progress === undefined || BigInt(row.seq) > BigInt(progress.seq)
+    if (isLater && progress?.isAwaited === false) {
+      progress.isAwaited = true
+      this.#retryAtMs = Math.min(this.#retryAtMs, this.#context.now() + SURVEY_INTERVAL_MS)
+    }
+    this.#hold(row, isLater)
+    return Promise.resolve(false)
+  }
+
+  async #supersede(row: Row, send: Send): Promise<boolean> {
+    await this.#firstSurvey
+    const { id, seq } = row
+    const known = this.#progress.get(id)
+    const progress =
+      known?.seq === seq
+        ? known
+        : { seq, sinceMs: this.#context.now(), cleared: new Set<string>(), isAwaited: false }
+    const hasChoice = this.#running.size + this.#stoppedAt.size > 1 || known !== undefined
+    let isDone = true
+    if (!hasChoice) await send()
+    else if (cancels(row)) isDone = await this.#cancel(row, send, progress)
+    else isDone = await this.#replace(row, send, progress)
+    if (isDone) this.#progress.delete(id)
+    else this.#progress.set(id, progress)
+    return isDone
+  }
+
+  async #cancel(row: Row, send: Send, progress: Progress): Promise<boolean> {
+    const { states, missed } = await this.#lookUp(row, progress)
+    let hasCancelled = false
+    let hasFailed = false
+    for (const [node, state] of states) {
+      // Where the job has ended, the cancellation still frees its id.
+      if (state === 'none' || (await this.#sendTo(node, send))) {
+        progress.cleared.add(node)
+        hasCancelled ||= state === 'waiting'
+      } else {
+        missed.push(node)
+        hasFailed = true
+      }
+    }
+    // The pool may have a node that was not surveyed.
+    if (!hasCancelled && !hasFailed && this.#progress.get(row.id) !== progress) await send()
+    return (hasCancelled && !hasFailed) || !this.#waitsFor(missed, row, progress)
+  }
+
+  async #replace(row: Row, send: Send, progress: Progress): Promise<boolean> {
+    const { states, missed } = await this.#lookUp(row, progress)
+    const nodeWith = (wanted: string): string | undefined =>
+      [...states].find(([, state]) => state === wanted)?.[0]
+    if (nodeWith('waiting') === undefined && this.#waitsFor(missed, row, progress)) return false
+    const node = nodeWith('waiting') ?? nodeWith('started')
+    if (node !== undefined) {
+      if (await this.#sendTo(node, send)) return true
+      if (this.#waitsFor([node], row, progress)) return false
+    }
+    await send()
+    return true
+  }
+
+  /** What the running nodes have under the row's id, and the nodes that could not be asked. */
+  #lookUp(
+    { id }: Row,
+    { cleared }: Progress,
+  ): Promise<{ states: Map<string, string>; missed: string[] }> {
+    return this.#context.inTurn(async () => {
+      const all = [...this.#running.keys(), ...this.#stoppedAt.keys()]
+      const nodes = all.filter((node) => !cleared.has(node))
+      const states = new Map<string, string>()
+      const lookups = nodes
+        .filter((node) => this.#running.has(node))
+        .map((node) =>
+          this.#context.nodes.lookUp(node, this.#topic, id).then(
+            (state) => states.set(node, state),
+            (error: Error) => this.#onFailed(node, error),
+          ),
+        )
+      await Promise.all(lookups)
+      return { states, missed: nodes.filter((node) => !states.has(node)) }
+    })
+  }
+
+  async #sendTo(node: string, send: Send): Promise<boolean> {
+    const tcpAddress = this.#running.get(node)
+    if (tcpAddress === undefined) return false
+    try {
+      await send(this.#context.producerFor(tcpAddress))
+      return true
+    } catch (thrown) {
+      const error = thrown as Error
+      const isRefused = error instanceof ServerError && ROW_ERRORS.has(error.serverCode)
+      if (isRefused || error instanceof ArgumentError || error.name === 'AbortError') throw error
+      this.#onFailed(node, error)
+      return false
+    }
+  }
+
+  /** The node counts as stopped until the next survey. */
+  #onFailed(node: string, { message }: Error): void {
+    if (!this.#running.delete(node)) return
+    this.#stoppedAt.set(node, this.#context.now())
+    this.#context.warn(`cannot cancel or replace jobs of ${this.#topic} on ${node}: ${message}`)
+  }
+
+  /** Holds a row for the nodes that it has missed, or warns that it goes on without them. */
+  #waitsFor(missed: readonly string[], row: Row, { sinceMs, isAwaited }: Progress): boolean {
+    if (missed.length === 0) return false
+    const { now, warn } = this.#context
+    const delaysJob = !cancels(row) || isAwaited
+    const stoppedMs = Math.max(...missed.map((node) => this.#stoppedAt.get(node) ?? sinceMs))
+    const endMs = Math.min(sinceMs, stoppedMs) + (delaysJob ? JOB_WAIT_MS : CANCELLATION_WAIT_MS)
+    const nodes = missed.join(', ')
+    if (now() >= endMs || this.heldRows.length >= MAX_HELD_ROWS) {
+      warn(
+        `job ${JSON.stringify(row.id)} of ${row.topic} is ${cancels(row) ? 'cancelled' : 'replaced'} without ${nodes}; if that node has the job, it will still run`,
+      )
+      return false
+    }
+    warn(
+      `cancellations and replacements of ${row.topic} wait in the outbox for ${nodes}, which may have their jobs; if it is gone for good, run "tsq forget ${missed[0]}" or remove it from the relay's addresses`,
+    )
+    this.#hold(row, delaysJob)
+    // A survey may have ended during the lookup.
+    if (missed.some((node) => !this.#stoppedAt.has(node))) this.#retryAtMs = 0
+    this.#retryAtMs = Math.min(this.#retryAtMs, endMs)
+    return true
+  }
+
+  #hold(row: Row, delaysJob: boolean): void {
+    this.heldRows.push(row.seq)
+    this.#heldIds.add(row.id)
+    if (delaysJob && !cancels(row) && row.key !== null) this.#heldKeys.add(row.key)
+  }
+
+  async #survey(): Promise<void> {
+    const { nodes, now, isUsable, warn } = this.#context
+    const startMs = now()
+    this.#nextSurveyMs = Infinity
+    try {
+      const { running, stopped } = await nodes.survey(this.#topic)
+      // The cluster may then have replication, or HTTP ports that the relay cannot use.
+      if (running.size === 0 && stopped.size > 0) throw new Error('none responds over HTTP')
+      const unusable = [...running.values()].find((address) => !isUsable(address))
+      if (unusable !== undefined) throw new Error(`${unusable} is not among the TCP addresses`)
+      const before = this.#stoppedAt
+      if ([...before.keys()].some((node) => !stopped.has(node))) this.#retryAtMs = 0
+      this.#running = new Map(running)
+      this.#stoppedAt = new Map(
+        Array.from(stopped, ([node, ageMs]) => [node, before.get(node) ?? now() - ageMs]),
+      )
+      this.#wasSurveyQuick = now() - startMs < SURVEY_INTERVAL_MS
+    } catch (error) {
+      this.#wasSurveyQuick = false
+      warn(
+        `cannot tell which nodes have ${this.#topic}, so without replication a cancellation or a replacement may miss its job: ${(error as Error).message}`,
+      )
+    }
+    this.#nextSurveyMs = now() + SURVEY_INTERVAL_MS
+  }
+}
