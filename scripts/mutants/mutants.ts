@@ -25,6 +25,7 @@ import { QUEUE_MUTANTS } from './queue.ts'
 import { RECEIVE_MUTANTS } from './receive.ts'
 import { RECORD_MUTANTS } from './records.ts'
 import { REMOTE_DELIVERY_MUTANTS } from './remote-delivery.ts'
+import { FEEDS_MUTANTS } from './feeds.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
 import { ROLLBACK_MUTANTS } from './rollback.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
@@ -43,6 +44,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...QUEUE_MUTANTS,
   ...HTTP_MUTANTS,
   ...REPLAY_MUTANTS,
+  ...FEEDS_MUTANTS,
   ...PARTITION_MUTANTS,
   ...REMOTE_DELIVERY_MUTANTS,
   ...FAILOVER_MUTANTS,

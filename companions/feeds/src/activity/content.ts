@@ -5,7 +5,8 @@
 //            | stamp LF                                   tombstone: removed from all feeds at that time
 //
 // The activity is JSON, ready to be sent. It is empty if partial updates arrived before it. The path `to.<feed>` adds or
-// removes one target, so that concurrent changes to different targets all take effect.
+// removes one target, so that concurrent changes to different targets all take effect. A full update leaves `to` as it is,
+// so after one, "targetsAt" beside "base" has the older stamp of that field.
 
 import { parseJson, stringifyJson } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
@@ -23,6 +24,8 @@ interface Change {
 interface Content {
   /** Older commands are ignored. */
   readonly at: string
+  /** Takes the place of `at` for the field `to`. */
+  readonly targetsAt?: string | undefined
   readonly base: Activity | undefined
   /** Oldest first. */
   readonly changes: readonly Change[]
@@ -43,19 +46,42 @@ export function tombstoned(content: string | undefined, at: string): string | un
   // Content without a text is waiting for its `add` command.
   if (content === undefined || textOf(content) === undefined) return content
   const old = read(content)
-  return (old.changes.at(-1)?.at ?? old.at) < at ? `${at}\n` : content
+  return [old, ...old.changes].every((one) => one.at < at) ? `${at}\n` : content
 }
 
 /** Applies an addition. */
 export function replaced(content: string | undefined, activity: Activity, at: string): string {
   const old = read(content)
-  if (old.at >= at && old.base !== undefined) return content!
-  return write({ at, base: activity, changes: old.changes.filter((change) => change.at > at) })
+  const changes = old.changes.filter((change) => change.at > at)
+  if (old.at < at || old.base === undefined) return write({ at, base: activity, changes })
+  if ((old.targetsAt ?? old.at) >= at) return content!
+  return write({ at: old.at, targetsAt: at, base: withTargetsOf(activity, old.base), changes })
 }
 
 /** Applies a full update. Unlike a late addition, a late update does not bring back deleted content. */
-export function updated(content: string | undefined, activity: Activity, at: string): string {
-  return read(content).at >= at ? content! : replaced(content, activity, at)
+export function updated(
+  content: string | undefined,
+  activity: Activity,
+  at: string,
+  keepsTargets = false,
+): string {
+  const old = read(content)
+  if (old.at >= at && (keepsTargets || old.base === undefined)) return content!
+  if (!keepsTargets) return replaced(content, activity, at)
+  return write({
+    at,
+    targetsAt: old.targetsAt ?? old.at,
+    base: withTargetsOf(old.base, activity),
+    changes: old.changes.filter((change) => change.at > at || isOfTargets(change)),
+  })
+}
+
+function withTargetsOf(source: Activity | undefined, activity: Activity): Activity {
+  return withChanges(activity, [{ path: 'to', value: source?.to }])
+}
+
+function isOfTargets({ path }: Change): boolean {
+  return `${path}.`.startsWith(TARGET_PATH)
 }
 
 /** Applies a partial update. */
@@ -66,11 +92,11 @@ export function changed(
   at: string,
 ): string {
   const old = read(content)
-  if (old.at >= at) return content!
+  if ((old.targetsAt ?? old.at) >= at) return content!
   const changes = [
     ...Object.entries(set).map(([path, value]) => ({ at, path, value })),
     ...unset.map((path) => ({ at, path })),
-  ]
+  ].filter((change) => at > old.at || isOfTargets(change))
   const all = [...old.changes.filter((change) => change.at !== at), ...changes]
   return write({ ...old, changes: effectiveChanges(all) })
 }
@@ -96,18 +122,24 @@ function read(content: string | undefined): Content {
     return { at: content.slice(0, end), base, changes: [] }
   }
   const rest = parseJson(content.slice(space, end)) as Omit<Content, 'at'>
-  return { at: content.slice(0, space), base: rest.base, changes: rest.changes }
+  return { at: content.slice(0, space), ...rest }
 }
 
-function write({ at, base, changes }: Content): string {
-  if (changes.length === 0) return `${at}\n${base === undefined ? '' : stringifyJson(base)}`
+function write({ at, targetsAt, base, changes }: Content): string {
+  if (changes.length === 0 && targetsAt === undefined)
+    return `${at}\n${base === undefined ? '' : stringifyJson(base)}`
   if (changes.length > MAX_CHANGES && base !== undefined) {
     const surplus = changes.slice(0, -MAX_CHANGES)
     const included = withChanges(base, surplus)
-    return write({ at: surplus.at(-1)!.at, base: included, changes: changes.slice(-MAX_CHANGES) })
+    const lastAt = surplus.at(-1)!.at
+    return write({
+      at: lastAt > at ? lastAt : at,
+      base: included,
+      changes: changes.slice(-MAX_CHANGES),
+    })
   }
   const text = base === undefined ? '' : stringifyJson(withChanges(base, changes))
-  return `${at} ${stringifyJson({ base, changes })}\n${text}`
+  return `${at} ${stringifyJson({ base, changes, targetsAt })}\n${text}`
 }
 
 /** Returns a copy with the changes applied. A change without a value unsets its field. */
@@ -123,11 +155,18 @@ export function withChanges(
   return activity
 }
 
-/** The fields of a `change` command for these changes to `to`. */
+/**
+ * The fields of a `change` command for these changes to `to`.
+ *
+ * @param removed undefined for all others
+ */
 export function targetChanges(
   added: readonly FeedId[],
-  removed: readonly FeedId[],
-): { set: Record<string, true>; unset: string[] } {
+  removed: readonly FeedId[] | undefined,
+): { set: Record<string, unknown>; unset: string[] } {
+  if (removed === undefined) {
+    return added.length === 0 ? { set: {}, unset: ['to'] } : { set: { to: added }, unset: [] }
+  }
   return {
     set: Object.fromEntries(added.map((feed) => [TARGET_PATH + feed, true])),
     unset: removed.map((feed) => TARGET_PATH + feed),
@@ -135,8 +174,8 @@ export function targetChanges(
 }
 
 function setTarget(activity: Activity, feed: string, value: unknown): void {
-  const others = (activity.to ?? []).filter((one) => one !== feed)
-  const to = value === undefined ? others : [...others, feed]
+  const old: readonly string[] = activity.to ?? []
+  const to = value === undefined ? old.filter((one) => one !== feed) : [...new Set([...old, feed])]
   setField(activity, ['to'], to.length === 0 ? undefined : to)
 }
 

@@ -18,12 +18,14 @@ import {
   followersOf,
   followingOf,
   foreignKey,
+  intentsKey,
   marksKey,
   postedTo,
   readerKey,
   within,
 } from '../store/keys.ts'
 import type { Store, StoreReads } from '../store/store.ts'
+import { enforceIntents, keysToEnforce } from './intents.ts'
 import {
   add,
   erase,
@@ -58,7 +60,10 @@ export async function apply(
       const reads = new SharedRanges(store)
       const keys = await Promise.all(some.map((command) => readAhead(reads, buffer, command)))
       await buffer.load(keys.flat())
-      for (const command of some) jobs.push(...(await applyOne(reads, buffer, command, groups)))
+      for (const command of some) {
+        jobs.push(...(await applyOne(reads, buffer, command, groups)))
+        jobs.push(...(await enforceIntents(reads, buffer, command, groups)))
+      }
     }
     for (const { store: owner, first = false } of part) {
       if (first && owner !== undefined) buffer.set(acceptedKey(owner), '')
@@ -82,7 +87,7 @@ function keysOf(command: Command): string[] {
       return [activityKey(command.activity.id)]
     case 'change':
     case 'erase':
-      return [activityKey(command.id)]
+      return [activityKey(command.id), intentsKey(command.id)]
     case 'put':
       return [recordKey(command.kind, command.name)]
     case 'mark':
@@ -113,6 +118,12 @@ async function readAhead(
   command: Command,
 ): Promise<string[]> {
   if (command.op === 'put') return keysAffectedBy(buffer, command)
+  if (command.op === 'replace' && command.intent !== undefined) {
+    return keysToEnforce(reads, buffer, command.activity.id, command.intent)
+  }
+  if (command.op === 'change' && command.intent !== undefined) {
+    return keysToEnforce(reads, buffer, command.id, command.intent)
+  }
   if (command.op === 'erase') {
     const feeds = await feedsWith(reads, buffer, command.id)
     return feeds.flatMap((feed) => keysToRemove(command.id, feed))
@@ -137,7 +148,9 @@ async function applyOne(
     case 'remove':
       return remove(buffer, command)
     case 'replace':
-      return edit(buffer, command.activity.id, (old) => updated(old, command.activity, command.at))
+      return edit(buffer, command.activity.id, (old) =>
+        updated(old, command.activity, command.at, command.keepsTargets),
+      )
     case 'change':
       return edit(buffer, command.id, (old) => changed(old, command.set, command.unset, command.at))
     case 'send':

@@ -3,6 +3,16 @@ import type { Mark } from '../aggregate/marks.ts'
 import type { FeedId } from '../feed-id.ts'
 import type { Put } from '../records/record.ts'
 
+/** Where a request wants an activity of `feed` to be, whatever the store showed at the time: see intents.ts. */
+export interface Placement {
+  readonly feed: FeedId
+  /** Set if the request adds it to `feed`, and does not only change its targets. */
+  readonly isAdded?: boolean
+  readonly to: readonly FeedId[]
+  /** Absent for all feeds that are not in `to`. */
+  readonly notTo?: readonly FeedId[]
+}
+
 /** A command without its version and stamp. */
 export type CommandBody =
   | {
@@ -21,13 +31,20 @@ export type CommandBody =
   /** Creates, changes or deletes a user, collection entry or reaction. */
   | ({ readonly op: 'put' } & Put)
   /** Replaces an activity in all feeds. */
-  | { readonly op: 'replace'; readonly activity: Activity }
+  | {
+      readonly op: 'replace'
+      readonly activity: Activity
+      /** The field `to` is not replaced. It has a copy of the stored one, for the writer of an older release. */
+      readonly keepsTargets?: boolean
+      readonly intent?: Placement
+    }
   /** Changes fields of an activity. A field is a path: `shares.total`. */
   | {
       readonly op: 'change'
       readonly id: string
       readonly set: Readonly<Record<string, unknown>>
       readonly unset: readonly string[]
+      readonly intent?: Placement
     }
   /** Changes the targets of an activity of `feed`. */
   | {

@@ -15,6 +15,7 @@ import {
   feedOfMembership,
   foreignKey,
   HIDDEN,
+  intentsKey,
   postedMembershipKey,
   postedTo,
   sentMembershipKey,
@@ -59,12 +60,17 @@ export function keysToAdd(
   const keys = memberships.flatMap(({ key, foreign }) =>
     foreign === undefined ? [key] : [key, foreign],
   )
-  return [activityKey(id), ...keys]
+  return [activityKey(id), intentsKey(id), ...keys]
 }
 
 /** The keys that must be loaded to remove an activity from a feed. */
 export function keysToRemove(id: string, feed: FeedId): string[] {
-  return [activityKey(id), postedMembershipKey(id, feed), sentMembershipKey(id, feed)]
+  return [
+    activityKey(id),
+    intentsKey(id),
+    postedMembershipKey(id, feed),
+    sentMembershipKey(id, feed),
+  ]
 }
 
 /** Adds the activity to the destinations that no later command removed it from, and returns those. */
@@ -169,11 +175,19 @@ function removalOf(
 }
 
 export function send(buffer: WriteBuffer, command: CommandOf<'send'>): Job[] {
+  const key = activityKey(command.id)
+  buffer.set(key, changed(buffer.get(key), {}, [], command.at))
+  return sendToFeeds(buffer, command)
+}
+
+/** Changes the memberships of targets, and not the content. */
+export function sendToFeeds(
+  buffer: WriteBuffer,
+  command: Omit<CommandOf<'send'>, 'v' | 'op'>,
+): Job[] {
   const { feed, id, foreignId, to, notTo, at } = command
   addToDestinations(buffer, destinationsOf(id, foreignId, feed, to).slice(1), id, at)
   const jobs = notTo.map((one) => markRemoved(buffer, one, id, at, [sentMembershipKey(id, one)]))
-  const key = activityKey(id)
-  buffer.set(key, changed(buffer.get(key), {}, [], at))
   return [...jobs, { v: 1, op: 'sent', id, at }]
 }
 

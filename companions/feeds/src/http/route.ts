@@ -29,7 +29,7 @@ export interface Context {
   readonly olderMembers: OlderMembers
   readonly activeFeeds: ActiveFeedTracker
   readonly stats: Stats
-  readonly queue: Pick<Queue, 'submit' | 'submitLate' | 'apply' | 'isCurrent' | 'requireCurrent'>
+  readonly queue: Pick<Queue, 'submit' | 'confirm' | 'apply' | 'admit' | 'requireCurrent'>
   readonly stamps: Stamps
   readonly limits: Limits
   readonly groups: Groups
@@ -62,8 +62,8 @@ export interface Endpoint {
   readonly action?: (params: Params) => RequiredPermission['action']
   readonly isServerOnly?: boolean
   /**
-   * Lets a write start while earlier ones are queued. Its handler must then call {@link requireCurrent} before the store's
-   * contents decide anything.
+   * Lets a write start while earlier ones are queued. Its commands must be right whatever those do, and it must
+   * {@link recheck} a refusal that rests on the store.
    */
   readonly allowsBacklog?: boolean
   /** Logs refused requests, for clients that do not look at the response. */
@@ -138,6 +138,20 @@ async function serve(
 export async function requireCurrent({ queue, catchUp }: Context): Promise<void> {
   await queue.requireCurrent()
   await catchUp()
+}
+
+/** Runs a check that reads the store. If it refuses the request, it runs again once the store has all earlier writes. */
+export async function recheck<Result>(
+  context: Context,
+  check: () => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await check()
+  } catch (error) {
+    if (!(error instanceof FeedError)) throw error
+    await requireCurrent(context)
+    return check()
+  }
 }
 
 function feedErrorOf(error: unknown, { method, url }: HttpRequest, logger: Logger): FeedError {

@@ -61,7 +61,11 @@ const puts = RECORD_KINDS.map((kind): Shape => ({
   created: optional(id),
   follows: optional(id),
   overwrite: optional(flag),
+  keeps: optional((value) => value === '' || id(value)),
 }))
+const intent = optional(
+  responseJson({ feed, isAdded: optional(flag), to: listOf(feed), notTo: optional(listOf(feed)) }),
+)
 
 const COMMANDS: Readonly<Record<string, readonly Shape[]>> = {
   add: [{ activity, feed: optional(feed), to: listOf(feed) }],
@@ -71,8 +75,8 @@ const COMMANDS: Readonly<Record<string, readonly Shape[]>> = {
   ],
   erase: [{ id }],
   put: puts,
-  replace: [{ activity }],
-  change: [{ id, set: isObject, unset: listOf(text) }],
+  replace: [{ activity, keepsTargets: optional(flag), intent }],
+  change: [{ id, set: isObject, unset: listOf(text), intent }],
   send: [{ feed, id, foreignId: optional(text), to: listOf(feed), notTo: listOf(feed) }],
   follow: [{ source: feed, target: feed, copy: count }],
   mark: [{ feed, seen: mark, read: mark }],

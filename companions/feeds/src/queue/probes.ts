@@ -1,4 +1,4 @@
-// Some writes depend on what the store has: a repeated addition changes nothing, and deleting a missing record is a 404.
+// Some responses depend on what the store has: an import reports what exists, and deleting a missing record is a 404.
 // That is right only if no earlier write is still queued, which may come from another process, or from before a restart.
 // So a probe is sent through the command topic first. The writer answers it once it has applied all commands before it.
 

@@ -28,7 +28,7 @@ export interface QueueOptions {
   readonly logger: Logger
 }
 
-/** A command that gets a new stamp, unless it is imported and has one from its own time. */
+/** A command that gets a new stamp unless it has one, as an import does from its own time. */
 export type Submitted = CommandBody & { readonly at?: string }
 
 /** How long a request waits for its commands to be applied. Stream's Go client waits for 6 s. */
@@ -74,27 +74,26 @@ export class Queue implements AsyncDisposable {
     return this.#probe.isAnswered
   }
 
-  /**
-   * Must precede every read of the store that decides what a write does.
-   *
-   * @throws {FeedError} `UnavailableException` unless {@link isCurrent}.
-   */
+  /** @throws {FeedError} `UnavailableException` unless {@link isCurrent}. */
   async requireCurrent(): Promise<void> {
     if (!(await this.isCurrent())) failUnqueued()
   }
 
   /**
-   * Like {@link submit}, for a request that has spent its time waiting for {@link isCurrent}.
+   * Holds back a batch behind a backlog. Clients retry a 503, and if each retry were queued, the queue could grow faster than it
+   * is applied, and never recover.
    *
    * @throws {FeedError} `UnavailableException`
    */
-  async submitLate(bodies: readonly CommandBody[]): Promise<void> {
-    if (!this.#options.acceptsQueued()) failUnqueued()
-    try {
-      await this.enqueue(bodies)
-    } finally {
-      this.#probe = undefined
-    }
+  async admit(bodies: readonly CommandBody[]): Promise<void> {
+    if (isBatch(bodies) && !this.#options.acceptsQueued()) await this.requireCurrent()
+  }
+
+  /** For commands whose effect the store shows already, and which only prevail over queued ones. A timeout is no failure. */
+  async confirm(bodies: readonly Submitted[]): Promise<string[]> {
+    const commands = await this.#stamp(bodies)
+    await this.#send(commands)
+    return commands.map(({ at }) => at)
   }
 
   /**
@@ -103,14 +102,13 @@ export class Queue implements AsyncDisposable {
    * @throws {FeedError} `UnavailableException`
    */
   async submit(bodies: readonly CommandBody[]): Promise<void> {
-    // Clients retry a 503. If each retry were queued, the queue could grow faster than it is applied, and never recover.
-    if (isBatch(bodies) && !this.#options.acceptsQueued()) await this.requireCurrent()
+    await this.admit(bodies)
     const isApplied = await this.#send(await this.#stamp(bodies))
     if (!isApplied && !this.#options.acceptsQueued()) failUnapplied()
   }
 
   /**
-   * Resolves only when the commands are applied, with their stamps. The request has called {@link requireCurrent}.
+   * Resolves only when the commands are applied, with their stamps. A batch has passed {@link admit} or {@link requireCurrent}.
    *
    * @throws {FeedError} `UnavailableException`
    */

@@ -3,11 +3,11 @@
 //
 // A name may be used again after a deletion, so each creation starts a generation, identified by its stamp. Within a
 // generation a deletion is final, and otherwise the later command wins. Of two concurrent creations, the first to be
-// applied wins.
+// applied wins. The exception is a write that asks for the record to exist, whether or not it does: see `keeps`.
 
 import { parseJson } from '@tsq/daemon/json'
 
-import { stampAfter } from '../activity/ids.ts'
+import { activityId, stampAfter } from '../activity/ids.ts'
 import type { FeedId } from '../feed-id.ts'
 import type { StoreReads } from '../store/store.ts'
 import type { Reaction } from './reaction.ts'
@@ -31,6 +31,10 @@ export interface StoredRecord<Value = unknown> {
   readonly at: string
   /** Absent after a deletion. The cleaner removes such tombstones. */
   readonly value?: Value
+  /** The stamp of the last command with `keeps`. An older deletion does not end the generation. */
+  readonly kept?: string
+  /** That command's value, if it was not written. It replaces a value that such a deletion was meant for. */
+  readonly fallback?: Value
   /** The feeds that a reaction has been posted to, now or earlier. */
   readonly feeds?: readonly FeedId[]
 }
@@ -48,12 +52,19 @@ export interface Put {
   readonly follows?: string
   /** For a creation: replace the value of a record that was created concurrently. */
   readonly overwrite?: boolean
+  /**
+   * Set if the record must exist afterwards, even if its deletion was queued before. It is the generation that the sender
+   * saw, which then goes on, or empty if there was none.
+   */
+  readonly keeps?: string
 }
 
 /** Ids of users and reactions, and names of collections. They contain no separator of keys or references. */
 export const NAME = /^[\w@.+|=~-]{1,255}$/
 /** Ids of collection entries, which may also contain colons. */
 export const ENTRY_ID = /^[\w@.+|=~:-]{1,255}$/
+
+const EARLIEST = activityId(0, '')
 
 export const recordKey = (kind: RecordKind, name: string): string => `${kind} ${name}`
 
@@ -91,14 +102,52 @@ export async function readRecord<Kind extends RecordKind>(
   return (await readRecords(store, kind, [name]))[0]
 }
 
+/** Whether the name has never had a record. It may have a tombstone all the same, against a creation that was still queued. */
+export function isUnused(record: StoredRecord | undefined): boolean {
+  return record === undefined || (!isLive(record) && record.created === record.at)
+}
+
 /** The record after a command; the same object if the command has no effect. */
 export function afterPut(old: StoredRecord | undefined, put: Put, at: string): StoredRecord {
+  const { kept = '', fallback } = old ?? {}
+  if (old !== undefined && put.value === undefined && at < kept) {
+    return fallback === undefined || at <= old.at ? old : { ...old, at, value: fallback }
+  }
+  const next = put.keeps ? continued(old, put, put.keeps, at) : byGeneration(old, put, at)
+  if (put.keeps !== undefined && at > kept) return withKept(next, at, put.value)
+  return next === old || kept === '' ? next : withKept(next, kept, fallback)
+}
+
+function withKept(record: StoredRecord, kept: string, value: unknown): StoredRecord {
+  return { ...record, kept, fallback: record.at < kept ? value : undefined }
+}
+
+/** Applies a replacement of the generation, or a creation that is needed only if the generation has been deleted. */
+function continued(
+  old: StoredRecord | undefined,
+  put: Put,
+  generation: string,
+  at: string,
+): StoredRecord {
+  const { value } = put
+  const isReplacement = put.created !== undefined
+  if (old === undefined || old.created < generation) {
+    // In a rebuild, the generation's own commands may still be to come, and must win over a value that was never written.
+    return { created: generation, at: isReplacement ? at : EARLIEST, value }
+  }
+  if (at <= old.at) return old
+  if (!isLive(old)) return { created: generation, at, value }
+  return isReplacement ? { created: old.created, at, value } : old
+}
+
+function byGeneration(old: StoredRecord | undefined, put: Put, at: string): StoredRecord {
   const { value, created = at, follows = '', overwrite = false } = put
   const next = { created, at, ...(value && { value }) }
   if (old === undefined) return next
   if (put.created === undefined) {
-    if (at <= old.at) return old
-    if (!isLive(old) || old.created <= follows) return next
+    // An import has an old stamp, but names the tombstone that it has seen.
+    if (at <= old.at) return isUnused(old) && follows === old.created ? next : old
+    if (!isLive(old) || old.created <= follows || old.created === at) return next
     return overwrite ? { ...next, created: old.created } : old
   }
   if (created !== old.created) return created > old.created ? next : old

@@ -21,6 +21,7 @@
 //   newest-following <source> <stamp>    the target of a follow, in the order of time
 //   newest-follower <target> <stamp>     its source
 //   actor <hash> <id>                    empty: indexes the activities of an actor
+//   intents <id>                         what recent requests have asked of an activity: see commands/intents.ts
 //   user <id>                            see records/record.ts
 //   entry <collection>:<id>              the same
 //   reaction <id>                        the same
@@ -38,6 +39,7 @@ import type { FeedId } from '../feed-id.ts'
 import type { Range } from './store.ts'
 
 export const activityKey = (id: string): string => `activity ${id}`
+export const intentsKey = (id: string): string => `intents ${id}`
 
 export const postedMembershipKey = (id: string, feed: FeedId): string =>
   `place ${id} posted ${feed}`

@@ -49,6 +49,7 @@ export class Cleaner {
       ['follower ', sweepEdge],
       ['following ', sweepEdge],
       ['foreign ', (entry, before) => this.#sweepForeignId(entry, before)],
+      ['intents ', sweepIntents],
       ['place ', (entry, before) => this.#sweepMembership(entry, before)],
       ...RECORD_KINDS.map((kind) => [`${kind} `, sweepRecord] as const),
       [PULLED_FEEDS, (entry) => this.#sweepPulled(entry)],
@@ -120,6 +121,11 @@ export class Cleaner {
 
 function sweepActivity([key, value]: Entry, before: string): Change | undefined {
   return value.endsWith('\n') && value < before ? [key, undefined] : undefined
+}
+
+function sweepIntents([key, value]: Entry, before: string): Change | undefined {
+  const intents = JSON.parse(value) as { readonly at: string }[]
+  return intents.every(({ at }) => at < before) ? [key, undefined] : undefined
 }
 
 function sweepRecord([key, value]: Entry, before: string): Change | undefined {

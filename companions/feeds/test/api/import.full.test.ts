@@ -265,3 +265,15 @@ test('an invalid item is named, and nothing of its request is written', async ()
   }
   assert.deepEqual(await notifications('max'), [])
 })
+
+test('a batch deletion prevents the import only of a user that has existed', async () => {
+  const user = { id: 'wiped', created_at: dayZ(1) }
+  for (const [status, code] of [
+    ['imported', 200],
+    ['deleted', 404],
+  ]) {
+    for (let i = 0; i < 2; i++) await api.ok('DELETE users/?ids=wiped')
+    assert.deepEqual(await statuses('users', user), [status])
+    assert.equal((await api.fetch('GET user/wiped/')).status, code)
+  }
+})

@@ -9,7 +9,7 @@ import type { Command } from '../../src/commands/command.ts'
 import type { FeedId } from '../../src/feed-id.ts'
 import { parseCommand } from '../../src/queue/messages.ts'
 import { type Reaction, readCounts, readList } from '../../src/records/reaction.ts'
-import { readRecord } from '../../src/records/record.ts'
+import { afterPut, type Put, readRecord, type StoredRecord } from '../../src/records/record.ts'
 import { Cleaner } from '../../src/timelines/cleaner.ts'
 import { TestFeeds } from '../support/feeds.ts'
 
@@ -136,4 +136,24 @@ test('redelivered commands do not bring back an erased activity', async () => {
     stored.filter(([key, value]) => key.startsWith('actor ') || value.includes('secret')),
     [],
   )
+})
+
+test('get_or_create writes its value only after a deletion, in any order of delivery', () => {
+  const stamps = new Stamps()
+  const [created, deleted, asked] = [stamps.next(), stamps.next(), stamps.next()]
+  const user = { kind: 'user', name: 'ann' } as const
+  const commands: Record<string, [Put, string]> = {
+    c: [{ ...user, value: ['old'] }, created],
+    d: [{ ...user, created }, deleted],
+    g: [{ ...user, value: ['new'], keeps: created }, asked],
+  }
+  for (const order of ['cg', 'gc', 'cdg', 'cgd', 'dcg', 'dgc', 'gcd', 'gdc']) {
+    let record: StoredRecord | undefined
+    for (const letter of order.repeat(2)) record = afterPut(record, ...commands[letter]!)
+    assert.deepEqual(
+      [record?.created, record?.value],
+      [created, [order.includes('d') ? 'new' : 'old']],
+      order,
+    )
+  }
 })

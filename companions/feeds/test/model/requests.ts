@@ -1,5 +1,6 @@
-// Sends requests to the routes while the writer works, stalls or fails, and while the process is replaced. A request that
-// was acknowledged or queued must take effect in its turn, and one that was refused must have none.
+// Sends requests to the routes while the writer works, stalls or fails, while the process is replaced, and while nsqd
+// withholds commands. A request that was acknowledged or queued must take effect in its turn, and one that was refused must
+// have none. Only a write of a user that got 503 may instead be superseded by a later one.
 
 import assert from 'node:assert/strict'
 import { mock } from 'node:test'
@@ -13,6 +14,7 @@ import type { Command } from '../../src/commands/command.ts'
 import { Groups } from '../../src/groups.ts'
 import { activityRoutes } from '../../src/http/feeds/activity-routes.ts'
 import { feedRoutes } from '../../src/http/feeds/feed-routes.ts'
+import { privacyRoutes } from '../../src/http/records/privacy-routes.ts'
 import { userRoutes } from '../../src/http/records/user-routes.ts'
 import { BASE, type Context } from '../../src/http/route.ts'
 import { DEFAULT_LIMITS } from '../../src/limits.ts'
@@ -29,61 +31,113 @@ const POST = { actor: 'a', verb: 'v', object: 'o', foreign_id: 'p', time: '1970-
 const ID = activityId(1_000_000, POST.foreign_id)
 const logger = silentLogger()
 
-interface State {
-  post?: { readonly text: string; readonly to: readonly string[] } | undefined
-  user?: string | undefined
-}
+type Post = { readonly text: string; readonly to: readonly string[] } | undefined
+type User = string | undefined
 
-interface Step {
-  readonly write: keyof typeof WRITES
+export interface Step {
+  /** A key of `WRITES`. */
+  readonly write: string
   readonly text: string
   readonly to: readonly string[]
-  /** A writer that is `recovering` applies new commands, while those that it has requeued are not due yet. */
-  readonly writer: 'working' | 'stalled' | 'failing' | 'recovering'
+  /**
+   * A writer that is `recovering` applies new commands, while those that it has requeued are not due yet. Commands that are
+   * `withheld` are overtaken by later ones and by probes: their nsqd is down, they were in flight to a killed writer, or NSQ
+   * has put them on disk.
+   */
+  readonly writer: 'working' | 'stalled' | 'failing' | 'recovering' | 'withheld'
   readonly isOtherProcess: boolean
+  /** Which of the withheld commands is delivered again before the request's own, if there are that many. */
+  readonly released: number
 }
 
 interface Write {
   readonly route: string
+  readonly query?: string
   readonly body?: (step: Step) => object
-  readonly effect: (state: State, step: Step) => State
+  readonly post?: (post: Post, step: Step) => Post
+  readonly user?: (user: User, step: Step) => User
 }
 
-const WRITES = {
+const TARGETS_ROUTE = 'POST feed_targets/:slug/:user/activity_to_targets/'
+const userOf = ({ text }: Step): object => ({ id: ID, data: { text } })
+const withText = (post: Post, { text }: Step): Post => post && { ...post, text }
+const created = (user: User, { text }: Step): User => user ?? text
+const gone = (): undefined => undefined
+
+const POST_WRITES = {
   add: {
     route: 'POST feed/:slug/:user/',
     body: ({ text, to }: Step): object => ({ ...POST, text, to }),
-    effect: (_: State, { text, to }: Step): State => ({ post: { text, to } }),
+    post: (_: Post, { text, to }: Step): Post => ({ text, to }),
   },
-  remove: { route: 'DELETE feed/:slug/:user/:id/', effect: (): State => ({ post: undefined }) },
+  remove: { route: 'DELETE feed/:slug/:user/:id/', post: gone },
+  removeByForeignId: { route: 'DELETE feed/:slug/:user/:id/', query: 'foreign_id=1', post: gone },
+  erase: {
+    route: 'POST data_privacy/delete_activities/',
+    body: (): object => ({ activities: [{ id: ID }] }),
+    post: gone,
+  },
   change: {
     route: 'POST activity/',
     body: ({ text }: Step): object => ({ id: ID, set: { text } }),
-    effect: ({ post }: State, { text }: Step): State => ({ post: post && { ...post, text } }),
+    post: withText,
+  },
+  update: {
+    route: 'POST activities/',
+    body: ({ text }: Step): object => ({ activities: [{ ...POST, text }] }),
+    post: withText,
   },
   retarget: {
-    route: 'POST feed_targets/:slug/:user/activity_to_targets/',
+    route: TARGETS_ROUTE,
     body: ({ to }: Step): object => ({ id: ID, new_targets: to }),
-    effect: ({ post }: State, { to }: Step): State => ({ post: post && { ...post, to } }),
+    post: (post: Post, { to }: Step): Post => post && { ...post, to },
   },
-  createUser: {
-    route: 'POST user/',
-    body: ({ text }: Step): object => ({ id: ID, data: { text } }),
-    effect: ({ user }: State, { text }: Step): State => ({ user: user ?? text }),
+  addTargets: {
+    route: TARGETS_ROUTE,
+    body: ({ to }: Step): object => ({ id: ID, added_targets: to }),
+    post: (post: Post, { to }: Step): Post =>
+      post && { ...post, to: [...new Set([...post.to, ...to])].toSorted() },
   },
-  deleteUser: { route: 'DELETE user/:id/', effect: (): State => ({ user: undefined }) },
+  removeTargets: {
+    route: TARGETS_ROUTE,
+    body: ({ to }: Step): object => ({ id: ID, removed_targets: to }),
+    post: (post: Post, { to }: Step): Post =>
+      post && { ...post, to: post.to.filter((one) => !to.includes(one)) },
+  },
 }
 
-const requestStep: fc.Arbitrary<Step> = fc.record({
-  write: fc.constantFrom('add', 'add', ...(Object.keys(WRITES) as Step['write'][])),
-  text: fc.constantFrom('first', 'second'),
-  to: fc.subarray(TARGETS),
-  writer: fc.constantFrom('working', 'working', 'stalled', 'failing', 'recovering'),
-  isOtherProcess: fc.boolean(),
-})
+const USER_WRITES = {
+  createUser: { route: 'POST user/', body: userOf, user: created },
+  getOrCreateUser: { route: 'POST user/', query: 'get_or_create=1', body: userOf, user: created },
+  upsertUser: {
+    route: 'POST users/',
+    body: (step: Step): object => ({ users: [userOf(step)], override: true }),
+    user: (_: User, { text }: Step): User => text,
+  },
+  deleteUser: { route: 'DELETE user/:id/', user: gone },
+  deleteUsers: { route: 'DELETE users/', query: `ids=${ID}`, user: gone },
+}
+
+const WRITES: Readonly<Record<string, Write>> = { ...POST_WRITES, ...USER_WRITES }
+
+function stepsOf(...writes: string[]): fc.Arbitrary<Step[]> {
+  const step: fc.Arbitrary<Step> = fc.record({
+    write: fc.constantFrom(...writes),
+    text: fc.constantFrom('first', 'second'),
+    to: fc.subarray(TARGETS),
+    writer: fc.oneof(
+      fc.constantFrom('working', 'withheld'),
+      fc.constantFrom('working', 'stalled', 'failing', 'recovering'),
+    ),
+    isOtherProcess: fc.boolean(),
+    released: fc.nat(5),
+  })
+  return fc.array(step, { minLength: 3, maxLength: 10 })
+}
 
 class Service {
   readonly feeds = new TestFeeds()
+  readonly withheld: Command[] = []
   readonly #waiting: Command[] = []
   readonly #requeued: Command[] = []
   readonly #gate = new ProbeGate(
@@ -91,33 +145,34 @@ class Service {
     () => 0,
   )
   readonly #context = contextOf(this.feeds)
-  readonly #routes = [feedRoutes, activityRoutes, userRoutes].flatMap((routes) =>
+  readonly #routes = [feedRoutes, activityRoutes, userRoutes, privacyRoutes].flatMap((routes) =>
     routes(this.#context),
   )
   #queue: Queue | undefined
 
-  /** Returns whether the request was refused without being queued. */
-  async send(step: Step): Promise<boolean> {
+  /** Returns the status and the body of the response. */
+  async send(step: Step): Promise<string> {
     if (step.isOtherProcess || this.#queue === undefined) await this.#replaceQueue()
-    const { route, body }: Write = WRITES[step.write]
+    const { route, query = '', body } = WRITES[step.write]!
     const found = this.#routes.find(
       ({ method, path }) => `${method} ${path.slice(BASE.length)}` === route,
     )!
     const request = {
       method: found.method,
-      url: found.path,
+      url: `${found.path}?${query}`,
       headers: {},
-      params: { slug: 'user', user: 'ann', id: ID },
+      params: { slug: 'user', user: 'ann', id: query.includes('foreign') ? POST.foreign_id : ID },
       body: Buffer.from(JSON.stringify(body?.(step) ?? {})),
     } as unknown as HttpRequest
+    this.#waiting.push(...this.withheld.splice(step.released, 1))
     const pending = found.handle(request) as Promise<HttpReply>
     for (;;) {
       const reply = await Promise.race([pending, setImmediate()])
       if (reply !== undefined) {
-        const text = String(reply.body)
-        assert.match(`${reply.status} ${text}`, /^(?:20[01]|40[49]|503 .*queued)/)
+        const text = `${reply.status} ${String(reply.body)}`
+        assert.match(text, /^(?:20[01]|40[49]|503 .*queued)/)
         if (step.writer === 'working') assert.notEqual(reply.status, 503)
-        return text.includes('was not queued')
+        return text
       }
       if (!(await this.work(step.writer))) mock.timers.tick(5_000)
     }
@@ -131,6 +186,8 @@ class Service {
     for (const command of delivered) {
       if (isProbe(command)) {
         this.#gate.probe(command.at)
+      } else if (writer === 'withheld') {
+        this.withheld.push(command)
       } else if (writer === 'failing') {
         await assert.rejects(this.#gate.track(command.at, () => Promise.reject(new Error('full'))))
         this.#requeued.push(command)
@@ -165,7 +222,7 @@ class Service {
 }
 
 /** Has what writes need, apart from the queue. */
-function contextOf({ store, stamps }: TestFeeds): Context {
+export function contextOf({ store, stamps }: TestFeeds): Context {
   const context: Partial<Context> = {
     store,
     stamps,
@@ -180,34 +237,55 @@ function contextOf({ store, stamps }: TestFeeds): Context {
   return context as Context
 }
 
-async function runRequests(steps: readonly Step[]): Promise<void> {
+/** Returns the status of each response. */
+export async function runRequests(steps: readonly Step[]): Promise<number[]> {
   await using service = new Service()
-  const expected: State = { post: undefined, user: undefined }
+  const statuses: number[] = []
+  let post: Post
+  let users: User[] = [undefined]
+  let isInOrder = true
   mock.timers.enable({ apis: ['setTimeout'] })
   try {
     for (const step of steps) {
-      const isRefused = await service.send(step)
-      if (!isRefused) Object.assign(expected, WRITES[step.write].effect(expected, step))
+      const response = await service.send(step)
+      const status = Number.parseInt(response)
+      statuses.push(status)
+      isInOrder &&= service.withheld.length === 0
+      // A 404 or a 409 must be right, so that the write would have had no effect, unless a probe has overtaken a command.
+      if (response.includes('was not queued') || (response.startsWith('4') && !isInOrder)) continue
+      const write = WRITES[step.write]!
+      if (write.post !== undefined) post = write.post(post, step)
+      if (write.user === undefined) continue
+      const written = users.map((user) => write.user!(user, step))
+      users = status === 503 ? [...users, ...written] : written
+      // Of several such requests that have overtaken a deletion, any may be the one that creates the user again.
+      const mayOvertake = !isInOrder || statuses.includes(503)
+      if (step.write === 'getOrCreateUser' && mayOvertake) users.push(step.text)
     }
   } finally {
     mock.timers.reset()
   }
   await service.work('working')
   const { feeds } = service
+  await feeds.do(...service.withheld)
   const holders: string[] = []
   for (const feed of ['user:ann', ...TARGETS]) {
     if ((await feeds.read(feed)).length > 0) holders.push(feed)
   }
-  const { post, user } = expected
   assert.deepEqual(holders, post === undefined ? [] : ['user:ann', ...post.to])
   const [content] = await readTexts(feeds.store, [ID])
-  if (post !== undefined) assert.equal(JSON.parse(content!).text, post.text)
-  assert.equal((await readRecord(feeds.store, 'user', ID))?.value?.data['text'], user)
+  const { text, to = [] } = JSON.parse(content ?? '{}')
+  if (post !== undefined) assert.deepEqual({ text, to: to.toSorted() }, post)
+  const user = (await readRecord(feeds.store, 'user', ID))?.value?.data['text'] as User
+  assert.ok(users.includes(user), `the user is ${user}, not one of ${JSON.stringify(users)}`)
+  return statuses
 }
 
 export function checkRequests(parameters: { numRuns: number; seed?: number }): Promise<void> {
+  const posts = stepsOf('add', 'add', 'add', ...Object.keys(POST_WRITES))
+  const scenario = fc.oneof(posts, posts, stepsOf(...Object.keys(USER_WRITES)))
   return fc.assert(
-    fc.asyncProperty(fc.array(requestStep, { minLength: 3, maxLength: 10 }), runRequests),
+    fc.asyncProperty(scenario, async (steps) => void (await runRequests(steps))),
     parameters,
   )
 }

@@ -15,7 +15,7 @@ import { targetChanges, withChanges } from '../../activity/content.ts'
 import { activityId } from '../../activity/ids.ts'
 import { addedAt } from '../../activity/membership.ts'
 import { responseFields } from '../../activity/response-format.ts'
-import type { CommandBody } from '../../commands/command.ts'
+import type { CommandBody, Placement } from '../../commands/command.ts'
 import { FeedError, notFound, refuse } from '../../feed-error.ts'
 import type { FeedId } from '../../feed-id.ts'
 import { postedMembershipKey } from '../../store/keys.ts'
@@ -24,7 +24,7 @@ import { checkOwner, checkTargets } from '../access.ts'
 import { batchOf, bodyOf, fieldsOf, listOf } from '../body.ts'
 import { emptyListAsObject } from '../clients/spellings.ts'
 import { readable } from '../readable.ts'
-import { type Call, type Context, feedIn, requireCurrent, route, withoutBraces } from '../route.ts'
+import { type Call, type Context, feedIn, recheck, route, withoutBraces } from '../route.ts'
 import { parseNow } from './adding.ts'
 import { requireId } from './feed-routes.ts'
 import { ENRICHMENT_PARAMETERS, enrichmentOf, resultsOf } from './results.ts'
@@ -63,7 +63,7 @@ export function activityRoutes(context: Context): Route[] {
         handle: readMany,
       }),
     ),
-    route(context, { ...write, path: 'activities/', handle: replace }),
+    route(context, { ...write, path: 'activities/', allowsBacklog: true, handle: replace }),
     route(context, { ...write, path: 'activity/', allowsBacklog: true, handle: change }),
     route(context, {
       ...write,
@@ -76,6 +76,7 @@ export function activityRoutes(context: Context): Route[] {
       method: 'POST',
       path: 'feed_targets/:slug/:user/activity_to_targets/',
       resource: 'feed_targets',
+      allowsBacklog: true,
       handle: send,
     }),
   ]
@@ -130,16 +131,18 @@ async function replace(context: Context, { request }: Call): Promise<string> {
     if (!isObject(one)) refuse(`an activity must be an object, not ${describe(one)}`)
     return { fields: one, id: idOf(one), targets: parseNow(context, one).to ?? [] }
   })
-  const texts = await readTexts(
-    store,
-    given.map(({ id }) => id),
-  )
-  const commands = given.map(({ fields, targets }, at): CommandBody => {
-    const { to = [] } = JSON.parse(texts[at] ?? '{}') as Partial<Activity>
-    if (targets.some((feed) => !to.includes(feed))) {
-      refuse(`activities[${at}]: an update cannot add feeds to "to"; use activity_to_targets`)
-    }
-    return { op: 'replace', activity: parseNow(context, { ...fields, to }) }
+  const commands = await recheck(context, async () => {
+    const texts = await readTexts(
+      store,
+      given.map(({ id }) => id),
+    )
+    return given.map(({ fields, targets }, at): CommandBody => {
+      const { to = [] } = JSON.parse(texts[at] ?? '{}') as Partial<Activity>
+      if (targets.some((feed) => !to.includes(feed))) {
+        refuse(`activities[${at}]: an update cannot add feeds to "to"; use activity_to_targets`)
+      }
+      return { op: 'replace', activity: parseNow(context, { ...fields, to }), keepsTargets: true }
+    })
   })
   await queue.submit(commands)
   return ''
@@ -155,8 +158,7 @@ async function change(context: Context, { request }: Call): Promise<string> {
       : [body]
   ).map((one) => fieldsOf(one, CHANGE_FIELDS, 'a change'))
   const ids = given.map(idIn)
-  if ((await readTexts(context.store, ids)).includes(undefined)) await requireCurrent(context)
-  const old = await readAll(context, ids)
+  const old = await recheck(context, () => readAll(context, ids))
   const commands = given.map(({ set = {}, unset = [] }, at): CommandBody => {
     const fields = checkChange(emptyListAsObject(set), unset, limits)
     const changes = Object.entries(fields.set).map(([path, value]) => ({ path, value }))
@@ -186,12 +188,52 @@ async function addToMany(context: Context, { request }: Call): Promise<string> {
   return ''
 }
 
+/** The change of one activity's targets. */
+interface Retargeting {
+  readonly added: FeedId[]
+  readonly removed: FeedId[]
+  readonly to: FeedId[]
+  readonly intent: Placement
+}
+
 async function send(context: Context, { request, user }: Call): Promise<string> {
-  const { store, groups, limits, queue } = context
+  const { limits, queue } = context
   const feed = feedIn(request)
   const body = bodyOf(request)
   const given = listOf(Array.isArray(body) ? body : [body], 'activities', limits.activitiesPerAdd)
   const requests = given.map((one) => fieldsOf(one, TARGET_FIELDS))
+  const { old, changes } = await recheck(context, () => planTargets(context, feed, user, requests))
+  const commands = changes.flatMap(({ added, removed, intent }, at): CommandBody[] => {
+    const { id, foreign_id: foreignId } = old[at]!
+    return [
+      {
+        op: 'send',
+        feed,
+        id,
+        ...(foreignId !== undefined && { foreignId }),
+        to: added,
+        notTo: removed,
+      },
+      { op: 'change', id, ...targetChanges(intent.to, intent.notTo), intent },
+    ]
+  })
+  await queue.submit(commands)
+  const results = changes.map(({ added, removed, to }, at) => ({
+    activity: responseOf({ ...old[at]!, to }),
+    added,
+    removed,
+  }))
+  // Go and .NET read the response to a list like that to a single change.
+  return withoutBraces(stringifyJson({ ...results[0], ...(Array.isArray(body) && { results }) }))
+}
+
+async function planTargets(
+  context: Context,
+  feed: FeedId,
+  user: string | undefined,
+  requests: readonly Record<string, unknown>[],
+): Promise<{ old: Activity[]; changes: Retargeting[] }> {
+  const { store, groups, limits } = context
   const ids = requests.map(idIn)
   const old = await readAll(context, ids)
   await Promise.all(ids.map((id) => checkOwner(store, user, id)))
@@ -211,28 +253,7 @@ async function send(context: Context, { request, user }: Call): Promise<string> 
     latest.set(id, targets.to)
     return targets
   })
-  const commands = changes.flatMap(({ added, removed }, at): CommandBody[] => {
-    const { id, foreign_id: foreignId } = old[at]!
-    return [
-      {
-        op: 'send',
-        feed,
-        id,
-        ...(foreignId !== undefined && { foreignId }),
-        to: added,
-        notTo: removed,
-      },
-      { op: 'change', id, ...targetChanges(added, removed) },
-    ]
-  })
-  await queue.submit(commands)
-  const results = changes.map(({ added, removed, to }, at) => ({
-    activity: responseOf({ ...old[at]!, to }),
-    added,
-    removed,
-  }))
-  // Go and .NET read the response to a list like that to a single change.
-  return withoutBraces(stringifyJson({ ...results[0], ...(Array.isArray(body) && { results }) }))
+  return { old, changes }
 }
 
 function newTargets(
@@ -240,7 +261,7 @@ function newTargets(
   given: Record<string, unknown>,
   source: FeedId,
   limit: number,
-): { added: FeedId[]; removed: FeedId[]; to: FeedId[] } {
+): Retargeting {
   const list = (name: string): FeedId[] => parseTargets(given[name], limit, name)
   const [added, removed] = [list('added_targets'), list('removed_targets')]
   const [replacement, isPartial] = [list('new_targets'), added.length + removed.length > 0]
@@ -254,9 +275,19 @@ function newTargets(
     : [...old.filter((one) => !removed.includes(one)), ...added]
   const to = [...new Set(wanted)].filter((one) => one !== source)
   if (to.length > limit) refuse(`too many feeds in to: ${to.length}, the limit is ${limit}`)
+  const isDropped = (one: FeedId): boolean => !to.includes(one)
+  // The targets that stay keep their order.
+  const all = [...new Set([...old.filter((one) => !isDropped(one)), ...to])]
   return {
     to,
     added: to.filter((one) => !old.includes(one)),
-    removed: old.filter((one) => !to.includes(one)),
+    removed: old.filter(isDropped),
+    intent: isReplaced
+      ? { feed: source, to: all }
+      : {
+          feed: source,
+          to: added.filter((one) => one !== source),
+          notTo: [...new Set([...old, ...removed])].filter(isDropped),
+        },
   }
 }

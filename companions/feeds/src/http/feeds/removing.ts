@@ -5,10 +5,10 @@ import { type Member, membersOf, ownMembers } from '../../aggregate/members.ts'
 import { readGroups } from '../../aggregate/read-groups.ts'
 import type { CommandBody } from '../../commands/command.ts'
 import type { FeedId } from '../../feed-id.ts'
-import { followingOf, within } from '../../store/keys.ts'
+import { activityKey, followingOf, within } from '../../store/keys.ts'
 import { type FeedEntry, type Page, readEntries, readTexts } from '../../timelines/timeline.ts'
 import { maxTimelineEntries } from '../../timelines/trimmer.ts'
-import { type Context, requireCurrent } from '../route.ts'
+import type { Context } from '../route.ts'
 
 /** @param id of an activity or a group. */
 export async function removalsById(
@@ -18,14 +18,17 @@ export async function removalsById(
 ): Promise<CommandBody[]> {
   const { store, groups } = context
   if (groups.of(feed).type !== 'flat' && (await readTexts(store, [id]))[0] === undefined) {
-    await requireCurrent(context)
     const group = (await readGroups(context, feed)).find((one) => one.id === id)
     if (group !== undefined) return removalsOfGroup(context, feed, group.key)
   }
-  const page = { from: id, upTo: id, limit: 1 }
-  if ((await read(context, feed, page)).length === 0) await awaitFollowed(context, feed)
-  const followed = await read(context, feed, { ...page, only: 'followed' })
-  return [removal(feed, id, followed.length > 0)]
+  const followed = await read(context, feed, { only: 'followed', from: id, upTo: id, limit: 1 })
+  return [removal(feed, id, followed.length > 0 || (await mayArrive(context, feed, id)))]
+}
+
+/** An activity that the store has never had may still be queued for a feed that this one follows. */
+async function mayArrive({ store }: Context, feed: FeedId, id: string): Promise<boolean> {
+  const [content] = await store.get([activityKey(id)])
+  return content === undefined && (await store.range(within(followingOf(feed), 1))).length > 0
 }
 
 export async function removalsByForeignId(
@@ -34,18 +37,11 @@ export async function removalsByForeignId(
   foreignId: string,
 ): Promise<CommandBody[]> {
   const suffix = idSuffixOf(foreignId)
-  await awaitFollowed(context, feed)
   const followed = await read(context, feed, { only: 'followed' })
   return [
     { op: 'remove', feed, foreignId },
     ...followed.filter(({ id }) => id.endsWith(suffix)).map(({ id }) => removal(feed, id, true)),
   ]
-}
-
-/** A feed's own activities can be removed unseen. One from a followed feed must be found, and may still be queued. */
-async function awaitFollowed(context: Context, feed: FeedId): Promise<void> {
-  const edges = await context.store.range(within(followingOf(feed), 1))
-  if (edges.length > 0) await requireCurrent(context)
 }
 
 /** Includes the members that are too old to be shown, which would otherwise take the others' place. */

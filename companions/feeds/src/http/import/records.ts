@@ -4,7 +4,13 @@ import { describe, optionalText } from '../../activity/activity.ts'
 import { refuse } from '../../feed-error.ts'
 import type { Submitted } from '../../queue/queue.ts'
 import { countsKey, parseCounts, type Reaction, subjectOf } from '../../records/reaction.ts'
-import { isLive, readRecords, type RecordKind, type Values } from '../../records/record.ts'
+import {
+  isLive,
+  isUnused,
+  readRecords,
+  type RecordKind,
+  type Values,
+} from '../../records/record.ts'
 import { batchOf, fieldsOf } from '../body.ts'
 import { nameOf } from '../records/collection-routes.ts'
 import { checkKinds, parseReaction, REACTION_FIELDS } from '../records/reaction-routes.ts'
@@ -121,11 +127,12 @@ async function write<Kind extends RecordKind>(
   const results = records.map(({ name, value, created, changed }, index): Result => {
     const old = before[index]
     if (isLive(old) || commands.has(name)) return { id: name, status: 'exists' }
-    if (value === undefined || (old?.at ?? '') >= created) return { id: name, status: 'deleted' }
+    if (value === undefined || (!isUnused(old) && old!.at >= created))
+      return { id: name, status: 'deleted' }
     // The creation is a command of its own, because it gives a reaction's notifications their time.
     const put = { op: 'put', kind, name, value } as const
     const change = changed === undefined ? [] : [{ ...put, created, at: changed }]
-    commands.set(name, [{ ...put, at: created }, ...change])
+    commands.set(name, [{ ...put, at: created, ...(old && { follows: old.created }) }, ...change])
     return { id: name, status: 'imported' }
   })
   await queue.apply([...commands.values()].flat())

@@ -25,9 +25,9 @@ import {
 
 export function collectionRoutes(context: Context): Route[] {
   const one = { path: 'collections/:collection/:id/' }
-  const many = { path: 'collections/', isServerOnly: true }
+  const many = { path: 'collections/', isServerOnly: true, allowsBacklog: true }
   const endpoints: Omit<Endpoint, 'resource'>[] = [
-    { method: 'POST', path: 'collections/:collection/', handle: add },
+    { method: 'POST', path: 'collections/:collection/', allowsBacklog: true, handle: add },
     { ...one, method: 'GET', handle: read },
     { ...one, method: 'PUT', handle: replace },
     { ...one, method: 'DELETE', handle: drop },
@@ -117,7 +117,7 @@ async function upsert(context: Context, { request }: Call): Promise<string> {
     }),
   )
   listOf(entries, 'entries', MAX_BATCH)
-  await create(context, 'entry', new Map(entries), true)
+  await create(context, 'entry', new Map(entries), 'replace')
   return `"data":${stringifyJson(collections)}`
 }
 

@@ -22,7 +22,7 @@ const MAX_EXPORTED = 1_000_000
 export function privacyRoutes(context: Context): Route[] {
   const common = { resource: 'data_privacy', isServerOnly: true } as const
   // Java's client reports success whatever the response is.
-  const deletion = { ...common, method: 'POST', logsRefusals: true } as const
+  const deletion = { ...common, method: 'POST', logsRefusals: true, allowsBacklog: true } as const
   return [
     route(context, {
       ...deletion,
@@ -56,6 +56,7 @@ async function deleteActivities({ queue, limits }: Context, { request }: Call): 
       return { op: 'erase', id: requireId(one['id'], 'activity id') }
     },
   )
+  await queue.admit(commands)
   await queue.apply(commands)
   return ''
 }

@@ -26,7 +26,7 @@ import { checkTargets } from '../access.ts'
 import { bodyOf, fieldsOf } from '../body.ts'
 import { requireId } from '../feeds/feed-routes.ts'
 import { checkReferences, readableReactions } from '../readable.ts'
-import { type Call, type Context, type Endpoint, route, withoutBraces } from '../route.ts'
+import { type Call, type Context, type Endpoint, recheck, route, withoutBraces } from '../route.ts'
 import {
   checkOwnedBy,
   createOne,
@@ -44,7 +44,7 @@ export const REACTION_FIELDS = ['id', 'kind', 'activity_id', 'parent', 'user_id'
 export function reactionRoutes(context: Context): Route[] {
   const path = 'reaction/:id/'
   const endpoints: Omit<Endpoint, 'resource'>[] = [
-    { method: 'POST', path: 'reaction/', handle: add },
+    { method: 'POST', path: 'reaction/', allowsBacklog: true, handle: add },
     { method: 'GET', path, handle: read },
     { method: 'PUT', path, handle: replace },
     { method: 'DELETE', path, parameters: ['soft', 'user_id'], handle: drop },
@@ -103,13 +103,22 @@ function contentOf(
 async function add(context: Context, { request, user }: Call): Promise<string> {
   const body = fieldsOf(bodyOf(request), REACTION_FIELDS)
   const id = requireName(optionalText(body, 'id') ?? randomUUID(), 'reaction id')
+  const reaction = await recheck(context, () => checkNew(context, user, body))
+  return respondToWrite(context, id, await createOne(context, 'reaction', id, reaction))
+}
+
+async function checkNew(
+  context: Context,
+  user: string | undefined,
+  body: Record<string, unknown>,
+): Promise<Reaction> {
   const parentId = optionalText(body, 'parent')
   const record = parentId && (await readRecord(context.store, 'reaction', parentId))
   const parent = record && record.value?.isSoftDeleted !== true ? record.value : undefined
   const reaction = parseReaction(context, user, body, parent)
   await checkReferences(context, user, [`SA:${reaction.activityId}`, reaction.extra])
   checkKinds(await readCounts(context.store, subjectOf(reaction)), reaction.kind)
-  return respondToWrite(context, id, await createOne(context, 'reaction', id, reaction))
+  return reaction
 }
 
 /**

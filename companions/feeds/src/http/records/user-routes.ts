@@ -10,11 +10,10 @@ import { batchOf, bodyOf, fieldsOf, flagOf, listOf } from '../body.ts'
 import { type Call, type Context, type Endpoint, route, withoutBraces } from '../route.ts'
 import {
   checkOwnedBy,
-  conflict,
   create,
+  createOne,
   MAX_BATCH,
   remove,
-  removeOne,
   requireData,
   requireName,
   requireRecord,
@@ -23,9 +22,15 @@ import {
 
 export function userRoutes(context: Context): Route[] {
   const one = { path: 'user/:id/' }
-  const many = { path: 'users/', isServerOnly: true }
+  const many = { path: 'users/', isServerOnly: true, allowsBacklog: true }
   const endpoints: Omit<Endpoint, 'resource'>[] = [
-    { method: 'POST', path: 'user/', parameters: ['get_or_create'], handle: add },
+    {
+      method: 'POST',
+      path: 'user/',
+      parameters: ['get_or_create'],
+      allowsBacklog: true,
+      handle: add,
+    },
     { ...one, method: 'GET', parameters: ['with_follow_counts'], handle: read },
     { ...one, method: 'PUT', handle: replace },
     { ...one, method: 'DELETE', handle: drop },
@@ -54,10 +59,10 @@ function idsIn({ params }: Call): string[] {
 async function add(context: Context, { request, params, user }: Call): Promise<string> {
   const [id, value] = parseUser(context, bodyOf(request))
   checkOwnedBy(user, id, `user ${id}`)
-  const mayExist = params.flag('get_or_create')
-  const [written] = await create(context, 'user', new Map([[id, value]]))
-  if (!written!.isWritten && !mayExist) conflict('user', id)
-  return withoutBraces(stringifyJson(userView(id, written!.record)))
+  const record = params.flag('get_or_create')
+    ? (await create(context, 'user', new Map([[id, value]]), 'keep'))[0]!.record
+    : await createOne(context, 'user', id, value)
+  return withoutBraces(stringifyJson(userView(id, record)))
 }
 
 async function read(context: Context, call: Call): Promise<string> {
@@ -89,7 +94,8 @@ async function replace(context: Context, call: Call): Promise<string> {
 async function drop(context: Context, call: Call): Promise<string> {
   const id = idIn(call)
   checkOwnedBy(call.user, id, `user ${id}`)
-  await removeOne(context, 'user', id, await requireRecord(context, 'user', id))
+  await requireRecord(context, 'user', id)
+  await remove(context, 'user', [id])
   return ''
 }
 
@@ -98,7 +104,12 @@ async function addMany(context: Context, { request }: Call): Promise<string> {
   const users = new Map(
     batchOf(body['users'], 'users', MAX_BATCH, (one) => parseUser(context, one)),
   )
-  const written = await create(context, 'user', users, flagOf(body, 'override'))
+  const written = await create(
+    context,
+    'user',
+    users,
+    flagOf(body, 'override') ? 'replace' : 'keep',
+  )
   const views = [...users.keys()].flatMap((id, at) => {
     const { record, isWritten } = written[at]!
     return isWritten ? [userView(id, record)] : []

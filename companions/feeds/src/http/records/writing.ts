@@ -4,12 +4,13 @@ import { stringifyJson } from '@tsq/daemon/json'
 import { isObject } from '@tsq/protocol'
 
 import { checkDepth, describe, optionalText } from '../../activity/activity.ts'
-import type { CommandBody } from '../../commands/command.ts'
 import { FeedError, forbid, notFound, refuse } from '../../feed-error.ts'
 import type { Limits } from '../../limits.ts'
+import type { Submitted } from '../../queue/queue.ts'
 import {
   type Data,
   isLive,
+  isUnused,
   type LiveRecord,
   NAME,
   readRecord,
@@ -19,7 +20,7 @@ import {
   type Values,
 } from '../../records/record.ts'
 import { emptyListAsObject } from '../clients/spellings.ts'
-import type { Context } from '../route.ts'
+import { type Context, recheck, requireCurrent } from '../route.ts'
 
 /** Records in one batch request. */
 export const MAX_BATCH = 1_000
@@ -65,7 +66,7 @@ export async function requireRecord<Kind extends RecordKind>(
   return isLive(record) ? record : notFound(`${kind} ${describe(name)}`)
 }
 
-export function conflict(kind: RecordKind, name: string): never {
+function conflict(kind: RecordKind, name: string): never {
   throw new FeedError('ConflictException', `${kind} ${describe(name)} already exists`)
 }
 
@@ -75,35 +76,49 @@ export interface Written<Value> {
   readonly isWritten: boolean
 }
 
-/** Creates records. Those that exist are replaced with `overwrite`, and otherwise returned as they are. */
+/** Creates records. One that exists is replaced, is kept and returned as it is, or is a conflict. */
 export async function create<Kind extends RecordKind>(
-  { store, queue, stamps }: Context,
+  context: Context,
   kind: Kind,
   values: ReadonlyMap<string, Values[Kind]>,
-  overwrite = false,
+  existing: 'replace' | 'keep' | 'refuse',
 ): Promise<Written<Values[Kind]>[]> {
+  const { store, queue, stamps } = context
+  const overwrite = existing === 'replace'
   const names = [...values.keys()]
-  const before = await readRecords(store, kind, names)
-  const commands = names.flatMap((name, at): (CommandBody & { op: 'put' })[] => {
+  const before = await recheck(context, async () => {
+    const records = await readRecords(store, kind, names)
+    const taken = names.find((_, at) => isLive(records[at]))
+    return existing === 'refuse' && taken !== undefined ? conflict(kind, taken) : records
+  })
+  const isKept = (at: number): boolean => !overwrite && isLive(before[at])
+  const isWriting = names.some((_, at) => !isKept(at))
+  // Retries of a batch must not pile up behind a backlog.
+  if (isWriting && names.length > 1) await requireCurrent(context)
+  const commands = names.map((name, at): Submitted => {
     const old = before[at]
     if (old !== undefined) stamps.observe(old.at)
     const put = { op: 'put', kind, name, value: values.get(name)! } as const
-    if (!isLive(old)) return [{ ...put, overwrite, ...(old && { follows: old.created }) }]
+    if (!isLive(old))
+      return {
+        ...put,
+        overwrite,
+        ...(old && { follows: old.created }),
+        ...(existing !== 'refuse' && { keeps: '' }),
+      }
+    const { created } = old
+    if (!overwrite) return { ...put, keeps: created }
     // The owner of a collection entry survives a replacement.
-    return overwrite
-      ? [{ ...put, value: { ...old.value, ...put.value }, created: old.created }]
-      : []
+    return { ...put, value: { ...old.value, ...put.value }, created, keeps: created }
   })
-  const given = await queue.apply(commands)
-  const stampOf = new Map(commands.map(({ name }, at) => [name, given[at]!]))
+  const given = isWriting ? await queue.apply(commands) : await queue.confirm(commands)
   const after = await readRecords(store, kind, names)
   return names.map((name, at) => {
-    const stamp = stampOf.get(name)
-    if (stamp === undefined)
-      return { record: before[at] as LiveRecord<Values[Kind]>, isWritten: false }
+    const stamp = given[at]!
     // A concurrent request may have created it first, or deleted it since.
     const record = after[at]
     if (isLive(record)) return { record, isWritten: overwrite || record.created === stamp }
+    if (isKept(at)) return { record: before[at] as LiveRecord<Values[Kind]>, isWritten: false }
     return { record: { created: stamp, at: stamp, value: values.get(name)! }, isWritten: true }
   })
 }
@@ -115,9 +130,12 @@ export async function createOne<Kind extends RecordKind>(
   name: string,
   value: Values[Kind],
 ): Promise<LiveRecord<Values[Kind]>> {
-  const [{ record, isWritten }] = (await create(context, kind, new Map([[name, value]]))) as [
-    Written<Values[Kind]>,
-  ]
+  const [{ record, isWritten }] = (await create(
+    context,
+    kind,
+    new Map([[name, value]]),
+    'refuse',
+  )) as [Written<Values[Kind]>]
   return isWritten ? record : conflict(kind, name)
 }
 
@@ -135,33 +153,59 @@ export async function update<Kind extends RecordKind>(
 
 /** Deletes those of the records that exist, and returns their names. */
 export async function remove(
-  { store, queue, stamps }: Context,
+  context: Context,
   kind: RecordKind,
   names: readonly string[],
 ): Promise<string[]> {
-  const records = await readRecords(store, kind, names)
-  const commands = records.flatMap((record, at): (CommandBody & { op: 'put' })[] => {
-    if (!isLive(record)) return []
-    stamps.observe(record.at)
-    return [{ op: 'put', kind, name: names[at]!, created: record.created }]
-  })
-  await queue.apply(commands)
-  return commands.map(({ name }) => name)
+  const records = await readRecords(context.store, kind, names)
+  const commands = names.map((name, at) => deletionOf(context, kind, name, records[at]))
+  const existing = names.filter((_, at) => isLive(records[at]))
+  await applyDeletions(context, commands, existing.length > 0)
+  return existing
 }
 
 /** Soft-deletes those of the reactions that exist. */
-export async function softDelete(
-  { store, queue, stamps }: Context,
-  ids: readonly string[],
-): Promise<void> {
-  const records = await readRecords(store, 'reaction', ids)
-  const commands = records.flatMap((record, at): CommandBody[] => {
-    if (!isLive(record) || record.value.isSoftDeleted === true) return []
+export async function softDelete(context: Context, ids: readonly string[]): Promise<void> {
+  const { store, stamps } = context
+  const read = (): Promise<(StoredRecord<Values['reaction']> | undefined)[]> =>
+    readRecords(store, 'reaction', ids)
+  // A soft deletion carries the reaction's value, so it needs a queued creation to be applied first.
+  if (!(await read()).every(isLive)) await requireCurrent(context)
+  const records = await read()
+  const commands = ids.map((name, at): Submitted => {
+    const record = records[at]
+    if (!isLive(record)) return deletionOf(context, 'reaction', name, record)
     stamps.observe(record.at)
+    // One that is soft-deleted already is written too, since its restoration may be queued.
     const value = { ...record.value, isSoftDeleted: true }
-    return [{ op: 'put', kind: 'reaction', name: ids[at]!, created: record.created, value }]
+    return { op: 'put', kind: 'reaction', name, created: record.created, value }
   })
-  await queue.apply(commands)
+  const isWriting = records.some((one) => isLive(one) && one.value.isSoftDeleted !== true)
+  await applyDeletions(context, commands, isWriting)
+}
+
+async function applyDeletions(
+  { queue }: Context,
+  commands: readonly Submitted[],
+  isWriting: boolean,
+): Promise<void> {
+  if (isWriting) await queue.admit(commands)
+  await (isWriting ? queue.apply(commands) : queue.confirm(commands))
+}
+
+/** A creation may still be queued. Deleting a new generation ends all earlier ones. */
+function deletionOf(
+  { stamps }: Context,
+  kind: RecordKind,
+  name: string,
+  record: StoredRecord | undefined,
+): Submitted {
+  for (const stamp of [record?.at, record?.kept]) if (stamp !== undefined) stamps.observe(stamp)
+  // Only the tombstone of its own generation remembers the feeds of a reaction.
+  if (isLive(record) && kind === 'reaction')
+    return { op: 'put', kind, name, created: record.created }
+  const created = stamps.next()
+  return { op: 'put', kind, name, created, ...(isUnused(record) && { at: created }) }
 }
 
 /** Deletes exactly the generation whose owner was checked. */
@@ -169,8 +213,8 @@ export async function removeOne(
   { queue, stamps }: Context,
   kind: RecordKind,
   name: string,
-  { created, at }: StoredRecord,
+  { created, at, kept = at }: StoredRecord,
 ): Promise<void> {
-  stamps.observe(at)
+  for (const stamp of [at, kept]) stamps.observe(stamp)
   await queue.apply([{ op: 'put', kind, name, created }])
 }
