@@ -1,6 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const CORRELATE = 'replay/http/correlate'
+const GATE = 'replay/gate/unchanged.full'
 
 function mutant(
   name: string,
@@ -54,5 +55,47 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
     "field.value === '' || isPassword(field)",
     "field.value === ''",
     'http/secrets',
+  ),
+  mutant(
+    'the gate accepts any order of a text',
+    'replay/baseline/shuffles',
+    'this.#seen.get(key) !== undefined',
+    'true',
+    'replay/http/noise',
+  ),
+  mutant(
+    'the gate accepts an unreplayable majority',
+    'replay/http/main',
+    '2 * untested <= all',
+    'true',
+    GATE,
+  ),
+  mutant(
+    'the gate takes a failed login for an earlier session',
+    'replay/correlate/credentials',
+    'isLogin || first',
+    'first',
+    GATE,
+  ),
+  mutant(
+    'the gate accepts a name that was not followed',
+    'replay/http/verdicts',
+    'isCreated && acceptsUnreplayable',
+    'false',
+    GATE,
+  ),
+  mutant(
+    'the gate skips an id that three runs agree on',
+    'replay/baseline/comparison',
+    'values.get(place) === value',
+    'false',
+    GATE,
+  ),
+  mutant(
+    'the gate compares what the baselines disagree on',
+    'replay/baseline/noise',
+    '&& isFormless(one, other, unsteady)',
+    '&& false',
+    'replay/http/noise',
   ),
 ]

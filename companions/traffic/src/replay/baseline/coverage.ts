@@ -23,7 +23,7 @@ export class Coverage {
     const untested = [...this.#routes].flatMap(([route, isTested]) => (isTested ? [] : [route]))
     if (untested.length === 0) return undefined
     const more = untested.length > MAX_NAMED ? ' and others' : ''
-    return `no request was tested of ${untested.slice(0, MAX_NAMED).join(', ')}${more}; use a newer snapshot, or --accept-unreplayable`
+    return `no request was tested of ${untested.slice(0, MAX_NAMED).join(', ')}${more}; if they ask for newer rows than the servers have, update their data or add --accept-unreplayable`
   }
 
   addTested(route: string): void {

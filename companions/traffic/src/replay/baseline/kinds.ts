@@ -7,6 +7,8 @@ import { ABSENT, type Evidence } from '../compare/difference.ts'
 const NO_VALUE =
   /^\W*(?:null|undefined|none|nil|nan|invalid date|0{8}(?:-0{4}){3}-0{12}|(?:1970|000\d)-0\d-0\d.*)\W*$/i
 const PLAIN_WORD = /(?<![\w+/=-])\p{L}\p{Ll}*(?![\w+/=-])/gu
+/** A word that is long enough for {@link isGenerated}. */
+export const TOKEN = /[\w+/-]{8,}={0,2}/g
 
 /** Whether it looks like a token, a hash or a UUID. */
 export function isGenerated(word: string): boolean {

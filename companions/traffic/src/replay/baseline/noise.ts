@@ -17,7 +17,16 @@ import {
   withReplayed,
 } from '../compare/difference.ts'
 import { Constants } from './constants.ts'
-import { isCutOff, isGenerated, isOutOfScale, isSameKind, shapeOf, unexplained } from './kinds.ts'
+import {
+  isCutOff,
+  isGenerated,
+  isOutOfScale,
+  isSameKind,
+  shapeOf,
+  TOKEN,
+  unexplained,
+} from './kinds.ts'
+import { Shuffles } from './shuffles.ts'
 import { type Time, timesIn } from './times.ts'
 
 const COUNTS_BYTES = 16 << 20
@@ -54,6 +63,7 @@ export class Noise {
   /** The responses by route, and those that vary by route and place. */
   readonly #variations = new RecentMap<Variation>(COUNTS_BYTES)
   readonly #constants = new Constants()
+  readonly #shuffles = new Shuffles()
   readonly #listed = new Map<string, { count: number; readonly places: Set<string> }>()
 
   constructor(hasSecondBaseline: boolean) {
@@ -78,6 +88,7 @@ export class Noise {
       const { tolerance, recorded, replayed } = one.evidence!
       if (tolerance === 'order') varied.add(this.#variation(`${route} ${one.group}`))
       if (tolerance !== 'words') continue
+      if (this.#hasSecondBaseline) this.#shuffles.learn(one)
       for (const change of changedWords(recorded, replayed)) {
         const variation = this.#variation(placeOf(route, one, change))
         varied.add(variation)
@@ -102,7 +113,13 @@ export class Noise {
     const unsteady = new Set(otherRun.filter(isPresence).map(({ group }) => group))
     const left = found.flatMap((one) => {
       const other = byKey.get(keyOf(one.evidence!))
-      if (this.#hasSecondBaseline && isFormless(one, other, unsteady)) {
+      const isShuffled = this.#hasSecondBaseline
+        ? this.#shuffles.testFor(one, circumstances.inOtherRun)
+        : undefined
+      if (
+        isShuffled?.() === true ||
+        (this.#hasSecondBaseline && isFormless(one, other, unsteady))
+      ) {
         noisy.push(one)
         return []
       }
@@ -111,7 +128,7 @@ export class Noise {
           ? this.#inOrder(route, one, byKey)
           : this.#inValue(route, one, other, circumstances)
       if (rest === undefined) noisy.push(one)
-      return rest ?? []
+      return rest && isShuffled ? this.#unlessByChance(rest, isShuffled) : (rest ?? [])
     })
     if (noisy.length === 0) return left
     this.#list(route, new Set(noisy.map(({ group }) => group)))
@@ -319,7 +336,7 @@ function isOutside({ min, max }: Variation, value: number): boolean {
 function withoutGenerated(recorded: string, replayed: string, known: Circumstances): string {
   if (recorded === replayed || recorded.startsWith('(hex) ')) return replayed
   const [tokens, own] = [recorded, replayed].map((text) =>
-    [...text.matchAll(/[\w+/-]{8,}={0,2}/g)].filter(([word]) => isGenerated(word)),
+    [...text.matchAll(TOKEN)].filter(([word]) => isGenerated(word)),
   ) as [RegExpExecArray[], RegExpExecArray[]]
   if (tokens.length !== own.length) return replayed
   const random = tokens.flatMap(({ 0: word, index: from }, i) => {

@@ -12,6 +12,7 @@ import {
   headerOf,
   hostOf,
   type HttpResponse,
+  isEventStream,
   MASKED_BODY,
   pathOf,
   readable,
@@ -242,7 +243,9 @@ export class Comparer {
       return response.body.length > 0 ? skip('of --compare-bodies=none') : []
     const type = headerOf(response.headers, 'content-type') ?? ''
     const isCut = response.flaw !== undefined
-    if (isCut && (formatOf(Buffer.alloc(0), type) === undefined || response.body.length === 0))
+    // A stream without events may be left before or after its first blank line or comment.
+    const isLost = response.body.length === 0 && !(this.#hasBaseline && isEventStream(response))
+    if (isCut && (formatOf(Buffer.alloc(0), type) === undefined || isLost))
       return omit(`${source} is incomplete`)
     const recorded = decodedBody(response)
     if (recorded === undefined) {

@@ -30,6 +30,8 @@ export class Binding {
   grant: { isEnded: boolean } | undefined
   /** Set if it was given to a session from before the recording, which the target has refused. */
   earlier: EarlierSession | undefined
+  /** Whether it is the renewal of a cookie from before the recording, with no login since. */
+  isInherited = false
   /** What the same recorded value meant before. It holds if the target does not renew it. */
   previous: Binding | undefined
   /** The numbers of the unanswered requests whose recorded response has it, in ascending order. */

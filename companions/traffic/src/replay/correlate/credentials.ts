@@ -21,6 +21,11 @@ export interface Credential {
 export class Credentials {
   /** Set once the request is prepared, if it belongs to a session that began before the recording. */
   earlier: EarlierSession | undefined
+  /**
+   * Set if the recording has given the request none of its cookies and tokens, other than by renewing them. Unlike `earlier`,
+   * this does not depend on a cookie's name, but it is also true of an anonymous visitor with an old cookie.
+   */
+  readonly inherited: EarlierSession | undefined
   /** Whether the request lacks a credential of the target because the recorded server refused its counterpart. */
   isWithheld = false
   /** Whether the response has a cookie under a name that is only similar to the recorded one. */
@@ -49,6 +54,7 @@ export class Credentials {
     this.#logins = judged.filter(
       ({ field }) => field.kind !== 'cookie' || SESSION_COOKIE.test(field.name),
     )
+    this.inherited = followInherited(all, issued, hasPassword)
     // The target must refuse a revoked one by itself, and the comparison checks that it does.
     // One that was replaced along with it may only have expired. A read can try it, since a baseline shows which.
     const isTried = ({ isRevoked, grant }: Binding): boolean =>
@@ -90,6 +96,23 @@ export class Credentials {
     // The recorded value may be valid on the target too.
     return REFUSED
   }
+}
+
+/** Returns the session if all credentials are older than the recording, and marks the cookies that renew them. */
+function followInherited(
+  all: readonly Credential[],
+  issued: readonly Binding[],
+  isLogin: boolean,
+): EarlierSession | undefined {
+  const known = all.flatMap(({ bindings }) => bindings)
+  if (isLogin) for (const binding of known) binding.isInherited = false
+  const cookies = all.filter(({ field }) => field.kind === 'cookie')
+  const [first] = cookies
+  if (isLogin || first === undefined || known.some(({ isInherited }) => !isInherited))
+    return undefined
+  for (const binding of issued)
+    binding.isInherited = cookies.some(({ label }) => label === binding.label)
+  return { label: first.label, isMasked: first.field.value === MASK }
 }
 
 export function isCredential(field: Field): boolean {

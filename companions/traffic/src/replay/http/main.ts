@@ -6,7 +6,7 @@ import { loadClientTls } from '@tsq/daemon'
 import { currentIo, painterFor, UsageError } from '@tsq/daemon/command'
 
 import { onSignals } from '../../pipeline/signals.ts'
-import { whole } from '../../show/units.ts'
+import { counted, whole } from '../../show/units.ts'
 import { Noise } from '../baseline/noise.ts'
 import { Comparer } from '../compare/comparer.ts'
 import { Concealer } from '../compare/concealer.ts'
@@ -221,6 +221,10 @@ async function play(replay: Replay): Promise<boolean> {
         'try --accept-unreplayable, which passes a minority of requests that no version could answer',
       )
   }
+  if (results.unfollowedCount > 0)
+    warn(
+      `${counted(results.unfollowedCount, 'request')} for what the recording created got no answer to compare, so a regression there would pass; follow the generated names with --correlate or --link, and add --accept-unreplayable to fail on such requests`,
+    )
   const problem = results.coverage.problem ?? majorityProblem(results, unsendable)
   if (problem !== undefined) warn(problem)
   const isDone = !replayer.isStopped && total.failed + total.differing + unverified === 0

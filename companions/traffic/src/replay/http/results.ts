@@ -72,6 +72,8 @@ export class Results {
   missingCount = 0
   /** Requests that the two baselines answer with different statuses, with `--accept-unreplayable`. */
   unstableCount = 0
+  /** Requests for something that the recording created, which no server found and which count as missing rows. */
+  unfollowedCount = 0
   readonly acceptsUnreplayable: boolean
   readonly coverage = new Coverage()
   /** Those of the not replayable ones whose refusal may be a regression. */

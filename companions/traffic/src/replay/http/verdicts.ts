@@ -108,12 +108,18 @@ export class Verdicts {
     const advice = adviceFor(answer).filter(
       (one) => confirmed.includes(one) && !(own.isMissing && one.startsWith("--link='GET ")),
     )
-    const earlier = this.#earlierSessionOf(job)
     const { acceptsUnreplayable } = results
+    // A 400 is too often the answer to a value that was not followed.
+    const status = statusOf(result)
+    const lacksLogin = isRefusal(status, job.plan) && status !== 400 && advice.length === 0
+    const earlier = this.#earlierSessionOf(job, acceptsUnreplayable && lacksLogin)
     const isCreated = own.isMissing && this.#comparison!.isForCreated(job.plan)
-    const isMissing = own.isMissing && !isCreated
-    // It has a place of its own, so that a rule for missing rows does not cover it.
-    const group = own.difference.group.replace(SHARED, isCreated ? CREATED + SHARED : SHARED)
+    // With --accept-unreplayable, it is a difference with a place of its own, which a rule for missing rows does not cover.
+    // Without that flag it has the exit code of a missing row, which existing command lines rely on.
+    const isApart = isCreated && acceptsUnreplayable
+    const isMissing = own.isMissing && !isApart
+    const group = own.difference.group.replace(SHARED, isApart ? CREATED + SHARED : SHARED)
+    if (isCreated && !isApart) results.unfollowedCount += 1
     // Many servers hide a private row behind 404.
     if (earlier !== undefined && (!isMissing || acceptsUnreplayable))
       results.addNotReplayable(earlier.label, true)
@@ -123,7 +129,8 @@ export class Verdicts {
     } else if (isMissing && advice.length === 0) {
       results.coverage.addMissing(route, acceptsUnreplayable)
       results.missingCount += 1
-      const line = `not tested, because the snapshot lacks it: ${route} ${group}`
+      const reason = isCreated ? 'a generated name was not followed' : 'the snapshot lacks it'
+      const line = `not tested, because ${reason}: ${route} ${group}`
       if (acceptsUnreplayable) omissions.note(line)
       else omissions.add(line)
     } else {
@@ -135,8 +142,9 @@ export class Verdicts {
     results.add(job, result, found)
   }
 
-  #earlierSessionOf({ plan, step }: Job): EarlierSession | undefined {
-    const earlier = step?.credentials.earlier
+  #earlierSessionOf({ plan, step }: Job, byAnyCookie = false): EarlierSession | undefined {
+    const earlier =
+      step?.credentials.earlier ?? (byAnyCookie ? step?.credentials.inherited : undefined)
     return earlier && !this.#logins.supplies(plan.exchange) ? earlier : undefined
   }
 }

@@ -71,6 +71,30 @@ test('what no version can answer is counted, and fails only as the majority', as
   }
 })
 
+test('a session from before the recording is recognized under any name, also after a renewal', async () => {
+  const [old, given] = [hex(), hex()]
+  for (const [name, body, code] of [
+    ['shop', '{}', 0],
+    ['sid', '{}', 0],
+    ['shop', '{"password":"secret"}', 1],
+    ['other', '{}', 1],
+  ] as const) {
+    const carried = name === 'other' ? 'analytics' : name
+    const lines = [
+      line('POST /200/200/200', 0, {
+        request: { headers: [...JSON_TYPE, ['Cookie', `${carried}=${old}`]], body },
+        response: { headers: [...JSON_TYPE, ['Set-Cookie', `${name}=${given}`]], body: '1' },
+      }),
+      line('GET /403/403/403', 10, {
+        request: { headers: [['Cookie', `${name}=${given}; theme=dark`]] },
+        ...json(1),
+      }),
+    ]
+    const result = await gate(lines, statuses, ACCEPT)
+    assert.equal(result.code, code, result.all)
+  }
+})
+
 /** Uploads a file and downloads it. */
 function download(
   nameOf: () => string,
@@ -115,6 +139,19 @@ test('a name that was not followed is not blamed on the snapshot, and no general
   assert.equal(code, 1)
   assert.match(all, /status 200 → 404 for what the recording created/)
   assert.doesNotMatch(all, /snapshot/)
+})
+
+test('without --accept-unreplayable, the rule for missing rows covers such a name with a warning', async () => {
+  const rules = ['--ignore=POST /uploads $', '--ignore=status 200 -> 404 (baseline too)']
+  for (const [given, expected] of [
+    [rules, 0],
+    [rules.slice(0, 1), 1],
+  ] as const) {
+    const { code, all } = await download(hex, (name) => ({ [name]: 1 }), 'whole', ...given)
+    assert.equal(code, expected, all)
+    assert.match(all, /1 request for what the recording created got no answer to compare/)
+    assert.doesNotMatch(all, /snapshot/)
+  }
 })
 
 test('an id in the response to a write is compared if the recording and both baselines have it', async () => {
@@ -171,6 +208,22 @@ test('a stream stays open for the requests that use its id, and their events are
   }
   const { all } = await run(event({ text: 'right' }), event({ text: 'wrong' }))
   assert.match(all, /replayed {2}"wrong"[^]*compared, 1 different/)
+})
+
+test('a stream without events is equal to another', async () => {
+  const response = { headers: EVENTS, body: '\n', duration_ns: 1e6, incomplete: 'aborted' }
+  for (const [onBaselines, onTarget] of [
+    ['', ''],
+    ['', ': ping\n\n'],
+    ['\n', ''],
+  ]) {
+    const result = await gate(
+      [line('GET /events', 0, { response })],
+      (server) => (_, answer) =>
+        answer.writeHead(200, EVENTS.flat()).write(server === 0 ? onTarget : onBaselines),
+    )
+    assert.equal(result.code, 0, result.all)
+  }
 })
 
 test('a later event gives an id only if no write does, since events may change places', async () => {

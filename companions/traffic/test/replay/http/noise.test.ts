@@ -188,6 +188,25 @@ test('a list whose order varies on the baseline may have any order, but no other
   assert.notDeepEqual(remaining(lost, shuffled, shuffled, shuffled), [])
 })
 
+const DIRECTIVES = ['img-src *', 'font-src none', 'base-uri self', 'img-src none', 'font-src *']
+const policies = (...orders: string[]) =>
+  orders.map((order, server) => {
+    const parts = Array.from(
+      order,
+      (i) => DIRECTIVES[Number(i)] ?? `script-src 'nonce-${server}a55933c5fb4647c763f'`,
+    )
+    return page(`<meta content="${parts.join('; ')}">`)
+  })
+
+test('a text whose parts change places between the baselines may have any order, but no other parts', () => {
+  const [shuffled, steady] = [policies('01n2', '012n', 'n102'), policies('012n', '012n', '1n20')]
+  assert.deepEqual(remaining(shuffled), [])
+  assert.deepEqual(remaining(steady, shuffled), [])
+  for (const all of [steady, policies('01n2', '012n', '342n'), policies('01n2', '012n', 'n21')])
+    assert.equal(remaining(all).length, 1, JSON.stringify(all))
+  assert.deepEqual(remaining(values('a b c d e', 'b a c d e', 'e d c b a')), [])
+})
+
 test('a random choice of elements is noise, also where it happens to be a reordering', () => {
   const random = values([1, 2], [3, 4], [5, 6])
   const byChance = [values([1, 2], [2, 1], [5, 6]), values([1, 2], [3, 4], [2, 1])]
