@@ -361,11 +361,12 @@ export class Broker implements TopicHost {
 
   #makeFolder(name: TopicName): TopicFolder {
     this.logContext.retryQueue.finish(removalOf(name))
+    const create = (): TopicFolder => this.#folders.create(name, this.nodeId)
     try {
-      return this.#folders.create(name)
+      return create()
     } catch (error) {
       if (!this.logContext.disk.makeRoomAfter(error as Error)) throw error
-      return this.#folders.create(name)
+      return create()
     }
   }
 

@@ -93,6 +93,8 @@ export function restorePart(
     channel.requestTurn()
   }
   const isNewPrefix = !state.idPrefixes.includes(ownPrefix!)
-  if (isNewPrefix || hasLostMarked || restored.length !== state.channels.length)
+  const { isNew } = folder
+  folder.isNew = false
+  if (isNew || isNewPrefix || hasLostMarked || restored.length !== state.channels.length)
     part.saver.saveState()
 }

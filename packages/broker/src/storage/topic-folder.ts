@@ -47,6 +47,8 @@ export class TopicFolder {
   readonly epoch: number
   /** The topic's state could not be read. */
   isStateLost = false
+  /** The folder was just created and holds only `topic.json`, which may not be synced. Cleared once the topic has opened. */
+  isNew = false
   /** The replica. It receives the state and the settings after their files are written. */
   replica: TopicReplica | undefined
   /**
@@ -58,6 +60,8 @@ export class TopicFolder {
   readonly #sync: boolean
   /** Shared with the views that {@link open} returns. */
   #saved: { state: TopicState }
+  /** What the `topic.json` of a new folder holds, until the first {@link writeState}. That need only have it synced. */
+  #firstState: Buffer | undefined
   #handle: TopicFiles | undefined
   /** Set in a view from {@link open}, unless the folder is a copy that is rebuilt after a crash. */
   #replaced: ReplacedFiles | undefined
@@ -101,7 +105,8 @@ export class TopicFolder {
       const replaced = new ReplacedFiles(files, shared.fileSyncs)
       files.onRevoked = (): void => replaced.stop()
       folder.#replaced = replaced
-      folder.#recover(replaced)
+      if (this.isNew) folder.#firstState = this.encode(this.state)
+      else folder.#recover(replaced)
     }
     return { files, folder }
   }
@@ -150,7 +155,11 @@ export class TopicFolder {
   writeState(state: TopicState): void {
     const content = this.encode(state)
     const sync = this.#sync || state.version > this.#saved.state.version
-    doAll(this.#replace(path.join(this.path, STATE_FILE), [content], sync))
+    const stateFile = path.join(this.path, STATE_FILE)
+    const isWritten = this.#firstState?.equals(content) === true
+    this.#firstState = undefined
+    if (!isWritten) doAll(this.#replace(stateFile, [content], sync))
+    else if (!sync) this.#replaced?.changed(stateFile)
     this.#saved.state = state
     this.replica?.takeState(content)
   }
@@ -175,6 +184,7 @@ export class TopicFolder {
   /** The checkpoints by channel; undefined for one that should be there and is not. */
   readChannels(): Map<string, Buffer | undefined> {
     const channels = new Map<string, Buffer | undefined>()
+    if (this.isNew) return channels
     for (const name of this.#saved.state.channels) channels.set(name, undefined)
     const names = new Set(this.#list())
     for (const file of checkpointsIn(names)) {

@@ -10,6 +10,7 @@ import type { LogFiles } from '../log/files.ts'
 import type { PacedSyncs } from '../log/sync/paced-syncs.ts'
 import { hasEarlierVersions, readReplaced, ReplacedFiles } from '../log/sync/replaced-files.ts'
 import { doAll } from '../base/steps.ts'
+import { ownIdPrefix } from './id-ranges.ts'
 import { decodeName, encodeName, readState, STATE_FILE, TopicFolder } from './topic-folder.ts'
 import { decodeState, FRESH_STATE, HEADERS_FORMAT, type NamedState } from './stored-state.ts'
 
@@ -188,15 +189,18 @@ export class TopicFolders {
   }
 
   /** Can be called again after a failure, also one to open the topic. */
-  create(name: TopicName): TopicFolder {
+  create(name: TopicName, nodeId: number): TopicFolder {
     const draft = this.draft(name)
-    draft.writeState(FRESH_STATE)
+    // With its id prefix, the topic need not replace this file as soon as it opens.
+    draft.writeState({ ...FRESH_STATE, idPrefixes: [ownIdPrefix(nodeId, draft.epoch)] })
     const final = path.join(this.root, encodeName(name))
     // An earlier attempt may have left its folder, which has no messages, channels or settings.
     const left = this.#files.list(final)
     if (left.length > 0 && left.every((file) => file.startsWith(STATE_FILE)))
       this.#files.removeFolder(final)
-    return this.adopt(draft)
+    const folder = this.adopt(draft)
+    folder.isNew = true
+    return folder
   }
 
   /** A folder that is not a topic yet. The next start removes it unless it is adopted. */

@@ -321,7 +321,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#owner?.openChannel(channel, context)
     this.#applyChannelSettings(channel)
     this.channels.set(name, channel)
-    this.applyTtl()
+    this.#applyTtlAfter(channel)
     return channel
   }
 
@@ -343,7 +343,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     if (this.settings.forget(name)) this.saver.saveSettings()
     this.#host.checkpointer.drop(channel)
     if (!channel.isEphemeral) this.saver.removeChannel(channel)
-    this.applyTtl()
+    this.#applyTtlAfter(channel)
     this.logger.info(`deleting channel(${name})`)
     this.deleteUnneeded()
     return true
@@ -564,6 +564,11 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     let ttlMs = this.channels.size === 0 && typeof ttl === 'number' ? ttl : Infinity
     for (const channel of this.channels.values()) ttlMs = Math.min(ttlMs, channel.usage.ttlMs)
     this.retention.expireAfter(ttlMs)
+  }
+
+  /** For a channel that was added or deleted. Usually this need not go through the others. */
+  #applyTtlAfter(channel: ChannelLog): void {
+    if (this.channels.size <= 1 || channel.usage.ttlMs < Infinity) this.applyTtl()
   }
 
   /** Expires and deletes messages in an idle topic, where no delivery or checkpoint would. */

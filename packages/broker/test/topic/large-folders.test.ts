@@ -61,6 +61,33 @@ for (const [name, operate] of Object.entries(OPERATIONS)) {
   })
 }
 
+test('a new topic writes its state once, and has it synced', (t) => {
+  const { files, broker } = crowded()
+  for (let i = 0; i < 20; i++) broker.advance(1_000)
+  const writes = t.mock.method(files, 'replaceInSteps')
+  const syncs = t.mock.method(files, 'syncFolder')
+  broker.topic('new')
+  broker.advance(1_000)
+  assert.equal(
+    writes.mock.calls.filter((call) => call.arguments[0].includes('topic.json')).length,
+    1,
+  )
+  assert.ok(syncs.mock.calls.some((call) => call.arguments[0] === `${DATA_PATH}/topics/new`))
+})
+
+test('a shutdown syncs a folder once for all of its checkpoints', async (t) => {
+  const { files, broker } = crowded()
+  for (let i = 0; i < MANY; i++) broker.channel(TOPIC, `late-${i}`)
+  const syncs = t.mock.method(files, 'syncFolder')
+  await broker.close()
+  const count = syncs.mock.calls.filter((call) => call.arguments[0] === TOPIC_FOLDER).length
+  assert.ok(count > 0 && count < MANY / 2, `${count} syncs`)
+  assert.deepEqual(
+    files.list(TOPIC_FOLDER).filter((name) => name.includes('.sync')),
+    [],
+  )
+})
+
 test('a topic can be created after .running was removed', () => {
   const { files, broker } = crowded()
   files.remove(`${DATA_PATH}/topics/.running`)

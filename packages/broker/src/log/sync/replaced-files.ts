@@ -79,12 +79,15 @@ interface Unsynced {
   onSyncEnd: (() => void) | undefined
 }
 
+/** The replaced files of one folder. */
 export class ReplacedFiles {
   /** Called when a sync has failed. The last synced version is kept until the file is replaced again. */
   onSyncFailure: (file: string, error: Error) => void = () => undefined
   readonly #files: LogFiles
   readonly #syncs: PacedSyncs
   readonly #unsynced = new Map<string, Unsynced>()
+  /** The kinds of earlier versions that may exist. Most topics never have the other two. */
+  #suffixes: readonly string[] = [SYNCED]
 
   constructor(files: LogFiles, syncs: PacedSyncs) {
     this.#files = files
@@ -97,6 +100,7 @@ export class ReplacedFiles {
    * @param content its newest intact version, which is written again; undefined if the file was deleted.
    */
   recover(file: string, content: Buffer | undefined): void {
+    this.#suffixes = EARLIER
     if (content === undefined) {
       this.#forget(file)
       return
@@ -140,12 +144,18 @@ export class ReplacedFiles {
       this.changed(file)
       return
     }
+    if (isSmall && isNew && known === undefined) {
+      doAll(files.replaceInSteps(file, parts, false))
+      this.changed(file)
+      return
+    }
     yield* files.replaceInSteps(file + NEW, parts, false)
     const state = this.#stateOf(file)
     if (!state.isKept) {
       state.isKept = !isNew && this.#renameIfPresent(file, file + SYNCED)
       if (state.syncing !== undefined) state.syncing = 'gone'
     } else if (state.syncing === 'in place') {
+      this.#suffixes = EARLIER
       state.syncing = this.#renameIfPresent(file, file + SYNCING) ? 'set aside' : 'gone'
     }
     this.#install(file, state)
@@ -180,11 +190,20 @@ export class ReplacedFiles {
 
   /** Syncs all changed files now, for a shutdown. Failures go to {@link onSyncFailure}. */
   async flush(): Promise<void> {
+    // One sync of the folder serves all files, and none counts as synced before it.
+    const waiting: Done[] = []
+    let folder = ''
     for (const [file, state] of this.#unsynced) {
       while (state.syncing !== undefined) await new Promise<void>((end) => (state.onSyncEnd = end))
       this.#syncs.drop(state.task)
-      await new Promise((end) => this.#sync(file, state, end))
+      folder = path.dirname(file)
+      await new Promise((next) => this.#sync(file, state, next, (end) => next(waiting.push(end))))
     }
+    if (waiting.length === 0) return
+    const error = await new Promise<Error | null>((end) =>
+      syncFolderLater(this.#files, folder, end),
+    )
+    for (const end of waiting) end(error)
   }
 
   /** Cancels the syncs that have not started. */
@@ -217,7 +236,12 @@ export class ReplacedFiles {
     }
   }
 
-  #sync(file: string, state: Unsynced, done: (hasSynced: boolean) => void): void {
+  #sync(
+    file: string,
+    state: Unsynced,
+    done: (hasSynced: boolean) => void,
+    syncFolder = (end: Done): void => syncFolderLater(this.#files, path.dirname(file), end),
+  ): void {
     if (this.#unsynced.get(file) !== state || state.isDoubtful || state.syncing !== undefined) {
       done(false)
       return
@@ -235,7 +259,7 @@ export class ReplacedFiles {
       }
     }
     syncFileLater(this.#files, file, (error) => {
-      if (error === null) syncFolderLater(this.#files, path.dirname(file), end)
+      if (error === null) syncFolder(end)
       else end(error)
     })
   }
@@ -261,7 +285,7 @@ export class ReplacedFiles {
   #forget(file: string): void {
     this.#drop(file)
     try {
-      for (const suffix of EARLIER.toReversed()) this.#files.remove(file + suffix)
+      for (const suffix of this.#suffixes.toReversed()) this.#files.remove(file + suffix)
     } catch {
       // They are read only if the file is damaged, and the next replacement or start removes them.
     }
