@@ -12,7 +12,7 @@ import {
 } from '@tsq/daemon'
 
 import { jsonInSteps } from '../stats/long-text.ts'
-import { statsSnapshot } from '../stats/snapshot.ts'
+import { findRemovedFiles, statsSnapshot } from '../stats/snapshot.ts'
 import { statsText } from '../stats/text.ts'
 import { NSQ_VERSION } from '../version.ts'
 import type { HttpHost } from './host.ts'
@@ -133,13 +133,17 @@ export function statsRoute(
     method: 'GET',
     path: '/stats',
     handle: async (request) => {
-      const stats = statsSnapshot(nsqd.statsSource(), {
+      const filter = {
         topic: params.topic(request),
         channel: params.channel(request),
         includeClients: params.include_clients(request),
         includeMemory: params.include_mem(request),
         includeLogTexts: mayReadLog?.(request) === true,
-      })
+      }
+      const removed = filter.includeMemory
+        ? await nsqd.slicer.run(findRemovedFiles(nsqd.statsSource()))
+        : []
+      const stats = statsSnapshot(nsqd.statsSource(), filter, removed)
       const isJson = params.format(request)
       const text = isJson
         ? jsonInSteps(stats)

@@ -1,4 +1,11 @@
-import { type Broker, type ConsumerChannel, protectorOf, systemMsOf, type Topic } from '@tsq/broker'
+import {
+  type Broker,
+  type ConsumerChannel,
+  protectorOf,
+  type Steps,
+  systemMsOf,
+  type Topic,
+} from '@tsq/broker'
 import {
   type Coordinator,
   missingPartitions,
@@ -89,8 +96,14 @@ const SUBSCRIBED_STATES = { init: 0, subscribed: 3, closing: 4 } as const
 /**
  * `/stats?format=json`, with its keys in nsqd's order. The lists of topics and clients are read while they are
  * iterated, which may be done in steps, but only once.
+ *
+ * @param removedFiles the result of {@link findRemovedFiles}.
  */
-export function statsSnapshot(source: StatsSource, filter: StatsFilter): StatsInSteps {
+export function statsSnapshot(
+  source: StatsSource,
+  filter: StatsFilter,
+  removedFiles: readonly string[] = [],
+): StatsInSteps {
   const { version, health, startTime, replication, gossip } = source
   const chosen =
     filter.topic === undefined
@@ -105,7 +118,7 @@ export function statsSnapshot(source: StatsSource, filter: StatsFilter): StatsIn
     topics: isUnknown ? null : topicSnapshots(chosen, source, filter),
     ...(filter.includeMemory ? { memory: memoryStats() } : {}),
     producers: filter.includeClients && !isUnknown ? producers(source.sessions, filter) : null,
-    ...(filter.includeMemory ? { node: nodeSnapshot(source, filter) } : {}),
+    ...(filter.includeMemory ? { node: nodeSnapshot(source, filter, removedFiles) } : {}),
     ...(source.flow && { flow: source.flow.snapshots(filter.topic) }),
     ...(replication === undefined ? {} : { replication: replicationSnapshot(replication) }),
     ...(gossip === undefined ? {} : { gossip: gossip.view }),
@@ -253,7 +266,27 @@ function lagSnapshot({ oldestMs, perSecond, drainMs }: Lag): LagSnapshot {
   }
 }
 
-function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): NodeSnapshot {
+/** Looking at a volume that hangs would block the process. */
+function isAnswering({ broker, disk }: StatsSource): boolean {
+  return Math.max(disk.ageMs ?? 0, broker.logContext.openFiles.stalledMs) < ANSWERING_MS
+}
+
+/** Finds the segments that another program has removed. Each step may list a topic's folder. */
+export function* findRemovedFiles(source: StatsSource): Steps<string[]> {
+  const found: string[][] = []
+  for (const { parts } of source.topics) {
+    if (!isAnswering(source)) break
+    for (const { log, isExiting } of parts) if (!isExiting) found.push(log.findRemovedFiles())
+    yield
+  }
+  return found.flat()
+}
+
+function nodeSnapshot(
+  source: StatsSource,
+  { includeLogTexts }: StatsFilter,
+  removedFiles: readonly string[],
+): NodeSnapshot {
   const {
     broker,
     topics,
@@ -276,14 +309,11 @@ function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): No
   const unsaved = unsavedFiles(broker)
   const errorCode = codeOf(broker.failure())
   const { freeInodes } = disk
-  // Looking at a volume that hangs would block the process.
-  const isAnswering = Math.max(ageMs ?? 0, stalledMs) < ANSWERING_MS
-  const nsqBytes = isAnswering ? (nsqFileBytes?.() ?? 0) : 0
+  const nsqBytes = isAnswering(source) ? (nsqFileBytes?.() ?? 0) : 0
   const parts = topics.flatMap((topic) => topic.parts)
-  const truncated = parts
-    .flatMap(({ log }) => (isAnswering ? log.findRemovedFiles() : []).concat(log.truncatedFiles))
+  const truncated = removedFiles
+    .concat(parts.flatMap(({ log }) => log.truncatedFiles))
     .slice(0, MAX_UNREADABLE)
-  // Read last, since looking for removed files may log.
   const logged = source.warnings?.lines.map(({ text, ...line }) =>
     includeLogTexts === true ? { ...line, text } : line,
   )

@@ -16,7 +16,7 @@ void test('statistics of many topics are built in time slices, however many clie
     )
     const stats = topic.stats.bind(topic)
     // As slow as a thousand topics.
-    topic.stats = () => {
+    const slowly = <T>(result: T): T => {
       const endMs = performance.now() + 1
       while (performance.now() < endMs);
       if (inThisTurn === 0) {
@@ -26,13 +26,16 @@ void test('statistics of many topics are built in time slices, however many clie
         })
       }
       inThisTurn += 1
-      return stats()
+      return result
     }
+    topic.stats = () => slowly(stats())
+    topic.own.log.findRemovedFiles = () => slowly([`removed-${i}`])
   }
   const paths = ['/stats', '/stats?format=json', '/metrics', '/metrics']
   const [text, json, ...metrics] = await Promise.all(paths.map((path) => get(nsqd, path)))
   assert.equal(text!.match(/\[topic-/g)?.length, TOPICS)
   assert.equal((JSON.parse(json!) as { topics: unknown[] }).topics.length, TOPICS)
+  assert.match(json!, /"removed-0"/)
   assert.equal(metrics[0], metrics[1])
   assert.ok(Math.max(...perTurn) <= 6, `${Math.max(...perTurn)} topics in one turn`)
 })

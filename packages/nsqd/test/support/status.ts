@@ -17,7 +17,7 @@ import type { FlowMonitor } from '../../src/flow/monitor.ts'
 import type { OpenSchedules } from '../../src/schedules/open.ts'
 import { Lags } from '../../src/stats/lag.ts'
 import { jsonInSteps } from '../../src/stats/long-text.ts'
-import { statsSnapshot } from '../../src/stats/snapshot.ts'
+import { findRemovedFiles, statsSnapshot } from '../../src/stats/snapshot.ts'
 
 const FILTER = { topic: undefined, channel: undefined, includeClients: false, includeMemory: false }
 
@@ -55,7 +55,10 @@ export function statsOf({ broker, flow, replication, schedules, volume }: Status
     schedules: { current: schedules?.schedules },
   }
   const filter = { ...FILTER, includeMemory: volume !== undefined }
-  return statsIn(JSON.parse(doAll(jsonInSteps(statsSnapshot(source as never, filter))).toString()))
+  const removed = filter.includeMemory ? doAll(findRemovedFiles(source as never)) : []
+  return statsIn(
+    JSON.parse(doAll(jsonInSteps(statsSnapshot(source as never, filter, removed))).toString()),
+  )
 }
 
 /** @param edit adds what the test's doubles cannot report. */
