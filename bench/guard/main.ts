@@ -13,20 +13,30 @@ import { UsageError } from '../command-line.ts'
 import { killRunningNsqds } from '../nsqd.ts'
 import { compare, type Comparison, LIMIT, type Side } from './compare.ts'
 import { HTTP } from './http.ts'
+import { MANY_TOPICS } from './many-topics.ts'
 import { ORDINARY } from './ordinary.ts'
 import { ONE_ADDRESS, PARTITIONED } from './partitioned.ts'
 import { QUEUE_ADD_BULK } from './queue.ts'
 import { SINGLE_NODE } from './single-node.ts'
 import type { GuardedWorkload, Runs } from './workload.ts'
 
-const WORKLOADS = [...SINGLE_NODE, ...HTTP, QUEUE_ADD_BULK, PARTITIONED, ONE_ADDRESS, ...ORDINARY]
+const WORKLOADS = [
+  ...SINGLE_NODE,
+  ...HTTP,
+  QUEUE_ADD_BULK,
+  PARTITIONED,
+  ONE_ADDRESS,
+  ...ORDINARY,
+  ...MANY_TOPICS,
+]
 const DEFAULT_PAIRS = 6
 const PERCENT = Math.round((LIMIT - 1) * 100)
 const USAGE = `Usage: npm run bench:guard -- <commit | built checkout> [options]
 
 Runs each workload on that commit and on this checkout alternately, and names those whose CPU time
 per message is more than ${PERCENT} % worse here. The bytes-read workloads compare the bytes read
-per byte delivered instead. A commit is cloned and built in a temporary folder.
+per byte delivered instead, and the many-topics and many-channels workloads the CPU time per topic
+or channel. A commit is cloned and built in a temporary folder.
 Needs Linux and a quiet machine. The exit code is 1 if a workload is named or fails, or if
 none could be compared.
 
