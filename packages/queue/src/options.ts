@@ -2,6 +2,7 @@
 
 import { ArgumentError, encodeJson, OptionError } from '@tsq/client'
 import type { Declaration } from '@tsq/admin/api'
+import { DEFAULTS, REQUIRED, SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
 import { isObject, parseChannelName, parseTopicName } from '@tsq/protocol'
 
 import { schemaFor, schemasProblems } from './arguments/schemas.ts'
@@ -14,24 +15,6 @@ export const DEFAULT_CHANNEL = 'workers'
 const MAX_TEXT_BYTES = 256
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** A queue's default settings. Each applies only if no instance and no operator has set a value. */
-const DEFAULTS = {
-  max_attempts: 5,
-  // By default go-nsq and pynsq discard a message whose attempt count is above 5.
-  max_reported_attempts: 5,
-  retry: '10s..1h',
-  retry_jitter: 0.25,
-  max_delay: '3650d',
-  max_run_time: '1d',
-  finish_on_shutdown: 'yes',
-  dedupe_for: '1h',
-}
-/**
- * Partitions make an id unique in the whole cluster. nsqd applies them only with replication, and
- * asking for them costs each declaration a request for the topic's statistics.
- */
-const SERVER_DEFAULTS = { ...DEFAULTS, partitions: 6 }
-const REQUIRED = { dedupe_by: 'id', track_ids: 'yes' }
 export const SETTING_OF = {
   attempts: 'max_attempts',
   retry: 'retry',

@@ -56,3 +56,10 @@ export function filterWarningsOf({ query }: HttpRequest): { warnings?: string[] 
   const warnings = whereWarnings(query.get('where'))
   return warnings.length === 0 ? {} : { warnings }
 }
+
+/** @throws {HttpError} 409 `IDS_NOT_TRACKED` unless a queue has declared the topic. */
+export function checkDeclared({ broker }: Pick<HttpHost, 'broker'>, name: TopicName): void {
+  if (broker.find(name)?.settings.isDeclared === true) return
+  const detail = `topic ${name} lacks track_ids on this nsqd, until a queue declares it`
+  throw new HttpError(409, 'IDS_NOT_TRACKED', {}, detail)
+}

@@ -34,6 +34,7 @@ export const FEATURES = [
   'find_message',
   'jobs',
   'hold_for',
+  'queues',
   'settings_copy',
   'leases',
   'manage_jobs',

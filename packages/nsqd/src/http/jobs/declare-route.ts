@@ -1,3 +1,4 @@
+import { REQUIRED, SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
 import type { ResponseBody } from '@tsq/admin/responses'
 import {
   HOLD_UNTIL,
@@ -72,7 +73,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   const topic = params.topic(request)
   const channel = params.channel(request)
   const repeat = params.repeat(request)
-  const fields = fieldsOf(request)
+  const fields = declarationIn(request)
   const declaration = new Declaration(host, topic, channel, fields.version)
   const { warnings } = declaration
   if (grantOf(request)?.allows('subscribe', topic, channel) === false)
@@ -137,13 +138,14 @@ function checkCreation(host: DeclareHost, topic: TopicName, channel: ChannelName
   throw new HttpError(403, 'UNAUTHORIZED', {}, detail)
 }
 
-function fieldsOf({ body }: HttpRequest): {
+/** The body of a declaration, with what `queue=true` adds. @throws {HttpError} 400 */
+export function declarationIn(request: HttpRequest): {
   settings?: Fields
   defaults?: Fields
   schedules?: WantedSchedules
   version?: number
 } {
-  const fields = settingsIn(body)
+  const fields = settingsIn(request.body)
   for (const [name, value] of Object.entries(fields)) {
     if (!FIELDS.includes(name)) invalid(`${name}: unknown; expected ${FIELDS.join(', ')}`)
     if (name !== 'version' && !isObject(value)) invalid(`${name}: must be an object`)
@@ -155,7 +157,12 @@ function fieldsOf({ body }: HttpRequest): {
     const detail = `schedule ${name} must be an object with a string as its body, and without a topic`
     throw new HttpError(400, 'INVALID_SCHEDULE', {}, detail)
   }
-  return fields
+  if (!params.queue(request)) return fields
+  const settings = (fields['settings'] ?? {}) as Fields
+  for (const name of Object.keys(settings))
+    if (Object.hasOwn(REQUIRED, name.replaceAll('-', '_')))
+      invalid(`${name}: a queue sets it itself`)
+  return { defaults: SERVER_DEFAULTS, ...fields, settings: { ...settings, ...REQUIRED } }
 }
 
 /** Lowers `retry` to the flag instead of refusing it, so that an operator's ceiling does not stop the application. */

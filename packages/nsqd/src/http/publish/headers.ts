@@ -25,11 +25,10 @@ export interface PublishLimits {
   maxDeferMs(topic: string): number
 }
 
-/** A query parameter that becomes a message header. */
-export interface HeaderParameter {
-  readonly header: string
-  readonly read: Reader<string | undefined>
-}
+/** A query parameter that becomes one message header, or has several. */
+export type HeaderParameter =
+  | { readonly header: string; readonly read: Reader<string | undefined> }
+  | { readonly header?: undefined; readonly read: Reader<Record<string, string> | undefined> }
 
 /**
  * Adds a request's headers to its content. Undefined if there are none. The trace context is left out if it does not fit,
@@ -74,7 +73,8 @@ function headersFor(
   }
   for (const { header, read } of parameters) {
     const value = read(request)
-    if (value !== undefined) entries.push([header, value])
+    if (typeof value === 'string') entries.push([header!, value])
+    else if (value !== undefined) entries.push(...Object.entries(value))
   }
   return entries.length === 0 ? undefined : Buffer.from(JSON.stringify(Object.fromEntries(entries)))
 }

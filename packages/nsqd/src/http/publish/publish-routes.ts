@@ -22,12 +22,13 @@ import {
 } from './headers.ts'
 import type { HttpHost } from '../host.ts'
 import { type Batch, checkBinary, splitLines } from './mpub-body.ts'
-import { channelOf, paramsOf, topicOf } from '../params.ts'
+import { channelOf, checkDeclared, paramsOf, topicOf } from '../params.ts'
 import { PublishWarnings } from './publish-warnings.ts'
 
 const pub = paramsOf('POST /pub')
 const mpub = paramsOf('POST /mpub')
 const PUB_HEADERS: readonly HeaderParameter[] = [
+  { read: pub.headers_json },
   { header: '##key', read: pub.key },
   { header: '##id', read: pub.id },
   { header: '##ttl', read: pub.ttl },
@@ -64,6 +65,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         const { body } = request
         if (body.length === 0) throw new HttpError(400, 'MSG_EMPTY')
         const name = pub.topic(request)
+        if (pub.declared(request)) checkDeclared(nsqd, name)
         warnings.checkTtl(request, name)
         const delayMs = delayOf(request, name, warnings)
         if (delayMs !== 0) checkDefer(delayMs, limits.maxDeferMs(name))

@@ -8,6 +8,8 @@ export const PUB_ONLY: Readonly<Record<string, string>> = {
   id: 'one id for a batch would make its messages duplicates',
   channel: 'a batch goes to every channel',
   answer: 'the response to a batch is always OK',
+  headers_json: 'a batch takes its headers from X-Nsqext- request headers',
+  declared: 'jobs need an id each',
 }
 const PUB_ONLY_NAMES = Object.keys(PUB_ONLY)
 

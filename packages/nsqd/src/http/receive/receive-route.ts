@@ -12,7 +12,7 @@ import { type Demand, type HttpClientInfo, HttpConsumer } from '../../receive/co
 import type { ConsumerRequest, HttpConsumers } from '../../receive/consumers.ts'
 import type { ReceiveHost } from '../../receive/host.ts'
 import { grantOf } from '../middleware/require-auth.ts'
-import { paramsOf } from '../params.ts'
+import { checkDeclared, paramsOf } from '../params.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 import { acceptedBy, Arguments, tokensOf } from './arguments.ts'
 import { checkLease, checkPermitted, CONSUMER_ROUTE } from './checks.ts'
@@ -61,10 +61,12 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
     isBase64: params.encoding(request) === 'base64',
   }
   const unlisted = params.finish(request)
+  const mustBeDeclared = params.declared(request)
   const wanted = consumerRequestOf(host, request)
   const tokens = tokensOf(request, 'finish', unlisted)
   checkPermitted(host, request, wanted)
   for (const { origin } of tokens?.groups ?? []) checkPermitted(host, request, origin)
+  if (mustBeDeclared) checkDeclared(host, wanted.topic)
   checkLease(host, wanted, wanted.leaseMs)
 
   const finished = tokens && (await applyAll(consumers, tokens, FINISH))

@@ -214,6 +214,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'find_message',
       'jobs',
       'hold_for',
+      'queues',
       'settings_copy',
       'leases',
       'manage_jobs',

@@ -31,6 +31,16 @@ async function stored(nsqd: Nsqd, topic: string): Promise<[headers: unknown, bod
 }
 
 void suite('headers over HTTP', { concurrency: true }, () => {
+  void test('headers_json keeps the case of names, and must be an object of strings', async (t) => {
+    const nsqd = await runNsqd(t)
+    const send = (json: string): Promise<string> =>
+      publish(nsqd, `/pub?topic=t&key=k&headers_json=${encodeURIComponent(json)}`, 'body')
+    for (const json of ['', '{', '[]', 'null', '{"a":1}'])
+      assert.match(await send(json), /^400 .*INVALID_ARG_HEADERS_JSON/)
+    assert.equal(await send('{"Trace_ID":"é","##key":"other"}'), '200 OK')
+    assert.deepEqual(await stored(nsqd, 't'), [[{ Trace_ID: 'é', '##key': 'k' }, 'body']])
+  })
+
   void test('/pub takes headers from the request and its parameters', async (t) => {
     const nsqd = await runNsqd(t)
     const target = '/pub?topic=t&key=c%C3%A97&id=order-17&ttl=1m30s'

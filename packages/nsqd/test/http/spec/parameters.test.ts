@@ -56,10 +56,13 @@ const VALUES: Record<string, string> = {
   delay: '1s',
   encoding: 'auto',
   after_run: 'false',
+  headers_json: '{}',
+  declared: 'false',
+  queue: 'false',
   if_id: '0'.repeat(16),
 }
-/** `opt` is part of the path, and the other two routes are nsqlookupd's own. */
-const NOT_FROM_THE_TABLE = ['/config/:opt', '/lookup', '/channels']
+/** `opt` is part of the path, and the other routes are nsqlookupd's own. */
+const NOT_FROM_THE_TABLE = ['/config/:opt', '/lookup', '/channels', '/departed']
 
 test('every declared parameter is read through its parser in the table', async (t) => {
   const nsqd = await runNsqd(t, { debugEndpoints: true })

@@ -46,6 +46,9 @@ export const CHANNELS = {
       repeat: textIfAny(
         'The `incarnation` of an earlier response. If the topic still has that incarnation, its existing declaration is not changed.',
       ),
+      queue: flag(
+        "Declare a job queue: adds `dedupe_by=id` and `track_ids=yes` to `settings`, and uses a `Queue`'s `defaults` if the body has none. Needs the feature `queues`.",
+      ),
       hold_for: duration(
         "Sets `hold_until` to this long from now, by nsqd's clock. A `hold_until` in the body is kept if it is within 2 s of that. Needs the feature `hold_for`.",
       ),

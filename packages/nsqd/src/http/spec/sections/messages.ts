@@ -1,9 +1,19 @@
 // The routes that publish, show and change messages.
 
 import { text } from '@tsq/admin/fields'
+import { isObject } from '@tsq/protocol'
 
 import type { Section } from '../endpoint.ts'
-import { anyText, count, described, flag, goBoolean, matching, textIfAny } from '../parameter.ts'
+import {
+  anyText,
+  checked,
+  count,
+  described,
+  flag,
+  goBoolean,
+  matching,
+  textIfAny,
+} from '../parameter.ts'
 import {
   bodyBytes,
   channel,
@@ -23,7 +33,15 @@ import {
   ttl,
   word,
 } from '../parameters.ts'
-import { BYTES, NO_CHANNEL, NO_TOPIC, NOT_DURABLE, TEXT, topicAndChannel } from './shared.ts'
+import {
+  BYTES,
+  DECLARED_ONLY,
+  NO_CHANNEL,
+  NO_TOPIC,
+  NOT_DURABLE,
+  TEXT,
+  topicAndChannel,
+} from './shared.ts'
 
 const BY_PUBLISH_ID =
   'Give either `id` or `publish_id`. If the topic has `track_ids`, a request by `publish_id` needs only the permission to publish.'
@@ -32,6 +50,17 @@ const priority = textIfAny(
   'An integer, 0 by default. A channel with the setting `priorities` delivers the lowest first.',
 )
 const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED EXITING' }
+
+function parseHeaders(given: string): Record<string, string> | undefined {
+  try {
+    const headers: unknown = JSON.parse(given)
+    const isValid =
+      isObject(headers) && Object.values(headers).every((one) => typeof one === 'string')
+    return isValid ? (headers as Record<string, string>) : undefined
+  } catch {
+    return undefined
+  }
+}
 
 export const MESSAGES = {
   'POST /pub': {
@@ -57,12 +86,21 @@ export const MESSAGES = {
         'With `answer=id`, the response is the message id instead of `OK`, except for a duplicate.',
         'id',
       ),
+      headers_json: checked(
+        text(
+          'Message headers, as a JSON object of strings. Unlike request headers, their names keep their case and pass any proxy. Needs the feature `queues`.',
+        ).schema,
+        parseHeaders,
+        'a JSON object of strings',
+      ),
+      declared: word(DECLARED_ONLY, 'true'),
     },
     body: BYTES,
     returns: [TEXT],
     errors: {
       400: 'MSG_EMPTY INVALID_DEFER INVALID_HEADER',
       ...NO_CHANNEL,
+      409: 'IDS_NOT_TRACKED',
       413: 'MSG_TOO_BIG',
       ...PUBLISH_REFUSED,
     },

@@ -4,8 +4,17 @@ import { text } from '@tsq/admin/fields'
 import { formatDuration } from '@tsq/protocol'
 
 import { DEFAULT_WAIT_MS, MAX_BATCH, MAX_WAIT_MS, MIN_LEASE_MS } from '../../../receive/limits.ts'
-import { checked, count, described, duration, type Parameter, textIfAny } from '../parameter.ts'
+import {
+  checked,
+  count,
+  described,
+  duration,
+  flag,
+  type Parameter,
+  textIfAny,
+} from '../parameter.ts'
 import { channel, position, topicOfChannel } from '../parameters.ts'
+import { DECLARED_ONLY } from './shared.ts'
 
 const MAX_CLIENT_ID_LENGTH = 200
 
@@ -71,6 +80,7 @@ export const RECEIVING = {
         `at most ${MAX_CLIENT_ID_LENGTH} characters`,
       ),
       from: described(position, 'Where the channel begins, if this request creates it.'),
+      declared: flag(DECLARED_ONLY),
     },
     body: 'Receive',
     isBodyOptional: true,
@@ -78,7 +88,7 @@ export const RECEIVING = {
     errors: {
       400: 'CHANNEL_FULL',
       404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND MESSAGE_NOT_FOUND',
-      409: UNSETTLED[409],
+      409: `${UNSETTLED[409]} IDS_NOT_TRACKED`,
       503: `${UNSETTLED[503]} TOO_MANY_RECEIVES CHANNEL_FULL NOT_DELIVERING EXITING`,
     },
   },

@@ -29,3 +29,6 @@ export const unregistering = {
   errors: PROTECTED,
 } as const
 export const plainText = { returns: [TEXT], plain: true } as const
+
+export const DECLARED_ONLY =
+  'With `declared=true`, the request is refused unless a queue has declared the topic, so that it cannot create a deleted topic without its settings. Needs the feature `queues`.'
