@@ -14,6 +14,9 @@ import type { Diagnosis } from '@tsq/admin/stats'
 import { withTimeout } from '@tsq/daemon'
 
 import type { Diagnoser, Tested } from './diagnosis/diagnoser.ts'
+import type { Holdings } from './partitions/calls/coverage.ts'
+import { holdingsOf } from './partitions/calls/holdings.ts'
+import type { RouteAnswer, RouteCall } from './partitions/calls/route-calls.ts'
 import { Coordinator } from './partitions/coordinator.ts'
 import type { Network } from './partitions/direct/network.ts'
 import { SLOW } from './partitions/peers/pace.ts'
@@ -61,6 +64,8 @@ export class Replication implements ReplicationView {
   readonly totals = new ReplicationMetrics(() => this.#broker?.clock.now() ?? 0)
   /** Undefined until the replicated topics have been opened. */
   coordinator: Coordinator | undefined
+  /** Runs an HTTP route for another node. Undefined until this one serves its routes. */
+  answerRoute: ((call: RouteCall) => Promise<RouteAnswer>) | undefined
   #cluster: Cluster | undefined
   #broker: Broker | undefined
   #adoptions: Adoptions | undefined
@@ -152,6 +157,7 @@ export class Replication implements ReplicationView {
         dataPath,
         isStandby: this.#settings.replicateStandby === true,
         adoptAfterMs,
+        answerRoute: (call) => (signal.aborted ? undefined : this.answerRoute?.(call)),
       })
     if (transport !== undefined)
       this.#time?.listen(transport.bus, Math.floor(broker.random() * 2 ** 52).toString(16))
@@ -231,6 +237,20 @@ export class Replication implements ReplicationView {
       () => false,
     )
     return withTimeout(this.#broker.clock, this.#settings.quorumTimeoutMs, isWritten, () => false)
+  }
+
+  /** What this node serves of a topic now, or of all topics. */
+  holdingsOf(topic: string | undefined): Holdings {
+    const own = { streamName: this.streamName ?? '', address: this.#context.node.identity().http }
+    const { coordinator, adopted } = this
+    const isOpen = this.#own.closedBecause === undefined
+    return holdingsOf(topic, {
+      coordinator,
+      own,
+      isOpen,
+      adopted,
+      others: this.#adoptions?.owners.possible,
+    })
   }
 
   /** Takes over a connection from another node. Returns false if it accepts none now. */

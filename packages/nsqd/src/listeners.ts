@@ -23,6 +23,7 @@ import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
 import { awaitReplication } from './http/middleware/await-replication.ts'
 import { isForPublishers } from './http/jobs/message-ids.ts'
 import { requireAuth } from './http/middleware/require-auth.ts'
+import { withClusterScope } from './http/cluster/cluster-routes.ts'
 import type { HttpHost } from './http/host.ts'
 import { nsqdRoutes } from './http/routes.ts'
 import type { NsqdOptions } from './options/options.ts'
@@ -160,6 +161,7 @@ export function routesOf(nsqd: HttpHost, { authenticator }: Access): Route[] {
   let routes = nsqdRoutes(nsqd)
   if (gossip !== undefined) routes = withLookupDeletes(routes, gossip)
   if (replication !== undefined) routes = awaitReplication(routes, replication)
+  routes = withClusterScope(routes, nsqd)
   const needsSecret = nsqd.options.httpAuth && authenticator !== undefined
   // Tools that take this node for an nsqlookupd send tombstones without a secret, so the guard is
   // optional. A tombstone affects only partitioned topics, which need replication.

@@ -4,6 +4,7 @@ import { describeFailures, failureOf, type Params, type Transport } from './tran
 import { gather, type Gathered } from '../http/gather.ts'
 import { readAs } from '../responses/fields.ts'
 import { INFO } from '../responses/nodes.ts'
+import { onNode } from '../responses/scope.ts'
 import { type Json, ShapeError } from '../shapes.ts'
 import { SourceError } from '../http/upstream-error.ts'
 import { AdminError, type AdminErrorCode } from './error.ts'
@@ -62,6 +63,16 @@ export class Operation {
     const hasFailed = (address: string): boolean =>
       this.failed.some(({ node, kind }) => node === address && kind === 'nsqd')
     return addresses.filter((address) => !hasFailed(address)).toSorted()
+  }
+
+  /** Whether one node answers for all. */
+  get usesClusterRoutes(): boolean {
+    return this.transport.clusterGaps !== undefined
+  }
+
+  /** The node that has a message. Only one that answers for the cluster may name another. */
+  holderOf(body: { readonly node?: unknown }, asked: string): string {
+    return (this.usesClusterRoutes && onNode.node.read(body.node, 'node')) || asked
   }
 
   /** Whether all these nodes, as `discover` found them, keep consumers of the topic away. */
@@ -195,7 +206,7 @@ export class Operation {
       absent: distinct(
         this.absent.filter(({ node, kind }) => kind !== 'nsqd' || !this.#unlisted.has(node)),
       ),
-      warnings: [...new Set([...this.warnings, ...missed])],
+      warnings: [...new Set([...this.warnings, ...missed, ...(this.transport.clusterGaps ?? [])])],
     }
   }
 

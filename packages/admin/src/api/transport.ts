@@ -33,6 +33,11 @@ export interface Transport {
   readonly lookupds: readonly string[]
   /** Whether an nsqlookupd that lacks a deleted name is listed in `absent`. NSQ's nsqadmin warns about it. */
   readonly reportsAbsentLookupds?: boolean
+  /**
+   * Set if one node answers for all, with `cluster=true`. It lists what those answers have lacked so
+   * far. That node itself checks that every log was searched.
+   */
+  readonly clusterGaps?: readonly string[]
   /** The nsqds that have the topic, or all of them. */
   discover(topic?: string): Promise<Discovered>
   /** An empty response is `{}`. @throws {SourceError} */

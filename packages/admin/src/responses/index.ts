@@ -6,6 +6,7 @@ import * as messages from './messages.ts'
 import * as nodes from './nodes.ts'
 import { RECEIVED, RECEIVED_MESSAGE, TOKEN_RESULT, TOKEN_RESULTS } from './receiving.ts'
 import { SCHEDULE, SCHEDULES } from './schedules.ts'
+import { SCOPE } from './scope.ts'
 import { DECLARED, SETTINGS, SETTINGS_COPY_STATE } from './settings.ts'
 import { STATS_SHAPES } from './stats/index.ts'
 import { STRANDED_COPIES, STRANDED_COPY, STRANDED_DELIVERY } from './stranded.ts'
@@ -24,6 +25,7 @@ const ERROR = object(
 
 export const RESPONSES = {
   Error: ERROR,
+  Scope: SCOPE,
   Info: nodes.INFO,
   ...STATS_SHAPES,
   Message: messages.MESSAGE,
@@ -31,6 +33,7 @@ export const RESPONSES = {
   Keys: messages.KEYS,
   Peeked: messages.PEEKED,
   MessagePages: messages.MESSAGE_PAGES,
+  Counts: messages.COUNTS,
   DeadLetters: messages.DEAD_LETTERS,
   Returned: messages.RETURNED,
   Dropped: messages.DROPPED,

@@ -2,6 +2,7 @@
 
 import { type Json, ShapeError } from '../shapes.ts'
 import {
+  address,
   boolean,
   choice,
   essential,
@@ -23,6 +24,7 @@ import {
   whenAbsent,
 } from './fields.ts'
 import { RECORD, RECORDS } from './records.ts'
+import { onNode, scoped } from './scope.ts'
 
 export const MESSAGE_ID = /^[0-9a-f]{16}$/
 const ID_RANGE = /^[0-9a-f]{16}-[0-9a-f]{16}$/
@@ -47,19 +49,23 @@ export const MESSAGE = object(
       'In `/channel/messages`: the last error of a leased message that waits for a retry, while nsqd remembers it.',
     ),
     headers: map("The message's headers, exactly as published. Absent if it has none."),
+    ...onNode,
   },
 )
 
-export const PEEKED = object({
-  messages: list(ref('Message', MESSAGE)),
-  // An nsqd that omits the field has scanned all messages.
-  complete: whenAbsent(
-    boolean(
-      'False if the search reached an internal limit or a read failed, so more messages may exist.',
+export const PEEKED = object(
+  {
+    messages: list(ref('Message', MESSAGE)),
+    // An nsqd that omits the field has scanned all messages.
+    complete: whenAbsent(
+      boolean(
+        'False if the search reached an internal limit or a read failed, so more messages may exist.',
+      ),
+      true,
     ),
-    true,
-  ),
-})
+  },
+  scoped,
+)
 
 const warnings = list(
   text(),
@@ -77,12 +83,33 @@ export const MESSAGE_PAGES = object(
           ),
           more: boolean('True if the search stopped before the end of this log.'),
         },
-        { last: textLike(MESSAGE_ID, 'The id up to which this log was searched, for `after`.') },
+        {
+          last: textLike(MESSAGE_ID, 'The id up to which this log was searched, for `after`.'),
+          ...onNode,
+        },
       ),
-      "What was found in each of the topic's logs on this node.",
+      "What was found in each of the topic's logs.",
     ),
   },
-  { warnings, records: RECORDS },
+  { warnings, records: RECORDS, ...scoped },
+)
+
+export const COUNTS = object(
+  {
+    waiting: integer('How many messages are ready for delivery, or held by a paused topic.'),
+    deferred: integer('How many messages are delayed, or wait for a retry.'),
+    in_flight: integer('How many messages consumers have.'),
+    dead: integer('How many dead letters there are.'),
+    paused: boolean('True if the channel or its topic is paused.'),
+  },
+  {
+    records: RECORDS,
+    nodes: list(
+      address(),
+      'With `cluster=true`: the HTTP addresses of the nodes that have the channel.',
+    ),
+    ...scoped,
+  },
 )
 
 const left = integer('How many dead letters that match the filter remain.')
@@ -90,7 +117,7 @@ const unstored = integer(
   'How many failed messages are waiting for disk space for their dead letters. Absent if there are none, or if the request has a filter.',
 )
 const last = exactText(
-  'Present if the filter matches more dead letters. Pass it as `after` in the next request.',
+  'Present if the filter matches more dead letters, except with `cluster=true`. Pass it as `after` in the next request.',
 )
 
 export const DEAD_LETTERS = object(
@@ -98,7 +125,7 @@ export const DEAD_LETTERS = object(
     messages: list(ref('Message', MESSAGE)),
     left: integer('How many dead letters match the filter but are not listed.'),
   },
-  { unstored, warnings },
+  { unstored, warnings, ...scoped },
 )
 
 export const RETURNED = object(
@@ -108,19 +135,23 @@ export const RETURNED = object(
     warnings,
     unstored,
     full: boolean('True if some dead letters were kept because the channel is at its `max_depth`.'),
+    ...scoped,
   },
 )
 
 export const DROPPED = object(
   { dropped: integer('How many dead letters were discarded.'), left },
-  { last, warnings },
+  { last, warnings, ...scoped },
 )
 
-export const DISCARDED = object({
-  messages: integer(
-    'How many unfinished messages the request would discard, counted once per channel.',
-  ),
-})
+export const DISCARDED = object(
+  {
+    messages: integer(
+      'How many unfinished messages the request would discard, counted once per channel.',
+    ),
+  },
+  scoped,
+)
 
 const MESSAGE_IN_CHANNEL = object(
   {
@@ -168,6 +199,8 @@ export const MESSAGE_STATUS = object(
       'When the message was published, in Unix milliseconds. Present with the body while the log has the message.',
     ),
     body_bytes: bodyBytes,
+    ...onNode,
+    ...scoped,
   },
 )
 
@@ -178,17 +211,23 @@ export const REPLACED = object(
       '`added`: no message with the id was pending. `replaced`: the pending message was replaced. `duplicate`: this token was applied before. `running`: the message is in flight, and nothing has changed. `changed`, only with `if_id`: that message is no longer waiting or deferred, and nothing is stored.',
     ),
   },
-  { id: text('The id of the new message.') },
+  { id: text('The id of the new message.'), ...onNode, ...scoped },
 )
 
-export const CANCELLED = object({
-  cancelled: names('The channels that will not deliver the message.'),
-  late: names('The channels that already have the message in flight or have finished it.'),
-})
+export const CANCELLED = object(
+  {
+    cancelled: names('The channels that will not deliver the message.'),
+    late: names('The channels that already have the message in flight or have finished it.'),
+  },
+  { ...onNode, ...scoped },
+)
 
-export const PROMOTED = object({
-  promoted: names('The channels in which the message was deferred, and is now due.'),
-})
+export const PROMOTED = object(
+  {
+    promoted: names('The channels in which the message was deferred, and is now due.'),
+  },
+  { ...onNode, ...scoped },
+)
 
 export const KEY_BACKLOG = object({
   key: nullable(
@@ -200,9 +239,12 @@ export const KEY_BACKLOG = object({
   in_flight: integer('How many messages with this key are in flight.'),
 })
 
-export const KEYS = object({
-  keys: list(ref('KeyBacklog', KEY_BACKLOG), 'The keys, the one with the largest backlog first.'),
-})
+export const KEYS = object(
+  {
+    keys: list(ref('KeyBacklog', KEY_BACKLOG), 'The keys, the one with the largest backlog first.'),
+  },
+  scoped,
+)
 
 export const POSITION = object(
   {
@@ -223,6 +265,7 @@ export const POSITION = object(
       'Ranges of message ids that this node replays, and that a node which adopted its backlog may also have. Pass them to that node as `except`.',
     ),
     unreadable: text('Present if a read error left `from` and `time` unknown: that error.'),
+    ...scoped,
   },
 )
 

@@ -37,7 +37,12 @@ export const RECEIVED = object(
     messages: list(ref('ReceivedMessage', RECEIVED_MESSAGE), 'Empty if none came in time.'),
     lease_ms: integer('How long each lease lasts unless it is extended.'),
   },
-  { results: results('With `finish`: the outcome of each token, in the order given.') },
+  {
+    results: results('With `finish`: the outcome of each token, in the order given.'),
+    scope: text(
+      '`node` if this node is replicated and the topic is not partitioned, so other nodes may have more.',
+    ),
+  },
 )
 
 export const TOKEN_RESULTS = object({

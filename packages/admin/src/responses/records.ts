@@ -1,6 +1,7 @@
 // What nsqd says about the records of `keep_finished`.
 
 import { choice, integer, object, text, type TypeOf } from './fields.ts'
+import { onNode, scoped } from './scope.ts'
 
 const OUTCOMES = ['completed', 'cancelled', 'replaced', 'expired', 'dropped', 'unknown'] as const
 const REPEATS = ['retry', 'rerun'] as const
@@ -21,7 +22,7 @@ export const RECORD = object(
 )
 
 export const RECORDS = object(
-  { count: integer('How many records this node has, whatever the filter.') },
+  { count: integer('How many records there are, whatever the filter.') },
   {
     oldest: integer('When the oldest was written, in Unix milliseconds.'),
     missing_until: integer(
@@ -30,12 +31,15 @@ export const RECORDS = object(
   },
 )
 
-export const RERUN = object({
-  result: choice(
-    ['added', 'pending'],
-    '`pending`: a message with the same publish id is waiting or in flight, and nothing was added.',
-  ),
-})
+export const RERUN = object(
+  {
+    result: choice(
+      ['added', 'pending'],
+      '`pending`: a message with the same publish id is waiting or in flight, and nothing was added.',
+    ),
+  },
+  { ...onNode, ...scoped },
+)
 
 /** Reads a record from the message in which it is stored. */
 export function recordIn(

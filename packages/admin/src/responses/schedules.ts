@@ -14,6 +14,7 @@ import {
   text,
   type TypeOf,
 } from './fields.ts'
+import { scoped } from './scope.ts'
 
 /** The fields that a request to set a schedule has in common with the response. */
 export const SCHEDULE_DEFINITION_FIELDS = {
@@ -75,12 +76,16 @@ export const SCHEDULE = object(
       'In the response to `PUT`: false if the schedule had this definition already.',
     ),
     warnings: list(text(), 'Warnings about parts of the definition that may be mistakes.'),
+    ...scoped,
   },
 )
 
-export const SCHEDULES = object({
-  cluster: boolean('True if the schedules belong to the cluster; false if to this node alone.'),
-  schedules: list(ref('Schedule', SCHEDULE)),
-})
+export const SCHEDULES = object(
+  {
+    cluster: boolean('True if the schedules belong to the cluster; false if to this node alone.'),
+    schedules: list(ref('Schedule', SCHEDULE)),
+  },
+  scoped,
+)
 
 export type ScheduleBody = TypeOf<typeof SCHEDULE>

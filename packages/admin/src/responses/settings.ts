@@ -1,6 +1,7 @@
 // nsqd's responses about settings and declarations.
 
 import { annotated, boolean, essential, integer, list, map, object, text } from './fields.ts'
+import { scoped } from './scope.ts'
 
 const damaged = boolean("True if the node could not read the topic's stored settings.")
 
@@ -12,7 +13,7 @@ export const SETTINGS = object(
     channels: map("The overrides on the topic's channels, by channel name."),
     warnings: list(text(), 'Warnings about values that were accepted but may be mistakes.'),
   },
-  { damaged },
+  { damaged, ...scoped },
 )
 
 /** All overrides of a topic and its channels, as one node passes them to another. */
@@ -47,24 +48,27 @@ export const SETTINGS_COPY_STATE = object(
   },
 )
 
-export const DECLARED = object({
-  changed: boolean('True if the declaration changed anything.'),
-  incarnation: text(
-    'Identifies this instance of the topic, and changes when the topic is deleted. Pass it as `repeat` when you repeat the declaration.',
-  ),
-  settings: essential(map('The effective value of every setting of the topic and the channel.')),
-  limits: essential(
-    object(
-      { max_delay: integer(), max_requeue_delay: integer(), max_run_time: integer() },
-      {},
-      {
-        description:
-          "The `max_delay`, `max_requeue_delay` and `max_run_time` that the settings and nsqd's flags together allow, in milliseconds.",
-      },
+export const DECLARED = object(
+  {
+    changed: boolean('True if the declaration changed anything.'),
+    incarnation: text(
+      'Identifies this instance of the topic, and changes when the topic is deleted. Pass it as `repeat` when you repeat the declaration.',
     ),
-  ),
-  warnings: list(
-    text(),
-    'The parts of the declaration that were not applied, each with the reason.',
-  ),
-})
+    settings: essential(map('The effective value of every setting of the topic and the channel.')),
+    limits: essential(
+      object(
+        { max_delay: integer(), max_requeue_delay: integer(), max_run_time: integer() },
+        {},
+        {
+          description:
+            "The `max_delay`, `max_requeue_delay` and `max_run_time` that the settings and nsqd's flags together allow, in milliseconds.",
+        },
+      ),
+    ),
+    warnings: list(
+      text(),
+      'The parts of the declaration that were not applied, each with the reason.',
+    ),
+  },
+  scoped,
+)

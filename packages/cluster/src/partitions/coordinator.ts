@@ -16,6 +16,7 @@ import type { PrimaryStream } from '../replication/primary/primary-stream.ts'
 import { NO_INHERITED_STATE } from '../replication/term/owner-record.ts'
 import { COPIES_FOLDER } from '../replication/term/kept-copy.ts'
 import { pause, retryForever } from '../replication/retry.ts'
+import { type RouteAnswer, type RouteCall, RouteCalls } from './calls/route-calls.ts'
 import { Catalog, TOPICS } from './catalog/catalog.ts'
 import { addLocalChannel, beginChange, type Change } from './catalog/changes.ts'
 import { channelIn, type TopicEntry, usedShards } from './catalog/entry.ts'
@@ -66,6 +67,8 @@ export interface CoordinatorContext {
   /** `--replicate-standby` */
   readonly isStandby: boolean
   readonly adoptAfterMs: number
+  /** Runs an HTTP route for another node. Returns undefined while this one starts or stops. */
+  readonly answerRoute: (call: RouteCall) => Promise<RouteAnswer> | undefined
 }
 
 /** A node's part in the cluster's catalog and partitioned topics. */
@@ -77,7 +80,10 @@ export class Coordinator implements RouterHost {
   readonly pace: Pace | undefined
   readonly peers: Peers
   readonly reachWatch: ReachWatch
+  readonly routes: RouteCalls
   readonly shards: Shards
+  /** The addresses of the nodes that last announced messages from before their topic was partitioned. */
+  readonly withEarlierLogs = new Set<string>()
   readonly #context: CoordinatorContext
   readonly #id: string
   readonly #startMs: number
@@ -120,6 +126,7 @@ export class Coordinator implements RouterHost {
     const direct = network && new DirectLinks({ network, clock, logger: streams.logger }, peers)
     const requests = new Requests(transport.bus, { clock, random, signal, direct }, this.#id)
     broker.channelLimits.permits = new PermitRequests(broker, peers, requests)
+    this.routes = new RouteCalls({ clock, peers, requests, answer: context.answerRoute })
     this.#restored = new RestoredNode(streams.files, context.dataPath, streams.logger)
     const topics = new LocalTopics(broker, catalog, this.#restored, {
       routerOf: (entry) => this.#routerOf(entry),
@@ -209,6 +216,8 @@ export class Coordinator implements RouterHost {
       const { catalog, upMs, startedAt = 0 } = status
       clocks.observe(status)
       if (status.id !== this.#id) {
+        if (status.earlierLogs === undefined) this.withEarlierLogs.delete(status.address)
+        else this.withEarlierLogs.add(status.address)
         this.reachWatch.heard(status)
         this.#trust.heard(status)
       }

@@ -16,7 +16,10 @@ export interface HttpHost extends MetricsHost {
     | 'register'
     | 'unregister'
     | 'forget'
+    | 'hasDiscovery'
+    | 'otherNodes'
   >
+  readonly addresses: { readonly http: string }
   readonly versionText: string
   readonly startedAt: Date
   readonly startTime: number

@@ -8,6 +8,7 @@ import { unregisterRoutes } from './admin/unregister-routes.ts'
 import { configRoutes } from './config-routes.ts'
 import { debugRoutes } from './debug/debug-routes.ts'
 import type { HttpHost } from './host.ts'
+import { countsRoute } from './jobs/counts-route.ts'
 import { declareRoute } from './jobs/declare-route.ts'
 import { listRoute } from './jobs/list-route.ts'
 import { promoteRoute } from './jobs/promote-route.ts'
@@ -42,6 +43,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     declareRoute(nsqd),
     replaceRoute(nsqd),
     listRoute(nsqd),
+    countsRoute(nsqd),
     promoteRoute(nsqd),
     rerunRoute(nsqd),
     ...configRoutes(nsqd),

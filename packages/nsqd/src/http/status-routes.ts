@@ -88,7 +88,7 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
         max_deflate_level: options.maxDeflateLevel,
         topology_zone: options.topologyZone,
         topology_region: options.topologyRegion,
-        features: [...FEATURES, 'receive', 'unregister'],
+        features: [...FEATURES, 'receive', 'unregister', 'cluster'],
         peers: peersOf(nsqd),
         ...(nsqd.isDraining && { draining: true }),
         ...(nsqd.gossip === undefined ? {} : { gossip_address: nsqd.gossip.address }),

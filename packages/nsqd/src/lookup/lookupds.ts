@@ -13,6 +13,7 @@ import {
   type LookupdApi,
   type Names,
   queryChannels,
+  queryDeparted,
   queryFormerTombstones,
   queryNodes,
   queryRegistrations,
@@ -95,7 +96,7 @@ export class Lookupds implements TopicWatcher {
         ...options,
         client: options.peerClient,
         signal: this.#closing.signal,
-        peersOf: (topic, signal) => this.#peersOf(topic, signal),
+        peersOf: (topic, signal) => this.#peersOf(topic.name, signal),
       })
     this.#newTopics = new NewTopics({
       ...options,
@@ -156,7 +157,7 @@ export class Lookupds implements TopicWatcher {
 
   topicCreated(topic: Topic): void {
     this.register(topic)
-    if (topic.isUnlisted || !this.#hasDiscovery || this.#closing.signal.aborted) return
+    if (topic.isUnlisted || !this.hasDiscovery || this.#closing.signal.aborted) return
     this.#newTopics.createChannels(topic).catch((error: unknown) => {
       topic.logger.error(
         `failed to create the channels known to other nodes - ${(error as Error).message}`,
@@ -215,8 +216,33 @@ export class Lookupds implements TopicWatcher {
     return this.#options.topics().flatMap((topic) => registrationsFor(topic))
   }
 
-  get #hasDiscovery(): boolean {
+  get hasDiscovery(): boolean {
     return this.addresses.length > 0 || this.#options.gossip !== undefined
+  }
+
+  /** The HTTP addresses of the other nodes that have a topic, or of all. Those that have left may have had any. */
+  async otherNodes(
+    topic: string | undefined,
+  ): Promise<{ running: string[]; departed: string[]; isComplete: boolean }> {
+    if (!this.hasDiscovery) return { running: [], departed: [], isComplete: true }
+    const signal = AbortSignal.timeout(REGISTRATION_MS)
+    const directory = this.#options.gossip?.directory
+    const present = directory?.listed().map(({ about }) => about) ?? []
+    const departed = new Set(
+      directory?.departures.list(present, Date.now()).map(({ node }) => node),
+    )
+    const [{ peers, isComplete }, knowsDeparted] = await Promise.all([
+      this.#peersOf(topic ?? '', signal),
+      this.#askEach(signal, false, async (peer) => {
+        for (const node of await queryDeparted(this.#apiOf(peer, signal))) departed.add(node)
+      }),
+    ])
+    const having = peers.filter(({ isListed }) => isListed || topic === undefined)
+    return {
+      running: having.map(({ address }) => address),
+      departed: [...departed],
+      isComplete: isComplete && knowsDeparted,
+    }
   }
 
   /** How the nsqlookupds list a topic for this node. */
@@ -292,7 +318,7 @@ export class Lookupds implements TopicWatcher {
   // ---- Settings that other nodes have ---------------------------------------------------------------------------
 
   get asksForSettings(): boolean {
-    return this.#settings !== undefined && this.#hasDiscovery
+    return this.#settings !== undefined && this.hasDiscovery
   }
 
   /** Set while a new topic asks other nodes for its settings. A change waits for it, so that it is made on top of theirs. */
@@ -300,7 +326,7 @@ export class Lookupds implements TopicWatcher {
     return this.#settings?.pending(topic)
   }
 
-  async #peersOf({ name }: Topic, signal: AbortSignal): Promise<Peers> {
+  async #peersOf(name: string, signal: AbortSignal): Promise<Peers> {
     const { gossip } = this.#options
     const found = new Map<string, boolean>()
     const self = this.#options.identity() as Registrant

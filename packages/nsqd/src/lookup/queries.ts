@@ -88,6 +88,20 @@ export async function forgetNode(api: LookupdApi, node: string): Promise<boolean
   return (JSON.parse(text) as { found?: unknown }).found === true
 }
 
+/**
+ * The HTTP addresses of the nodes that have recently left.
+ *
+ * @throws {Error} if it cannot be reached or its response is invalid.
+ */
+export async function queryDeparted(api: LookupdApi): Promise<string[]> {
+  const url = urlOf(api, '/departed')
+  const { status, text } = await api.client.request(url, { method: 'GET', signal: api.signal })
+  // An nsqlookupd without the route remembers no nodes.
+  if (status === 404) return []
+  if (status !== 200) throw new Error(`${url.href} returned ${status} ${text.slice(0, 200)}`)
+  return (JSON.parse(text) as { departed: { node: string }[] }).departed.map(({ node }) => node)
+}
+
 /** How an nsqlookupd lists a topic for a node. `deleted`: it has the node, but not with this topic. */
 export type Registration = 'tombstoned' | 'listed' | 'deleted'
 

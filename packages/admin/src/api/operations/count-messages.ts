@@ -1,13 +1,15 @@
 // Counts a channel's messages by state.
 
+import { readAs } from '../../responses/fields.ts'
+import { COUNTS } from '../../responses/messages.ts'
 import { AdminError } from '../error.ts'
 import type { MessageCounts } from '../job-types.ts'
-import type { Operation } from '../operation.ts'
+import { incomplete, type Operation } from '../operation.ts'
 import type { AdminResult, TopicSummary } from '../types.ts'
 import { LeaderWatch } from './leaders.ts'
 import { listDeadLetters } from './messages.ts'
 import { stats } from './stats.ts'
-import { countRecords } from './records.ts'
+import { countRecords, recordCounts } from './records.ts'
 
 /** @throws {AdminError} `UNREACHABLE` if the counts may miss a partition or have it twice. */
 export async function countMessages(
@@ -15,6 +17,7 @@ export async function countMessages(
   topic: string,
   channel: string,
 ): Promise<AdminResult & MessageCounts> {
+  if (operation.usesClusterRoutes) return countInCluster(operation, topic, channel)
   const watch = new LeaderWatch()
   const read = async (): Promise<{
     total: TopicSummary | undefined
@@ -45,4 +48,20 @@ export async function countMessages(
     dead: dead.count,
     ...records,
   }
+}
+
+async function countInCluster(
+  operation: Operation,
+  topic: string,
+  channel: string,
+): Promise<AdminResult & MessageCounts> {
+  const asked = await operation.topicNodes(topic)
+  const answers = await operation.read(asked, '/channel/counts', { topic, channel }, (json) =>
+    readAs(COUNTS, json),
+  )
+  operation.expectTarget(answers, topic, channel)
+  if (answers[0] === undefined) throw incomplete(operation.result([]))
+  const { waiting, deferred, in_flight: inFlight, dead, records, nodes = asked } = answers[0]
+  const result = operation.result(nodes.map((node) => ({ node })))
+  return { ...result, waiting, deferred, inFlight, dead, ...recordCounts(records) }
 }

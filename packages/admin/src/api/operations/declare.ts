@@ -1,4 +1,5 @@
 import { readAs, type TypeOf } from '../../responses/fields.ts'
+import { hasUnpartitionedBacklog } from '../../responses/merging.ts'
 import { DECLARED } from '../../responses/settings.ts'
 import { statsIn } from '../../responses/stats/index.ts'
 import type { Declaration, Declared } from '../job-types.ts'
@@ -25,9 +26,10 @@ export async function declare(
     (await nodesForSchedules(operation, topic, Object.keys(schedules), Boolean(given.version)))
   const able = await operation.supporting(await operation.allNodes(), 'jobs', 'declarations')
   // Earlier messages stay outside the partitions, where they would lose their order and their ids.
+  // With `cluster=true`, nsqd checks that itself.
   const { partitions, ...unpartitioned } = values.defaults ?? {}
   const defaults =
-    partitions && (await hasUnpartitionedBacklog(operation, able, topic))
+    partitions && !operation.usesClusterRoutes && (await hasEarlierMessages(operation, able, topic))
       ? unpartitioned
       : values.defaults
   const features = holdForMs === undefined ? undefined : await operation.features(able)
@@ -87,7 +89,7 @@ async function divideRate(
   })
 }
 
-async function hasUnpartitionedBacklog(
+async function hasEarlierMessages(
   operation: Operation,
   nodes: readonly string[],
   topic: string,
@@ -95,13 +97,7 @@ async function hasUnpartitionedBacklog(
   const all = await operation.read(nodes, '/stats', statsParams(topic), (json) => ({
     stats: statsIn(json),
   }))
-  return all
-    .flatMap(({ stats }) => stats.topics ?? [])
-    .filter(({ partitions }) => partitions === undefined)
-    .some(
-      ({ depth, channels }) =>
-        depth || channels?.some((one) => one.depth || one.in_flight_count || one.deferred_count),
-    )
+  return hasUnpartitionedBacklog(all.map(({ stats }) => stats))
 }
 
 function declaredOf({ changed, incarnation, settings, limits }: TypeOf<typeof DECLARED>): Declared {

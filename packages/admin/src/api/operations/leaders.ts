@@ -18,6 +18,7 @@ export function unseenPartitions(
   nodes: readonly string[],
   topic: string,
 ): Promise<string | undefined> {
+  if (operation.usesClusterRoutes) return Promise.resolve(undefined)
   return watchPartitions(operation, nodes, topic)()
 }
 

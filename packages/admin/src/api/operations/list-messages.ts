@@ -21,7 +21,9 @@ type LogPage = TypeOf<typeof MESSAGE_PAGES>['logs'][number]
 
 /** One log's page, and how many of its messages have been taken. */
 interface Source extends LogPage {
+  /** The node that was asked, and the one that has the log. */
   readonly node: string
+  readonly holder: string
   taken: number
 }
 
@@ -109,13 +111,13 @@ export async function listMessages(
     operation.expectTarget(answers, topic, channel)
     nodes = answers.map(({ node }) => node)
     const sources = answers.flatMap(({ node, logs }) =>
-      logs.map((log) => ({ ...log, node, taken: 0 })),
+      logs.map((log) => ({ ...log, node, holder: operation.holderOf(log, node), taken: 0 })),
     )
     while (!isFull()) {
       const next = nextOf(sources, isFinished)
       if (next === undefined) break
       const body = next.messages[next.taken++]!
-      const message = messageOf(body, next.node, state)
+      const message = messageOf(body, next.holder, state)
       messages.push(message)
       bytes += message.body.length
       cursor.advance(scopeOf(next.node), body.id)
@@ -134,6 +136,7 @@ export async function listMessages(
   const gaps = [unrecorded, timeout, doubtBefore ?? (await search.doubt())].filter(
     (text) => typeof text === 'string',
   )
+  gaps.push(...(operation.transport.clusterGaps ?? []))
   operation.warnings.push(...gaps)
   return {
     ...operation.result(nodes.map((node) => ({ node }))),

@@ -55,10 +55,7 @@ export async function cancel(
     ? await operation.supporting(having, 'dry_run', 'a dry run of cancel')
     : await operation.supporting(having, 'dead', 'cancelling messages', operation.absent)
   const run = (addresses: readonly string[], params: Params): Promise<OnNode<Cancellation>[]> =>
-    operation.each(addresses, async (node) => {
-      const json = await operation.post(node, '/message/cancel', { topic, id, ...params })
-      return readAs(CANCELLED, json)
-    })
+    cancelOn(operation, addresses, { topic, id, ...params })
   const features = await operation.features(able)
   const older = able.filter((node) => features.get(node)?.includes('dry_run') === false)
   const current = able.filter((node) => features.get(node)?.includes('dry_run'))
@@ -76,6 +73,28 @@ export async function cancel(
   }
 }
 
+export function cancelOn(
+  operation: Operation,
+  nodes: readonly string[],
+  params: Params,
+): Promise<OnNode<Cancellation>[]> {
+  return operation.each(nodes, async (node) => {
+    const body = readAs(CANCELLED, await operation.post(node, '/message/cancel', params))
+    return { node: operation.holderOf(body, node), cancelled: body.cancelled, late: body.late }
+  })
+}
+
+export function findOn(
+  operation: Operation,
+  nodes: readonly string[],
+  params: Params,
+): Promise<OnNode<MessageStatus>[]> {
+  return operation.read(nodes, '/message', params, (json, node) => ({
+    node: operation.holderOf(json, node),
+    ...statusIn(json),
+  }))
+}
+
 export async function findMessage(
   operation: Operation,
   topic: string,
@@ -91,7 +110,7 @@ export async function findMessage(
     'finding a message',
   )
   const params = { topic, id, ...given({ channel, max_bytes: maxBytes }) }
-  const nodes = await operation.read(able, '/message', params, statusIn)
+  const nodes = await findOn(operation, able, params)
   const unseen = nodes.length === 0 ? await unsearched(operation, able, topic) : undefined
   const reason =
     unseen === undefined
@@ -135,7 +154,7 @@ export function given(params: Readonly<Record<string, string | number | undefine
   )
 }
 
-export function statusIn(json: Json): MessageStatus {
+function statusIn(json: Json): MessageStatus {
   const {
     id,
     body_base64: body,
@@ -195,7 +214,10 @@ export async function listDeadLetters(
   }
   const nodes = await operation.read(addresses, '/dead/list', params, (json, node) => {
     const { messages, left } = messagesIn(DEAD_LETTERS, json, maxBytes)
-    return { letters: messages.map((one) => letterOf(one, node)), count: messages.length + left }
+    return {
+      letters: messages.map((one) => letterOf(one, operation.holderOf(one, node))),
+      count: messages.length + left,
+    }
   })
   operation.expectTarget(nodes, topic, channel)
   const letters = nodes

@@ -18,9 +18,10 @@ export async function promote(
   const able = (nodes: readonly string[]): Promise<string[]> =>
     operation.supporting(nodes, 'manage_jobs', 'promoting a message')
   const post = (nodes: readonly string[]): Promise<OnNode<Promotion>[]> =>
-    operation.each(nodes, async (node) =>
-      readAs(PROMOTED, await operation.post(node, '/message/promote', params)),
-    )
+    operation.each(nodes, async (node) => {
+      const body = readAs(PROMOTED, await operation.post(node, '/message/promote', params))
+      return { node: operation.holderOf(body, node), promoted: body.promoted }
+    })
   let nodes: OnNode<Promotion>[]
   if (isMessageId) {
     if (!MESSAGE_ID.test(id)) invalid('id must be 16 hexadecimal digits')

@@ -4,7 +4,8 @@ import { hostPort } from '@tsq/daemon'
 import { homeOf } from '@tsq/protocol'
 
 import { readAs } from '../../responses/fields.ts'
-import { CANCELLED, REPLACED } from '../../responses/messages.ts'
+import { currentStatuses, isPending } from '../../responses/merging.ts'
+import { REPLACED } from '../../responses/messages.ts'
 import { INFO } from '../../responses/nodes.ts'
 import { statsIn } from '../../responses/stats/index.ts'
 import { invalid } from '../arguments.ts'
@@ -12,10 +13,10 @@ import { AdminError } from '../error.ts'
 import type { Replaced, ReplaceOptions } from '../job-types.ts'
 import { missedNodes } from '../missed-nodes.ts'
 import { incomplete, type OnNode, type Operation } from '../operation.ts'
-import { describeFailures, type Params, statsParams } from '../transport.ts'
+import { describeFailures, statsParams } from '../transport.ts'
 import type { Cancellation, DryRunOptions, MessageStatus, TotalResult } from '../types.ts'
 import { watchPartitions } from './leaders.ts'
-import { type FindOptions, given, recordsHint, statusIn, totalStatus } from './messages.ts'
+import { cancelOn, findOn, type FindOptions, given, recordsHint, totalStatus } from './messages.ts'
 
 interface Described {
   /** The node's TCP address. */
@@ -29,7 +30,8 @@ interface Described {
 export interface Search {
   readonly nodes: readonly OnNode<Described>[]
   readonly addresses: readonly string[]
-  readonly isPartitioned: boolean
+  /** Whether any node passes a replacement on to the one that has its id. */
+  readonly isRouted: boolean
   /**
    * Why the search may be incomplete: a log is unreachable, or has moved since the first call of
    * this method. Undefined if every log can be searched.
@@ -44,30 +46,13 @@ export async function findByPublishId(
   { channel, maxBytes }: FindOptions,
 ): Promise<TotalResult<MessageStatus>> {
   const params = given({ topic, publish_id: publishId, channel, max_bytes: maxBytes })
-  const found = await onAll(operation, topic, publishId, (all) =>
-    operation.read(all, '/message', params, statusIn),
-  )
+  const found = await onAll(operation, topic, publishId, (all) => findOn(operation, all, params))
   // Another node may know an earlier message with the id.
-  const pending = found.filter(
-    ({ channels }) =>
-      channels.length === 0 ||
-      channels.some(({ state }) => state !== 'finished' && state !== 'dead'),
-  )
+  const pending = found.filter(isPending)
   if (pending.length > 1)
     operation.warnings.push(`${pending.length} nodes have a message ${publishId}`)
-  const nodes = pending.length > 0 ? pending : latestFirst(found)
+  const nodes = currentStatuses(found)
   return { ...operation.result(nodes), absent: [], ...totalStatus(nodes) }
-}
-
-const endOf = ({ channels, headers }: MessageStatus): number => {
-  const times = [headers?.['##dead_at'], ...channels.map(({ record }) => record?.finished)]
-  return Math.max(...times.map((time) => Date.parse(String(time)) || 0))
-}
-
-/** Sorts nodes by when their message ended. Their order is kept unless each says so. */
-function latestFirst(nodes: readonly OnNode<MessageStatus>[]): OnNode<MessageStatus>[] {
-  if (nodes.some((node) => endOf(node) === 0)) return [...nodes]
-  return nodes.toSorted((a, b) => endOf(b) - endOf(a))
 }
 
 export async function cancelByPublishId(
@@ -84,16 +69,6 @@ export async function cancelByPublishId(
     cancelled: nodes.flatMap(({ cancelled }) => cancelled),
     late: nodes.flatMap(({ late }) => late),
   }
-}
-
-function cancelOn(
-  operation: Operation,
-  nodes: readonly string[],
-  params: Params,
-): Promise<OnNode<Cancellation>[]> {
-  return operation.each(nodes, async (node) =>
-    readAs(CANCELLED, await operation.post(node, '/message/cancel', params)),
-  )
 }
 
 export async function replace(
@@ -121,8 +96,8 @@ export async function replace(
     body: JSON.stringify({ body_base64: Buffer.from(body).toString('base64'), headers }),
   } as const
   const nodes = await operation.each([node], async () => {
-    const { result, id } = readAs(REPLACED, await operation.transport.request(node, request))
-    return { result, id: id || undefined }
+    const done = readAs(REPLACED, await operation.transport.request(node, request))
+    return { node: operation.holderOf(done, node), result: done.result, id: done.id || undefined }
   })
   operation.expectTarget(nodes, topic)
   if (nodes[0] !== undefined)
@@ -143,7 +118,7 @@ async function nodeFor(
 ): Promise<string> {
   const search = await searchOf(operation, topic)
   const { addresses } = search
-  if (search.isPartitioned) {
+  if (search.isRouted) {
     operation.failed.length = 0
     // Any node forwards the replacement, unless that node is cut off from the others.
     const heardBy = ({ peers = [] }: Described): number => peers.length
@@ -228,6 +203,8 @@ export async function searchOf(operation: Operation, topic: string): Promise<Sea
     })
   const discovered = await operation.topicNodes(topic)
   const nodes = await describe(discovered)
+  if (operation.usesClusterRoutes)
+    return { nodes, addresses: discovered, isRouted: true, doubt: () => Promise.resolve(undefined) }
   const known = new Set([...discovered, ...nodes.map(({ http }) => http)])
   const others = new Set(nodes.flatMap(({ peers = [] }) => peers).filter((one) => !known.has(one)))
   nodes.push(...(await describe([...others])))
@@ -261,5 +238,5 @@ export async function searchOf(operation: Operation, topic: string): Promise<Sea
       undefined
     )
   }
-  return { nodes, addresses, isPartitioned, doubt }
+  return { nodes, addresses, isRouted: isPartitioned, doubt }
 }

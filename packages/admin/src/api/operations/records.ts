@@ -1,13 +1,14 @@
 // Counts the records of `keep_finished`, and delivers the message of one again.
 
-import { readAs } from '../../responses/fields.ts'
+import { readAs, type TypeOf } from '../../responses/fields.ts'
+import { totalRecords } from '../../responses/merging.ts'
 import { MESSAGE_ID, MESSAGE_PAGES } from '../../responses/messages.ts'
-import { RERUN } from '../../responses/records.ts'
+import { type RECORDS, RERUN } from '../../responses/records.ts'
 import { invalid } from '../arguments.ts'
 import type { MessageCounts, OnOneNode, Rerun } from '../job-types.ts'
-import { incomplete, type Operation, sum } from '../operation.ts'
+import { incomplete, type Operation } from '../operation.ts'
 import type { TotalResult } from '../types.ts'
-import { onlyOne, statusIn, unsearched } from './messages.ts'
+import { findOn, onlyOne, unsearched } from './messages.ts'
 
 /** Nodes that are too old to keep records are left out. */
 export async function countRecords(
@@ -22,14 +23,17 @@ export async function countRecords(
   const pages = await operation.read(able, '/channel/messages', params, (json) =>
     readAs(MESSAGE_PAGES, json),
   )
-  const all = pages.flatMap(({ records }) => records ?? [])
-  if (all.length === 0) return {}
-  const oldestMs = Math.min(...all.map(({ oldest = Infinity }) => oldest))
-  const gapEnds = all.map((one) => one.missing_until ?? 0)
-  const sinceMs = Math.max(oldestMs < Infinity ? oldestMs : 0, ...gapEnds)
+  return recordCounts(totalRecords(pages))
+}
+
+export function recordCounts(
+  records: TypeOf<typeof RECORDS> | undefined,
+): Pick<MessageCounts, 'finished' | 'recordsSince'> {
+  if (records === undefined) return {}
+  const sinceMs = Math.max(records.oldest ?? 0, records.missing_until ?? 0)
   const since = new Date(sinceMs || Number.NaN)
   return {
-    finished: sum(all, 'count'),
+    finished: records.count,
     ...(!Number.isNaN(since.getTime()) && { recordsSince: since.toISOString() }),
   }
 }
@@ -51,11 +55,13 @@ export async function rerun(
     operation.absent,
   )
   const params = { topic, channel, id }
-  const known = await operation.read(able, '/message', params, statusIn)
+  const known = await findOn(operation, able, params)
   const having = known.filter(({ channels }) => channels[0]?.record !== undefined)
   const nodes = await operation.each(
     onlyOne(id, having, preferred).map(({ node }) => node),
-    async (node) => readAs(RERUN, await operation.post(node, '/message/rerun', params)),
+    async (node) => ({
+      result: readAs(RERUN, await operation.post(node, '/message/rerun', params)).result,
+    }),
   )
   if (nodes[0] !== undefined)
     return { ...operation.result(nodes), absent: [], result: nodes[0].result }

@@ -16,6 +16,7 @@ import {
   text,
   type TypeOf,
 } from '../fields.ts'
+import { scoped } from '../scope.ts'
 import { DIAGNOSIS } from './diagnosis.ts'
 import { DENIALS, FLOW, REFUSED_CONNECTIONS } from './flow.ts'
 import { LOGGED } from './logged.ts'
@@ -216,6 +217,7 @@ const STATS = object(
       'Up to 100 schedules that cannot publish, each with `name`, `topic` and `error`.',
       MAX_ITEMS,
     ),
+    ...scoped,
   },
 )
 

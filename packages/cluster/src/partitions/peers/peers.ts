@@ -91,6 +91,7 @@ export const FEATURES = [
   'dead_limits',
   'keep_finished',
   'job_options',
+  'routes',
 ] as const
 
 export function knowsLeases({ features }: Status): boolean {

@@ -25,6 +25,8 @@ const METHOD = {
   relay: 8,
   ping: 9,
   permits: 10,
+  route: 11,
+  route_piece: 12,
 } as const
 export type Method = keyof typeof METHOD
 const DIRECT_METHODS: ReadonlySet<number> = new Set([METHOD.publish, METHOD.relay, METHOD.ping])

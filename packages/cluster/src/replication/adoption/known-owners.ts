@@ -16,6 +16,8 @@ export class KnownOwners {
   /** By stream, the least recently read first. Undefined for a stream with nothing to deliver. */
   readonly #owners = new Map<string, OwnerRecord | undefined>()
   #isReading = false
+  /** The streams of the last listing. */
+  #listed: ReadonlySet<string> | undefined
 
   constructor(replicaStreams: ReplicaStreams) {
     this.#replicaStreams = replicaStreams
@@ -27,9 +29,17 @@ export class KnownOwners {
     )
   }
 
+  /** Like {@link all}, and the streams whose owner is not known yet, with an empty address. Undefined before the first listing. */
+  get possible(): KnownOwner[] | undefined {
+    if (this.#listed === undefined) return undefined
+    const unread = [...this.#listed].filter((streamName) => !this.#owners.has(streamName))
+    return [...this.all, ...unread.map((streamName) => ({ streamName, address: '' }))]
+  }
+
   /** Reads the owners of new streams, and that of one known stream again. @param views of the other nodes' streams. */
   async update(views: readonly StreamView[]): Promise<void> {
     const names = new Set(views.map(({ streamName }) => streamName))
+    this.#listed = names
     for (const [name, owner] of this.#owners) {
       if (names.has(name)) continue
       this.#owners.delete(name)

@@ -48,19 +48,19 @@ export function listRoute(host: Pick<HttpHost, 'broker' | 'slicer' | 'statsSourc
           oldest: coverage.oldestMs,
           missing_until: coverage.missingUntilMs,
         }
-        return replyOf(logs, { records, ...warnings })
+        return pagesReply(logs, { records, ...warnings })
       }
       const isDead = state === 'dead'
       const source = isDead ? broker.find(deadTopicName(topic.name, channel) ?? '') : topic
       // Dead letters can outlive their channel.
       if (!isDead || source === undefined) channelOf(topic, channel)
       const logs = source && (await slicer.run(listPages(source, isDead ? KEPT : channel, query)))
-      return replyOf(logs, warnings)
+      return pagesReply(logs, warnings)
     },
   }
 }
 
-function replyOf(
+export function pagesReply(
   logs: readonly Pick<Peeked, 'messages'>[] = [],
   others: Omit<ResponseBody<'MessagePages'>, 'logs'>,
 ): HttpReply {

@@ -60,6 +60,7 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
     waitMs: params.wait(request),
     isBase64: params.encoding(request) === 'base64',
   }
+  params.cluster(request)
   const unlisted = params.finish(request)
   const mustBeDeclared = params.declared(request)
   const wanted = consumerRequestOf(host, request)
@@ -80,7 +81,10 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   const { origin } = opened
   const { socket } = request.raw
   const batch = isGone(socket) ? undefined : await waitFor(opened, demand, socket)
-  const end = `],"lease_ms":${wanted.leaseMs}${finished ? `,${finished.field}` : ''}}`
+  const isPartial =
+    host.replication !== undefined && host.broker.find(wanted.topic)?.router === undefined
+  const scope = isPartial ? ',"scope":"node"' : ''
+  const end = `],"lease_ms":${wanted.leaseMs}${scope}${finished ? `,${finished.field}` : ''}}`
   if (batch === undefined || batch.leases.length === 0) return replyWith('', end)
   // If this fails too, the leases time out.
   const giveBack = (): void =>

@@ -65,6 +65,7 @@ export function tokenRoutes(consumers: HttpConsumers): Route[] {
       path,
       handle: async (given) => {
         const request = new Arguments(given, accepted)
+        finish.cluster(request)
         const action = actionOf(request)
         const tokens = tokensOf(request, 'token', finish.token(request))
         if (tokens === undefined) {

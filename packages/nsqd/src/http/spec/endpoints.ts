@@ -2,6 +2,8 @@
 // unsupported ones, the OpenAPI document and the reference page all come from it.
 
 import type { Endpoint, Section } from './endpoint.ts'
+import { forCluster } from './parameters.ts'
+import { takesCluster } from './scopes.ts'
 import { CHANNELS } from './sections/channels.ts'
 import { DEAD_LETTERS } from './sections/dead-letters.ts'
 import { DEBUGGING } from './sections/debugging.ts'
@@ -29,7 +31,27 @@ const TABLE = {
 export type Table = typeof TABLE
 
 /** Routes by section of the reference page, then by method and path. */
-export const SECTIONS: Sections = TABLE
+export const SECTIONS: Sections = Object.fromEntries(
+  Object.entries<Section>(TABLE).map(([title, section]) => [
+    title,
+    Object.fromEntries(
+      Object.entries(section).map(([route, one]) => [
+        route,
+        takesCluster(route) ? withCluster(one) : one,
+      ]),
+    ),
+  ]),
+)
+
+/** Adds the parameter and the errors that `http/cluster/` gives to a route. */
+function withCluster(endpoint: Endpoint): Endpoint {
+  const { optional, errors } = endpoint
+  return {
+    ...endpoint,
+    optional: { ...optional, cluster: optional?.['cluster'] ?? forCluster },
+    errors: { ...errors, 503: `${errors?.[503] ?? ''} INCOMPLETE UPGRADE_PENDING`.trim() },
+  }
+}
 
 export const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map(
   Object.values(SECTIONS).flatMap((section) => Object.entries(section)),

@@ -157,9 +157,10 @@ export const requestId = {
     'An id for this change. Requests with the same id take effect once, even if they are repeated or sent to several nodes.',
   ),
 }
+export const forCluster = yesOrNo('Answer for every replicated node.')
 export const inCluster = {
   cluster: yesOrNo(
-    'Record the change in the catalog, so that it reaches every replicated node. For a partitioned topic this is implied, and a request to discard messages is refused if it has `cluster=false`.',
+    'Act on every replicated node. For a partitioned topic this is implied, and a request to discard messages is refused if it has `cluster=false`.',
   ),
   ...requestId,
 }

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { callRoute, HttpError } from '@tsq/daemon'
 
 import { lookupRoutes } from '../../../src/gossip/routes.ts'
+import { withClusterScope } from '../../../src/http/cluster/cluster-routes.ts'
 import { nsqdRoutes } from '../../../src/http/routes.ts'
 import { endpointOf } from '../../../src/http/spec/endpoints.ts'
 import { call, post } from '../../support/http.ts'
@@ -69,7 +70,7 @@ test('every declared parameter is read through its parser in the table', async (
   const gossip = { tombstones: { add: () => {} } } as never
   const unread: string[] = []
   let checked = 0
-  for (const route of [...nsqdRoutes(nsqd), ...lookupRoutes(gossip)]) {
+  for (const route of [...withClusterScope(nsqdRoutes(nsqd), nsqd), ...lookupRoutes(gossip)]) {
     if (NOT_FROM_THE_TABLE.includes(route.path)) continue
     const { required, optional, body } = endpointOf(route)
     const parameters = Object.entries({ ...required, ...optional })

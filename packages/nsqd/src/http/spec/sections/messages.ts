@@ -173,6 +173,14 @@ export const MESSAGES = {
     returns: ['MessagePages'],
     errors: NO_CHANNEL,
   },
+  'GET /channel/counts': {
+    summary: "Count a channel's messages by state",
+    permission: 'subscribe',
+    required: topicAndChannel,
+    refuses: 'all',
+    returns: ['Counts'],
+    errors: NO_CHANNEL,
+  },
   'GET /message': {
     summary: 'Show the state of a message in each channel',
     permission: 'subscribe',

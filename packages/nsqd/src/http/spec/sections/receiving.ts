@@ -12,6 +12,7 @@ import {
   flag,
   type Parameter,
   textIfAny,
+  yesOrNo,
 } from '../parameter.ts'
 import { channel, position, topicOfChannel } from '../parameters.ts'
 import { DECLARED_ONLY } from './shared.ts'
@@ -29,11 +30,12 @@ const error = textIfAny(
   'What went wrong. If the message becomes a dead letter now, that keeps the first 1,024 bytes.',
 )
 const stack = textIfAny('A stack trace, of which a dead letter keeps 4,096 bytes. Needs `error`.')
+const cluster = yesOrNo('Changes nothing, since every node serves all of a partitioned topic.')
 const UNSETTLED = { 409: 'WRONG_NODE', 503: 'LEASE_UNAVAILABLE' }
 const withTokens = {
   permission: 'subscribe',
   isCheckedByHandler: true,
-  optional: { token: tokens('The token of a received message.') },
+  optional: { token: tokens('The token of a received message.'), cluster },
   body: 'Tokens',
   isBodyOptional: true,
   returns: ['TokenResults'],
@@ -81,6 +83,7 @@ export const RECEIVING = {
       ),
       from: described(position, 'Where the channel begins, if this request creates it.'),
       declared: flag(DECLARED_ONLY),
+      cluster,
     },
     body: 'Receive',
     isBodyOptional: true,

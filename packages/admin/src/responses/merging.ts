@@ -1,0 +1,80 @@
+// How the responses of several nodes become one. nsqd uses this for `cluster=true`, and Admin for
+// nodes that cannot ask each other.
+
+import type { TypeOf } from './fields.ts'
+import type { KEY_BACKLOG } from './messages.ts'
+import type { RECORDS } from './records.ts'
+import type { StatsSnapshot } from './stats/index.ts'
+
+type Records = TypeOf<typeof RECORDS>
+type KeyBacklog = TypeOf<typeof KEY_BACKLOG>
+
+interface Status {
+  readonly channels: readonly {
+    readonly state: string
+    readonly record?: { readonly finished: string } | undefined
+  }[]
+  readonly headers?: Readonly<Record<string, unknown>> | undefined
+}
+
+/** A message that no channel has yet waits in its topic. */
+export function isPending({ channels }: Pick<Status, 'channels'>): boolean {
+  return (
+    channels.length === 0 || channels.some(({ state }) => state !== 'finished' && state !== 'dead')
+  )
+}
+
+/**
+ * Chooses among the messages that nodes know by one publish id: the pending ones, or else all, the
+ * last to have ended first. Their order is kept unless each says when it ended.
+ */
+export function currentStatuses<T extends Status>(all: readonly T[]): T[] {
+  if (all.some(isPending)) return all.filter(isPending)
+  if (all.some((one) => endOf(one) === 0)) return [...all]
+  return all.toSorted((a, b) => endOf(b) - endOf(a))
+}
+
+function endOf({ channels, headers }: Status): number {
+  const times = [headers?.['##dead_at'], ...channels.map(({ record }) => record?.finished)]
+  return Math.max(...times.map((time) => Date.parse(String(time)) || 0))
+}
+
+/** Undefined if no node keeps records. */
+export function totalRecords(
+  responses: readonly { readonly records?: Records | undefined }[],
+): Records | undefined {
+  const all = responses.flatMap(({ records }) => records ?? [])
+  if (all.length === 0) return undefined
+  const oldest = Math.min(...all.map((one) => one.oldest ?? Infinity))
+  return {
+    count: all.reduce((sum, { count }) => sum + count, 0),
+    oldest: oldest < Infinity ? oldest : undefined,
+    missing_until: Math.max(...all.map((one) => one.missing_until ?? 0)) || undefined,
+  }
+}
+
+/** The keys with the most messages waiting. */
+export function totalKeys(
+  responses: readonly { readonly keys: readonly KeyBacklog[] }[],
+  limit: number,
+): KeyBacklog[] {
+  const totals = new Map<string | null, KeyBacklog>()
+  for (const { key, waiting, in_flight: inFlight } of responses.flatMap(({ keys }) => keys)) {
+    const sum = totals.get(key) ?? { waiting: 0, in_flight: 0 }
+    totals.set(key, { key, waiting: sum.waiting + waiting, in_flight: sum.in_flight + inFlight })
+  }
+  return [...totals.values()].toSorted((a, b) => b.waiting - a.waiting).slice(0, limit)
+}
+
+/** @param responses of `/stats` for one topic. */
+export function hasUnpartitionedBacklog(
+  responses: readonly Pick<StatsSnapshot, 'topics'>[],
+): boolean {
+  return responses
+    .flatMap(({ topics }) => topics ?? [])
+    .filter(({ partitions }) => partitions === undefined)
+    .some(
+      ({ depth, channels }) =>
+        depth || channels.some((one) => one.depth || one.in_flight_count || one.deferred_count),
+    )
+}

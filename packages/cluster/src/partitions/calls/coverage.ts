@@ -1,0 +1,66 @@
+// Decides whether the answers of some nodes cover every log of a topic. Announcements only say whom
+// to ask. What counts is what each node served while it worked on the request. See ADR 77.
+
+import * as json from '../../json-codec.ts'
+import type { KnownOwner } from '../../replication/adoption/known-owners.ts'
+
+/** What a node serves of a topic, and where it knows the rest to be. */
+export interface Holdings {
+  /** The shards that it leads with a mandate, each with its term. */
+  readonly shards: readonly (readonly [shard: number, term: number])[]
+  /** The replica streams that it serves: its own and the adopted ones. */
+  readonly streams: readonly string[]
+  /** The shards that have a part of the topic, according to its catalog. */
+  readonly neededShards: readonly number[]
+  /** The replica streams that may have a part. Undefined until it has listed them. */
+  readonly neededStreams: readonly KnownOwner[] | undefined
+  readonly isRestoring: boolean
+}
+
+const OWNER = json.object<KnownOwner>({
+  streamName: ['streamName', json.string],
+  address: ['address', json.string],
+})
+
+export const HOLDINGS = json.object<Holdings>({
+  shards: ['shards', json.array(json.pair(json.number, json.number))],
+  streams: ['streams', json.array(json.string)],
+  neededShards: ['neededShards', json.array(json.number)],
+  neededStreams: ['neededStreams', json.optional(json.array(OWNER))],
+  isRestoring: ['isRestoring', json.boolean],
+})
+
+/** What a node has served from the start of a request to its end. */
+export function heldThroughout(before: Holdings, after: Holdings): Holdings {
+  const terms = new Map(before.shards)
+  return {
+    shards: after.shards.filter(([shard, term]) => terms.get(shard) === term),
+    streams: after.streams.filter((name) => before.streams.includes(name)),
+    neededShards: after.neededShards,
+    neededStreams: after.neededStreams,
+    isRestoring: before.isRestoring || after.isRestoring,
+  }
+}
+
+/** Says, in a sentence each, which parts these answers lack or have twice. */
+export function gapsIn(answers: readonly Holdings[]): string[] {
+  const gaps = new Set<string>()
+  const led = answers.flatMap(({ shards }) => shards.map(([shard]) => shard))
+  const needed = new Set(answers.flatMap(({ neededShards }) => neededShards))
+  const unsure = [...needed].filter((shard) => led.filter((one) => one === shard).length !== 1)
+  if (unsure.length > 0)
+    gaps.add(
+      `${unsure.length} of ${needed.size} partitions were not searched, because their leader is changing or did not answer`,
+    )
+  const served = new Set(answers.flatMap(({ streams }) => streams))
+  for (const { streamName, address } of answers.flatMap((one) => one.neededStreams ?? [])) {
+    if (served.has(streamName)) continue
+    const whose = address || `replica stream ${streamName}`
+    gaps.add(`the messages of ${whose} were not reached, and no other node serves them yet`)
+  }
+  if (answers.every(({ neededStreams }) => neededStreams === undefined))
+    gaps.add('NATS has not listed the other nodes yet')
+  if (answers.some(({ isRestoring }) => isRestoring))
+    gaps.add('the restore of the topic has not finished')
+  return [...gaps]
+}

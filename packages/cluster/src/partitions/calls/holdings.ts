@@ -1,0 +1,49 @@
+import { isKeptTopic } from '@tsq/broker'
+
+import type { KnownOwner } from '../../replication/adoption/known-owners.ts'
+import type { ReplicationView } from '../../replication/stats.ts'
+import { allPartitions, usedShards } from '../catalog/entry.ts'
+import type { Holdings } from './coverage.ts'
+import type { Coordinator } from '../coordinator.ts'
+
+interface NodeState {
+  readonly coordinator: Coordinator | undefined
+  readonly own: KnownOwner
+  /** Whether it serves the topics of its own replica stream. */
+  readonly isOpen: boolean
+  readonly adopted: ReplicationView['adopted']
+  /** The replica streams of the other nodes. Undefined until they have been listed. */
+  readonly others: readonly KnownOwner[] | undefined
+}
+
+/** @param topic undefined for all topics. */
+export function holdingsOf(
+  topic: string | undefined,
+  { coordinator, own, isOpen, adopted, others }: NodeState,
+): Holdings {
+  if (coordinator === undefined)
+    return { shards: [], streams: [], neededShards: [], neededStreams: [own], isRestoring: false }
+  const { catalog, shards, withEarlierLogs } = coordinator
+  const layout = catalog.get(topic ?? '')?.layout
+  const led = [...shards.led.values()].filter((one) => one.isServing && one.stall === undefined)
+  const served = [...(isOpen ? [own] : []), ...adopted.filter(({ state }) => state !== 'reading')]
+  const streams = others?.concat(
+    own,
+    adopted.map(({ streamName, from }) => ({ streamName, address: from })),
+  )
+  // Dead letters and records are in the partition of their message, and have no entry of their own.
+  const isInAnyShard = topic === undefined || isKeptTopic(topic)
+  return {
+    shards: led.map(({ shard, term }) => [shard, term]),
+    streams: served.map(({ streamName }) => streamName),
+    neededShards: isInAnyShard
+      ? [...new Set(usedShards(catalog.entries))]
+      : allPartitions(layout).map(({ shard }) => shard),
+    // A node's stream has a part of a partitioned topic only from before it was partitioned.
+    neededStreams:
+      layout === undefined
+        ? streams
+        : (streams ?? []).filter(({ address }) => withEarlierLogs.has(address)),
+    isRestoring: layout?.isRestoring === true,
+  }
+}

@@ -1,0 +1,151 @@
+// Runs an HTTP route on another node, through NATS. The sender has checked the caller's permission.
+//
+// response to `route`      => id(uint32) size(uint32) first piece of the answer
+// request `route_piece`    => id(uint32) offset(uint32)
+//
+// An answer may exceed NATS's payload limit. Its node then keeps it, and the sender fetches the rest.
+
+import type { Clock } from '@tsq/broker'
+import { LRUCache } from 'lru-cache'
+
+import * as json from '../../json-codec.ts'
+import { NotDelivered } from '../../replication/transport.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Requests } from '../peers/requests.ts'
+import { HOLDINGS, type Holdings } from './coverage.ts'
+
+const HEADER_BYTES = 8
+/** Small, because a node remembers the last response of each slot. */
+const PIECE_BYTES = 128 * 1024
+/** The size of all answers that wait to be fetched. Beyond it the oldest are dropped, and their requests fail. */
+const MAX_KEPT_BYTES = 256 * 1024 * 1024
+const KEPT_MS = 30_000
+/** Requests in flight to one node. They must leave most of its slots to forwarded publishes. */
+const MAX_IN_FLIGHT = 256
+
+export interface RouteCall {
+  readonly method: string
+  /** The path and the query. */
+  readonly url: string
+  readonly body: string
+}
+
+export interface RouteAnswer {
+  readonly status: number
+  readonly text: string
+  readonly holdings: Holdings
+}
+
+/** Why a node has given no answer. */
+export interface NoAnswer {
+  readonly reason: string
+  /** Whether it may have carried the request out. */
+  readonly mayHaveArrived: boolean
+  /** Whether it has stopped or fallen silent, so that other nodes take over from it. */
+  readonly isGone: boolean
+}
+
+const CALL = json.object<RouteCall>({
+  method: ['method', json.string],
+  url: ['url', json.string],
+  body: ['body', json.string],
+})
+
+const ANSWER = json.object<RouteAnswer>({
+  status: ['status', json.number],
+  text: ['text', json.string],
+  holdings: ['holdings', HOLDINGS],
+})
+
+interface RouteCallsContext {
+  readonly clock: Clock
+  readonly peers: Pick<Peers, 'find'>
+  readonly requests: Requests
+  /** Returns undefined while the node starts or stops. */
+  answer(call: RouteCall): Promise<RouteAnswer> | undefined
+}
+
+export class RouteCalls {
+  readonly #context: RouteCallsContext
+  readonly #kept = new LRUCache<number, { readonly bytes: Buffer; cancel(): void }>({
+    maxSize: MAX_KEPT_BYTES,
+    sizeCalculation: ({ bytes }) => bytes.length,
+    dispose: (kept) => kept.cancel(),
+  })
+  /** By node id. */
+  readonly #inFlight = new Map<string, number>()
+  #lastId = 0
+
+  constructor(context: RouteCallsContext) {
+    this.#context = context
+    context.requests.handle('route', (_shard, body) => this.#serve(body))
+    context.requests.handle('route_piece', async (_shard, body) => this.#servePiece(body))
+  }
+
+  /** Gives up before `timeoutMs` if the node no longer announces itself. */
+  async send(node: string, call: RouteCall, timeoutMs: number): Promise<RouteAnswer | NoAnswer> {
+    const { clock, peers, requests } = this.#context
+    if ((this.#inFlight.get(node) ?? 0) >= MAX_IN_FLIGHT)
+      return { reason: 'too many requests wait for it', mayHaveArrived: false, isGone: false }
+    const isHeard = (): boolean => peers.find(node) !== undefined
+    const endMs = clock.now() + timeoutMs
+    const request = async (method: 'route' | 'route_piece', body: Buffer): Promise<Buffer> => {
+      if (endMs - clock.now() < 1) throw new Error('timeout')
+      return requests.send(node, method, 0, body, endMs - clock.now(), isHeard)
+    }
+    const pieces: Buffer[] = []
+    this.#count(node, 1)
+    try {
+      const first = await request('route', json.toBytes(CALL, call))
+      const [id, size] = [first.readUInt32BE(0), first.readUInt32BE(4)]
+      pieces.push(first.subarray(HEADER_BYTES))
+      for (let at = pieces[0]!.length; at < size; at += pieces.at(-1)!.length)
+        pieces.push(await request('route_piece', headerOf(id, at)))
+      return json.parse(ANSWER, Buffer.concat(pieces))
+    } catch (error) {
+      const isUnsent = error instanceof NotDelivered && pieces.length === 0
+      const reason = (error as Error).message
+      return { reason, mayHaveArrived: !isUnsent, isGone: isUnsent || !isHeard() }
+    } finally {
+      this.#count(node, -1)
+    }
+  }
+
+  #count(node: string, change: number): void {
+    const count = (this.#inFlight.get(node) ?? 0) + change
+    if (count === 0) this.#inFlight.delete(node)
+    else this.#inFlight.set(node, count)
+  }
+
+  get #pieceBytes(): number {
+    return Math.min(PIECE_BYTES, this.#context.requests.fragmentBytes)
+  }
+
+  async #serve(body: Buffer): Promise<Buffer> {
+    const answer = this.#context.answer(json.parse(CALL, body))
+    if (answer === undefined) throw new NotDelivered('it is starting or stopping')
+    const bytes = json.toBytes(ANSWER, await answer)
+    const id = (this.#lastId = (this.#lastId + 1) >>> 0)
+    if (bytes.length > this.#pieceBytes) {
+      const cancel = this.#context.clock.after(KEPT_MS, () => void this.#kept.delete(id))
+      this.#kept.set(id, { bytes, cancel })
+    }
+    return Buffer.concat([headerOf(id, bytes.length), bytes.subarray(0, this.#pieceBytes)])
+  }
+
+  #servePiece(body: Buffer): Buffer {
+    const [id, start] = [body.readUInt32BE(0), body.readUInt32BE(4)]
+    const bytes = this.#kept.get(id)?.bytes
+    if (bytes === undefined) throw new Error('its answer was too large to keep')
+    const end = start + this.#pieceBytes
+    if (end >= bytes.length) this.#kept.delete(id)
+    return bytes.subarray(start, end)
+  }
+}
+
+function headerOf(id: number, bytes: number): Buffer {
+  const header = Buffer.alloc(HEADER_BYTES)
+  header.writeUInt32BE(id, 0)
+  header.writeUInt32BE(bytes, 4)
+  return header
+}

@@ -1,0 +1,154 @@
+// The routes for whole topics, channels and schedules, with `cluster=true`. The catalog brings most of
+// their changes to the other nodes, so one node that has the topic or channel carries them out.
+
+import { hasUnpartitionedBacklog } from '@tsq/admin/merging'
+import type { ResponseBody } from '@tsq/admin/responses'
+import type { StatsSnapshot } from '@tsq/admin/stats'
+import { HttpError, HttpRequest, type Route } from '@tsq/daemon'
+import { type ChannelName, isEphemeralName, isObject } from '@tsq/protocol'
+
+import { settingsIn } from '../admin/settings-routes.ts'
+import type { HttpHost } from '../host.ts'
+import { readersOf } from '../spec/parameter.ts'
+import { dryRun } from '../spec/parameters.ts'
+import { incomplete, Inquiry, localMarks, type Marks, total } from './inquiry.ts'
+
+type Response = Promise<object | undefined>
+
+const DRY_RUN = { params: { dry_run: 'true' } }
+const isDryRun = readersOf({ optional: dryRun }).dry_run
+
+/** Runs the route here, with the caller's own request. */
+export async function here({ request, members }: Inquiry, _host: HttpHost, route: Route): Response {
+  const missing = async (): Promise<string[]> =>
+    members.isReplicated && isEphemeralName(request.query.get('channel') ?? '')
+      ? ['an ephemeral channel belongs to one node']
+      : members.outsiders(undefined)
+  try {
+    return marked((await route.handle(request)) as object | undefined, localMarks(await missing()))
+  } catch (error) {
+    const reasons = error instanceof HttpError && error.status === 404 ? await missing() : []
+    throw reasons.length > 0
+      ? incomplete([`${(error as Error).message} on this node`, ...reasons])
+      : error
+  }
+}
+
+/** An empty response, as NSQ's routes give, stays empty unless a part is missing. */
+function marked(body: object | undefined = {}, marks: Marks): object | undefined {
+  const isEmpty = Object.keys(body).length === 0 && marks.missing === undefined
+  return isEmpty ? undefined : { ...body, ...marks }
+}
+
+/** Runs the route on a node that has its topic and channel. An unpartitioned topic need not be on every node. */
+export async function atHolder(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  const params = route.path === '/channel/create' ? inquiry.given('topic') : namesOf(inquiry, route)
+  const topic = host.broker.find(params['topic'] ?? '')
+  const channel = params['channel'] as ChannelName | undefined
+  const isHere = topic !== undefined && (channel === undefined || topic.channels.has(channel))
+  if (
+    isHere ||
+    !inquiry.members.isReplicated ||
+    isEphemeralName(inquiry.request.query.get('channel') ?? '')
+  )
+    return here(inquiry, host, route)
+  const having = await inquiry.askAll({ route: 'GET /topic/settings', params })
+  const [holder] = having.found
+  if (holder !== undefined) return marked(await inquiry.askOne(holder.member), { scope: 'cluster' })
+  if (!having.isComplete) throw having.incomplete()
+  // The handler recognizes a repeated deletion, and otherwise responds with 404.
+  return here(inquiry, host, route)
+}
+
+function namesOf(inquiry: Inquiry, { path }: Route): ReturnType<Inquiry['given']> {
+  const takesChannel = path.startsWith('/channel/') || path === '/topic/settings'
+  return takesChannel ? inquiry.given('topic', 'channel') : inquiry.given('topic')
+}
+
+export function changeSettings(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  return (inquiry.request.query.has('channel') ? atHolder : here)(inquiry, host, route)
+}
+
+export function remove(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  if (isDryRun(inquiry.request)) return countDiscarded(inquiry, host, route)
+  // A tombstone is meant for the node that gets it.
+  return (inquiry.request.query.has('tombstone') ? here : atHolder)(inquiry, host, route)
+}
+
+export async function empty(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  if (isDryRun(inquiry.request)) return countDiscarded(inquiry, host, route)
+  if (!inquiry.members.isReplicated || isPartitioned(inquiry, host))
+    return here(inquiry, host, route)
+  // Nothing is discarded unless every node can be asked, since a repetition would discard more.
+  const counted = await inquiry.askAll(DRY_RUN)
+  counted.require()
+  const done = await inquiry.askAll()
+  if (!done.isComplete) throw done.incomplete(`${done.found.length} nodes were emptied`)
+  return undefined
+}
+
+async function countDiscarded(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  if (!inquiry.members.isReplicated) return here(inquiry, host, route)
+  const { bodies, marks } = (await inquiry.askAll<ResponseBody<'Discarded'>>()).require()
+  return { messages: total(bodies, 'messages'), ...marks }
+}
+
+function isPartitioned({ request }: Inquiry, { broker }: HttpHost): boolean {
+  return broker.find(request.query.get('topic') ?? '')?.router !== undefined
+}
+
+export function createChannel(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  return (inquiry.request.query.has('from') ? move : atHolder)(inquiry, host, route)
+}
+
+/** `/channel/seek`, and `/channel/create` with `from`. One request moves all partitions, so their leaders count beforehand. */
+export async function move(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  const { request, members } = inquiry
+  if (!members.isReplicated || isEphemeralName(request.query.get('channel') ?? ''))
+    return here(inquiry, host, route)
+  if (!isPartitioned(inquiry, host)) {
+    const reasons = ['the topic is not partitioned, so a position holds on one node only']
+    const alone = { ...members, outsiders: () => Promise.resolve(reasons) }
+    return here(new Inquiry(request, alone), host, route)
+  }
+  type Position = Partial<ResponseBody<'Position'>>
+  const { found, bodies } = (await inquiry.askAll<Position>(DRY_RUN)).require()
+  const [first] = found.toSorted((a, b) => ((a.body.time ?? '~') < (b.body.time ?? '~') ? -1 : 1))
+  const { member, body } = first!
+  // Only its leader knows a message id. The other partitions move to the time of that message.
+  const others = body.time
+    ? members.all().filter(({ node }) => !found.some((one) => one.node === node))
+    : []
+  const params = { ...DRY_RUN.params, [route.path === '/channel/seek' ? 'to' : 'from']: body.time! }
+  bodies.push(
+    ...(await Promise.all(others.map((one) => inquiry.askOne<Position>(one, { params })))),
+  )
+  if (!isDryRun(request)) await inquiry.askOne(member)
+  // A channel that exists already is not moved.
+  if (body.messages === undefined) return undefined
+  const counts = { messages: total(bodies, 'messages'), skipped: total(bodies, 'skipped') }
+  return { ...body, ...counts, scope: 'cluster' }
+}
+
+/** Leaves out the default for `partitions` if a node has messages, which would lose their order and their ids. */
+export async function declare(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  const { request, members } = inquiry
+  const fields = settingsIn(request.body)
+  const { partitions, ...defaults } = isObject(fields['defaults']) ? fields['defaults'] : {}
+  // A default never partitions a topic that is declared already.
+  const isDecided =
+    isPartitioned(inquiry, host) ||
+    host.broker.find(request.query.get('topic') ?? '')?.settings.isDeclared === true
+  if (!partitions || !members.isReplicated || isDecided) return here(inquiry, host, route)
+  const params = {
+    ...inquiry.given('topic'),
+    format: 'json',
+    include_clients: 'false',
+    include_mem: 'false',
+  }
+  // A node that is down must not keep an application from starting.
+  const { bodies } = await inquiry.askAll<StatsSnapshot>({ route: 'GET /stats', params })
+  if (!hasUnpartitionedBacklog(bodies)) return here(inquiry, host, route)
+  const body = Buffer.from(JSON.stringify({ ...fields, defaults }))
+  return here(new Inquiry(new HttpRequest(request.raw, request.params, body), members), host, route)
+}

@@ -1,0 +1,98 @@
+// The nodes that a request with `cluster=true` can ask: all nodes of a replicated cluster, and
+// otherwise this one alone. A node without replication knows the others only from discovery, where
+// anyone can register, so it sends them neither requests nor the caller's secret.
+
+import { heldThroughout, type Holdings, type NoAnswer, type RouteCall } from '@tsq/cluster'
+import { callRoute, HttpError, type Route } from '@tsq/daemon'
+
+import type { HttpHost } from '../host.ts'
+
+/** Shorter than the request timeout of Admin, so that it learns which node did not answer. */
+const READ_MS = 8_000
+/** A change also waits for its node's disk and for NATS. */
+const CHANGE_MS = 30_000
+
+export interface Answer {
+  readonly status: number
+  readonly text: string
+  /** Undefined without replication. */
+  readonly holdings?: Holdings
+}
+
+export interface Member {
+  /** Its HTTP address. */
+  readonly node: string
+  run(call: RouteCall): Promise<Answer | NoAnswer>
+}
+
+export interface Members {
+  readonly self: Member
+  readonly isReplicated: boolean
+  /** In the same order on every node. @throws {HttpError} 503 if they cannot be asked. */
+  all(): readonly Member[]
+  /** Says which nodes outside {@link all} may have the topic, or which exist if none is given. */
+  outsiders(topic: string | undefined): Promise<string[]>
+}
+
+/**
+ * Serves the routes to the other nodes, and returns a function that finds the members for a topic.
+ *
+ * @param routes act on this node alone.
+ */
+export function joinMembers(
+  host: HttpHost,
+  routes: readonly Route[],
+): (topic: string | undefined) => Members {
+  const { replication, lookupds } = host
+  const runHere = ({ method, url, body }: RouteCall): Promise<Answer> =>
+    callRoute(routes, method, url, body)
+
+  async function answer(call: RouteCall): Promise<Required<Answer>> {
+    const topic = new URLSearchParams(call.url.split('?')[1]).get('topic') || undefined
+    const before = replication!.holdingsOf(topic)
+    const response = await runHere(call)
+    return { ...response, holdings: heldThroughout(before, replication!.holdingsOf(topic)) }
+  }
+
+  function others(): Member[] {
+    const coordinator = replication!.coordinator
+    if (coordinator === undefined)
+      throw new HttpError(503, 'INCOMPLETE', {}, 'this nsqd has not reached NATS yet')
+    const old = coordinator.peers.lacking('routes').join(', ')
+    if (old !== '')
+      throw new HttpError(503, 'UPGRADE_PENDING', {}, `too old for cluster=true: ${old}`)
+    return coordinator.peers.others.map(({ id, address }) => ({
+      node: address,
+      run: (call) => coordinator.routes.send(id, call, call.method === 'GET' ? READ_MS : CHANGE_MS),
+    }))
+  }
+
+  async function outsiders(topic: string | undefined): Promise<string[]> {
+    if (replication !== undefined && replication.coordinator?.peers.others.length !== 0)
+      return ['the other nodes were not asked, because the topic is not replicated']
+    const { running, departed, isComplete } = await lookupds.otherNodes(topic)
+    return [
+      ...running.map((node) => `${node} was not asked, because the nodes do not replicate`),
+      ...departed.map(
+        (node) => `${node} has left; if it is gone for good, run "tsq forget ${node}"`,
+      ),
+      ...(isComplete ? [] : ['no nsqlookupd can list all nodes now']),
+    ]
+  }
+
+  if (replication !== undefined) replication.answerRoute = answer
+  return (topic) => {
+    const isReplicated = replication !== undefined && (!topic || replication.isReplicated(topic))
+    const self = {
+      node: host.addresses.http,
+      run: isReplicated ? answer : runHere,
+    }
+    if (!isReplicated) return { self, isReplicated, all: () => [self], outsiders }
+    return {
+      self,
+      isReplicated,
+      all: () => [self, ...others()].toSorted((a, b) => (a.node < b.node ? -1 : 1)),
+      outsiders: () => Promise.resolve([]),
+    }
+  }
+}
