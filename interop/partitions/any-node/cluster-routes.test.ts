@@ -7,6 +7,7 @@ import { ReplicatedCluster, type ReplicatedNode } from '@tsq/testing/cluster'
 
 import { buildNatsServer } from '../../build.ts'
 import { prepareOrSkip } from '../../skip.ts'
+import { checkQueue } from './queue-behind-balancer.ts'
 
 const IDS = Array.from({ length: 12 }, (_, i) => `job-${i}`)
 const TRACKED = { dedupe_by: 'id', track_ids: true, keep_finished: '1h' }
@@ -195,5 +196,6 @@ test('any node answers for the cluster', async (t) => {
   await t.test('in a partitioned topic', () => checkMessages(cluster, 'parts'))
   await t.test('in an unpartitioned topic', () => checkMessages(cluster, 'plain'))
   await t.test('in a topic that it lacks', () => checkTopicOfOneNode(cluster))
+  await t.test('for a Queue behind a load balancer', (step) => checkQueue(step, cluster))
   await t.test('or says that it cannot, while a node is silent', () => checkSilentNode(cluster))
 })

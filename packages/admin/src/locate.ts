@@ -11,17 +11,29 @@ import { INFO } from './responses/nodes.ts'
 
 export type Located =
   | { readonly lookupd: readonly string[] }
-  | { readonly nsqdHttp: string; readonly nsqdTcp: string; readonly hasPeers: boolean }
+  | {
+      readonly nsqdHttp: string
+      readonly nsqdTcp: string
+      readonly hasPeers: boolean
+      readonly isReplicated: boolean
+      /** Whether it is replicated, and has `cluster=true`. */
+      readonly answersForCluster: boolean
+    }
 
 /**
  * @param given addresses of nsqlookupd or of nsqd that gossip, or the address of one other nsqd.
+ * @param prefersOne takes one address for a single nsqd if that answers for its cluster, although it gossips.
  * @throws {AdminError} `UNREACHABLE` if a later attempt may succeed, and otherwise `INVALID_ARGUMENT`.
  */
-export async function locate(given: readonly string[], options: ApiOptions): Promise<Located> {
+export async function locate(
+  given: readonly string[],
+  options: ApiOptions,
+  prefersOne = false,
+): Promise<Located> {
   const { lookupds: addresses } = serversOf({ lookupd: given }) as Servers
   const api = new Api({ ...options, lookupds: addresses, quotesErrors: true })
   try {
-    return await Promise.any(addresses.map((address) => ask(api, address, addresses)))
+    return await Promise.any(addresses.map((address) => ask(api, address, addresses, prefersOne)))
   } catch (error) {
     const errors = (error as AggregateError).errors as Error[]
     const code = errors.some(isTemporary) ? 'UNREACHABLE' : 'INVALID_ARGUMENT'
@@ -31,21 +43,49 @@ export async function locate(given: readonly string[], options: ApiOptions): Pro
   }
 }
 
-async function ask(api: Api, address: string, all: readonly string[]): Promise<Located> {
-  try {
-    await api.getText(address, '/nodes')
-    return { lookupd: all }
-  } catch (error) {
-    if (!(error instanceof SourceError) || error.status !== 404) throw error
+async function ask(
+  api: Api,
+  address: string,
+  all: readonly string[],
+  prefersOne: boolean,
+): Promise<Located> {
+  if (await listsNodes(api, address)) {
+    const one = prefersOne && all.length === 1 ? await describe(api, address) : undefined
+    return one?.answersForCluster === true ? one : { lookupd: all }
   }
   if (all.length > 1)
     throw new Error(`${address} lists no nodes; give the addresses of nsqlookupd, or one nsqd`)
+  return describe(api, address)
+}
+
+async function listsNodes(api: Api, address: string): Promise<boolean> {
+  try {
+    await api.getText(address, '/nodes')
+    return true
+  } catch (error) {
+    if (!(error instanceof SourceError) || error.status !== 404) throw error
+    return false
+  }
+}
+
+async function describe(
+  api: Api,
+  address: string,
+): Promise<Exclude<Located, { lookupd: unknown }>> {
   // Not its broadcast address, which may be a name that only its own machine knows.
   const host = new URL(`http://${address.replace('https://', '')}`).hostname.replace(/[[\]]/g, '')
-  const { tcp_port: port, peers = [] } = await api.get(address, '/info', {}, (json) =>
-    readAs(INFO, json),
-  )
-  return { nsqdHttp: address, nsqdTcp: hostPort(host, port), hasPeers: peers.length > 0 }
+  const {
+    tcp_port: port,
+    peers,
+    features,
+  } = await api.get(address, '/info', {}, (json) => readAs(INFO, json))
+  return {
+    nsqdHttp: address,
+    nsqdTcp: hostPort(host, port),
+    hasPeers: Boolean(peers?.length),
+    isReplicated: peers !== undefined,
+    answersForCluster: peers !== undefined && features.includes('cluster'),
+  }
 }
 
 /** Whether a retry may succeed. It cannot after a wrong protocol, certificate or secret. */

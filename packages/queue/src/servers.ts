@@ -32,7 +32,11 @@ export async function serversOf(connection: Remote): Promise<Servers> {
   const addresses = [address].flat()
   const tls = given ?? (addresses.some((one) => one.startsWith('https://')) ? {} : undefined)
   const secret = authSecret.replace(/\r?\n$/, '')
-  const located = await locate(addresses, { nsqdSecret: secret, ...(tls && { tls }) })
+  const located = await locate(
+    addresses,
+    { nsqdSecret: secret, ...(tls && { tls }) },
+    tcpAddress !== undefined,
+  )
   const login = { authSecret: secret, tls }
   if ('lookupd' in located) {
     return {
@@ -42,16 +46,16 @@ export async function serversOf(connection: Remote): Promise<Servers> {
         tcpAddress === undefined
           ? []
           : [
-              'tcpAddress is not used: it is for a single nsqd. In a cluster, a queue must reach every node',
+              'tcpAddress is not used: it is for a single nsqd, or a load balancer before replicated nodes. Otherwise a queue must reach every node',
             ],
     }
   }
-  const { nsqdHttp, nsqdTcp, hasPeers } = located
+  const { nsqdHttp, nsqdTcp, hasPeers, isReplicated, answersForCluster } = located
   const alone = `${nsqdHttp} is one node of a cluster, and the queue uses no other; give the address of nsqlookupd`
   return {
-    admin: { ...login, nsqd: nsqdHttp },
+    admin: { ...login, nsqd: nsqdHttp, wholeCluster: isReplicated },
     client: { ...login, ...PROMPT, nsqd: tcpAddress ?? nsqdTcp },
-    warnings: hasPeers ? [alone] : [],
+    warnings: hasPeers && !answersForCluster ? [alone] : [],
   }
 }
 

@@ -43,7 +43,7 @@ import { changeSettings, readSettings } from './operations/settings.ts'
 import { stats } from './operations/stats.ts'
 import { deliverStranded, dropStranded, listStranded } from './operations/stranded.ts'
 import type { Schedule, ScheduleChange, ScheduleDefinition } from './schedule-types.ts'
-import { type Transport, TRANSPORT } from './transport.ts'
+import { type Reach, type Transport, TRANSPORT } from './transport.ts'
 import type {
   AdminOptions,
   AdminResult,
@@ -137,8 +137,11 @@ export class Admin implements Disposable {
   stats(
     options: { readonly topic?: string | undefined; readonly channel?: string | undefined } = {},
   ): Promise<TotalResult<{ readonly topics: readonly TopicSummary[] }>> {
-    return this.#run({ options }, ['topic', 'channel'], (op) =>
-      stats(op, options.topic, options.channel),
+    return this.#run(
+      { options },
+      ['topic', 'channel'],
+      (op) => stats(op, options.topic, options.channel),
+      this.#perNode(options?.topic),
     )
   }
 
@@ -151,14 +154,19 @@ export class Admin implements Disposable {
   listChannels(
     topic: string,
   ): Promise<TotalResult<{ readonly channels: readonly ChannelSummary[] }>> {
-    return this.#run({ topic }, [], async (op) => {
-      const found = await stats(op, topic)
-      const nodes = found.nodes.map(({ node, topics }) => ({
-        node,
-        channels: topics[0]?.channels ?? [],
-      }))
-      return { ...op.result(nodes), channels: found.topics[0]?.channels ?? [] }
-    })
+    return this.#run(
+      { topic },
+      [],
+      async (op) => {
+        const found = await stats(op, topic)
+        const nodes = found.nodes.map(({ node, topics }) => ({
+          node,
+          channels: topics[0]?.channels ?? [],
+        }))
+        return { ...op.result(nodes), channels: found.topics[0]?.channels ?? [] }
+      },
+      this.#perNode(topic),
+    )
   }
 
   /** Creates the topic on every nsqd that lacks it. */
@@ -172,17 +180,33 @@ export class Admin implements Disposable {
 
   /** Holds new messages back from the topic's channels. Publishing continues. */
   pauseTopic(topic: string): Promise<AdminResult> {
-    return this.#runOnAll('repeat', { topic }, [], (op) => setPaused(op, 'pause', topic))
+    return this.#runOnAll(
+      'repeat',
+      { topic },
+      [],
+      (op) => setPaused(op, 'pause', topic),
+      this.#perNode(topic),
+    )
   }
 
   unpauseTopic(topic: string): Promise<AdminResult> {
-    return this.#runOnAll('repeat', { topic }, [], (op) => setPaused(op, 'unpause', topic))
+    return this.#runOnAll(
+      'repeat',
+      { topic },
+      [],
+      (op) => setPaused(op, 'unpause', topic),
+      this.#perNode(topic),
+    )
   }
 
   /** Discards the messages that no channel has received yet. The channels keep their backlogs. */
   emptyTopic(topic: string, options: DryRunOptions = {}): Promise<DiscardResult> {
-    return this.#runOnAll('alone', { topic, options }, ['dryRun'], (op) =>
-      discard(op, 'empty', options, topic),
+    return this.#runOnAll(
+      'alone',
+      { topic, options },
+      ['dryRun'],
+      (op) => discard(op, 'empty', options, topic),
+      this.#perNode(topic),
     )
   }
 
@@ -217,19 +241,28 @@ export class Admin implements Disposable {
       { topic, channel, options: declaration },
       ['settings', 'defaults', 'schedules', 'version', 'appliedOn', 'holdForMs'],
       (op) => declare(op, topic, channel, declaration),
+      this.#perNode(undefined),
     )
   }
 
   /** Stops delivery to the channel's consumers. */
   pauseChannel(topic: string, channel: string): Promise<AdminResult> {
-    return this.#runOnAll('repeat', { topic, channel }, [], (op) =>
-      setPaused(op, 'pause', topic, channel),
+    return this.#runOnAll(
+      'repeat',
+      { topic, channel },
+      [],
+      (op) => setPaused(op, 'pause', topic, channel),
+      this.#perNode(topic),
     )
   }
 
   unpauseChannel(topic: string, channel: string): Promise<AdminResult> {
-    return this.#runOnAll('repeat', { topic, channel }, [], (op) =>
-      setPaused(op, 'unpause', topic, channel),
+    return this.#runOnAll(
+      'repeat',
+      { topic, channel },
+      [],
+      (op) => setPaused(op, 'unpause', topic, channel),
+      this.#perNode(topic),
     )
   }
 
@@ -239,8 +272,12 @@ export class Admin implements Disposable {
     channel: string,
     options: DryRunOptions = {},
   ): Promise<DiscardResult> {
-    return this.#runOnAll('alone', { topic, channel, options }, ['dryRun'], (op) =>
-      discard(op, 'empty', options, topic, channel),
+    return this.#runOnAll(
+      'alone',
+      { topic, channel, options },
+      ['dryRun'],
+      (op) => discard(op, 'empty', options, topic, channel),
+      this.#perNode(topic),
     )
   }
 
@@ -289,11 +326,16 @@ export class Admin implements Disposable {
   }
 
   topicSettings(topic: string): Promise<AdminResult<EffectiveSettings>> {
-    return this.#run({ topic }, [], (op) => readSettings(op, topic))
+    return this.#run({ topic }, [], (op) => readSettings(op, topic), this.#perNode(topic))
   }
 
   channelSettings(topic: string, channel: string): Promise<AdminResult<EffectiveSettings>> {
-    return this.#run({ topic, channel }, [], (op) => readSettings(op, topic, channel))
+    return this.#run(
+      { topic, channel },
+      [],
+      (op) => readSettings(op, topic, channel),
+      this.#perNode(topic),
+    )
   }
 
   /**
@@ -305,8 +347,11 @@ export class Admin implements Disposable {
     channel: string,
     options: { readonly limit?: number | undefined } = {},
   ): Promise<TotalResult<{ readonly keys: readonly KeyBacklog[] }>> {
-    return this.#run({ topic, channel, options }, ['limit'], (op) =>
-      channelKeys(op, topic, channel, options.limit),
+    return this.#run(
+      { topic, channel, options },
+      ['limit'],
+      (op) => channelKeys(op, topic, channel, options.limit),
+      this.#perNode(topic),
     )
   }
 
@@ -352,6 +397,7 @@ export class Admin implements Disposable {
         typeof id === 'string'
           ? findMessage(op, topic, id, options)
           : findByPublishId(op, topic, id.publishId, options),
+      this.#inTotal(topic, typeof id !== 'string'),
     )
   }
 
@@ -364,8 +410,12 @@ export class Admin implements Disposable {
     channel: string,
     options: ListMessagesOptions = {},
   ): Promise<AdminResult & MessagePage> {
-    return this.#runOnAll('lists', { topic, channel, options }, PAGE_OPTIONS, (op) =>
-      listMessages(op, topic, channel, options),
+    return this.#runOnAll(
+      'lists',
+      { topic, channel, options },
+      PAGE_OPTIONS,
+      (op) => listMessages(op, topic, channel, options),
+      this.#inTotal(topic, true),
     )
   }
 
@@ -374,8 +424,12 @@ export class Admin implements Disposable {
    * partition has no leader or moves.
    */
   countMessages(topic: string, channel: string): Promise<AdminResult & MessageCounts> {
-    return this.#runOnAll('lists', { topic, channel }, [], (op) =>
-      countMessages(op, topic, channel),
+    return this.#runOnAll(
+      'lists',
+      { topic, channel },
+      [],
+      (op) => countMessages(op, topic, channel),
+      this.#inTotal(topic),
     )
   }
 
@@ -390,6 +444,7 @@ export class Admin implements Disposable {
       { topic, ...idArgument(id), options },
       ['channel', 'node'],
       (op) => promote(op, topic, id, options),
+      this.#inTotal(topic, typeof id !== 'string'),
     )
   }
 
@@ -405,8 +460,12 @@ export class Admin implements Disposable {
     id: string,
     options: OnOneNode = {},
   ): Promise<TotalResult<Rerun>> {
-    return this.#runOnAll('message', { topic, channel, id, options }, ['node'], (op) =>
-      rerun(op, topic, channel, id, options),
+    return this.#runOnAll(
+      'message',
+      { topic, channel, id, options },
+      ['node'],
+      (op) => rerun(op, topic, channel, id, options),
+      this.#inTotal(topic),
     )
   }
 
@@ -424,6 +483,7 @@ export class Admin implements Disposable {
         typeof id === 'string'
           ? cancel(op, topic, id, options)
           : cancelByPublishId(op, topic, id.publishId, options),
+      this.#inTotal(topic, typeof id !== 'string'),
     )
   }
 
@@ -444,6 +504,8 @@ export class Admin implements Disposable {
           () => replace(op, topic, publishId, body, options),
           ({ result }) => result !== 'added' || options.checkDeparted === false,
         ),
+      // Only with a token can it be repeated at another node, if the first is draining or cut off.
+      { topic, isPerNode: options?.token === undefined },
     )
   }
 
@@ -452,8 +514,12 @@ export class Admin implements Disposable {
     channel: string,
     options: ListDeadLettersOptions = {},
   ): Promise<TotalResult<DeadLetterList>> {
-    return this.#runOnAll('lists', { topic, channel, options }, LIST_OPTIONS, (op) =>
-      listDeadLetters(op, topic, channel, options),
+    return this.#runOnAll(
+      'lists',
+      { topic, channel, options },
+      LIST_OPTIONS,
+      (op) => listDeadLetters(op, topic, channel, options),
+      this.#perNode(topic, options),
     )
   }
 
@@ -463,8 +529,12 @@ export class Admin implements Disposable {
     channel: string,
     options: SettleDeadLettersOptions = {},
   ): Promise<TotalResult<SettledDeadLetters>> {
-    return this.#runOnAll('repeat', { topic, channel, options }, SETTLE_OPTIONS, (op) =>
-      settleDeadLetters(op, 'return', topic, channel, options),
+    return this.#runOnAll(
+      'repeat',
+      { topic, channel, options },
+      SETTLE_OPTIONS,
+      (op) => settleDeadLetters(op, 'return', topic, channel, options),
+      this.#perNode(topic, options),
     )
   }
 
@@ -474,8 +544,12 @@ export class Admin implements Disposable {
     channel: string,
     options: SettleDeadLettersOptions = {},
   ): Promise<TotalResult<SettledDeadLetters>> {
-    return this.#runOnAll('alone', { topic, channel, options }, SETTLE_OPTIONS, (op) =>
-      settleDeadLetters(op, 'drop', topic, channel, options),
+    return this.#runOnAll(
+      'alone',
+      { topic, channel, options },
+      SETTLE_OPTIONS,
+      (op) => settleDeadLetters(op, 'drop', topic, channel, options),
+      this.#perNode(topic, options),
     )
   }
 
@@ -564,15 +638,30 @@ export class Admin implements Disposable {
     this.close()
   }
 
+  #perNode(topic: string | undefined, options?: OnOneNode): Reach | undefined {
+    return this.#isWholeCluster && options?.node === undefined
+      ? { topic, isPerNode: true }
+      : undefined
+  }
+
+  /** @param searchesPeers whether the operation covers a replicated cluster even without `wholeCluster`. */
+  #inTotal(topic: string, searchesPeers = false): Reach | undefined {
+    return this.#isWholeCluster || searchesPeers ? { topic, isPerNode: false } : undefined
+  }
+
   /** Like `#run`, for work that is incomplete while a node is stopped. */
   #runOnAll<R extends AdminResult>(
     repair: keyof typeof REPAIRS,
     given: Arguments,
     allowedOptions: readonly ArgumentName[],
     work: (operation: Operation) => Promise<R>,
+    reach?: Reach,
   ): Promise<R> {
-    return this.#run(given, allowedOptions, (op) =>
-      namingDeparted(op, REPAIRS[repair], () => work(op)),
+    return this.#run(
+      given,
+      allowedOptions,
+      (op) => namingDeparted(op, REPAIRS[repair], () => work(op)),
+      reach,
     )
   }
 
@@ -580,6 +669,7 @@ export class Admin implements Disposable {
     given: Arguments,
     allowedOptions: readonly ArgumentName[],
     work: (operation: Operation) => Promise<R>,
+    reach?: Reach,
   ): Promise<R> {
     if (this.#isClosed) throw new AdminError('CLOSED', 'this Admin is closed')
     checkArguments(given, allowedOptions)
@@ -587,7 +677,10 @@ export class Admin implements Disposable {
       this.#transport = undefined
       throw error
     })
-    const result = await work(new Operation(await this.#transport, this.#isWholeCluster))
+    const transport = await this.#transport
+    const attempt = (chosen: Transport): Promise<R> =>
+      work(new Operation(chosen, this.#isWholeCluster))
+    const result = await ((reach && transport.inCluster?.(reach, attempt)) ?? attempt(transport))
     if (result.ok || this.#allowPartial) return result
     const { nodes, failed } = result
     if (nodes.length === 0 && failed.every(({ code }) => code.startsWith('INVALID_'))) {

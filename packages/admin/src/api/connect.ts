@@ -9,6 +9,7 @@ import { type Json, objectIn } from '../shapes.ts'
 import { SourceError } from '../http/upstream-error.ts'
 import type { Getter } from '../survey.ts'
 import type { Servers } from './arguments.ts'
+import { ClusterAccess } from './cluster/cluster-access.ts'
 import { discover } from './discover.ts'
 import type { AdminRequest, Transport } from './transport.ts'
 import type { AdminBroker, AdminOptions } from './types.ts'
@@ -62,10 +63,12 @@ function embeddedTransport(broker: AdminBroker): Transport {
 }
 
 function httpTransport(api: Api, servers: Servers): Transport {
-  return {
+  const transport: Transport = {
     lookupds: servers.lookupds,
     discover: (topic) => discover(api, servers, topic),
     request: (address, request) => api.request(address, request),
     close: () => api.close(),
   }
+  const access = new ClusterAccess(api, transport, servers)
+  return { ...transport, inCluster: (reach, work) => access.run(reach, work) }
 }

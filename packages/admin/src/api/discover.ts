@@ -56,8 +56,17 @@ export async function discover(
   const wanted = answers.filter(({ value }) => topic === undefined || value.found !== undefined)
   const addresses = wanted.map(({ source }) => source)
   const unlisted = wanted.filter(({ value }) => value.found?.unlisted).map(({ source }) => source)
-  const hasReplication = answers.some(({ value }) => value.replication !== undefined)
-  return { addresses, failed, warnings, missed, hasReplication, unlisted }
+  const replicated = answers.filter(({ value }) => value.replication).map(({ source }) => source)
+  const fleet = { asked, replicated, failed: survey.failed.map(({ node }) => node) }
+  return {
+    addresses,
+    failed,
+    warnings,
+    missed,
+    hasReplication: replicated.length > 0,
+    unlisted,
+    fleet,
+  }
 }
 
 /** @throws {AdminError} `UNREACHABLE` if no nsqlookupd responds. */

@@ -26,6 +26,16 @@ export interface Discovered {
   readonly hasReplication?: boolean
   /** The nodes among `addresses` that only keep the topic's settings. */
   readonly unlisted?: readonly string[]
+  /** All nodes that were asked, whatever their topics, and those of them that replicate or have failed. */
+  readonly fleet?: Readonly<Record<'asked' | 'replicated' | 'failed', readonly string[]>>
+}
+
+/** Describes an operation that one node of a replicated cluster can carry out for all. */
+export interface Reach {
+  /** What the operation discovers first. */
+  readonly topic: string | undefined
+  /** Whether its result has each node's share. The nodes are then asked one by one if their addresses are known. */
+  readonly isPerNode: boolean
 }
 
 /** How Admin finds and reaches servers. */
@@ -42,6 +52,8 @@ export interface Transport {
   discover(topic?: string): Promise<Discovered>
   /** An empty response is `{}`. @throws {SourceError} */
   request(address: string, request: AdminRequest): Promise<Json>
+  /** Runs `work` with a transport that uses `cluster=true`, where it can. It may run `work` twice. */
+  inCluster?<R>(reach: Reach, work: (transport: Transport) => Promise<R>): Promise<R>
   close(): void
 }
 

@@ -49,7 +49,7 @@ export interface AdminOptions {
   readonly allowPartial?: boolean | undefined
   /**
    * Whether changes to replicated topics go into the cluster's catalog, and so reach nodes that are down or join later. True unless
-   * `nsqd` is given.
+   * `nsqd` is given. If `nsqd` is one address, such as a load balancer's, that node then answers for all replicated nodes.
    */
   readonly wholeCluster?: boolean | undefined
 }

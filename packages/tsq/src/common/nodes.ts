@@ -39,7 +39,7 @@ export const clusterOptions = defineOptions({
     flag: 'whole-cluster',
     default: false,
     group: CONNECTION,
-    doc: 'with --nsqd-http-address: apply changes to replicated topics on all nodes, through the catalog',
+    doc: 'with --nsqd-http-address: act on all replicated nodes, through that node or load balancer',
   }),
   nsqdSecretFile: { ...nsqdSecretOption(), group: CONNECTION },
   nsqdCaFile: nsqdCaOption({ group: CONNECTION }),

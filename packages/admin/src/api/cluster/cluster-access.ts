@@ -1,0 +1,133 @@
+// Chooses how an operation reaches a cluster: by one node that answers for all, or node by node.
+// The latter remains for nodes that do not replicate or are older, and for partial results. See ADR 77.
+
+import { hostPort } from '@tsq/daemon'
+
+import { SourceError } from '../../http/upstream-error.ts'
+import { readAs } from '../../responses/fields.ts'
+import { INFO, type InfoBody } from '../../responses/nodes.ts'
+import type { Getter } from '../../survey.ts'
+import type { Servers } from '../arguments.ts'
+import { discover } from '../discover.ts'
+import type { Discovered, Reach, Transport } from '../transport.ts'
+import { ClusterTransport, Declined } from './cluster-transport.ts'
+
+/** After this long, the next operation also looks for new nodes, without waiting for that. */
+const REFRESH_MS = 10_000
+
+/** Known only while every discovered node is a member of one replicated cluster. */
+interface KnownCluster {
+  /** The members that can be asked, the preferred one first. */
+  readonly entries: string[]
+  /** All members, including those that discovery lists although they have failed. */
+  readonly members: readonly string[]
+  readonly info: InfoBody
+}
+
+export class ClusterAccess {
+  readonly #api: Getter
+  readonly #transport: Transport
+  /** Whether the one given address is all there is. It may be a load balancer's. */
+  readonly #hasOneAddress: boolean
+  #known: KnownCluster | undefined
+  #learnedMs = -Infinity
+
+  constructor(api: Getter, transport: Transport, { lookupds, nsqds }: Servers) {
+    this.#api = api
+    this.#transport = transport
+    this.#hasOneAddress = lookupds.length === 0 && nsqds.length === 1
+  }
+
+  async run<R>(
+    { topic, isPerNode }: Reach,
+    work: (transport: Transport) => Promise<R>,
+  ): Promise<R> {
+    if (isPerNode && !this.#hasOneAddress) return work(this.#transport)
+    let discovered: Discovered | undefined
+    if (this.#known === undefined) discovered = await this.#learn(topic)
+    // If this fails, what is known stays, and the operation reports its own failures.
+    else if (performance.now() - this.#learnedMs > REFRESH_MS)
+      this.#learn(topic).catch(() => undefined)
+    const known = this.#known
+    if (known?.info.features.includes('cluster') === true) {
+      try {
+        return await work(this.#asOneNode(known))
+      } catch (error) {
+        if (!(error instanceof Declined)) throw error
+        discovered = undefined
+      }
+    }
+    const needsNodes = known !== undefined && this.#hasOneAddress && !isPerNode
+    const direct = needsNodes ? await this.#toAdvertised(known.entries[0]!, topic) : undefined
+    return work(direct ?? beginningWith(this.#transport, topic, discovered))
+  }
+
+  async #learn(topic: string | undefined): Promise<Discovered> {
+    this.#learnedMs = performance.now()
+    const discovered = await this.#transport.discover(topic)
+    const { asked, replicated, failed } = discovered.fleet!
+    const info = replicated[0] === undefined ? undefined : await this.#infoOf(replicated[0])
+    const former = this.#known?.members.filter((node) => failed.includes(node)) ?? []
+    const members = new Set([replicated[0], ...(info?.peers ?? []), ...former])
+    const isOneCluster = info?.peers !== undefined && asked.every((node) => members.has(node))
+    this.#known = isOneCluster ? { entries: [...replicated], members: asked, info } : undefined
+    return discovered
+  }
+
+  async #infoOf(node: string): Promise<InfoBody | undefined> {
+    try {
+      return await this.#api.get(node, '/info', {}, (json) => readAs(INFO, json))
+    } catch (error) {
+      if (error instanceof SourceError) return undefined
+      throw error
+    }
+  }
+
+  #asOneNode({ entries, info }: KnownCluster): Transport {
+    const address = entries[0]!
+    return new ClusterTransport(this.#transport, {
+      address,
+      info,
+      hasAlternatives: !this.#hasOneAddress,
+      onFailure: () => {
+        if (entries[0] === address) entries.push(entries.shift()!)
+      },
+    })
+  }
+
+  /**
+   * Asking node by node needs an address for each, and a load balancer's is that of none. Undefined
+   * if the node is alone, or cannot be reached at the address that it advertises.
+   */
+  async #toAdvertised(given: string, topic: string | undefined): Promise<Transport | undefined> {
+    const info = await this.#infoOf(given)
+    if (!info?.peers?.length) return undefined
+    const own = hostPort(info.broadcast_address, info.http_port)
+    const servers = { lookupds: [], nsqds: [...new Set([own, ...info.peers])] }
+    const direct = {
+      ...this.#transport,
+      discover: (one?: string) => discover(this.#api, servers, one),
+    }
+    const discovered = await direct.discover(topic)
+    return discovered.fleet?.replicated.includes(own)
+      ? beginningWith(direct, topic, discovered)
+      : undefined
+  }
+}
+
+/** Spares an operation its first discovery, if that has just been made. */
+function beginningWith(
+  transport: Transport,
+  topic: string | undefined,
+  discovered: Discovered | undefined,
+): Transport {
+  let unused = discovered
+  return {
+    ...transport,
+    discover: async (wanted) => {
+      const first = wanted === topic ? unused : undefined
+      unused = undefined
+      return first ?? transport.discover(wanted)
+    },
+  }
+}
