@@ -6,6 +6,7 @@ import { SCHEMAS } from './bodies.ts'
 import type { Content, Endpoint } from './endpoint.ts'
 import { SECTIONS } from './endpoints.ts'
 import { codeList, COMMON_ERRORS } from './openapi.ts'
+import { type Scope, scopeOf } from './scopes.ts'
 
 export { openApiDocument } from './openapi.ts'
 
@@ -21,8 +22,8 @@ const MAX_CHOICES_SHOWN = 5
 
 const INTRODUCTION = `# nsqd HTTP API
 
-nsqd serves these routes on \`--http-address\` (port 4151) and \`--https-address\`. Each request acts on that node only; to act
-on a cluster, use the \`tsq\` command or [Admin](../guides/run/administration.md#from-a-program). [nsqd-openapi.json](nsqd-openapi.json)
+nsqd serves these routes on \`--http-address\` (port 4151) and \`--https-address\`. A request acts on that node, or with
+\`cluster=true\` on [the whole cluster](#in-a-cluster). [nsqd-openapi.json](nsqd-openapi.json)
 describes the same routes in OpenAPI 3.1.
 
 Parameters go in the query string; [consumers](http-consumers.md) may also send them in the body. A route that discards messages refuses a selector or \`dry_run\` that it would not
@@ -35,17 +36,62 @@ On a [full disk](operations.md#full-disks), creating a channel, pausing, emptyin
 
 An error has an [Error](#error) body. Any route may respond with these:`
 
+const IN_A_CLUSTER = `## In a cluster
+
+A node has only a part of a topic's messages. With \`cluster=true\`, it asks the other replicated nodes and answers for all, so one
+address or a load balancer is enough. The permissions are the same, and the parameter also works on a node that is alone.
+Each route below states its scope.
+
+\`\`\`sh
+curl -X POST 'http://127.0.0.1:4151/message/cancel?topic=mail&publish_id=trial-17&cluster=true'
+\`\`\`
+
+A JSON response has \`"scope":"cluster"\` if the parameter was honoured, and \`"scope":"node"\` if other nodes may have more. Without the
+parameter, NSQ's routes respond as in NSQ. Nodes without the feature \`cluster\` in \`/info\` refuse or ignore it on the routes for messages.
+
+A part cannot be asked while its partition changes its leader, or while its node is down and no other has taken over. The response is then never 404:
+
+| Request | While a part cannot be asked |
+| --- | --- |
+| Find, cancel, promote, replace, rerun | Succeeds if another part has the pending message, or the record. Otherwise 503 |
+| List | Returns what was found, and names the rest in \`missing\`. 503 if nothing was found |
+| Count, \`/stats\`, empty, seek | 503 |
+| Return or drop dead letters | Takes those that it reaches. 503 instead of \`"left":0\`, unless it has taken every id that was named |
+
+| 503 | Meaning |
+| --- | --- |
+| \`INCOMPLETE\` | Nothing was changed. \`detail\` names the part. Repeat the request |
+| \`UPGRADE_PENDING\` | Nothing was changed, because a node runs 0.5.0 or earlier |
+| \`NOT_REPLICATED\` | The change may have been made, or was made in part |
+
+- A node waits up to 8 s for another's answer, or 30 s for a change. It gives up on a node that has stopped announcing itself.
+- \`limit\` applies to the whole response, except in \`/channel/messages\`. Dead letters are taken one node after another; \`limit_bytes\`
+  applies to each node, and \`after\` is refused.
+- \`/stats\` adds up \`topics\`, without latency percentiles. Its other fields describe the node that responds.
+- Nodes do not ask each other about a topic that is not replicated. Every other node that nsqlookupd or gossip lists for it, or that has
+  left, is then a part that cannot be asked. A change to a topic, channel or schedule is made on the one node, and its response has \`missing\`
+  ([Scope](#scope)). Use \`tsq\` or [Admin](../guides/run/administration.md#from-a-program) for such nodes.`
+
+const SCOPE_TEXTS: Readonly<Record<Scope, string>> = {
+  gathered: 'this node, or all with `cluster=true`',
+  catalog: 'this node, or all with `cluster=true` or for a partitioned topic',
+  shared: 'all replicated nodes, or else this node',
+  routed: 'all nodes for a partitioned topic, or else this node',
+  discovery: 'what discovery knows',
+  node: 'this node',
+}
+
 export function httpReference(): string {
   const errors = Object.entries(COMMON_ERRORS).map(([status, [codes, cause]]) => [
     status,
     codeList(codes),
     cause,
   ])
-  const blocks = [INTRODUCTION, table(['Status', 'Codes', 'Cause'], errors)]
+  const blocks = [INTRODUCTION, table(['Status', 'Codes', 'Cause'], errors), IN_A_CLUSTER]
   for (const [title, endpoints] of Object.entries(SECTIONS)) {
     blocks.push(`## ${title}`)
     for (const [route, endpoint] of Object.entries(endpoints))
-      blocks.push(`### ${route}`, ...describe(endpoint))
+      blocks.push(`### ${route}`, ...describe(endpoint, scopeOf(route)))
   }
   blocks.push('## JSON bodies')
   for (const [name, { description = '', properties = {}, required = [] }] of Object.entries(
@@ -56,7 +102,7 @@ export function httpReference(): string {
   return `${blocks.filter((block) => block !== '').join('\n\n')}\n`
 }
 
-function describe(endpoint: Endpoint): string[] {
+function describe(endpoint: Endpoint, scope: Scope): string[] {
   const {
     summary,
     notes = '',
@@ -80,6 +126,7 @@ function describe(endpoint: Endpoint): string[] {
     `- Response: ${returns?.map(link).join(' or ') ?? 'empty'}${extra}`,
     codes && `- Errors${endpoint.plain === true ? ' (plain text)' : ''}: ${codes}`,
     permission && `- Permission: ${PERMISSION_WORDS[permission] ?? permission}`,
+    `- Scope: ${SCOPE_TEXTS[scope]}`,
   ]
   return [
     `${summary}. ${notes}`,
