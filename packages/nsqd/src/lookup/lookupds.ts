@@ -220,7 +220,7 @@ export class Lookupds implements TopicWatcher {
     return this.addresses.length > 0 || this.#options.gossip !== undefined
   }
 
-  /** The HTTP addresses of the other nodes that have a topic, or of all. Those that have left may have had any. */
+  /** The HTTP addresses of the other nodes that have a topic or have left with it, or of all. */
   async otherNodes(
     topic: string | undefined,
   ): Promise<{ running: string[]; departed: string[]; isComplete: boolean }> {
@@ -229,12 +229,12 @@ export class Lookupds implements TopicWatcher {
     const directory = this.#options.gossip?.directory
     const present = directory?.listed().map(({ about }) => about) ?? []
     const departed = new Set(
-      directory?.departures.list(present, Date.now()).map(({ node }) => node),
+      directory?.departures.list(present, Date.now(), topic).map(({ node }) => node),
     )
     const [{ peers, isComplete }, knowsDeparted] = await Promise.all([
       this.#peersOf(topic ?? '', signal),
       this.#askEach(signal, false, async (peer) => {
-        for (const node of await queryDeparted(this.#apiOf(peer, signal))) departed.add(node)
+        for (const node of await queryDeparted(this.#apiOf(peer, signal), topic)) departed.add(node)
       }),
     ])
     const having = peers.filter(({ isListed }) => isListed || topic === undefined)

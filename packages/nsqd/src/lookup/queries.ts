@@ -89,12 +89,13 @@ export async function forgetNode(api: LookupdApi, node: string): Promise<boolean
 }
 
 /**
- * The HTTP addresses of the nodes that have recently left.
+ * The HTTP addresses of the nodes that have recently left, and may have had the topic.
  *
  * @throws {Error} if it cannot be reached or its response is invalid.
  */
-export async function queryDeparted(api: LookupdApi): Promise<string[]> {
+export async function queryDeparted(api: LookupdApi, topic: string | undefined): Promise<string[]> {
   const url = urlOf(api, '/departed')
+  if (topic !== undefined) url.searchParams.set('topic', topic)
   const { status, text } = await api.client.request(url, { method: 'GET', signal: api.signal })
   // An nsqlookupd without the route remembers no nodes.
   if (status === 404) return []

@@ -1,4 +1,4 @@
-// `cluster=true` on a node that is alone. interop/partitions/any-node tests a replicated cluster.
+// `cluster=true` on a node that is alone. jobs/any-node.full.test.ts tests a replicated cluster.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

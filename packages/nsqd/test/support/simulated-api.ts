@@ -13,6 +13,7 @@ import {
 } from '@tsq/daemon'
 
 import { Drain } from '../../src/drain.ts'
+import { withClusterScope } from '../../src/http/cluster/cluster-routes.ts'
 import { awaitReplication } from '../../src/http/middleware/await-replication.ts'
 import { nsqdRoutes } from '../../src/http/routes.ts'
 import { nsqdOptions, nsqdRules } from '../../src/options/options.ts'
@@ -71,6 +72,7 @@ export class SimulatedApi {
         forget: async () => ({ found: false, failed: [] }),
         unregister: async () => ({ found: false, failed: [] }),
       },
+      addresses: { http: name },
       startedAt: new Date(0),
       statsSource: () => ({
         ...shared,
@@ -81,6 +83,7 @@ export class SimulatedApi {
         disk: { fullInMs: () => undefined },
         topics: broker.list(),
         percentiles: [],
+        sessions: [],
       }),
       drain: () => drain.begin(),
       get isDraining() {
@@ -95,7 +98,8 @@ export class SimulatedApi {
     }
     this.#node = node
     this.#consumers = httpConsumers
-    this.#routes = awaitReplication(nsqdRoutes(host as never), replication)
+    const routes = awaitReplication(nsqdRoutes(host as never), replication)
+    this.#routes = withClusterScope(routes, host as never)
   }
 
   request(method: string, target: string, body?: string, headers = {}): Promise<HttpResponse> {

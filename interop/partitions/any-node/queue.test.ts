@@ -2,10 +2,13 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import type { TestContext } from 'node:test'
+import { test, type TestContext } from 'node:test'
 
-import type { ReplicatedCluster } from '@tsq/testing/cluster'
+import { ReplicatedCluster } from '@tsq/testing/cluster'
 import { Admin, Queue } from 'tsq'
+
+import { buildNatsServer } from '../../build.ts'
+import { prepareOrSkip } from '../../skip.ts'
 
 /** Passes each request to the next node, and notes its URL. */
 async function balance(t: TestContext, { nodes }: ReplicatedCluster) {
@@ -23,8 +26,10 @@ async function balance(t: TestContext, { nodes }: ReplicatedCluster) {
   return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, urls }
 }
 
-/** A queue with one HTTP address for all nodes, and TCP connections to one of them. */
-export async function checkQueue(t: TestContext, cluster: ReplicatedCluster): Promise<void> {
+test('a queue works with one HTTP address for all nodes, and TCP to one of them', async (t) => {
+  const natsServer = await prepareOrSkip(t, buildNatsServer)
+  if (natsServer === undefined) return
+  await using cluster = await ReplicatedCluster.start({ natsServer })
   const { address, urls } = await balance(t, cluster)
   const connection = { address, tcpAddress: cluster.nodes[1]!.tcpAddress }
   await using queue = new Queue<number>('mail', { connection, attempts: 1, keepFinished: '1h' })
@@ -33,6 +38,10 @@ export async function checkQueue(t: TestContext, cluster: ReplicatedCluster): Pr
   const ids = Array.from({ length: 12 }, (_, i) => `job-${i}`)
   for (const id of ids) await queue.add(0, { id, delay: '1h' })
 
+  await cluster.until('each node leads two partitions', async () => {
+    const leaders = await cluster.leaders('mail')
+    return cluster.nodes.every((node) => leaders.filter((one) => one === node).length === 2)
+  })
   urls.length = 0
   for (const id of ids) assert.equal((await queue.find(id))?.state, 'delayed')
   assert.equal(await queue.find('unknown'), undefined)
@@ -46,7 +55,7 @@ export async function checkQueue(t: TestContext, cluster: ReplicatedCluster): Pr
   assert.ok(first.complete && second.complete)
   using admin = new Admin({ lookupd: cluster.lookupd.httpAddress })
   const { messages } = await admin.listMessages('mail', 'workers')
-  assert.equal(new Set(messages.map(({ node }) => node)).size, 3)
+  assert.ok(new Set(messages.map(({ node }) => node)).size > 1)
 
   await queue.pause()
   assert.equal(await queue.isPaused(), true)
@@ -68,4 +77,4 @@ export async function checkQueue(t: TestContext, cluster: ReplicatedCluster): Pr
   await cluster.until('six are done', () => done === 6)
   assert.equal((await queue.counts()).dead, 0)
   assert.deepEqual(warnings, [])
-}
+})

@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { ReplicatedCluster, type ReplicatedNode } from '@tsq/testing/cluster'
+import { SEED } from '@tsq/testing'
 
-import { buildNatsServer } from '../../build.ts'
-import { prepareOrSkip } from '../../skip.ts'
-import { checkQueue } from './queue-behind-balancer.ts'
+import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
+import type { SimulatedNode } from '../cluster/simulation/node.ts'
+import { SimulatedApi } from '../support/simulated-api.ts'
 
 const IDS = Array.from({ length: 12 }, (_, i) => `job-${i}`)
 const TRACKED = { dedupe_by: 'id', track_ids: true, keep_finished: '1h' }
@@ -27,15 +27,55 @@ interface Reply extends Readonly<Record<string, unknown>> {
   readonly topics: readonly { readonly channels: readonly { readonly deferred_count: number }[] }[]
 }
 
-async function send(node: ReplicatedNode, line: string, body?: object): Promise<Reply> {
+interface Node {
+  readonly process: SimulatedNode
+  readonly request: SimulatedApi['request']
+}
+
+interface Cluster {
+  readonly nodes: readonly Node[]
+  until(what: string, holds: () => Promise<boolean>, stepMs?: number): Promise<void>
+}
+
+/** Three nodes with the partitioned topic `parts` and the topic `plain`. */
+async function start(): Promise<Cluster> {
+  const simulated = new SimulatedCluster(SEED)
+  const { timeline } = simulated
+  for (let i = 0; i < 3; i++) simulated.add(undefined, undefined, { adoptAfterMs: 60_000 })
+  await timeline.until(() => simulated.listening.length === 3, 10_000)
+  const nodes = simulated.listening.map((process): Node => {
+    const api = new SimulatedApi(process)
+    return { process, request: (...args) => timeline.wait(api.request(...args)) }
+  })
+  const cluster: Cluster = {
+    nodes,
+    async until(what, holds, stepMs = 500) {
+      for (const endMs = timeline.now + 120_000; !(await holds()); await timeline.pass(stepMs))
+        assert.ok(timeline.now < endMs, what)
+    },
+  }
+  for (const [topic, settings] of Object.entries({
+    parts: { ...TRACKED, partitions: 6 },
+    plain: TRACKED,
+  }))
+    await clientOf(cluster, topic)('PUT /channel/declare?channel=c', { settings })
+  await timeline.pass(30_000)
+  assert.ok(nodes.every(({ process }) => process.coordinator.shards.led.size > 0))
+  return cluster
+}
+
+async function send(node: Node, line: string, body?: object): Promise<Reply> {
   const [method, url] = line.split(' ')
-  const signal = AbortSignal.timeout(60_000)
-  const { status, text } = await node.request(method!, url!, body && JSON.stringify(body), signal)
+  const { status, text } = await node.request(method!, url!, body && JSON.stringify(body))
   return { ...(JSON.parse(text || '{}') as Reply), status }
 }
 
+async function publish(node: Node, query: string): Promise<void> {
+  assert.equal((await node.request('POST', `/pub?${query}`, 'x')).text, 'OK')
+}
+
 /** Sends requests for one topic to the nodes in turn, and expects success. */
-function clientOf({ nodes }: ReplicatedCluster, topic: string) {
+function clientOf({ nodes }: Cluster, topic: string) {
   let turn = 0
   return async (line: string, body?: object): Promise<Reply> => {
     const url = `${line}${line.includes('?') ? '&' : '?'}topic=${topic}&cluster=true`
@@ -51,7 +91,7 @@ function clientOf({ nodes }: ReplicatedCluster, topic: string) {
 
 /** Receives `count` messages from whichever nodes have them, and responds to each. */
 async function consume(
-  cluster: ReplicatedCluster,
+  cluster: Cluster,
   topic: string,
   count: number,
   verb: string,
@@ -70,14 +110,14 @@ async function consume(
   })
 }
 
-async function checkMessages(cluster: ReplicatedCluster, topic: string): Promise<void> {
+async function checkMessages(cluster: Cluster, topic: string): Promise<void> {
   const ask = clientOf(cluster, topic)
   const counts = async (): Promise<string> => {
     const { waiting, deferred, dead } = await ask('GET /channel/counts?channel=c')
     return [waiting, deferred, dead].join()
   }
   for (const [i, id] of IDS.entries())
-    await cluster.nodes[i % 3]!.postOk(`/pub?topic=${topic}&id=${id}&defer=30m`, id)
+    await publish(cluster.nodes[i % 3]!, `topic=${topic}&id=${id}&defer=30m`)
   await cluster.until('all are deferred', async () => (await counts()) === '0,12,0')
   assert.equal((await ask('GET /stats?format=json')).topics[0]!.channels[0]!.deferred_count, 12)
   assert.equal((await ask('GET /peek?channel=c&state=deferred&limit=11')).messages.length, 11)
@@ -85,8 +125,8 @@ async function checkMessages(cluster: ReplicatedCluster, topic: string): Promise
   assert.equal(logs.flatMap(({ messages }) => messages).length, 12)
   assert.equal((await ask('POST /channel/empty?channel=c&dry_run=true')).messages, 12)
 
-  // Its Base64 exceeds the payload limit of NATS.
-  const large = 'x'.repeat(1_000_000)
+  // An answer with it travels in several pieces.
+  const large = 'x'.repeat(200_000)
   await ask('POST /message/replace?publish_id=job-0&defer=30m', { body: large })
   for (const _ of cluster.nodes) {
     const found = await ask('GET /message?publish_id=job-0&max_bytes=1000000')
@@ -127,8 +167,10 @@ async function checkMessages(cluster: ReplicatedCluster, topic: string): Promise
   assert.equal(await counts(), '0,0,0')
 }
 
-async function checkTopicOfOneNode({ nodes }: ReplicatedCluster): Promise<void> {
-  await nodes[0]!.createTopic('rare', 'c')
+test('a node changes a channel that only another node has', async () => {
+  const { nodes } = await start()
+  await send(nodes[0]!, 'POST /topic/create?topic=rare')
+  await send(nodes[0]!, 'POST /channel/create?topic=rare&channel=c')
   assert.equal(
     (await send(nodes[1]!, 'POST /channel/pause?topic=rare&channel=c&cluster=true')).status,
     200,
@@ -138,19 +180,20 @@ async function checkTopicOfOneNode({ nodes }: ReplicatedCluster): Promise<void> 
     true,
   )
   assert.equal((await send(nodes[1]!, 'POST /topic/pause?topic=none&cluster=true')).status, 404)
-}
+})
 
-async function checkSilentNode(cluster: ReplicatedCluster): Promise<void> {
-  const [asked, , silent] = cluster.nodes as [ReplicatedNode, unknown, ReplicatedNode]
+test('a dead node makes answers fail until others serve what it had', async () => {
+  const cluster = await start()
+  const [asked, , dead] = cluster.nodes as [Node, unknown, Node]
   const ids = IDS.map((id) => `later-${id}`)
-  for (const id of ids) await asked.postOk(`/pub?topic=parts&id=${id}&defer=30m`, id)
-  await silent.postOk('/pub?topic=plain&id=stranded&defer=30m', 'x')
-  silent.pause()
+  for (const id of ids) await publish(asked, `topic=parts&id=${id}&defer=30m`)
+  await publish(dead, 'topic=plain&id=stranded&defer=30m')
+  dead.process.kill()
   await cluster.until('the other nodes answer for all partitions', async () => {
-    const [counts, ...found] = await Promise.all([
-      send(asked, 'GET /channel/counts?topic=parts&channel=c&cluster=true'),
-      ...ids.map((id) => send(asked, `GET /message?topic=parts&publish_id=${id}&cluster=true`)),
-    ])
+    const counts = await send(asked, 'GET /channel/counts?topic=parts&channel=c&cluster=true')
+    const found: Reply[] = []
+    for (const id of ids)
+      found.push(await send(asked, `GET /message?topic=parts&publish_id=${id}&cluster=true`))
     for (const { status } of [counts, ...found]) assert.ok(status === 200 || status === 503)
     if (counts.status === 200)
       assert.equal(Number(counts['deferred']) + Number(counts['waiting']), ids.length)
@@ -160,7 +203,7 @@ async function checkSilentNode(cluster: ReplicatedCluster): Promise<void> {
     (await send(asked, 'GET /message?topic=parts&publish_id=no&cluster=true')).status,
     404,
   )
-  // No node adopts its unpartitioned backlog.
+  // No node has adopted its unpartitioned backlog yet.
   for (const line of [
     'GET /message?publish_id=stranded',
     'POST /message/cancel?publish_id=stranded',
@@ -173,29 +216,59 @@ async function checkSilentNode(cluster: ReplicatedCluster): Promise<void> {
   ]) {
     const { message, detail } = await send(asked, `${line}&topic=plain&cluster=true`)
     assert.equal(message, 'INCOMPLETE', line)
-    assert.match(String(detail), /the messages of 127\S+ were not reached/)
+    assert.match(String(detail), /the messages of \S+ were not reached/)
   }
-}
-
-test('any node answers for the cluster', async (t) => {
-  const natsServer = await prepareOrSkip(t, buildNatsServer)
-  if (natsServer === undefined) return
-  await using cluster = await ReplicatedCluster.start({ natsServer, flags: ['--adopt-after=0'] })
-  await cluster.createPartitioned('parts', { ...TRACKED, partitions: 6 }, ['c'])
-  await cluster.createTopic('plain', ['c'])
-  assert.equal((await cluster.configure('plain', TRACKED)).status, 200)
-  await cluster.until('each node leads two partitions, and reaches all', async () => {
-    const leaders = await cluster.leaders('parts')
-    const replies = await Promise.all(
-      cluster.nodes.map((node) => send(node, 'GET /stats?format=json&cluster=true')),
+  await cluster.until('its backlog is adopted', async () => {
+    const { status } = await send(
+      asked,
+      'POST /message/cancel?topic=plain&publish_id=stranded&cluster=true',
     )
-    return cluster.nodes.every(
-      (node, i) => replies[i]!.status === 200 && leaders.filter((one) => one === node).length === 2,
-    )
+    assert.notEqual(status, 404)
+    return status === 200
   })
-  await t.test('in a partitioned topic', () => checkMessages(cluster, 'parts'))
-  await t.test('in an unpartitioned topic', () => checkMessages(cluster, 'plain'))
-  await t.test('in a topic that it lacks', () => checkTopicOfOneNode(cluster))
-  await t.test('for a Queue behind a load balancer', (step) => checkQueue(step, cluster))
-  await t.test('or says that it cannot, while a node is silent', () => checkSilentNode(cluster))
+})
+
+for (const topic of ['parts', 'plain'])
+  test(`every node reaches all messages of topic ${topic}`, async () =>
+    checkMessages(await start(), topic))
+
+test('a count is right or fails while a node hands its partitions over', async () => {
+  const cluster = await start()
+  const [asked, leaving] = cluster.nodes as [Node, Node]
+  for (const id of IDS) await publish(asked, `topic=parts&id=${id}`)
+  let hasStopped = false
+  void leaving.process.stop().then(() => (hasStopped = true))
+  const statuses = new Set<number>()
+  const isCounted = async (): Promise<boolean> => {
+    const { status, waiting } = await send(
+      asked,
+      'GET /channel/counts?topic=parts&channel=c&cluster=true',
+    )
+    statuses.add(status)
+    if (status === 200) assert.equal(waiting, IDS.length)
+    return hasStopped && status === 200
+  }
+  await cluster.until('the others have its partitions', isCounted, 1)
+  assert.ok([...statuses].every((status) => status === 200 || status === 503))
+})
+
+test('nothing is changed while a node is too old, except by an Admin that asks each node', async (t) => {
+  const { nodes } = await start()
+  const [asked, other] = nodes as [Node, Node]
+  for (const node of nodes) await publish(node, 'topic=plain&id=a')
+  t.mock.method(asked.process.coordinator.peers, 'lacking', () => ['old:4151'])
+  const query = 'topic=plain&channel=c&cluster=true'
+  assert.equal((await send(asked, `POST /channel/empty?${query}`))['message'], 'UPGRADE_PENDING')
+  await send(asked, `POST /channel/empty?${query}&request_id=${crypto.randomUUID()}-empty`)
+  assert.equal((await send(other, `GET /channel/counts?${query}`))['waiting'], 2)
+})
+
+test('a default does not partition a topic that has messages on another node', async () => {
+  const { nodes } = await start()
+  await publish(nodes[0]!, 'topic=used')
+  for (const [topic, isPartitioned] of Object.entries({ used: false, unused: true })) {
+    const line = `PUT /channel/declare?topic=${topic}&channel=c&cluster=true`
+    assert.equal((await send(nodes[1]!, line, { defaults: { partitions: 2 } })).status, 200)
+    assert.equal(nodes[1]!.process.broker.find(topic)!.settings.isPartitioned, isPartitioned)
+  }
 })
