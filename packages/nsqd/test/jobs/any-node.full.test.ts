@@ -267,8 +267,8 @@ test('a default does not partition a topic that has messages on another node', a
   const { nodes } = await start()
   await publish(nodes[0]!, 'topic=used')
   for (const [topic, isPartitioned] of Object.entries({ used: false, unused: true })) {
-    const line = `PUT /channel/declare?topic=${topic}&channel=c&cluster=true`
-    assert.equal((await send(nodes[1]!, line, { defaults: { partitions: 2 } })).status, 200)
+    const line = `PUT /channel/declare?topic=${topic}&channel=c&queue=true&cluster=true`
+    assert.equal((await send(nodes[1]!, line, {})).status, 200)
     assert.equal(nodes[1]!.process.broker.find(topic)!.settings.isPartitioned, isPartitioned)
   }
 })

@@ -5,10 +5,11 @@ import { hasUnpartitionedBacklog } from '@tsq/admin/merging'
 import type { ResponseBody } from '@tsq/admin/responses'
 import type { StatsSnapshot } from '@tsq/admin/stats'
 import { HttpError, HttpRequest, type Route } from '@tsq/daemon'
-import { type ChannelName, isEphemeralName, isObject } from '@tsq/protocol'
+import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import { settingsIn } from '../admin/settings-routes.ts'
 import type { HttpHost } from '../host.ts'
+import { declarationIn } from '../jobs/declare-route.ts'
 import { readersOf } from '../spec/parameter.ts'
 import { dryRun } from '../spec/parameters.ts'
 import { incomplete, Inquiry, localMarks, type Marks, total } from './inquiry.ts'
@@ -133,8 +134,7 @@ export async function move(inquiry: Inquiry, host: HttpHost, route: Route): Resp
 /** Leaves out the default for `partitions` if a node has messages, which would lose their order and their ids. */
 export async function declare(inquiry: Inquiry, host: HttpHost, route: Route): Response {
   const { request, members } = inquiry
-  const fields = settingsIn(request.body)
-  const { partitions, ...defaults } = isObject(fields['defaults']) ? fields['defaults'] : {}
+  const { partitions, ...defaults } = declarationIn(request).defaults ?? {}
   // A default never partitions a topic that is declared already.
   const isDecided =
     isPartitioned(inquiry, host) ||
@@ -149,6 +149,6 @@ export async function declare(inquiry: Inquiry, host: HttpHost, route: Route): R
   // A node that is down must not keep an application from starting.
   const { bodies } = await inquiry.askAll<StatsSnapshot>({ route: 'GET /stats', params })
   if (!hasUnpartitionedBacklog(bodies)) return here(inquiry, host, route)
-  const body = Buffer.from(JSON.stringify({ ...fields, defaults }))
+  const body = Buffer.from(JSON.stringify({ ...settingsIn(request.body), defaults }))
   return here(new Inquiry(new HttpRequest(request.raw, request.params, body), members), host, route)
 }
