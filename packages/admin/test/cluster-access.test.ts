@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { ClusterAccess } from '../src/api/cluster/cluster-access.ts'
+import { discover } from '../src/api/discover.ts'
+import type { Transport } from '../src/api/transport.ts'
+import { SourceError } from '../src/http/upstream-error.ts'
+import type { Json } from '../src/shapes.ts'
+import type { Getter } from '../src/survey.ts'
+
+const NODES = ['a:1', 'b:1']
+const refused = (code: string): SourceError => new SourceError(code, 'a:1', 503, undefined, code)
+const TIMEOUT = new SourceError('timeout', 'a:1', 0)
+
+/**
+ * Returns a function that runs an operation with these requests, and tells where they went.
+ *
+ * @param responses to the requests with `cluster=true`, in order. Later ones succeed.
+ */
+function setUp(nsqds: string[], responses: (Json | Error)[] = [], features = ['cluster']) {
+  const info = { broadcast_address: 'a', http_port: 1, peers: ['b:1'], features }
+  const stats = { topics: [{ topic_name: 't' }], replication: {} }
+  const api: Getter = {
+    get: async (_node, path, _params, read) => read(path === '/info' ? info : stats),
+  }
+  const servers = { lookupds: [], nsqds }
+  const sent: string[] = []
+  const transport: Transport = {
+    lookupds: [],
+    discover: (topic) => discover(api, servers, topic),
+    async request(node, { params }) {
+      sent.push(params['cluster'] ? `${node} for all` : node)
+      const response = params['cluster'] ? (responses.shift() ?? { scope: 'cluster' }) : {}
+      if (response instanceof Error) throw response
+      return response
+    },
+    close() {},
+  }
+  const access = new ClusterAccess(api, transport, servers)
+  return async (...methods: ('GET' | 'POST')[]): Promise<string[]> => {
+    sent.length = 0
+    await access.run({ topic: 't', isPerNode: false }, async (chosen) => {
+      for (const node of (await chosen.discover('t')).addresses)
+        for (const method of methods) await chosen.request(node, { method, path: '/x', params: {} })
+    })
+    return sent
+  }
+}
+
+test('one node answers, unless it is too old or another is not in its cluster', async () => {
+  assert.deepEqual(await setUp(NODES)('GET'), ['a:1 for all'])
+  assert.deepEqual(await setUp(NODES, [], [])('GET'), NODES)
+  assert.deepEqual(await setUp([...NODES, 'c:1'])('GET'), [...NODES, 'c:1'])
+})
+
+test('if a load balancer cannot answer, the nodes are asked at their own addresses', async () => {
+  const refusals = ['INCOMPLETE', 'UPGRADE_PENDING', 'UNSUPPORTED_ARG'].map(refused)
+  for (const response of [...refusals, {}, { scope: 'node' }])
+    assert.deepEqual(await setUp(['lb:1'], [response])('GET'), ['lb:1 for all', ...NODES])
+})
+
+test('a change that may have been made is not sent again, and the next goes to another node', async () => {
+  for (const responses of [[TIMEOUT], [refused('NOT_REPLICATED')], [{}, refused('INCOMPLETE')]]) {
+    const run = setUp(NODES, responses)
+    await assert.rejects(run('POST', 'POST'), SourceError)
+    assert.deepEqual(await run('POST'), ['b:1 for all'])
+  }
+  assert.deepEqual(await setUp(NODES, [TIMEOUT])('GET'), ['a:1 for all', ...NODES])
+})
