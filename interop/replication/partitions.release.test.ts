@@ -243,7 +243,7 @@ test('the catalog and partitioned topics', async (t) => {
     const other = [...nodes.values()].find(
       (one) => one.httpAddress !== first!.partitions![0]!.leader,
     )!
-    using admin = new Admin({ nsqd: [other.httpAddress], wholeCluster: true })
+    using admin = new Admin({ nsqd: [other.httpAddress] })
     const results = [
       await admin.emptyChannel('invoices', 'audit', { dryRun: true }),
       await admin.seek('invoices', 'audit', 'end', { dryRun: true }),
@@ -252,6 +252,8 @@ test('the catalog and partitioned topics', async (t) => {
     const unseen = /[1-3] of 3 partitions were not searched/
     assert.match((await admin.listDeadLetters('invoices', 'audit')).warnings.join(), unseen)
     await assert.rejects(admin.cancel('invoices', '00000000000000ff'), unseen)
+    using whole = new Admin({ nsqd: [other.httpAddress], wholeCluster: true })
+    assert.deepEqual((await whole.listDeadLetters('invoices', 'audit')).warnings, [])
   })
 
   await t.test('dropping a dead letter by its id drops no other', async () => {

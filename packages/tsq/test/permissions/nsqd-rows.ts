@@ -116,6 +116,7 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
   ],
 
   'GET /channel/keys': [row(CONSUMERS, MINE, { reveals: ['key'] })],
+  'GET /channel/counts': [row(CONSUMERS, MINE)],
   'POST /channel/create': [again(CONSUMERS, NEW)],
   'PUT /channel/declare': [
     again(DECLARERS, MINE, { body: '{}' }),

@@ -11,6 +11,7 @@ import type { HttpHost } from '../host.ts'
 const READ_MS = 8_000
 /** A change also waits for its node's disk and for NATS. */
 const CHANGE_MS = 30_000
+const NO_NATS = 'this nsqd has not reached NATS yet'
 
 export interface Answer {
   readonly status: number
@@ -56,8 +57,7 @@ export function joinMembers(
 
   function others(): Member[] {
     const coordinator = replication!.coordinator
-    if (coordinator === undefined)
-      throw new HttpError(503, 'INCOMPLETE', {}, 'this nsqd has not reached NATS yet')
+    if (coordinator === undefined) throw new HttpError(503, 'INCOMPLETE', {}, NO_NATS)
     const old = coordinator.peers.lacking('routes').join(', ')
     if (old !== '')
       throw new HttpError(503, 'UPGRADE_PENDING', {}, `too old for cluster=true: ${old}`)
@@ -92,7 +92,7 @@ export function joinMembers(
       self,
       isReplicated,
       all: () => [self, ...others()].toSorted((a, b) => (a.node < b.node ? -1 : 1)),
-      outsiders: () => Promise.resolve([]),
+      outsiders: () => Promise.resolve(replication.coordinator === undefined ? [NO_NATS] : []),
     }
   }
 }

@@ -46,7 +46,7 @@ export async function find(inquiry: Inquiry): Promise<HttpReply> {
 
 export async function cancel(inquiry: Inquiry): Promise<ResponseBody<'Cancelled'>> {
   const answers = await inquiry.askAll<ResponseBody<'Cancelled'>>()
-  const holder = answers.found.find(({ body }) => body.cancelled.length > 0)
+  const holder = answers.found.find(({ body }) => wasWaiting(body))
   const { found, bodies, marks } = answers.require(holder !== undefined)
   return {
     cancelled: bodies.flatMap(({ cancelled }) => cancelled),
@@ -54,6 +54,11 @@ export async function cancel(inquiry: Inquiry): Promise<ResponseBody<'Cancelled'
     node: (holder ?? found[0]!).node,
     ...marks,
   }
+}
+
+/** A message that no channel has yet, as in a paused topic, is in neither list. */
+function wasWaiting({ cancelled, late }: ResponseBody<'Cancelled'>): boolean {
+  return cancelled.length > 0 || late.length === 0
 }
 
 export async function promote(inquiry: Inquiry): Promise<ResponseBody<'Promoted'>> {
@@ -93,7 +98,7 @@ export async function replace(inquiry: Inquiry, host: HttpHost): Promise<Respons
     route: 'POST /message/cancel',
     params,
   })
-  const pending = known.found.find(({ body }) => body.cancelled.length > 0)
+  const pending = known.found.find(({ body }) => wasWaiting(body))
   // A node that does not answer is not a reason to add the message to another.
   if (pending === undefined && !known.isComplete) throw known.incomplete()
   const member = (pending ?? known.found[0])?.member ?? (await homeFor(inquiry, key))

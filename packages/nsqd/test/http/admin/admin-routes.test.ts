@@ -221,6 +221,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'keep_finished',
       'receive',
       'unregister',
+      'cluster',
     ],
   })
 })
