@@ -14,7 +14,8 @@ export type Duration = number | string
 
 /**
  * Where a queue's servers are. An address is the HTTP address of an nsqlookupd, of an nsqd that
- * gossips, or of a single nsqd. List several to survive the loss of one.
+ * gossips, or of a single nsqd. List several to survive the loss of one. A replicated cluster can
+ * also be reached through one load balancer.
  */
 export type QueueConnection =
   | string
@@ -25,7 +26,7 @@ export type QueueConnection =
       readonly authSecret?: string | undefined
       /** As for `tls.connect`: `ca`, `cert`, `key` and so on. An `https://` address implies TLS. */
       readonly tls?: TlsOptions | undefined
-      /** The TCP address of a single nsqd. Set it if nsqd's port is mapped, as in a container. */
+      /** The TCP address of a load balancer, or of a single nsqd whose port is mapped, as in a container. */
       readonly tcpAddress?: string | undefined
     }
   | {
