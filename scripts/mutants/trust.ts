@@ -77,6 +77,8 @@ export const TRUST_MUTANTS: readonly Mutant[] = [
   ),
   pace('misses lost packets', 'partitions/peers/pace', 'tookMs + RESENT_PING_MS', 'Infinity'),
   pace('takes silence for recovery', 'partitions/peers/pace', 'cannotTell ?', 'false ?'),
+  leaders('asks a NATS leader that has just woken up', LEADERS, 'if (endsStall)', 'if (false)'),
+  leaders('blames a NATS leader for its follower', LEADERS, '< nowMs - startMs', '< 0'),
   leaders('hands over to any NATS server', LEADERS, 'failures(name) === fewest', 'true'),
   leaders('hands all streams to one server', LEADERS, 'state.turn++ % best.length', '0'),
   flapping(

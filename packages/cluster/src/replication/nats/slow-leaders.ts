@@ -10,6 +10,7 @@ import {
   OTHERS_WORK_MS,
   SLOW_WRITE_MS,
   SLOW_WRITES,
+  WRITE_RESPONSE_MS,
   WRITING_MS,
 } from '../../detection/times.ts'
 
@@ -60,16 +61,28 @@ export class SlowLeaders {
     if (tookMs < SLOW_WRITE_MS) state.slowWrites = 0
     const isSlow = tookMs >= SLOW_WRITE_MS && bytes <= SMALL_BYTES
     const isOvertaken = this.#quickMs >= startMs
-    if (isSlow && state.leader !== undefined && (isOvertaken || this.#leadsAll(state, nowMs))) {
+    const isLeaderSlow =
+      isSlow &&
+      (isOvertaken || this.#leadsAll(state, nowMs)) &&
+      !this.#hasFollowerFailed(state, startMs, nowMs)
+    if (isLeaderSlow && state.leader !== undefined) {
       this.trust.failed(state.leader, nowMs, { sinceMs: startMs, wasAnswered: true })
       if (state.beganOnProbation) this.#stillSlow.add(state.leader)
     }
-    const { isSilent } = state
+    const endsStall = tookMs >= WRITE_RESPONSE_MS && state.tookMs < SLOW_WRITE_MS
+    state.tookMs = tookMs
     state.isSilent = false
-    // After an election, the successor acknowledges quickly.
-    if (isSilent && isSlow) return true
     if (isSlow && isOvertaken && ++state.slowWrites % SLOW_WRITES === 0) return true
+    // A leader that has just woken up may not have heard from its followers yet. See `unanswered`.
+    if (endsStall) return false
     return this.#shouldVacate(state, nowMs)
+  }
+
+  /** A failing follower may have been the write's way to the leader, or have caused an election. */
+  #hasFollowerFailed({ followers }: WrittenStream, startMs: number, nowMs: number): boolean {
+    return followers.some(
+      (name) => (this.trust.probationOf(name, nowMs)?.healthyMs ?? Infinity) < nowMs - startMs,
+    )
   }
 
   /** Whether the stream's leader keeps failing. An earlier request gets the time of an election to take effect. */
@@ -99,7 +112,7 @@ export class SlowLeaders {
    * If the streams of several servers stall, their leaders are not at fault, and might hand over to a worse one.
    *
    * A leader that has not heard from its followers for 3 s steps down without a successor, which turns
-   * a short stall into an election. So it has one more attempt's time to acknowledge, and is asked then.
+   * a short stall into an election. So it gets a second attempt.
    */
   unanswered(stream: string, nowMs: number): boolean {
     const state = this.#stateOf(stream)
@@ -156,6 +169,8 @@ class WrittenStream {
   writtenMs = -Infinity
   /** Whether its leader was on probation when the last attempt began. */
   beganOnProbation = false
+  /** How long the last acknowledged write took. */
+  tookMs = 0
   /** The slow writes that were overtaken since its last quick one. */
   slowWrites = 0
   /** Whether its leader has left an attempt unanswered since the last acknowledgement. */

@@ -47,7 +47,8 @@ test('a leader whose disk stalls again hands over to the follower that has faile
   leaders.trust.failed('b', 0)
   const write = (startMs: number, tookMs: number): boolean =>
     leaders.acknowledged('stream', 100, startMs, startMs + tookMs)
-  assert.deepEqual([write(0, 3_000), write(4_000, 5), write(8_000, 3_000)], [false, false, true])
+  assert.deepEqual([write(0, 3_000), write(4_000, 5), write(8_000, 3_000)], [false, false, false])
+  assert.ok(write(11_000, 5), 'it is asked once it has heard from its followers again')
   const successors: unknown[] = []
   leaders.replace('stream', 11_000, async (successor) => successors.push(successor))
   assert.deepEqual(successors, ['c'])
@@ -75,10 +76,10 @@ function ledByA(...streams: string[]): SlowLeaders {
   return leaders
 }
 
-test('a silent leader hands over at its late acknowledgement, or after a second attempt', () => {
+test('a silent leader hands over only after a second attempt', () => {
   const leaders = ledByA('stalled', 'hung', 'elected')
   for (const stream of ['stalled', 'hung', 'elected']) assert.ok(!leaders.unanswered(stream, 3_000))
-  assert.ok(leaders.acknowledged('stalled', 100, 0, 3_200))
+  assert.ok(!leaders.acknowledged('stalled', 100, 0, 3_200))
   assert.ok(!leaders.acknowledged('elected', 100, 4_000, 4_005))
   assert.ok(leaders.unanswered('hung', 5_000))
   assert.ok(!leaders.unanswered('elected', 5_000))
@@ -97,4 +98,13 @@ test('a leader that is still slow on probation hands all streams over, if its fo
     // One slow write after the probation moves nothing.
     assert.equal(write('one', 2_000_000, 1_200), false)
   }
+})
+
+test('a leader is not blamed for a write during which a follower failed', () => {
+  const leaders = ledByA('stream')
+  leaders.trust.failed('b', 1_500)
+  leaders.acknowledged('stream', 100, 0, 2_000)
+  assert.equal(leaders.trust.probationOf('a', 2_000), undefined)
+  leaders.acknowledged('stream', 100, 2_000, 4_000)
+  assert.equal(leaders.trust.probationOf('a', 4_000)?.failures, 1)
 })
