@@ -331,6 +331,31 @@ export const OPERATING: readonly Scenario[] = [
     tsq: { waiting: 0, delayed: 0, running: 0, dead: 1 },
   },
   {
+    row: '`obliterate`',
+    says: 'finished ones until `keepFinished` ends',
+    options: { keepFinished: '1h' },
+    async play(side) {
+      await side.add('a')
+      await side.work()
+      await side.settle()
+      await side.call({
+        bullmq: async ({ queue, workers }) => {
+          await workers[0]!.close()
+          await queue.obliterate()
+        },
+        tsq: async ({ admin, workers }) => {
+          await workers[0]!.close()
+          await admin.deleteTopic('jobs')
+        },
+      })
+      const atOnce = await statesOf(side, ['a'])
+      await side.pass(2 * HOUR_MS)
+      return [...atOnce, ...(await statesOf(side, ['a']))]
+    },
+    bullmq: ['none', 'none'],
+    tsq: ['finished', 'none'],
+  },
+  {
     row: '`defaultJobOptions`',
     says: 'apply to all its jobs',
     options: { retry: 0 },
