@@ -15,17 +15,21 @@ const DATA = { text: 'x'.repeat(90) }
 // A restart then reads no ids for deduplication, so only the records know the jobs.
 const OPTIONS = { keepFinished: '7d', settings: { dedupe_for: '1s' } }
 
-async function fill(dataPath: string, count: number): Promise<void> {
+/** Returns the ids. The queue generates them, since it then adds a bulk with a single publish. */
+async function fill(dataPath: string, count: number): Promise<string[]> {
   await using connection = await openBroker({ dataPath })
   await using queue = new Queue(QUEUE, { connection, ...OPTIONS })
+  const ids: string[] = []
   for (let from = 0; from < count; from += BULK) {
     const length = Math.min(BULK, count - from)
-    await queue.addBulk(Array.from({ length }, (_, i) => ({ data: DATA, id: `job-${from + i}` })))
+    const added = await queue.addBulk(Array.from({ length }, () => ({ data: DATA })))
+    for (const { id } of added) ids.push(id)
   }
   let left = count
   await new Promise<void>((resolve) => {
     queue.work(() => void (--left === 0 && resolve()), { concurrency: CONCURRENCY })
   })
+  return ids
 }
 
 function usedBytes(): number {
@@ -37,14 +41,14 @@ function usedBytes(): number {
 
 async function measure(count: number): Promise<string> {
   using folder = new TempFolder('records')
-  await fill(folder.path, count)
+  const ids = await fill(folder.path, count)
   await using connection = await openBroker({ dataPath: folder.path })
   await using queue = new Queue(QUEUE, { connection, ...OPTIONS })
   assert.equal((await queue.counts()).finished, count)
   const random = new Random(1)
   const lookUp = async (): Promise<number> => {
     const startMs = performance.now()
-    const job = await queue.find(`job-${random.between(0, count - 1)}`)
+    const job = await queue.find(random.pick(ids))
     assert.equal(job?.outcome, 'completed')
     return performance.now() - startMs
   }
