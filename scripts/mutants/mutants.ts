@@ -249,7 +249,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'feeds/dist/src/queue/probes.js',
     text: 'entry.expiresMs = this.#nowMs() + EXPIRY_MS',
     replacement: 'this.#entries.delete(at)',
-    caughtBy: 'companions/feeds/test/model/model.full.test.ts',
+    caughtBy: 'companions/feeds/test/model/requests.test.ts',
   },
   {
     name: 'feeds: ranks by stale field values',

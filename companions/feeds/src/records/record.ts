@@ -115,6 +115,9 @@ export function afterPut(old: StoredRecord | undefined, put: Put, at: string): S
   }
   const next = put.keeps ? continued(old, put, put.keeps, at) : byGeneration(old, put, at)
   if (put.keeps !== undefined && at > kept) return withKept(next, at, put.value)
+  // An import is older than the tombstone that it replaces, whose deletion may be delivered again.
+  const { follows = '' } = put
+  if (next !== old && follows > at) return { ...next, kept: stampAfter(follows) }
   return next === old || kept === '' ? next : withKept(next, kept, fallback)
 }
 

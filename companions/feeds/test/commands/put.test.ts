@@ -157,3 +157,13 @@ test('get_or_create writes its value only after a deletion, in any order of deli
     )
   }
 })
+
+test('an import outlasts a redelivery of the deletion that had found no record', () => {
+  const deleted = new Stamps().next()
+  const user = { kind: 'user', name: 'ann' } as const
+  const deletion = { ...user, created: deleted }
+  for (const old of [undefined, afterPut(undefined, deletion, deleted)]) {
+    const imported = afterPut(old, { ...user, value: {}, follows: deleted }, activityId(1, 'ann'))
+    assert.deepEqual(afterPut(imported, deletion, deleted).value, {})
+  }
+})

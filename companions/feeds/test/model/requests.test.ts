@@ -47,3 +47,14 @@ for (const writes of SCENARIOS) {
     assert.ok(statuses[2]! < 300, statuses.join())
   })
 }
+
+test('a write is not refused for the lack of one that is requeued', async () => {
+  for (const writes of [
+    ['createUser', 'deleteUser'],
+    ['add', 'change'],
+    ['add', 'retarget tag:a'],
+  ]) {
+    assert.deepEqual(await run(writes, ['failing', 'recovering']), [503, 503])
+    assert.ok((await run(writes, ['failing', 'working']))[1]! < 300)
+  }
+})
