@@ -116,7 +116,7 @@ function stateParam({ query }: HttpRequest): MessageState {
 }
 
 function peekedOn(node: string, state: MessageState, message: MessageBody): PeekedMessage {
-  const { due, client, headers, ...rest } = message
+  const { node: _, due, client, headers, ...rest } = message
   return {
     node,
     ...rest,
