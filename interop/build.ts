@@ -9,7 +9,7 @@ import { createRequire } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { cacheFolder, interopFolder } from './folders.ts'
+import { cacheFolder, interopFolder, repositoryFolder } from './folders.ts'
 
 const run = promisify(execFile)
 const BUILD_TIMEOUT_MS = 10 * 60_000
@@ -64,6 +64,12 @@ export function buildGoExchange(): Promise<string> {
 /** Builds the go-nsq worker and returns its path. */
 export function buildGoWorker(): Promise<string> {
   return buildGo('worker', './worker')
+}
+
+/** Builds the program that runs scenarios with the Go library, and returns its path. */
+export async function buildGoDriver(): Promise<string> {
+  const library = await hashFiles(join(repositoryFolder, 'clients', 'go'))
+  return buildGo(`driver-${library}`, '.', 'libraries/drivers')
 }
 
 /** Builds a program of one file, with the pinned go-nsq, and returns its path beside that file. */
@@ -126,9 +132,9 @@ export function buildPythonForFeeds(): Promise<string> {
   return buildPythonWith(join(interopFolder, 'feeds', 'requirements.txt'))
 }
 
-/** Creates an environment for the example of an HTTP worker, and returns its interpreter's path. */
-export function buildPythonWithHttpx(): Promise<string> {
-  return buildPythonWith(join(interopFolder, 'python', 'requirements-httpx.txt'))
+/** Creates an environment with the Python library's dependencies, and returns its interpreter's path. */
+export function buildPythonForLibrary(): Promise<string> {
+  return buildPythonWith(join(interopFolder, 'python', 'requirements-library.txt'))
 }
 
 /** Installs a linter for Dockerfiles and gives its path. */
@@ -283,8 +289,10 @@ function isReferenceName(name: string): name is ReferenceName {
 
 function buildProgram(name: string): Promise<string> {
   if (name === 'nats-server') return buildNatsServer()
+  if (name === 'python-dev')
+    return buildPythonWith(join(repositoryFolder, 'clients/python/requirements-dev.txt'))
   if (isReferenceName(name)) return buildReference(name)
-  const known = ['nats-server', ...Object.keys(referencePackages)].join(', ')
+  const known = ['nats-server', 'python-dev', ...Object.keys(referencePackages)].join(', ')
   throw new Error(`no such program: ${name}; there are ${known}`)
 }
 
@@ -293,6 +301,7 @@ async function buildGoPeers(): Promise<void> {
   console.log(await buildGoScenario())
   console.log(await buildGoExchange())
   console.log(await buildGoWorker())
+  console.log(await buildGoDriver())
   console.log(await buildNatsServer())
   console.log(await buildGoMember('0.6.0'))
   console.log(await buildGoMember('0.1.5'))
@@ -301,7 +310,7 @@ async function buildGoPeers(): Promise<void> {
 async function installOtherPeers(): Promise<void> {
   console.log(await buildPython())
   console.log(await buildPythonForFeeds())
-  console.log(await buildPythonWithHttpx())
+  console.log(await buildPythonForLibrary())
   console.log(await installBullMq())
   await installNsqjs()
 }

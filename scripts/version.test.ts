@@ -46,3 +46,8 @@ test('the root, which a git URL installs, has the commands and dependency versio
     assert.equal(version, used[name], name)
   }
 })
+
+test('the Python library has the version of the packages', () => {
+  const project = readFileSync(path.join(root, 'clients/python/pyproject.toml'), 'utf8')
+  assert.equal(/^version = "(.*)"$/m.exec(project)?.[1], VERSION)
+})

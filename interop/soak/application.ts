@@ -1,5 +1,5 @@
 // An application that adds jobs to two queues in PostgreSQL transactions. Two processes with a
-// `Queue` run those of `jobs`, and the Go worker of examples/http-workers runs those of `mail`.
+// `Queue` run those of `jobs`, and a worker on the Go library runs those of `mail`.
 
 import { once } from 'node:events'
 import { appendFileSync } from 'node:fs'
@@ -127,7 +127,7 @@ export class Application {
       if (event === 'begin') run = this.#begin(id, HTTP_WORKER, 1)[1]
       else if (event === 'end') end(run!, 'done')
       else logTo(HTTP_WORKER, words.join(' '))
-      if (words.join(' ').includes('lease lost')) end(run!, 'lost')
+      if (event === 'lost') end(run!, 'lost')
     })
   }
 

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { longRunSeed, parseNumber, TempFolder } from '@tsq/testing'
+import { longRunSeed, parseNumber } from '@tsq/testing'
 import { postgresMissing } from '@tsq/testing/postgres'
 
-import { buildWorker } from '../http-workers/workers.ts'
+import { buildDriver } from '../libraries/driver.ts'
 import { preparePrograms } from '../partitions/clients/programs.ts'
 import { assertSandboxWorks, playIn } from '../partitions/limping/sandbox.ts'
 import { PORTS } from '../partitions/limping/site/site.ts'
@@ -55,8 +55,13 @@ const missing = postgresMissing()
 if (missing !== false) fail(missing)
 assertSandboxWorks()
 
-using built = new TempFolder('soak-worker')
-const httpWorker = await buildWorker('go', built, `127.0.0.1:${PORTS.http}`, 'for tests')
+const mail = {
+  urls: [`http://127.0.0.1:${PORTS.http}`],
+  topic: 'mail',
+  concurrency: 1,
+  leaseMs: 10_000,
+}
+const httpWorker = [...(await buildDriver('go')), JSON.stringify(mail)]
 const seed = longRunSeed()
 const plan: Plan = { seed, minutes, steps, older, programs: await preparePrograms(), httpWorker }
 const folder = mkdtempSync(join(tmpdir(), 'tsq-soak-'))

@@ -11,46 +11,16 @@ export const NGINX_MISSING =
   !existsSync(STREAM_MODULE) &&
   'needs nginx with its stream module: apt-get install nginx libnginx-mod-stream'
 
-type LoadBalancer = AsyncDisposable & { address: string }
-
-const upstreamOf = (servers: readonly string[]): string =>
-  `upstream nsqd { ${servers.map((server) => `server ${server};`).join(' ')} }`
-
 /** nginx as a TCP load balancer. */
-export function startLoadBalancer(
+export async function startLoadBalancer(
   folder: TempFolder,
   servers: readonly string[],
-): Promise<LoadBalancer> {
-  return startNginx(
-    folder,
-    (address) => `load_module ${STREAM_MODULE}; error_log stderr; events {}
-    stream { ${upstreamOf(servers)} server { listen ${address}; proxy_pass nsqd; } }`,
-  )
-}
-
-/** nginx as an HTTP load balancer with its defaults, which include round robin. */
-export function startHttpLoadBalancer(
-  folder: TempFolder,
-  servers: readonly string[],
-): Promise<LoadBalancer> {
-  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
-  return startNginx(
-    folder,
-    (address) => `error_log stderr crit; events {}
-    http {
-      access_log off; ${temporary.map((name) => `${name}_temp_path ${name};`).join(' ')}
-      ${upstreamOf(servers)}
-      server { listen ${address}; location / { proxy_pass http://nsqd; } }
-    }`,
-  )
-}
-
-async function startNginx(
-  folder: TempFolder,
-  configOf: (address: string) => string,
-): Promise<LoadBalancer> {
+): Promise<AsyncDisposable & { address: string }> {
   const address = `127.0.0.1:${await findFreePort()}`
-  const config = `${configOf(address)}\ndaemon off; master_process off; pid nginx.pid;`
+  const upstream = `upstream nsqd { ${servers.map((server) => `server ${server};`).join(' ')} }`
+  const config = `load_module ${STREAM_MODULE}; error_log stderr; events {}
+    stream { ${upstream} server { listen ${address}; proxy_pass nsqd; } }
+    daemon off; master_process off; pid nginx.pid;`
   writeFileSync(folder.at('nginx.conf'), config)
   const args = ['-p', folder.path + path.sep, '-c', 'nginx.conf', '-e', 'stderr']
   const nginx = spawn('nginx', args, { stdio: ['ignore', 'ignore', 'inherit'] })

@@ -1,0 +1,231 @@
+// Package tsq runs background jobs, and publishes and consumes messages, over tsq's HTTP API.
+//
+// A [Client] holds the connections, and works with any topic. A [Queue] adds, finds, cancels and
+// runs jobs, which it shares with the queues of that name in Node and Python. Both are safe for
+// concurrent use.
+package tsq
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode"
+)
+
+const (
+	defaultURL   = "http://127.0.0.1:4151"
+	defaultLease = 15 * time.Second
+	maxCalls     = 64 // how many calls of one client send requests at the same time
+)
+
+// Config says how to reach nsqd. The zero value reaches the one that "tsq up" starts.
+type Config struct {
+	// URLs are the HTTP addresses of nsqd nodes or load balancers; http://127.0.0.1:4151 by default.
+	URLs []string
+	// Secret is the login, as "name:password", or the secret for an auth server.
+	Secret string
+	// CAFile is the path of a CA certificate to trust instead of the system's.
+	CAFile string
+	// TLS has further options for https URLs, such as a client certificate.
+	TLS *tls.Config
+	// Lease is how long a message stays with a worker that has died or is cut off; 15 s by default.
+	// It does not limit a handler's time. All timeouts are derived from it.
+	Lease time.Duration
+	// Timeout is how long a call is repeated while nsqd is unavailable; two leases by default.
+	Timeout time.Duration
+	// Logger gets failed requests and handlers, and lost leases; [slog.Default] by default.
+	Logger *slog.Logger
+}
+
+// Client publishes to and consumes any topic.
+type Client struct {
+	nodes []*node
+	turn  atomic.Uint32 // chooses a node while none is healthy
+	calls chan struct{}
+	log   *slog.Logger
+
+	lease          time.Duration
+	callTimeout    time.Duration
+	requestTimeout time.Duration
+	interval       time.Duration // between renewals; also the longest wait and pause
+}
+
+// NewClient checks the configuration. The client connects at its first call.
+func NewClient(config Config) (*Client, error) {
+	lease := cmp.Or(config.Lease, defaultLease)
+	if lease < time.Second {
+		return nil, fmt.Errorf("tsq: Lease must be at least 1s, but is %v", lease)
+	}
+	if config.Timeout < 0 {
+		return nil, fmt.Errorf("tsq: Timeout is negative: %v", config.Timeout)
+	}
+	secret := strings.TrimRight(config.Secret, "\r\n") // as it is read from a file
+	if strings.ContainsFunc(secret, unicode.IsControl) {
+		return nil, errors.New("tsq: Secret must be one line of text")
+	}
+	tlsConfig, err := config.tlsConfig()
+	if err != nil {
+		return nil, err
+	}
+	c := &Client{
+		calls:       make(chan struct{}, maxCalls),
+		log:         cmp.Or(config.Logger, slog.Default()),
+		lease:       lease,
+		callTimeout: cmp.Or(config.Timeout, 2*lease),
+		// Several requests can go unanswered before a lease ends.
+		requestTimeout: min(max(lease/5, time.Second), 10*time.Second),
+		interval:       min(lease/10, 5*time.Second),
+	}
+	if len(config.URLs) == 0 {
+		config.URLs = []string{defaultURL}
+	}
+	for _, address := range config.URLs {
+		n, err := newNode(address, secret, tlsConfig, c.requestTimeout, c.log)
+		if err != nil {
+			return nil, err
+		}
+		c.nodes = append(c.nodes, n)
+	}
+	return c, nil
+}
+
+func (config Config) tlsConfig() (*tls.Config, error) {
+	if config.CAFile == "" {
+		return config.TLS, nil
+	}
+	pem, err := os.ReadFile(config.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("tsq: CAFile: %w", err)
+	}
+	result := cmp.Or(config.TLS.Clone(), &tls.Config{})
+	if result.RootCAs != nil {
+		return nil, errors.New("tsq: give either CAFile or TLS.RootCAs")
+	}
+	result.RootCAs = x509.NewCertPool()
+	if !result.RootCAs.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("tsq: CAFile: %s has no PEM certificate", config.CAFile)
+	}
+	return result, nil
+}
+
+// Close closes the idle connections. It stops no worker; cancel the worker's context for that.
+func (c *Client) Close() {
+	for _, n := range c.nodes {
+		n.disconnect()
+	}
+}
+
+func (c *Client) after(n *node) *node {
+	return c.nodes[(slices.Index(c.nodes, n)+1)%len(c.nodes)]
+}
+
+// pick returns the first healthy node from n on, or else each node in turn.
+func (c *Client) pick(n *node) *node {
+	if len(c.nodes) == 1 {
+		return n
+	}
+	for range c.nodes {
+		if !n.failing.Load() {
+			return n
+		}
+		if n.probing.CompareAndSwap(false, true) {
+			go c.probe(n)
+		}
+		n = c.after(n)
+	}
+	return c.nodes[c.turn.Add(1)%uint32(len(c.nodes))]
+}
+
+// probe lets a node prove that it is healthy again, so that no job has to wait for a silent one.
+func (c *Client) probe(n *node) {
+	time.AfterFunc(c.interval, func() { n.probing.Store(false) })
+	ctx, cancel := context.WithTimeoutCause(context.Background(), c.requestTimeout, errSilent)
+	defer cancel()
+	_, _ = n.send(ctx, "GET", "/delivering", nil, nil) // the node records the outcome
+}
+
+// An attempt sends the requests of a call to one node.
+type attempt func(ctx context.Context, n *node) error
+
+// call repeats an attempt until it succeeds, is refused, or the call's time is up.
+// If only is not nil, no other node is asked.
+func (c *Client) call(ctx context.Context, only *node, send attempt) error {
+	return c.callWith(ctx, only, c.requestTimeout, send)
+}
+
+// callWith is like call, with the timeout of the first attempt.
+func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration, send attempt) error {
+	limited, cancel := context.WithTimeoutCause(ctx, c.callTimeout, errSilent)
+	defer cancel()
+	select {
+	case c.calls <- struct{}{}:
+		defer func() { <-c.calls }()
+	case <-limited.Done():
+	}
+	var err error = &Error{Code: "TIMEOUT", Detail: "the request was not sent", temporary: true}
+	for failures := 0; limited.Err() == nil; failures++ {
+		n := only
+		if n == nil {
+			n = c.pick(c.nodes[0])
+		}
+		if err = n.try(limited, timeout, send); !c.mayRetry(err) {
+			return err
+		}
+		if hasCode(err, "TIMEOUT") {
+			timeout += timeout / 2 // nsqd may be slow rather than gone
+		}
+		sleep(limited, c.pause(failures))
+	}
+	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
+		return fmt.Errorf("%w (%w)", err, ctx.Err())
+	}
+	return err
+}
+
+func (c *Client) mayRetry(err error) bool {
+	if hasCode(err, "BAD_CERTIFICATE", "NOT_SUPPORTED") {
+		return slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.failing.Load() })
+	}
+	return errors.Is(err, ErrUnavailable)
+}
+
+// scopes returns whom to ask so that every node is covered. Nil stands for any node of a cluster.
+func (c *Client) scopes(ctx context.Context) ([]*node, error) {
+	scopes := []*node{nil}
+	if len(c.nodes) == 1 {
+		return scopes, nil
+	}
+	err := c.call(ctx, nil, func(_ context.Context, n *node) error {
+		if n.info.Load().Peers == nil {
+			i := slices.Index(c.nodes, n)
+			scopes = slices.Concat(c.nodes[i:], c.nodes[:i])
+		}
+		return nil
+	})
+	return scopes, err
+}
+
+// pause returns how long to wait before the next attempt.
+func (c *Client) pause(failures int) time.Duration {
+	longest := c.interval >> max(5-failures, 0)
+	return longest/2 + rand.N(longest/2)
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,70 @@
+package tsq
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+var (
+	// ErrNotFound means that every node was asked for a job, and none knows it.
+	ErrNotFound = errors.New("tsq: job not found")
+	// ErrUnavailable matches an [Error] of a request that no node has confirmed in time.
+	// The request may have taken effect.
+	ErrUnavailable = errors.New("tsq: nsqd is unavailable")
+	// ErrLeaseLost is the [context.Cause] of a handler's context once another worker may get its job.
+	ErrLeaseLost = errors.New("tsq: lease lost")
+)
+
+// Error is the failure of a request. Unless it matches [ErrUnavailable], the request was refused,
+// and repeating it at once would not help.
+type Error struct {
+	// Code is nsqd's error code, such as TOPIC_FULL, or the library's, such as TIMEOUT.
+	Code string
+	// Detail explains the error to people.
+	Detail string
+
+	temporary bool
+	results   []tokenResult // if nsqd has applied only some of the request's tokens
+	cause     error
+}
+
+func (e *Error) Error() string { return "tsq: " + e.Code + ": " + e.Detail }
+
+// Unwrap returns the underlying network error, if any.
+func (e *Error) Unwrap() error { return e.cause }
+
+// Is lets [errors.Is] match [ErrUnavailable].
+func (e *Error) Is(target error) bool { return e.temporary && target == ErrUnavailable }
+
+// asError returns the Error in err, or an empty one.
+func asError(err error) *Error {
+	e := &Error{}
+	errors.As(err, &e)
+	return e
+}
+
+func hasCode(err error, codes ...string) bool {
+	return err != nil && slices.Contains(codes, asError(err).Code)
+}
+
+// Reject wraps a handler's error so that the job becomes a dead letter, without further attempts.
+func Reject(err error) error {
+	if err == nil {
+		err = errors.New("rejected")
+	}
+	return rejection{err}
+}
+
+// Postpone returns an error with which a handler has its job run again after the delay,
+// without using an attempt.
+func Postpone(delay time.Duration) error { return postponement(max(delay, 0)) }
+
+type rejection struct{ error }
+
+func (r rejection) Unwrap() error { return r.error }
+
+type postponement time.Duration
+
+func (p postponement) Error() string { return fmt.Sprint("postponed by ", time.Duration(p)) }

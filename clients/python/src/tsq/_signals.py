@@ -1,0 +1,67 @@
+"""Stops workers at SIGTERM or SIGINT."""
+
+import os
+import signal
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from types import FrameType
+from typing import Any, Protocol
+
+
+class Stop(Protocol):
+    """An event of `threading`, `asyncio` or `multiprocessing`."""
+
+    def is_set(self) -> bool: ...
+
+
+_workers: dict[threading.Event, threading.Thread] = {}
+_previous: dict[int, Any] = {}
+
+
+@contextmanager
+def stop_on_signals() -> Iterator[Stop]:
+    """Yield an event that the first signal sets. A second signal ends the process.
+
+    Python lets only the main thread handle signals, so workers on other threads are stopped only
+    while one runs there too.
+    """
+    thread = threading.current_thread()
+    is_main = thread is threading.main_thread()
+    event = threading.Event()
+    _workers[event] = thread
+    if is_main and not _previous:
+        for number in signal.SIGTERM, signal.SIGINT:
+            _previous[number] = signal.signal(number, _on_signal)
+    try:
+        yield event
+    finally:
+        del _workers[event]
+        if is_main and thread not in list(_workers.values()):
+            _restore_handlers()
+
+
+def _restore_handlers() -> None:
+    while _previous:
+        number, handler = _previous.popitem()
+        if signal.getsignal(number) is _on_signal:
+            signal.signal(number, handler or signal.SIG_DFL)
+
+
+def _on_signal(number: int, frame: FrameType | None) -> None:
+    events = list(_workers)
+    is_second = all(event.is_set() for event in events)
+    for event in events:
+        event.set()
+    previous = _previous.get(number)
+    if callable(previous) and previous is not signal.default_int_handler:
+        previous(number, frame)  # Such as that of a web server, which is to stop too.
+    elif is_second:
+        signal.signal(number, signal.SIG_DFL)
+        signal.raise_signal(number)
+
+
+# A process that a handler forks has no workers, and must still end at SIGTERM.
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_workers.clear)
+    os.register_at_fork(after_in_child=_restore_handlers)

@@ -1,0 +1,190 @@
+// Runs the programs in drivers/, which make the libraries of clients/ look alike to a test.
+//
+// A driver's last argument is a `DriverConfig`. With `concurrency` it runs jobs, and with `channel`
+// it consumes messages; it then prints lines of the form `<event> <language> <subject> <JSON>`.
+// Otherwise it reads one call from each line of its input, and prints the result as JSON.
+
+import assert from 'node:assert/strict'
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, openSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+
+import { until } from '@tsq/testing'
+
+import { buildGoDriver, buildPythonForLibrary } from '../build.ts'
+import { interopFolder, repositoryFolder } from '../folders.ts'
+
+/** `asyncio` stands for Python's asynchronous classes, with a coroutine as the handler. */
+export const LANGUAGES = ['python', 'asyncio', 'go'] as const
+export type Language = (typeof LANGUAGES)[number]
+
+export const PATIENT = { timeoutMs: 60_000, everyMs: 50 }
+
+export interface DriverConfig {
+  readonly urls?: readonly string[]
+  readonly topic?: string
+  readonly channel?: string
+  readonly concurrency?: number
+  readonly secret?: string
+  readonly ca?: string
+  readonly cert?: string
+  readonly key?: string
+  readonly leaseMs?: number
+  readonly timeoutMs?: number
+  readonly attempts?: number
+  readonly retry?: string
+  readonly orderBy?: string
+  readonly settings?: object
+}
+
+/** Tells a driver's handler what to do. */
+export interface TestJob {
+  readonly to: string
+  /** How long it blocks its thread. */
+  readonly blockMs?: number
+  /** How long it then works, unless its lease is lost. */
+  readonly ms?: number
+  readonly error?: string
+  readonly reject?: string
+  readonly panic?: string
+  readonly postponeMs?: number
+}
+
+export type Fields = Readonly<Record<string, unknown>>
+
+export interface WorkerEvent extends Fields {
+  readonly event: 'begin' | 'end' | 'lost' | 'message'
+  readonly language: Language
+  /** A job's `to`, or a message's body in hexadecimal. */
+  readonly subject: string
+  readonly atMs: number
+}
+
+/** The command that runs a script of drivers/ with the library's source. */
+export async function pythonCommand(script: string): Promise<string[]> {
+  const path = `PYTHONPATH=${join(repositoryFolder, 'clients/python/src')}`
+  return [
+    'env',
+    path,
+    await buildPythonForLibrary(),
+    join(interopFolder, 'libraries/drivers', script),
+  ]
+}
+
+export async function buildDriver(language: Language): Promise<string[]> {
+  return language === 'go'
+    ? [await buildGoDriver()]
+    : [...(await pythonCommand('driver.py')), language]
+}
+
+export class WorkerProcess implements Disposable {
+  readonly #child: ChildProcess
+  readonly #file: string
+
+  /** @param file takes its output. Workers that share one have their lines in the true order. */
+  constructor([program, ...args]: readonly string[], file: string) {
+    const output = openSync(file, 'a')
+    this.#child = spawn(program!, args, { stdio: ['ignore', output, output] })
+    closeSync(output)
+    this.#file = file
+  }
+
+  get output(): string {
+    return readFileSync(this.#file, 'utf8')
+  }
+
+  events(only?: WorkerEvent['event']): WorkerEvent[] {
+    return [...this.output.matchAll(/^(begin|end|lost|message) (\w+) (\S+) (\{.*\})\n/gm)]
+      .map(
+        ([, event, language, subject, json]) =>
+          Object.assign(JSON.parse(json!), { event, language, subject }) as WorkerEvent,
+      )
+      .filter(({ event }) => event === (only ?? event))
+  }
+
+  /** Waits for a number of events, and returns all of that kind. */
+  async seen(event: WorkerEvent['event'], count = 1): Promise<WorkerEvent[]> {
+    await this.#until(`${count} of "${event}"`, () => this.events(event).length >= count)
+    return this.events(event)
+  }
+
+  logged(text: string): Promise<void> {
+    return this.#until(`"${text}"`, () => this.output.includes(text))
+  }
+
+  async exitCode(): Promise<number | null> {
+    await this.#until('its exit', () => (this.#child.exitCode ?? this.#child.signalCode) !== null)
+    return this.#child.exitCode
+  }
+
+  /** Sends SIGTERM, and checks that it exits cleanly. */
+  async stop(): Promise<void> {
+    this.#child.kill()
+    assert.equal(await this.exitCode(), 0, this.output.slice(-2_000))
+    assert.doesNotMatch(this.output, /Unclosed|never (awaited|retrieved)|Exception (in|ignored)/)
+  }
+
+  async #until(what: string, holds: () => boolean): Promise<void> {
+    await until(what, holds, PATIENT).catch((cause: unknown) => {
+      throw new Error(`the worker has printed: ${this.output.slice(-2_000)}`, { cause })
+    })
+  }
+
+  [Symbol.dispose](): void {
+    this.#child.kill('SIGKILL')
+  }
+}
+
+/** A driver that makes calls, in the order given. */
+export class Caller implements Disposable {
+  readonly #child: ChildProcess
+  readonly #replies: AsyncIterator<string, undefined>
+  readonly #closed: Promise<unknown>
+  #log = ''
+
+  constructor([program, ...args]: readonly string[]) {
+    const child = (this.#child = spawn(program!, args))
+    this.#closed = once(child, 'close')
+    this.#replies = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
+    child.stderr.setEncoding('utf8').on('data', (text: string) => (this.#log += text))
+  }
+
+  add(data: TestJob, options: Fields = {}): Promise<{ id: string; duplicate: boolean }> {
+    return this.#call('add', { data, ...options })
+  }
+
+  find(id: string): Promise<Fields | null> {
+    return this.#call('find', { id })
+  }
+
+  cancel(id: string): Promise<boolean> {
+    return this.#call('cancel', { id })
+  }
+
+  declare(channel: string, settings?: Fields): Promise<null> {
+    return this.#call('declare', { channel, settings })
+  }
+
+  publish(hex: string, options: Fields = {}): Promise<null> {
+    return this.#call('publish', { hex, ...options })
+  }
+
+  /** Rejects with an error that has the library's `code`, and `isUnavailable`. */
+  async #call<Result>(call: string, fields: Fields): Promise<Result> {
+    this.#child.stdin!.write(`${JSON.stringify({ call, ...fields })}\n`)
+    const { value: line } = await this.#replies.next()
+    if (line === undefined) {
+      await this.#closed
+      throw new Error(`the driver has exited: ${this.#log}`)
+    }
+    const reply = JSON.parse(line) as { value?: Result; message?: string }
+    if (reply.message !== undefined) throw Object.assign(new Error(reply.message), reply)
+    return reply.value!
+  }
+
+  [Symbol.dispose](): void {
+    this.#child.kill('SIGKILL')
+  }
+}

@@ -1,0 +1,116 @@
+"""Uses the Python library as the scenarios ask. ../driver.ts describes the protocol."""
+
+import asyncio
+import json
+import os
+import ssl
+import sys
+import time
+from dataclasses import asdict
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+import tsq
+
+language, config = sys.argv[1], json.loads(sys.argv[2])
+topic = config["topic"]
+tls = config.get("ca")
+if "cert" in config:
+    tls = ssl.create_default_context(cafile=tls)
+    tls.load_cert_chain(config["cert"], config["key"])
+connection = {"url": config["urls"], "secret": config.get("secret"), "tls": tls}
+for option in "lease", "timeout":
+    if f"{option}Ms" in config:
+        connection[option] = timedelta(milliseconds=config[f"{option}Ms"])
+is_async = language == "asyncio"
+client: Any = (tsq.AsyncClient if is_async else tsq.Client)(**connection)
+queue: Any = (tsq.AsyncQueue if is_async else tsq.Queue)(
+    topic,
+    attempts=config.get("attempts"),
+    retry=config.get("retry"),
+    order_by=config.get("orderBy"),
+    settings=config.get("settings"),
+    **connection,
+)
+
+
+def result_of(call: Any) -> Any:
+    return asyncio.run(call) if is_async else call
+
+
+def say(event: str, subject: str, **details: object) -> None:
+    details["atMs"] = time.time_ns() // 1_000_000
+    os.write(1, f"{event} {language} {subject} {json.dumps(details)}\n".encode())
+
+
+def begin(job: tsq.Job) -> None:
+    say("begin", job.data["to"], id=job.id, key=job.key, name=job.name, attempts=job.attempts)
+    time.sleep(job.data.get("blockMs", 0) / 1000)
+
+
+def end(job: tsq.Job) -> None:
+    say("end", job.data["to"])
+    if "error" in job.data:
+        raise ValueError(job.data["error"])
+    if "reject" in job.data:
+        raise tsq.Reject(job.data["reject"])
+    if "panic" in job.data:
+        sys.exit(job.data["panic"])
+    if "postponeMs" in job.data:
+        raise tsq.Postpone(job.data["postponeMs"] / 1000)
+
+
+def run_job(job: tsq.Job) -> None:
+    begin(job)
+    deadline = time.monotonic() + job.data.get("ms", 0) / 1000
+    while time.monotonic() < deadline:
+        if job.lease_lost:
+            say("lost", job.data["to"])
+            raise RuntimeError("stopped")
+        time.sleep(0.02)
+    end(job)
+
+
+async def run_job_async(job: tsq.Job) -> None:
+    begin(job)
+    try:
+        await asyncio.sleep(job.data.get("ms", 0) / 1000)
+    except asyncio.CancelledError:
+        say("lost", job.data["to"])
+        raise
+    end(job)
+
+
+def show(message: tsq.Message) -> None:
+    say("message", message.body.hex(), id=message.id, key=message.key, headers=message.headers)
+
+
+def perform(call: str, **given: Any) -> object:
+    if "delayMs" in given:
+        given["delay"] = timedelta(milliseconds=given.pop("delayMs"))
+    if "atMs" in given:
+        given["delay"] = datetime.fromtimestamp(given.pop("atMs") / 1000, timezone.utc)
+    if call == "add":
+        return asdict(result_of(queue.add(**given)))
+    if call == "cancel":
+        return result_of(queue.cancel(**given))
+    if call == "declare":
+        return result_of(client.declare(topic, **given))
+    if call == "publish":
+        return result_of(client.publish(topic, bytes.fromhex(given.pop("hex")), **given))
+    found = result_of(queue.find(**given))
+    return found and asdict(found) | {"due": found.due and round(found.due.timestamp() * 1000)}
+
+
+if "channel" in config:
+    result_of(client.consume(topic, config["channel"], show))
+elif "concurrency" in config:
+    result_of(queue.work(run_job_async if is_async else run_job, concurrency=config["concurrency"]))
+else:
+    for line in sys.stdin:
+        try:
+            reply = {"value": perform(**json.loads(line))}
+        except tsq.TsqError as error:
+            is_unavailable = isinstance(error, tsq.UnavailableError)
+            reply = {"code": error.code, "isUnavailable": is_unavailable, "message": str(error)}
+        print(json.dumps(reply), flush=True)

@@ -1,0 +1,7 @@
+module driver
+
+go 1.22
+
+require tsq.invalid/tsq.git/clients/go v0.0.0
+
+replace tsq.invalid/tsq.git/clients/go => ../../../clients/go

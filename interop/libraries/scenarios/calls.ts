@@ -1,0 +1,91 @@
+// Adding, finding, cancelling and publishing.
+
+import assert from 'node:assert/strict'
+
+import { Queue } from 'tsq'
+
+import { pick, type Scenarios } from '../stage.ts'
+
+const DAY_MS = 86_400_000
+const ANN = { to: 'änn' }
+
+export const CALLS: Scenarios = {
+  async "declares what Node's Queue declares, and adds jobs that it runs"(stage) {
+    const options = { id: 'a b&ü+', key: 'k/1', name: 'welcome' }
+    await stage.caller().add(ANN, options)
+    await using control = new Queue(`${stage.topic}.node`, { connection: stage.nsqd.httpAddress })
+    await control.ready()
+    for (const channel of ['', '&channel=workers']) {
+      const settingsOf = async (topic: string) =>
+        pick(
+          JSON.parse(await stage.nsqd.get(`/topic/settings?topic=${topic}${channel}`)),
+          'settings',
+        )
+      assert.deepEqual(await settingsOf(stage.topic), await settingsOf(`${stage.topic}.node`))
+    }
+    const seen = await new Promise((resolve) => {
+      stage.queue().work(({ id, key, name, data }) => resolve({ id, key, name, data }))
+    })
+    assert.deepEqual(seen, { ...options, data: ANN })
+  },
+
+  async 'finds and cancels delayed jobs, and stores an id once'(stage) {
+    const [caller, queue] = [stage.caller(), stage.queue()]
+    const atMs = Date.now() + 14 * DAY_MS
+    const options = { id: 'trial', atMs, key: 'k', name: 'n' }
+    assert.deepEqual(await caller.add(ANN, options), { id: 'trial', duplicate: false })
+    assert.deepEqual(await caller.add({ to: 'bob' }, options), { id: 'trial', duplicate: true })
+    const found = await caller.find('trial')
+    assert.deepEqual(pick(found, 'state', 'data', 'key', 'name'), ['delayed', ANN, 'k', 'n'])
+    assert.equal(Math.round((Number(found!['due']) - atMs) / 1_000 + 1), 1)
+    assert.equal(await queue.cancel('trial'), 'cancelled')
+    assert.equal(await caller.find('trial'), null)
+
+    const { id } = await queue.add(ANN, { delay: '1d' })
+    assert.deepEqual([await caller.cancel(id), await caller.cancel(id)], [true, false])
+    const messageId = (await stage.nsqd.post(`/pub?topic=${stage.topic}&answer=id`, '1')).text
+    assert.deepEqual(pick(await caller.find(messageId), 'state', 'data'), ['waiting', 1])
+    assert.equal(await caller.cancel(messageId), true)
+  },
+
+  async 'repeats a call whose response is lost, and has it take effect once'(stage) {
+    const proxy = await stage.proxy()
+    const [caller, queue] = [stage.caller({ urls: [proxy.url] }), stage.queue()]
+    proxy.fail({ '/pub': ['cut', 502, 429, 'cut'], '/message/cancel': ['cut'] })
+    const { id, duplicate } = await caller.add(ANN)
+    assert.deepEqual([duplicate, await stage.counts()], [false, [1, 0, 0]])
+    await assert.rejects(caller.cancel(id), { code: 'OUTCOME_UNKNOWN' })
+
+    // The repeat must not bring back a job that was cancelled in between.
+    proxy.faultFor = async () => ((await queue.cancel('own')) === 'cancelled' ? undefined : 'cut')
+    await caller.add(ANN, { id: 'own' })
+    assert.deepEqual(await stage.counts(), [0, 0, 0])
+  },
+
+  async 'declares a deleted queue again, and reports a full one'(stage) {
+    const caller = stage.caller({ settings: { max_depth: 1 } })
+    await caller.add(ANN)
+    await stage.nsqd.postOk(`/topic/delete?topic=${stage.topic}`)
+    const { id } = await caller.add(ANN, { delayMs: 14 * DAY_MS })
+    assert.equal(await caller.cancel(id), true)
+    await caller.add(ANN)
+    await assert.rejects(caller.add(ANN), { code: 'TOPIC_FULL', isUnavailable: false })
+  },
+
+  async 'publishes bytes with headers and a key to the channels that exist'(stage) {
+    const caller = stage.caller()
+    await caller.declare('billing', { dedupe_by: 'id' })
+    await caller.declare('audit')
+    const headers = { Trace_ID: 'ü & "x"' }
+    await caller.publish('fffe00', { id: 'one', key: 'k', headers })
+    await caller.publish('fffe00', { id: 'one', key: 'k', headers })
+    await caller.publish('c3a9')
+    const consumer = stage.worker({ channel: 'billing' })
+    const [first, second] = await consumer.seen('message', 2)
+    assert.deepEqual(pick(first, 'subject', 'id', 'key'), ['fffe00', 'one', 'k'])
+    assert.deepEqual(first!['headers'], { ...headers, '##id': 'one', '##key': 'k' })
+    assert.equal(second!.subject, 'c3a9')
+    await stage.nsqd.drained(stage.topic, 'billing')
+    assert.equal((await stage.nsqd.channel(stage.topic, 'audit'))!.depth, 2)
+  },
+}

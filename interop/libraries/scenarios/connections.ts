@@ -1,0 +1,97 @@
+// Refusals, silence, several addresses, TLS and logins.
+
+import assert from 'node:assert/strict'
+import type { Socket } from 'node:net'
+
+import { until } from '@tsq/testing'
+
+import { PATIENT } from '../driver.ts'
+import { pick, type Scenarios, SHORT_LEASE_MS } from '../stage.ts'
+
+export const CONNECTIONS: Scenarios = {
+  async 'goes on after 429, 502 and a later 401'(stage) {
+    const [proxy, queue] = [await stage.proxy(), stage.queue()]
+    proxy.fail({ '/receive': [429, 502, undefined, 429, 401], '/finish': [429, 401, 'cut'] })
+    await queue.add({ to: 'ann', ms: 300 })
+    const worker = stage.worker({ urls: [proxy.url], concurrency: 2 })
+    await worker.logged('cannot receive')
+    await queue.add({ to: 'bob' })
+    await worker.seen('end', 2)
+    await worker.stop()
+    assert.deepEqual([worker.events('begin').length, await stage.counts()], [2, [0, 0, 0]])
+  },
+
+  async 'repeats unanswered requests within the lease'(stage) {
+    const proxy = await stage.proxy()
+    proxy.fail({ '/receive': [undefined, 'silent'], '/extend': ['silent'], '/finish': ['silent'] })
+    await stage.queue().add({ to: 'ann' })
+    const worker = stage.worker({ urls: [proxy.url], leaseMs: SHORT_LEASE_MS })
+    await worker.seen('end')
+    await stage.nsqd.drained(stage.topic, 'workers')
+    assert.deepEqual([worker.events('begin').length, await stage.counts()], [1, [0, 0, 0]])
+  },
+
+  async 'leaves a connection that has got a 503, and fails a call that no node answers'(stage) {
+    const proxy = await stage.proxy()
+    let first: Socket | undefined
+    proxy.faultFor = (_, socket) => (socket === (first ??= socket) ? 503 : undefined)
+    const { id } = await stage.caller({ urls: [proxy.url] }).add({ to: 'ann' })
+    proxy.faultFor = () => 'silent'
+    const caller = stage.caller({ urls: [proxy.url], timeoutMs: 300 })
+    await assert.rejects(caller.find(id), { code: 'TIMEOUT', isUnavailable: true })
+  },
+
+  async 'only probes a silent address, until it answers again'(stage) {
+    const proxy = await stage.proxy()
+    proxy.faultFor = () => 'silent'
+    const config = { urls: [proxy.url, stage.url], leaseMs: SHORT_LEASE_MS }
+    const [caller, worker] = [stage.caller(config), stage.worker(config)]
+    for (let i = 0; i < 20; i++) await caller.add({ to: `${i}` })
+    await worker.seen('end', 20)
+    assert.ok(proxy.count('/info') < 20, 'not every add has waited for it')
+    proxy.fail({})
+    await until('it is polled again', () => proxy.count('/receive') > 0, PATIENT)
+  },
+
+  async 'covers all addresses of nodes that do not replicate'(stage) {
+    const { other } = stage.servers
+    const urls = [stage.url, `http://${other.httpAddress}`]
+    const [here, there] = [stage.caller({ urls }), stage.caller({ urls: urls.toReversed() })]
+    await there.add({ to: 'cancelled' }, { id: 'far' })
+    assert.deepEqual(pick(await here.find('far'), 'state'), ['waiting'])
+    assert.equal(await here.cancel('far'), true)
+    assert.equal(await here.find('far'), null)
+    for (const caller of [here, there, here, there]) await caller.add({ to: 'ann' })
+    await stage.worker({ urls }).seen('end', 4)
+    for (const nsqd of [stage.nsqd, other]) await nsqd.drained(stage.topic, 'workers')
+  },
+
+  async "works with TLS, a client certificate and an application's permissions"(stage) {
+    const { login, secured } = stage.servers
+    const caller = stage.caller(login)
+    const { id } = await caller.add({ to: 'later' }, { delayMs: 600_000 })
+    assert.deepEqual(pick(await caller.find(id), 'data'), [{ to: 'later' }])
+    assert.deepEqual([await caller.cancel(id), await caller.cancel('0'.repeat(16))], [true, false])
+    await caller.add({ to: 'ann' })
+    const worker = stage.worker(login)
+    await worker.seen('end')
+    await worker.stop()
+
+    const stranger = stage.caller({ urls: [`https://${secured.httpsAddress}`] })
+    await assert.rejects(stranger.find(id), { code: 'BAD_CERTIFICATE', isUnavailable: false })
+  },
+
+  async 'does not start a worker that is configured wrongly'(stage) {
+    const { login } = stage.servers
+    for (const [config, error] of [
+      [{ ...login, secret: 'app:wrong' }, /AUTH_FAILED/],
+      [{ ...login, urls: [stage.url] }, /not an https URL/],
+      [{ urls: [stage.nsqd.httpAddress] }, /must look like http/],
+      [{ settings: { 'dedupe-by': 'body' } }, /INVALID_SETTING/],
+    ] as const) {
+      const worker = stage.worker(config)
+      assert.equal(await worker.exitCode(), 1)
+      assert.match(worker.output, error)
+    }
+  },
+}

@@ -1,0 +1,100 @@
+// Running jobs: outcomes, leases and stopping.
+
+import assert from 'node:assert/strict'
+
+import { until } from '@tsq/testing'
+
+import { PATIENT } from '../driver.ts'
+import { pick, type Scenarios, SHORT_LEASE_MS } from '../stage.ts'
+
+const ENDLESS = { to: 'endless', ms: 600_000 }
+
+export const HANDLERS: Scenarios = {
+  async "runs each job of Node's Queue once, and no more at a time than it may"(stage) {
+    const queue = stage.queue()
+    await queue.add({ to: 'änn' }, { id: 'one', key: 'k', name: 'welcome' })
+    await queue.addBulk(Array.from({ length: 99 }, (_, i) => ({ data: { to: `${i}`, ms: i % 3 } })))
+    const worker = stage.worker({ concurrency: 3 })
+    await worker.seen('end', 100)
+    await queue.addBulk(Array.from({ length: 4 }, () => ({ data: ENDLESS })))
+    const begun = await worker.seen('begin', 103)
+    const first = begun.find(({ subject }) => subject === 'änn')
+    assert.deepEqual(pick(first, 'id', 'key', 'name', 'attempts'), ['one', 'k', 'welcome', 1])
+    assert.deepEqual([begun.length, await stage.counts()], [103, [1, 3, 0]])
+  },
+
+  async 'runs the lowest priority first'(stage) {
+    const caller = stage.caller()
+    for (const priority of [5, 0, -5]) await caller.add({ to: `${priority}` }, { priority })
+    const ended = await stage.worker().seen('end', 3)
+    assert.deepEqual(
+      ended.map(({ subject }) => subject),
+      ['-5', '0', '5'],
+    )
+  },
+
+  async 'reports errors, panics, rejections and postponements'(stage) {
+    const caller = stage.caller({ attempts: 2, retry: '10ms..10ms' })
+    await caller.add({ to: 'a', error: `no such user${'x'.repeat(20_000)}` }, { id: 'error' })
+    await caller.add({ to: 'b', panic: 'out of range' }, { id: 'panic' })
+    await caller.add({ to: 'c', reject: 'bad address' }, { id: 'reject' })
+    await caller.add({ to: 'd', postponeMs: 7_200_000 }, { id: 'postpone' })
+    await caller.add({ to: 'e' }, { id: 'good' })
+    await caller.publish('7b', { id: 'garbled' })
+    const [worker, queue] = [stage.worker(), stage.queue()]
+    await until('four are dead', async () => (await queue.counts()).dead === 4, PATIENT)
+    await worker.seen('end', 7)
+    await worker.stop()
+    for (const [id, attempts, error] of [
+      ['error', 2, /no such user/],
+      ['panic', 2, /out of range/],
+      ['reject', 1, /bad address/],
+      ['garbled', 2, /JSON/],
+    ] as const) {
+      const found = await caller.find(id)
+      assert.deepEqual(pick(found, 'state', 'attempts'), ['dead', attempts])
+      assert.match(String(found!['error']), error)
+      assert.match(worker.output, error)
+    }
+    assert.deepEqual(pick(await caller.find('postpone'), 'state'), ['delayed'])
+    assert.deepEqual(pick(await caller.find('good'), 'state', 'completed'), ['finished', true])
+    const dead = await stage.nsqd.get(`/dead/list?topic=${stage.topic}&channel=workers`)
+    assert.match(dead, /driver\.(py|go)/, 'a dead letter has the stack')
+  },
+
+  async 'keeps the lease of a handler that blocks, and finishes only that job after SIGTERM'(
+    stage,
+  ) {
+    const queue = stage.queue()
+    await queue.add({ to: 'slow', blockMs: SHORT_LEASE_MS + 1_000 }, { id: 'slow' })
+    await queue.add({ to: 'next' })
+    const worker = stage.worker({ leaseMs: SHORT_LEASE_MS })
+    await worker.seen('begin')
+    await worker.stop()
+    assert.equal((await queue.find('slow'))?.outcome, 'completed')
+    assert.deepEqual(await stage.counts(), [1, 0, 0])
+  },
+
+  async 'tells a handler that its lease is lost, and declares a deleted queue again'(stage) {
+    const worker = stage.worker({ attempts: 7 })
+    await stage.caller().add(ENDLESS)
+    await worker.seen('begin')
+    await stage.nsqd.postOk(`/topic/delete?topic=${stage.topic}`)
+    await worker.seen('lost')
+    await stage.nsqd.publish(stage.topic, '{"to":"next"}')
+    await worker.seen('end')
+    const settings = await stage.nsqd.get(`/topic/settings?topic=${stage.topic}&channel=workers`)
+    assert.match(settings, /"max_attempts":"?7/)
+    assert.match(worker.output, /lease lost/)
+  },
+
+  async 'tells a handler when it has been cut off for a lease'(stage) {
+    const proxy = await stage.proxy()
+    await stage.queue().add(ENDLESS)
+    const worker = stage.worker({ urls: [proxy.url], leaseMs: SHORT_LEASE_MS })
+    await worker.seen('begin')
+    proxy.faultFor = () => 'silent'
+    await worker.seen('lost')
+    assert.match(worker.output, /has not confirmed its renewals/)
+  },
+}
