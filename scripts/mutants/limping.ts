@@ -175,7 +175,7 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
   slow(
     'keeps its shards on a slow machine',
     `${PARTITIONS}/coordinator.js`,
-    'this.pace?.isSlow === true',
+    'this.pace?.leavesShards === true',
     'false',
   ),
   slow(
