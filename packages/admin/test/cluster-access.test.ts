@@ -17,11 +17,19 @@ const TIMEOUT = new SourceError('timeout', 'a:1', 0)
  *
  * @param responses to the requests with `cluster=true`, in order. Later ones succeed.
  */
-function setUp(nsqds: string[], responses: (Json | Error)[] = [], features = ['cluster']) {
+function setUp(
+  nsqds: string[],
+  responses: (Json | Error)[] = [],
+  features = ['cluster'],
+  silent = new Set<string>(),
+) {
   const info = { broadcast_address: 'a', http_port: 1, peers: ['b:1'], features }
   const stats = { topics: [{ topic_name: 't' }], replication: {} }
   const api: Getter = {
-    get: async (_node, path, _params, read) => read(path === '/info' ? info : stats),
+    get: async (node, path, _params, read) => {
+      if (silent.has(node)) throw new SourceError('timeout', node, 0)
+      return read(path === '/info' ? info : stats)
+    },
   }
   const servers = { lookupds: [], nsqds }
   const sent: string[] = []
@@ -66,4 +74,13 @@ test('a change that may have been made is not sent again, and the next goes to a
     assert.deepEqual(await run('POST'), ['b:1 for all'])
   }
   assert.deepEqual(await setUp(NODES, [TIMEOUT])('GET'), ['a:1 for all', ...NODES])
+})
+
+test('a node that has made an answer incomplete is not asked for the next', async () => {
+  const silent = new Set<string>()
+  const run = setUp(NODES, [{ scope: 'cluster' }, refused('INCOMPLETE')], undefined, silent)
+  await run('GET')
+  silent.add('b:1')
+  await run('GET')
+  assert.deepEqual(await run('GET'), ['a:1 for all'])
 })

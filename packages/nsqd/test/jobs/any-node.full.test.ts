@@ -272,3 +272,18 @@ test('a default does not partition a topic that has messages on another node', a
     assert.equal(nodes[1]!.process.broker.find(topic)!.settings.isPartitioned, isPartitioned)
   }
 })
+
+test('a silent node leaves a change in doubt, and is missed for its messages from before the partitions', async () => {
+  const cluster = await start()
+  const [asked, silent] = cluster.nodes as [Node, Node]
+  await publish(silent, 'topic=plain&id=early')
+  await clientOf(cluster, 'plain')('PUT /topic/settings', { partitions: 2 })
+  silent.process.clock.pauseFor(Infinity)
+  const query = 'topic=plain&publish_id=early&cluster=true'
+  assert.equal((await send(asked, `POST /message/promote?${query}`))['message'], 'NOT_REPLICATED')
+  await cluster.until('its backlog is adopted', async () => {
+    const { status, message } = await send(asked, `GET /message?${query}`)
+    if (status !== 200) assert.equal(message, 'INCOMPLETE')
+    return status === 200
+  })
+})

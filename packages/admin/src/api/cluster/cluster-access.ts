@@ -54,7 +54,8 @@ export class ClusterAccess {
         return await work(this.#asOneNode(known))
       } catch (error) {
         if (!(error instanceof Declined)) throw error
-        discovered = undefined
+        // The operation needs a discovery now, which also tells the next one whom not to ask.
+        discovered = this.#hasOneAddress ? undefined : await this.#learn(topic)
       }
     }
     const needsNodes = known !== undefined && this.#hasOneAddress && !isPerNode
@@ -66,11 +67,13 @@ export class ClusterAccess {
     this.#learnedMs = performance.now()
     const discovered = await this.#transport.discover(topic)
     const { asked, replicated, failed } = discovered.fleet!
-    const info = replicated[0] === undefined ? undefined : await this.#infoOf(replicated[0])
+    const preferred = this.#known?.entries.filter((node) => replicated.includes(node)) ?? []
+    const entries = [...new Set([...preferred, ...replicated])]
+    const info = entries[0] === undefined ? undefined : await this.#infoOf(entries[0])
     const former = this.#known?.members.filter((node) => failed.includes(node)) ?? []
-    const members = new Set([replicated[0], ...(info?.peers ?? []), ...former])
+    const members = new Set([entries[0], ...(info?.peers ?? []), ...former])
     const isOneCluster = info?.peers !== undefined && asked.every((node) => members.has(node))
-    this.#known = isOneCluster ? { entries: [...replicated], members: asked, info } : undefined
+    this.#known = isOneCluster ? { entries, members: asked, info } : undefined
     return discovered
   }
 
