@@ -308,9 +308,15 @@ export class Replication implements ReplicationView {
     return this.coordinator.pace?.isSlow === true ? SLOW : undefined
   }
 
+  /** Why `/delivering` fails. A node that keeps failing still serves the consumers that come. */
+  get whyAvoided(): string | undefined {
+    const keepsFailing = this.coordinator?.isFlapping === true
+    return this.whyNotDelivering ?? (keepsFailing ? 'it keeps failing' : undefined)
+  }
+
   /** What this node tells the others that ask. */
   get reach(): Reach {
-    return this.whyNotDelivering === undefined ? this.coordinator!.reach : NO_REACH
+    return this.whyAvoided === undefined ? this.coordinator!.reach : NO_REACH
   }
 
   /** The body of `/delivering` while it passes. */

@@ -41,6 +41,7 @@ import { PermitRequests } from './peers/permits.ts'
 import { Requests } from './peers/requests.ts'
 import { type AskNode, CUT_OFF, type Reach, ReachWatch } from './reach.ts'
 import { RemoteDelivery } from './remote/remote-delivery.ts'
+import { isFlapping } from './shards/placement.ts'
 import { Shards } from './shards/shards.ts'
 import { HANDOVER_MS } from './shards/times.ts'
 import { StoredTombstones } from './stored-tombstones.ts'
@@ -190,6 +191,11 @@ export class Coordinator implements RouterHost {
       this.pace.onOverdue = (id) => this.#remote.takeBack(id)
       this.pace.onDropout = (id, delay) => this.#trust.failed(id, delay)
     }
+  }
+
+  /** Whether consumers of partitioned topics should prefer another node, because this one keeps failing. */
+  get isFlapping(): boolean {
+    return this.#hasShards && isFlapping(this.peers.self, this.peers.others)
   }
 
   /** Must finish before the replicated topics are opened. @throws the abort reason. */

@@ -67,7 +67,7 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
         // A full disk, a drain and a shutdown are no reasons. They wait for consumers, and many
         // load balancers close the connections to a node that fails.
         const { replication } = nsqd
-        const reason = replication?.whyNotDelivering
+        const reason = replication?.whyAvoided
         if (reason !== undefined) throw HttpError.withoutCode(503, `NOK - ${reason}`)
         return replication?.reachText ?? 'OK'
       },

@@ -30,6 +30,15 @@ export function shouldHandOver(self: Status, others: readonly Status[]): boolean
   )
 }
 
+/**
+ * Whether new consumers should go to the other nodes too. That ends soon after the last failure, since
+ * a rolling restart may wait for the probe.
+ */
+export function isFlapping(self: Status, others: readonly Status[]): boolean {
+  const healthyMs = probationOf(self, [self, ...others])?.healthyMs ?? Infinity
+  return healthyMs < PROBATION.firstMs && shouldHandOver(self, others)
+}
+
 /** Gives each shard to the available node that leads the fewest. Returns node ids by shard. */
 export function assign(shards: readonly number[], nodes: readonly Status[]): Map<number, string> {
   const loads = nodes

@@ -20,7 +20,10 @@ test('a machine with short dropouts loses its roles, and takes the shards when i
     FAULTS['each process: frozen']!.begin({ cluster, machines, node, ms: 2_100 })
     await timeline.pass(10_000)
     assert.equal(shards.led.size, led)
+    assert.equal(node.replication.whyAvoided, led === 0 ? 'it keeps failing' : undefined)
   }
+  await timeline.pass(55_000)
+  assert.deepEqual([node.replication.whyAvoided, shards.led.size], [undefined, 0])
   for (const { shards: other } of nodes.slice(1).map(({ coordinator }) => coordinator)) {
     for (const led of other.led.values()) {
       const standby = other.standbyOf(led)?.address
