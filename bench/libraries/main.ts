@@ -13,7 +13,7 @@ import { Server } from '../brokers/server.ts'
 import { built, ROOT } from '../defaults/programs.ts'
 import { median } from '../metrics.ts'
 
-const HELP = `Usage: node bench/dist/libraries/main.js [--jobs 20000] [--repeats 3]
+const HELP = `Usage: node bench/dist/libraries/main.js [--jobs 15000] [--repeats 3]
 
 Runs no-op jobs of 200 bytes of JSON in one worker process, against one nsqd and one nats-server with a file
 stream. Both workers decode each job, and hold at most 10 or 100. NATS's call the handler inline, and do not wait
@@ -23,7 +23,7 @@ The table goes to stdout, in Markdown.
 
 const { values: given } = parseArgs({
   options: {
-    jobs: { type: 'string', default: '20000' },
+    jobs: { type: 'string', default: '15000' },
     repeats: { type: 'string', default: '3' },
     help: { type: 'boolean', short: 'h', default: false },
   },

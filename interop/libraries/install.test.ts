@@ -32,7 +32,8 @@ test('the libraries install and run their examples', { timeout: 300_000 }, async
     ...process.env,
     TSQ: folder.at('tsq'),
     TSQ_URL: `file://${folder.at('tsq')}`,
-    GIT_ALLOW_PROTOCOL: 'file',
+    // Go asks for https, which git rewrites to the file URL.
+    GIT_ALLOW_PROTOCOL: 'file:https',
     GIT_CONFIG_GLOBAL: folder.at('gitconfig'),
     GOENV: folder.at('goenv'),
     GOMODCACHE: folder.at('modules'),

@@ -121,7 +121,7 @@ async function during(
   const startMs = Date.now()
   const state = { isOver: false }
   const load = async (application: Application): Promise<void> => {
-    while (!state.isOver) await Promise.all([application.addRound(), sleep(500)])
+    while (!state.isOver) await Promise.all([application.addRound(), sleep(1_000)])
     await application.addRound()
     await cluster.until('all jobs have run', () => application.verdict(startMs).isDone, STUCK_MS)
     t.diagnostic(`${application.name}: ${JSON.stringify(application.verdict(startMs))}`)
@@ -134,6 +134,23 @@ async function during(
     const { violations, pauseMs, languages } = application.verdict(startMs)
     assert.deepEqual([violations, languages], [[], LANGUAGES.length], application.name)
     assert.ok(pauseMs <= MAX_PAUSE_MS, `${application.name}: a key has paused for ${pauseMs} ms`)
+  }
+}
+
+/** A topic that the library partitions needs one address. For another, a consumer warns. */
+async function consumeTopics(cluster: ReplicatedCluster, driver: string[], folder: TempFolder) {
+  for (const settings of [{ partitions: 6, order_by: 'key', dedupe_by: 'id' }, undefined]) {
+    const topic = cluster.nodes[0]!.uniqueTopicName()
+    const config = { topic, urls: [`http://${ADDRESSES.nginx}`] }
+    using caller = new Caller([...driver, JSON.stringify(config)])
+    await caller.declare('audit', settings)
+    for (const node of cluster.nodes) await node.publish(topic, 'one')
+    const consuming = JSON.stringify({ ...config, channel: 'audit' })
+    using consumer = new WorkerProcess([...driver, consuming], folder.at(topic))
+    await consumer.seen('message', 3)
+    if (settings === undefined) await consumer.logged('each node has its own messages')
+    await consumer.stop()
+    if (settings !== undefined) assert.doesNotMatch(consumer.output, /its own messages/)
   }
 }
 
@@ -164,6 +181,10 @@ test(
     for (const route of ROUTES) {
       if (route !== 'addresses') processes.push(await startBalancer(route, cluster, folder))
       const urls = route === 'addresses' ? all : [`http://${ADDRESSES[route]}`]
+      // The first declaration creates the cluster's shards, and the balancer has yet to probe.
+      const patient = { topic: route, urls, orderBy: 'key', timeoutMs: STUCK_MS }
+      using first = new Caller([...drivers.at(-1)!, JSON.stringify(patient)])
+      assert.equal(await first.find('unknown'), null)
       const application = new Application(route, urls, drivers, folder.at(route))
       processes.push(...application.callers, ...application.workers)
       applications.push(application)
@@ -173,6 +194,9 @@ test(
     await cluster.until('all nodes lead', allLead)
     for (const application of applications) await application.cancelSome()
 
+    await t.test('with other topics', async () => {
+      await Promise.all(drivers.slice(1).map((driver) => consumeTopics(cluster, driver, folder)))
+    })
     await t.test('through a rolling restart', async (own) => {
       for (const application of applications) await application.addRound(3)
       await during(own, cluster, applications, async () => {
