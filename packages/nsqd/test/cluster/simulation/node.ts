@@ -111,14 +111,16 @@ export class SimulatedNode {
     this.warnings = new RecentWarnings(() => clock.now())
     const logger = new RecordingLogger(output, this.warnings)
     const options = { ...OPTIONS, ...flags, nodeId }
-    const identity = { node: name, tcp: name, http: name, version: 'test' }
+    // A machine keeps its address through restarts, and with it its record of failures.
+    const http = nats.machines === undefined ? name : `node${nodeId}:4151`
+    const identity = { node: name, tcp: name, http, version: 'test' }
     const ownRandom = new Random(random.below(2 ** 30))
     this.nodeId = nodeId
     this.name = name
     this.flags = flags
     this.clock = clock
     const { machines } = nats
-    machines?.place(clock, nodeId, { address: name, reach: () => this.replication.reach })
+    machines?.place(clock, nodeId, { address: http, reach: () => this.replication.reach })
     this.files = files
     this.link = new Link(nats, clock)
     this.network = new SimulatedNetwork(nats, clock, name)
