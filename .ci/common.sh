@@ -89,3 +89,19 @@ install_kubernetes() {
   # conda-forge has no containerd.
   (cd "$tools" && apt-get download -qq containerd && dpkg-deb --extract containerd_*.deb containerd)
 }
+
+# For .ci/release only: the real applications that interop/traffic records and replays.
+install_applications() {
+  local tools="${TSQ_INTEROP_CACHE:-$PWD/interop/.cache}/applications"
+  export PATH="$PATH:$tools/bin"
+  command -v gitea >/dev/null || micromamba create -y -q -p "$tools" -c conda-forge gitea=1.25.5
+  command -v miniflux >/dev/null || install_go_program miniflux.app/v2@v2.3.5 "$tools/bin/miniflux"
+  command -v pocketbase >/dev/null ||
+    install_go_program github.com/pocketbase/pocketbase/examples/base@v0.36.0 "$tools/bin/pocketbase"
+}
+
+install_go_program() {
+  CGO_ENABLED=0 GOBIN="$2.build" go install "$1"
+  mv "$2.build"/* "$2"
+  rmdir "$2.build"
+}

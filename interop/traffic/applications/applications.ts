@@ -30,7 +30,7 @@ async function press(page: Page, name: string, role: 'button' | 'link' = 'button
   await loaded
 }
 
-async function logIn(page: Page, user: string): Promise<void> {
+export async function logIn(page: Page, user: string): Promise<void> {
   await page.fill('[name=username]', user)
   await page.fill('[name=password]', `password of ${user}`)
   await press(page, 'Log in')

@@ -2,51 +2,18 @@
 // which has no password and no session, is replayed to the same version and to versions with a planted regression.
 
 import assert from 'node:assert/strict'
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
-import { pathToFileURL } from 'node:url'
 
-import { findFreePort, scriptOf, TempFolder, until } from '@tsq/testing'
+import { findFreePort, TempFolder } from '@tsq/testing'
 
-import type * as Browser from '../../../e2e/nsqadmin/browser.ts'
-import { repositoryFolder } from '../../folders.ts'
 import { prepareOrSkip } from '../../skip.ts'
 import { type Application, django, express } from './applications.ts'
+import { browserMissing, launchBrowser, start, TSQ, tsq } from './programs.ts'
 
-const { browserMissing, launchBrowser } = (await import(
-  pathToFileURL(join(repositoryFolder, 'e2e/dist/nsqadmin/browser.js')).href
-)) as typeof Browser
-
-const TSQ = scriptOf('tsq')
 const USERS = ['anna', 'ben', 'cleo']
 const WITHOUT_ASSETS = '--filter=!(path contains "/static/")'
 const options = { skip: browserMissing(), timeout: 600_000 }
-
-function tsq(...words: string[]): Promise<{ code: unknown; output: string }> {
-  return new Promise((resolve) => {
-    execFile(process.execPath, [TSQ, ...words], (error, stdout, stderr) =>
-      resolve({ code: error?.code ?? 0, output: stdout + stderr }),
-    )
-  })
-}
-
-/** Resolves once the program has printed something that matches. */
-async function start([program = '', ...words]: readonly string[], ready: RegExp, cwd?: string) {
-  const child = spawn(program, words, { cwd })
-  const closed = once(child, 'close')
-  let output = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (bytes) => (output += bytes))
-  const stop = async () => {
-    child.kill('SIGINT')
-    await closed
-  }
-  await until(program, () => ready.test(output) || child.exitCode !== null, { timeoutMs: 60_000 })
-  assert.match(output, ready)
-  return { output: () => output, [Symbol.asyncDispose]: stop }
-}
 
 async function serve(application: Application, database: string, ...regression: string[]) {
   const { words, cwd } = application.serve(database)
