@@ -95,6 +95,8 @@ export const STANDBY_AWAY_MS = 2 * SILENT_MS.connected
 
 // ---- A node's own stream without an owner -----------------------------------------------------------------------
 
+/** The default of `--adopt-after`. */
+export const ADOPT_AFTER_MS = 15_000
 export const ADOPTION_POLL_MS = 3_000
 /** A stream is reported as quiet after this many polls without a new record. A single poll may fall between two heartbeats. */
 export const QUIET_POLLS = 2

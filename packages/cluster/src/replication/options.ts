@@ -9,6 +9,8 @@ import {
 } from '@tsq/daemon'
 import { isEphemeralName, isRecordTopic } from '@tsq/protocol'
 
+import { ADOPT_AFTER_MS } from '../detection/times.ts'
+
 const GROUP = 'Replication'
 const PATTERN = /^[.a-zA-Z0-9_*-]+$/
 const MIN_STREAM_BYTES = 16 * 1024 * 1024
@@ -157,7 +159,7 @@ export const replicationOptions = {
   }),
   adoptAfterMs: duration({
     flag: 'adopt-after',
-    default: 15_000,
+    default: ADOPT_AFTER_MS,
     min: 0,
     check: (ms) => (ms === 0 || ms >= 9_000 ? undefined : 'must be at least 9s, or 0'),
     group: GROUP,
