@@ -168,7 +168,11 @@ export class Coordinator implements RouterHost {
     this.shards.standsDown = () => this.departure.isStandingDown
     this.shards.isSlow = () => this.pace?.leavesShards === true
     this.shards.isOverdue = (id) => this.pace?.isOverdue(id) === true
-    this.shards.leaseInFlight = (parts) => this.#remote.handOver(parts)
+    this.shards.leaseInFlight = (parts) => {
+      // A consumer that is closed after the handover would block its keys until the message timeout.
+      if (this.pace?.closesConsumers === true) this.#remote.relay.closeConsumers()
+      this.#remote.handOver(parts)
+    }
     this.backlogs = new Backlogs(transport.bus, clock, peers, catalog)
     this.catalog = catalog
     this.peers = peers

@@ -31,6 +31,34 @@ test('a slow machine leaves its shard and its consumers to the others, and still
   assert.deepEqual(loads(cluster), [1, 1, 1])
 })
 
+test('what a closed consumer had from the shard of a slow node does not wait for its timeout', async () => {
+  const [cluster, machines] = await startMachines(SEED, false, 1)
+  const { timeline, nodes } = cluster
+  const [node, other] = [nodes[0]!, nodes[1]!]
+  const received = new Set<string>()
+  // It reconnects for as long as the node has its shard, and so has messages at the handover.
+  const subscribe = (): void => {
+    if (loads(cluster)[0] === 0) return
+    const onClosed = () => void timeline.after(1, subscribe)
+    node.connect({ onClosed }).send(`SUB ${TOPIC} all\nRDY 20\n`)
+  }
+  subscribe()
+  for (let id = 0; id < 12; id++) {
+    other.connect({ onClosed() {} }).send(`PUB ${TOPIC}\n`, JSON.stringify({ id, key: id }))
+  }
+  await timeline.pass(4_000)
+  FAULTS['machine: slow']!.begin({ cluster, machines, node, ms: 50_000 })
+  assert.ok(await timeline.until(() => loads(cluster)[0] === 0, 20_000))
+  const onMessage = (id: string): void => {
+    received.add(id)
+    consumer.send(`FIN ${id}\n`)
+  }
+  const consumer = other.connect({ onMessage, onClosed() {} })
+  consumer.send(`SUB ${TOPIC} all\nRDY 20\n`)
+  await timeline.until(() => received.size === 12, 15_000)
+  assert.equal(received.size, 12)
+})
+
 test('a process that stutters hands its shard over in the moments in which it runs', async () => {
   const [cluster, machines] = await startMachines(SEED)
   const node = cluster.nodes[0]!
