@@ -73,8 +73,8 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
   mutant(
     'the gate takes a failed login for an earlier session',
     'replay/correlate/credentials',
-    'isLogin || first',
-    'first',
+    'if (isLogin)',
+    'if (false)',
     GATE,
   ),
   mutant(

@@ -8,7 +8,7 @@ import { editMessage, fieldsOf } from '../../fields/editor.ts'
 import type { Field } from '../../fields/field.ts'
 import { isPassword, isSecretName } from '../../fields/names.ts'
 import { pathText } from '../../fields/paths.ts'
-import { detached } from '../../fields/recent-map.ts'
+import { detached, RecentMap } from '../../fields/recent-map.ts'
 import { MASK } from '../../fields/redaction.ts'
 import { type HttpRequest, type HttpResponse, pathOf } from '../../http/exchange.ts'
 import { valueOf } from '../../http/fingerprints.ts'
@@ -24,6 +24,7 @@ import { recordedFieldsOf, withMaskedFields, withoutMaskedFields } from './maske
 import type { CorrelationTally } from './tally.ts'
 import { tokensIn, translated } from './translation.ts'
 
+const LOGIN_LABELS_BYTES = 64 << 10
 const MAX_VALUES = 2_000
 /** A value can have several keys, and times are not counted as values. */
 const MAX_KEYS = 5 * MAX_VALUES
@@ -86,6 +87,7 @@ export class Correlator {
   /** The open streams by the number of their step, with what they have delivered. */
   readonly #streams = new Map<number, readonly [Step, Reply]>()
   readonly #isSupplied: (field: Field, route: string) => boolean
+  readonly #setByLogins = new RecentMap<true>(LOGIN_LABELS_BYTES)
   readonly #hasBaseline: boolean
   #count = 0
 
@@ -128,7 +130,7 @@ export class Correlator {
     this.#tally.hasForgotten ||= this.#bindings.hasForgotten
     const issued = step.issues.map(({ binding }) => binding)
     return Object.assign(step, {
-      credentials: new Credentials(plan, secrets, issued, this.#hasBaseline),
+      credentials: new Credentials(plan, secrets, issued, this.#hasBaseline, this.#setByLogins),
       suggestions: new Set<string>(),
     })
   }

@@ -2,6 +2,7 @@
 
 import type { Field } from '../../fields/field.ts'
 import { isPassword, isSecret } from '../../fields/names.ts'
+import type { RecentMap } from '../../fields/recent-map.ts'
 import { MASK, REFUSED } from '../../fields/redaction.ts'
 import type { Plan } from '../http/planner.ts'
 import type { Binding, EarlierSession } from './binding.ts'
@@ -22,8 +23,8 @@ export class Credentials {
   /** Set once the request is prepared, if it belongs to a session that began before the recording. */
   earlier: EarlierSession | undefined
   /**
-   * Set if the recording has given the request none of its cookies and tokens, other than by renewing them. Unlike `earlier`,
-   * this does not depend on a cookie's name, but it is also true of an anonymous visitor with an old cookie.
+   * Set if the recording has given the request none of its cookies and tokens, or not the cookie that logins set. Renewals do
+   * not count. Unlike `earlier`, this needs no list of names, but it is also true of an anonymous visitor with an old cookie.
    */
   readonly inherited: EarlierSession | undefined
   /** Whether the request lacks a credential of the target because the recorded server refused its counterpart. */
@@ -39,12 +40,14 @@ export class Credentials {
    * @param secrets the cookies and secrets of the request, without those that the user supplies
    * @param issued the bindings that its response gives
    * @param hasBaseline whether the unchanged version gets the request too
+   * @param setByLogins the labels of the values that logins have given so far. A login adds its own.
    */
   constructor(
     { exchange, isWriting }: Plan,
     secrets: readonly Credential[],
     issued: readonly Binding[],
     hasBaseline: boolean,
+    setByLogins: RecentMap<true>,
   ) {
     const { request, response } = exchange
     const all = secrets.filter(({ field }) => !NO_LOGIN.test(field.name) && !isPassword(field))
@@ -54,7 +57,7 @@ export class Credentials {
     this.#logins = judged.filter(
       ({ field }) => field.kind !== 'cookie' || SESSION_COOKIE.test(field.name),
     )
-    this.inherited = followInherited(all, issued, hasPassword)
+    this.inherited = followInherited(all, issued, hasPassword, setByLogins)
     // The target must refuse a revoked one by itself, and the comparison checks that it does.
     // One that was replaced along with it may only have expired. A read can try it, since a baseline shows which.
     const isTried = ({ isRevoked, grant }: Binding): boolean =>
@@ -98,21 +101,27 @@ export class Credentials {
   }
 }
 
-/** Returns the session if all credentials are older than the recording, and marks the cookies that renew them. */
+/** Returns the session if it is older than the recording, and marks the cookies that renew it. */
 function followInherited(
   all: readonly Credential[],
   issued: readonly Binding[],
   isLogin: boolean,
+  setByLogins: RecentMap<true>,
 ): EarlierSession | undefined {
-  const known = all.flatMap(({ bindings }) => bindings)
-  if (isLogin) for (const binding of known) binding.isInherited = false
-  const cookies = all.filter(({ field }) => field.kind === 'cookie')
-  const [first] = cookies
-  if (isLogin || first === undefined || known.some(({ isInherited }) => !isInherited))
+  if (isLogin) {
+    for (const binding of all.flatMap(({ bindings }) => bindings)) binding.isInherited = false
+    for (const { label } of issued) setByLogins.set(label, true)
     return undefined
+  }
+  const old = all.filter(({ bindings }) => bindings.every(({ isInherited }) => isInherited))
+  const cookies = old.filter(({ field }) => field.kind === 'cookie')
+  // A cookie such as `lang=en` seems to be given by the recording as soon as any other visitor gets it.
+  const session =
+    old.length === all.length ? cookies[0] : cookies.find(({ label }) => setByLogins.get(label))
+  if (session === undefined) return undefined
   for (const binding of issued)
     binding.isInherited = cookies.some(({ label }) => label === binding.label)
-  return { label: first.label, isMasked: first.field.value === MASK }
+  return { label: session.label, isMasked: session.field.value === MASK }
 }
 
 export function isCredential(field: Field): boolean {

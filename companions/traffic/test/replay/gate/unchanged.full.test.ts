@@ -95,6 +95,28 @@ test('a session from before the recording is recognized under any name, also aft
   }
 })
 
+test('an earlier session is recognized although another visitor gets one of its cookies', async () => {
+  const given = hex()
+  for (const [session, code] of [
+    [hex(), 0],
+    [given, 1],
+  ] as const) {
+    const cookies = [`shop=${given}`, 'lang=en-US'].map((cookie) => ['Set-Cookie', cookie])
+    const lines = [
+      line('POST /200/200/200', 0, {
+        request: { headers: JSON_TYPE, body: '{"password":"secret"}' },
+        response: { headers: [...JSON_TYPE, ...cookies], body: '1' },
+      }),
+      line('GET /403/403/403', 10, {
+        request: { headers: [['Cookie', `lang=en-US; shop=${session}`]] },
+        ...json(1),
+      }),
+    ]
+    const result = await gate(lines, statuses, ACCEPT)
+    assert.equal(result.code, code, result.all)
+  }
+})
+
 /** Uploads a file and downloads it. */
 function download(
   nameOf: () => string,
