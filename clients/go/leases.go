@@ -41,15 +41,15 @@ type tokenResult struct {
 }
 
 func (w *worker) responseTo(l *lease, err error, stack string) response {
-	if err == nil {
-		return finish
-	}
 	var delay postponement
 	if errors.As(err, &delay) {
 		return response{path: "/postpone", Delay: formatDuration(time.Duration(delay))}
 	}
 	if l.ctx.Err() != nil {
-		return giveBack // the handler was told to stop, which is not the job's failure
+		return giveBack // the handler was told to stop, so the job has neither failed nor succeeded
+	}
+	if err == nil {
+		return finish
 	}
 	r := response{path: "/requeue", Error: fmt.Sprintf("%.1024s", err.Error()), Stack: fmt.Sprintf("%.4096s", stack)}
 	if errors.As(err, &rejection{}) {

@@ -58,7 +58,7 @@ func runJob(ctx context.Context, job *tsq.Job[testJob]) error {
 		if context.Cause(ctx) == tsq.ErrLeaseLost {
 			say("lost", data.To, object{})
 		}
-		return ctx.Err()
+		return nil
 	}
 	say("end", data.To, object{})
 	switch {

@@ -66,7 +66,7 @@ def run_job(job: tsq.Job) -> None:
     while time.monotonic() < deadline:
         if job.lease_lost:
             say("lost", job.data["to"])
-            raise RuntimeError("stopped")
+            return
         time.sleep(0.02)
     end(job)
 

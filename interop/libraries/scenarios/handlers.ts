@@ -97,4 +97,14 @@ export const HANDLERS: Scenarios = {
     await worker.seen('lost')
     assert.match(worker.output, /has not confirmed its renewals/)
   },
+
+  async 'does not finish a job whose handler was told to stop, if its lease has survived'(stage) {
+    const proxy = await stage.proxy()
+    await stage.queue().add(ENDLESS)
+    const worker = stage.worker({ urls: [proxy.url], leaseMs: SHORT_LEASE_MS })
+    await worker.seen('begin')
+    proxy.faultFor = (path) => (path === '/extend' ? 'cut' : undefined)
+    await worker.seen('lost')
+    await worker.seen('begin', 2)
+  },
 }

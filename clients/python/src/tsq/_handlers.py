@@ -148,6 +148,9 @@ class Handlers(Generic[D]):
 
     def _report(self, lease: Lease, response: Response) -> None:
         """Pass an outcome to the worker. Waking its thread is slow, so one wake-up takes many."""
+        # A handler that was told to stop may have returned with its work half done.
+        if response is FINISH and lease.is_lost:
+            response = GIVE_BACK
         self._outbox.append((lease, response))
         if not self._is_flush_due:
             self._is_flush_due = True

@@ -29,7 +29,7 @@ class Delivery:
     headers: Mapping[str, Any] = field(default_factory=dict)
     """Names that begin with `##` are tsq's own."""
     lease_lost: bool = False
-    """Becomes true when another worker may get it. A long handler should then stop."""
+    """Becomes true when another worker may get it. Return or raise then: it will run again."""
 
 
 @dataclass(slots=True)
