@@ -193,15 +193,18 @@ export class Declaration {
     })
     if (this.#version > 0) await this.#recordVersion(stated)
     const { settings } = this.topic
+    const hasKeysOrIds = ['order_by', 'dedupe_by'].some(
+      (name) => (given.settings[name] ?? 'off') !== 'off',
+    )
     if (
       this.#isReplicated &&
-      settings.isDeclared &&
+      (settings.isDeclared || hasKeysOrIds) &&
       !settings.isPartitioned &&
       !('partitions' in given.settings)
     )
       this.warnings.push(
         `the topic is not partitioned, so ids and order hold on each node only, and workers must connect to every node. ` +
-          `While no job is pending, run "tsq topic set ${this.#name} partitions=6 order_by=${settings.view(this.#channel).settings['order_by']}"; that frees the ids of finished jobs`,
+          `While nothing is pending, run "tsq topic set ${this.#name} partitions=6 order_by=${settings.view(this.#channel).settings['order_by']}"; that frees the ids of finished jobs`,
       )
   }
 

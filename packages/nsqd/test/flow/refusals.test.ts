@@ -118,3 +118,14 @@ test('a topic that has refused is reported for as long as it stays full', () => 
   pass(1, () => consumer.finishAll())
   assert.doesNotMatch(status(), /would refuse/)
 })
+
+test('a worker that is told to declare its queue is no denied client', async (t) => {
+  const nsqd = await runNsqd(t)
+  for (const [query, status, denials] of [
+    ['channel=workers&declared=true', 409, undefined],
+    ['channel=no+name', 400, 1],
+  ] as const) {
+    const response = await call(nsqd.httpAddress, 'POST', `/receive?topic=mail&${query}`)
+    assert.deepEqual([response.status, nsqd.flow.refusals.denials?.count], [status, denials])
+  }
+})

@@ -30,6 +30,9 @@ const DETAILS: Readonly<Record<string, string>> = {
   INVALID_ARG_CHANNEL: NAME_RULE,
 }
 
+/** These tell a correct client to try another node, or to declare its queue again. */
+const NO_DENIALS: ReadonlySet<string> = new Set(['NOT_DELIVERING', 'EXITING', 'IDS_NOT_TRACKED'])
+
 const params = paramsOf('POST /receive')
 
 /** `/receive`, and the routes that take its tokens. */
@@ -42,7 +45,8 @@ export function consumerRoutes(
   const onError: Route['onError'] = ({ remoteAddress }, status, code, detail = code) => {
     const refusals = nsqd?.flow.refusals
     if (code === 'TOO_MANY_RECEIVES') refusals?.turnedAway('waiting_receives', detail)
-    else refusals?.denied(denialCodeOf(status), `${code} for /receive`, remoteAddress)
+    else if (!NO_DENIALS.has(code))
+      refusals?.denied(denialCodeOf(status), `${code} for /receive`, remoteAddress)
   }
   return [{ ...CONSUMER_ROUTE, path: '/receive', handle, onError }, ...tokenRoutes(consumers)]
 }
