@@ -24,12 +24,12 @@ export type Send = (node?: Publisher) => Promise<void>
 
 export interface RouteContext {
   readonly nodes: Pick<TopicNodes, 'survey' | 'lookUp'>
-  isUsable(tcpAddress: string): boolean
+  readonly isUsable: (tcpAddress: string) => boolean
   producerFor(tcpAddress: string): Publisher
   /** Limits how many lookups run at once. `work` must not reject. */
   inTurn<T>(work: () => Promise<T>): Promise<T>
-  now(): number
-  warn(text: string): void
+  readonly now: () => number
+  readonly warn: (text: string) => void
 }
 
 /** How far the relay has got with an id's cancellation or replacement. */

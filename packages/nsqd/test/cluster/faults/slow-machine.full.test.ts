@@ -39,8 +39,9 @@ test('what a closed consumer had from the shard of a slow node does not wait for
   // It reconnects for as long as the node has its shard, and so has messages at the handover.
   const subscribe = (): void => {
     if (loads(cluster)[0] === 0) return
-    const onClosed = () => void timeline.after(1, subscribe)
-    node.connect({ onClosed }).send(`SUB ${TOPIC} all\nRDY 20\n`)
+    node
+      .connect({ onClosed: () => void timeline.after(1, subscribe) })
+      .send(`SUB ${TOPIC} all\nRDY 20\n`)
   }
   subscribe()
   for (let id = 0; id < 12; id++) {

@@ -67,7 +67,7 @@ test('while listings are late, nobody asks for the streams of shards that are se
   t.mock.method(jetStream, 'list', () => undefined)
   const { mock } = t.mock.method(jetStream, 'read')
   await cluster.timeline.pass(10_000)
-  const groups = mock.calls.map(({ arguments: [, group] }) => String(group))
+  const groups = mock.calls.map(({ arguments: [, group] }) => group)
   assert.deepEqual(
     groups.filter((group) => group.startsWith('shards')),
     [],
