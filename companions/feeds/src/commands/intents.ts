@@ -18,8 +18,9 @@ import {
   intentsKey,
   postedMembershipKey,
   sentMembershipKey,
+  within,
 } from '../store/keys.ts'
-import type { StoreReads } from '../store/store.ts'
+import { scan, type StoreReads } from '../store/store.ts'
 import type { WriteBuffer } from '../store/write-buffer.ts'
 import type { Command, Job, Placement } from './command.ts'
 import { add, erase, feedsWith, keysToAdd, keysToRemove, sendToFeeds } from './placement.ts'
@@ -31,6 +32,21 @@ interface Intent {
   readonly at: string
   /** Absent for an erasure. */
   readonly placement?: Placement
+}
+
+/** The erasure of an activity that no feed has had does not count, so that clearing before an import is harmless. */
+export async function isErasedAfter(
+  store: StoreReads,
+  id: string,
+  storedIntents: string | undefined,
+  stamp: string,
+): Promise<boolean> {
+  const intents = JSON.parse(storedIntents ?? '[]') as Intent[]
+  if (!intents.some(({ at, placement }) => placement === undefined && at > stamp)) return false
+  for await (const entries of scan(store, within(`place ${id} `, 0))) {
+    if (entries.length > 0) return true
+  }
+  return false
 }
 
 /** The activities that a command can add to feeds or remove from them. */

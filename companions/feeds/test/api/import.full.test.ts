@@ -277,3 +277,11 @@ test('a batch deletion prevents the import only of a user that has existed', asy
     assert.equal((await api.fetch('GET user/wiped/')).status, code)
   }
 })
+
+test('an erased activity is not imported into another feed', async () => {
+  const first = item('user:una', 'erased', 1, { foreign_id: 'erased' })
+  const [id] = await idsOf(first)
+  await api.ok('POST data_privacy/delete_activities/', { activities: [{ id }] })
+  assert.deepEqual(await statuses('activities', { ...first, feed: 'user:vic' }), ['deleted'])
+  assert.deepEqual(await api.read('user/vic/'), [])
+})

@@ -6,10 +6,11 @@ import { describe, requireFeed } from '../../activity/activity.ts'
 import { areRemoved } from '../../activity/foreign-ids.ts'
 import { timeOfId } from '../../activity/ids.ts'
 import { addedAt, removedAt } from '../../activity/membership.ts'
+import { isErasedAfter } from '../../commands/intents.ts'
 import { refuse } from '../../feed-error.ts'
 import { followedAt, isFollowing } from '../../follows/edge.ts'
 import type { Submitted } from '../../queue/queue.ts'
-import { followingOf, foreignKey, postedMembershipKey } from '../../store/keys.ts'
+import { followingOf, foreignKey, intentsKey, postedMembershipKey } from '../../store/keys.ts'
 import { batchOf, fieldsOf } from '../body.ts'
 import { parseNow } from '../feeds/adding.ts'
 import { DEFAULT_COPIED, follow } from '../feeds/follow-routes.ts'
@@ -32,13 +33,19 @@ export async function importActivities(context: Context, given: unknown): Promis
     return { op: 'add', feed, activity, to, at } as const
   })
   const keys = commands.map(({ activity, feed }) => postedMembershipKey(activity.id, feed))
-  const [memberships, foreignIds] = await Promise.all([
+  const [memberships, foreignIds, intents] = await Promise.all([
     store.get(keys),
     store.get(commands.map(({ activity, feed }) => foreignKey(feed, activity.foreign_id ?? ''))),
+    store.get(commands.map(({ activity }) => intentsKey(activity.id))),
   ])
+  const erased = await Promise.all(
+    commands.map(({ activity, at }, index) =>
+      isErasedAfter(store, activity.id, intents[index], at),
+    ),
+  )
   const statuses = commands.map(({ at }, index): Result['status'] => {
     if (addedAt(memberships[index]) !== undefined) return 'exists'
-    const isRemoved = (removedAt(memberships[index]) ?? '') > at
+    const isRemoved = (removedAt(memberships[index]) ?? '') > at || erased[index]!
     return isRemoved || areRemoved(foreignIds[index], at) ? 'deleted' : 'imported'
   })
   const results = await applyNew(queue, commands, keys, statuses)
