@@ -4,11 +4,14 @@ import { percentDecoded, percentEncoded } from './field.ts'
 import { isSecretName, SECRET_HINT } from './names.ts'
 
 const PARAMETER = /((?:^|[?&#\s]|&amp;)([\w.%[\]-]{2,64})=)([^\s&#"'<>\\]{1,8192})/g
+/** Patterns for a quote of JSON inside a script's string: escaped once, twice, or by its code. */
+const ESCAPED_QUOTES = [/\\"/, /\\\\\\"/, /\\(?:u00|x)22/].map(({ source }) => source)
 /** Each captures what precedes a value, its name, and the value. Without a name, the value is always a secret. */
 const PATTERNS: readonly (readonly [pattern: RegExp, name?: string])[] = [
   [PARAMETER],
   [/((?<![\w-])([\w-]{2,64})"?\s{0,9}[:=]\s{0,9}")((?:[^"\\\n]|\\.){1,4096})(?=")/g],
   [/((?<![\w-])([\w-]{2,64})'?\s{0,9}[:=]\s{0,9}')([^'\n]{1,4096})(?=')/g],
+  ...ESCAPED_QUOTES.map((quote) => [escapedField(quote)] as const),
   [/(&(?:quot|#34);([\w-]{2,64})&(?:quot|#34);: ?&(?:quot|#34);)([^&"\n]{1,8192})/g],
   [/(<([\w:-]{2,64})(?:\s[^<>]{0,300})?(?<!\/)>)([^<]{1,8192})(?=<\/)/g],
   [/(<textarea\s[^<>]{0,300}?name=["']?([\w.[\]-]{2,64})[^<>]{0,300}>)([^<]+)/gi],
@@ -25,6 +28,13 @@ const PATTERNS: readonly (readonly [pattern: RegExp, name?: string])[] = [
   // A connection string, such as `Server=db;Password=a b;`. ODBC quotes a value in braces.
   [/((?<!&amp);(\w[\w ]{0,62}\w) ?= ?)(\{[^}\n]{1,256}\}|[^\s;"'<>=][^\n;"'<>]{0,255})/g],
 ]
+
+/** The value ends at a quote that is not escaped further, or with the script's string. */
+function escapedField(quote: string): RegExp {
+  const before = String.raw`${quote}([\w-]{2,64})${quote}: ?${quote}`
+  const end = String.raw`(?<!\\|\\u005[cC])${quote}`
+  return new RegExp(String.raw`(${before})((?:(?!${end})(?:[^"\\\n]|\\.)){1,8192})`, 'g')
+}
 
 /** @param edit returns a secret's new value, or undefined to keep it. `isNamed` is false if only its look shows it. */
 export function editEmbedded(

@@ -23,6 +23,13 @@ const PAIR_KEYS = [
   ['key', 'value'],
   ['Name', 'Value'],
   ['Key', 'Value'],
+  // JSON Patch, SCIM, and the errors of validators.
+  ['path', 'value'],
+  ['field', 'value'],
+  ['param', 'value'],
+  ['property', 'value'],
+  ['field', 'rejectedValue'],
+  ['loc', 'input'],
 ] as const
 const JWT = /^eyJ[\w-]+\.[\w-]+\.[\w-]*$/
 const DATE = /^\d{4}-\d\d-\d\d(?:$|[T_ ])/
@@ -89,10 +96,20 @@ export function secretPairOf(
   }
   if (!isJsonObject(value)) return undefined
   for (const [key, step] of PAIR_KEYS) {
-    const name = value[key]
-    if (step in value && isPairName(name)) return { name, step }
+    if (!(step in value)) continue
+    // The `path` of a cookie, which has a `name`, is that of a URL.
+    const isPath = key === 'loc' || (key === 'path' && !('name' in value))
+    const name = isPath ? lastKeyOf(value[key]) : value[key]
+    if (isPairName(name)) return { name, step }
   }
   return undefined
+}
+
+/** Takes a JSON Pointer such as `/users/0/password`, a path such as `users[0].password`, or a list of keys. */
+function lastKeyOf(path: unknown): unknown {
+  const steps: unknown = typeof path === 'string' ? path.split(/[/.[\]]/) : path
+  if (!Array.isArray(steps)) return undefined
+  return steps.findLast((step) => typeof step === 'string' && !/^(?:\d*|-|value)$/.test(step))
 }
 
 /** The variables that a GraphQL query passes as secrets under another name, as in `password: $p`, each with that name. */

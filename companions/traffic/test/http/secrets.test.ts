@@ -374,6 +374,33 @@ test('a password is masked in a connection string, and in a GraphQL variable of 
   }
 })
 
+test('a secret is masked if a path names it, and in escaped JSON', () => {
+  const data = JSON.stringify({ token: '', accessToken: 'a"SECRET', name: 'anna' })
+  const strings = [
+    JSON.stringify(data),
+    JSON.stringify(JSON.stringify({ data })),
+    `'${data.replaceAll('\\', '\\u005C').replaceAll('"', '\\u0022')}'`,
+  ]
+  for (const response of [
+    ...['/password', 'password', '/users/0/api_keys/-', 'users[0].password', ['a', 'token']].map(
+      (path) =>
+        json([
+          { op: 'replace', path, value: 'SECRET' },
+          { op: 'replace', path: '/auth/name', value: 'anna' },
+        ]),
+    ),
+    json([
+      { field: 'password', rejectedValue: 'SECRET' },
+      { name: 'user', path: '/auth', value: 'anna' },
+    ]),
+    json({ loc: ['body', 'password'], input: 'SECRET', user: 'anna' }),
+    ...strings.map((one) => typed('text/html', `<script>self.__next_f.push([1,${one}])</script>`)),
+  ]) {
+    const { text } = mask({ redactsSecrets: true }, exchange('GET /a', 0, { response }))
+    assert.deepEqual([text.includes('SECRET'), text.includes('anna')], [false, true], text)
+  }
+})
+
 const isNamed = (path: string, body: object) => {
   const one = exchange(`GET ${path}`, 0, { response: json(body) })
   return mask({ redactsSecrets: true }, one).report.includes('clear text')
