@@ -18,14 +18,15 @@ import {
 import { type CompareOptions, Comparer } from '../compare/comparer.ts'
 import type { Difference } from '../compare/difference.ts'
 import type { Site } from '../compare/location.ts'
-import { Correlator } from '../correlate/correlator.ts'
+import { Correlator, type Pairing } from '../correlate/correlator.ts'
 import { CorrelationTally } from '../correlate/tally.ts'
 import type { Plan } from '../http/planner.ts'
 import type { Results } from '../http/results.ts'
 import type { Reply } from '../send/reply.ts'
 import type { Job, Result } from '../send/sender.ts'
 import { Creations } from './creations.ts'
-import { tokenDifferences, tokensIn } from './tokens.ts'
+import { renewedSignatures, withSignatures } from './signatures.ts'
+import { hasClaims, tokenDifferences, tokensIn } from './tokens.ts'
 
 const RECORDING = 'recording'
 const NOT_SHOWN = '(not shown, because the recorded body is masked)'
@@ -91,23 +92,47 @@ export class BaselineComparison {
     const { reply } = first.result
     const request = this.#requests.get(plan) ?? exchange.request
     const own = { ...exchange, request, response: responseOf(reply) }
+    const fields = fieldsOf(reply)
+    const given = tokensIn(fields, this.#comparesBodies, comparer)
     // The recording's tokens may be masked, so only a second baseline shows which claims vary.
-    const tokens = second !== undefined && this.#comparesBodies ? tokensIn(reply) : []
+    const tokens = second === undefined ? [] : given
+    if (second === undefined && given.some(hasClaims))
+      comparer.omissions.note('claims of JSON Web Tokens not compared without --second-baseline')
     const compare = (
       by: Comparer,
       server: string,
       result: Result,
       site: Site,
       stable?: ReadonlyMap<string, string>,
+      varying: readonly Difference[] = [],
     ): Difference[] => {
       const correlator = this.#correlatorOf(server)
       const step = correlator?.plan({ ...plan, exchange: own })
-      const pair = step && correlator!.finish(step, replyIn(result), stable)
+      const answer = replyIn(result)
+      const renewed =
+        stable && answer?.status === reply.status
+          ? renewedSignatures(
+              fields,
+              answer,
+              MIN_SLACK_MS + Math.max(this.#apartMs, apartMs(reply, answer)),
+            )
+          : new Map<string, string>()
+      const fixed =
+        renewed.size === 0 ? stable : new Map([...stable!].filter(([place]) => !renewed.has(place)))
+      const correlated = step && correlator!.finish(step, answer, fixed)
+      const pair =
+        renewed.size === 0
+          ? correlated
+          : (): Pairing =>
+              withSignatures(correlated?.() ?? { expected: own.response, doubts: [] }, renewed)
       const hosts = [...site.hosts, ...first.site.hosts]
       const both = { hosts, prefix: site.prefix, basePrefix: first.site.prefix }
       const found = by.compare(own, route, result, both, pair)
       if (result.kind !== 'answered' || result.reply.status !== reply.status) return found
-      return [...tokenDifferences(tokens, result.reply, { route, site: both }, by), ...found]
+      return [
+        ...tokenDifferences(tokens, result.reply, { route, site: both, varying }, by),
+        ...found,
+      ]
     }
     const otherResult = second?.result ?? resultOf(recorded)
     const other = replyIn(otherResult)
@@ -128,7 +153,7 @@ export class BaselineComparison {
       inRecording: searchIn(recorded),
     }
     return targets.map(({ job, result, site }) => {
-      const found = compare(comparer, job.target, result, site, stable)
+      const found = compare(comparer, job.target, result, site, stable, otherRun)
       const status = replyIn(result)?.status
       if (this.#results.acceptsUnreplayable && second && other && other.status !== reply.status) {
         if (status === reply.status || status === other.status) return undefined
@@ -142,7 +167,8 @@ export class BaselineComparison {
           )
         return []
       }
-      for (const one of [replyIn(result), second && other]) if (one) this.#measure(reply, one)
+      for (const one of [replyIn(result), second && other])
+        if (one) this.#apartMs = Math.max(this.#apartMs, apartMs(reply, one))
       const left = noise.subtract(route, found, otherRun, {
         ...texts,
         slackMs: MIN_SLACK_MS + this.#apartMs,
@@ -150,14 +176,6 @@ export class BaselineComparison {
       })
       return isBodySecret(exchange) ? left.map(withoutBody) : left
     })
-  }
-
-  #measure(one: Reply, other: Reply): void {
-    const [date, otherDate] = [one, other].map(({ headers }) =>
-      Date.parse(headerOf(headers, 'date') ?? ''),
-    ) as [number, number]
-    const slowestMs = Math.max(one.latencyUs, other.latencyUs) / 1_000
-    this.#apartMs = Math.max(this.#apartMs, slowestMs, Math.abs(date - otherDate) || 0)
   }
 
   #correlatorOf(server: string): Correlator | undefined {
@@ -178,6 +196,14 @@ function stableValues(second: Reply, { exchange, isWriting }: Plan): Map<string,
   const recorded = exchange.response === undefined ? [] : fieldsOf(exchange.response)
   const agreed = recorded.filter(({ place, value }) => values.get(place) === value)
   return new Map(agreed.map(({ place, value }) => [place, value]))
+}
+
+function apartMs(one: Reply, other: Reply): number {
+  const [date, otherDate] = [one, other].map(({ headers }) =>
+    Date.parse(headerOf(headers, 'date') ?? ''),
+  ) as [number, number]
+  const slowestMs = Math.max(one.latencyUs, other.latencyUs) / 1_000
+  return Math.max(slowestMs, Math.abs(date - otherDate) || 0)
 }
 
 function replyIn(result: Result): Reply | undefined {

@@ -105,6 +105,10 @@ export class Comparer {
     ]
   }
 
+  comparesHeader(name: string): boolean {
+    return this.#hasAllHeaders || this.#headers.has(name)
+  }
+
   /**
    * After another status, nothing else is compared. With a baseline, it returns every difference with its evidence, and
    * otherwise one for each path of JSON.
@@ -182,11 +186,8 @@ export class Comparer {
           this.#omit(`header ${name} not compared because it is masked (--baseline compares it)`)
         continue
       }
-      const shown = (value: string | undefined): string => {
-        if (value === undefined) return ABSENT
-        if (name !== 'set-cookie' && this.concealer.hides(name)) return MASK
-        return this.concealer.text(readable(value))
-      }
+      const shown = (value: string | undefined): string =>
+        value === undefined ? ABSENT : this.concealer.header(name, value)
       for (const found of headerDifferences(name, response.headers, reply.headers)) {
         const [before, after] = [found.recorded, found.replayed].map((value) =>
           value !== undefined && this.#hasBaseline ? withoutOrigins(value, siteOf(sides)) : value,
@@ -447,7 +448,7 @@ export class Comparer {
       return [{ ...difference(labelOf(field), '(present)', ABSENT), holds: isUsed }]
     }
     const isCompared = place.startsWith('header ')
-      ? isInLocation || (kind === 'header' && (this.#hasAllHeaders || this.#headers.has(name)))
+      ? isInLocation || (kind === 'header' && this.comparesHeader(name))
       : this.#bodies === 'all' ||
         (this.#bodies === 'json' && /^(?:(?:line|event) \d+ )?\$/.test(place))
     if (!isCompared) return []

@@ -9,13 +9,23 @@ import { isSecret, isSecretName, secretPairOf } from '../../fields/names.ts'
 import type { Step } from '../../fields/paths.ts'
 import { detached } from '../../fields/recent-map.ts'
 import { MASK } from '../../fields/redaction.ts'
-import { type Exchange, type HttpMessage, MASKED_BODY, MASKED_QUERY } from '../../http/exchange.ts'
+import {
+  type Exchange,
+  headerOf,
+  type HttpMessage,
+  MASKED_BODY,
+  MASKED_QUERY,
+  readable,
+} from '../../http/exchange.ts'
+import { withoutNonces } from './headers.ts'
 
 const MAX_NAMES = 1_000
 
 export class Concealer {
   /** The names of the fields and headers that are masked anywhere in the recording. */
   readonly #names = new Set(['set-cookie'])
+  /** The headers in which only nonces and named secrets are masked. The rest of them can be shown and compared. */
+  readonly #partlyMasked = new Set<string>()
   /** Whether fields are masked at all. Then the usual names of secrets are concealed too. */
   #hasMaskedFields = false
   readonly #secrets: readonly string[]
@@ -56,6 +66,13 @@ export class Concealer {
     return this.#withoutSupplied(stringifyJson(isHidden ? MASK : this.#masked(value, path.at(-1))))
   }
 
+  header(name: string, value: string): string {
+    if (name !== 'set-cookie' && this.hides(name)) return MASK
+    return this.text(
+      readable(this.#partlyMasked.has(name) ? withSecretsAs(MASK, name, value) : value),
+    )
+  }
+
   url(url: string): string {
     const editor = new FieldEditor((field) => (this.hidesField(field) ? MASK : undefined))
     return this.text(editor.url(url, ''))
@@ -91,8 +108,14 @@ export class Concealer {
   }
 
   #learn(message: HttpMessage): void {
-    if (this.#names.size >= MAX_NAMES) return
-    for (const name of message.masked) this.#names.add(name)
+    if (this.#names.size + this.#partlyMasked.size >= MAX_NAMES) return
+    for (const name of message.masked) {
+      if (this.#names.has(name)) continue
+      const value = headerOf(message.headers, name) ?? MASK
+      const isPartial = value.includes(MASK) && !withSecretsAs('', name, value).includes(MASK)
+      if (isPartial) this.#partlyMasked.add(name)
+      else this.#names.add(name)
+    }
     if (
       !message.masked.some(
         (name) => name === MASKED_BODY || name === MASKED_QUERY || name === 'location',
@@ -103,4 +126,12 @@ export class Concealer {
     for (const { name, value } of fieldsOf(message))
       if (value === MASK && name !== '' && !this.#names.has(name)) this.#names.add(detached(name))
   }
+}
+
+/** Replaces the secrets inside a header, such as a token in the URL of a `Link`. */
+function withSecretsAs(replacement: string, name: string, value: string): string {
+  const editor = new FieldEditor((field) =>
+    field.kind !== 'header' && isSecret(field) ? replacement : undefined,
+  )
+  return editor.header([name, withoutNonces(value)])[1]
 }

@@ -11,6 +11,8 @@ const TRANSPORT = /^(?:connection|keep-alive|transfer-encoding|trailer|content-l
 /** Lists whose order means nothing. Some frameworks write them from a hash set. */
 const UNORDERED =
   /^(?:allow|vary|cache-control|access-control-(?:allow|expose)-(?:methods|headers))$/
+const POLICY = /content-security-policy/
+const NONCE = /'nonce-(?!(?:undefined|null|None)')[^\s']+'/g
 const NO_ATTRIBUTE_VALUE = '(set)'
 
 export interface HeaderDifference {
@@ -35,6 +37,7 @@ export function headerDifferences(
   if (name === 'set-cookie') return cookieDifferences(cookiesIn(recorded), cookiesIn(replayed))
   const [one, other] = [recorded, replayed].map((headers) => {
     const value = headerOf(headers, name)
+    if (value !== undefined && POLICY.test(name)) return comparablePolicy(value)
     if (UNORDERED.test(name))
       return value
         ?.split(/\s*,\s*/)
@@ -43,6 +46,30 @@ export function headerDifferences(
     return name === 'content-type' ? value?.toLowerCase().replace(/\s*;\s*/g, '; ') : value
   })
   return one === other ? [] : [{ path: [name], recorded: one, replayed: other }]
+}
+
+export function withoutNonces(policy: string): string {
+  return policy.replace(NONCE, "'nonce-…'")
+}
+
+/**
+ * A policy with a nonce is built for each response, often from a hash table, so its directives and their sources are sorted.
+ * Directives with one name keep their order, since only the first counts.
+ */
+function comparablePolicy(header: string): string {
+  if (!header.includes("'nonce-")) return header
+  const policies = withoutNonces(header)
+    .split(',')
+    .map((policy) =>
+      policy
+        .split(';')
+        .map((directive) => directive.trim().split(/\s+/))
+        .filter(([name]) => name !== '')
+        .toSorted(([one], [other]) => one!.localeCompare(other!))
+        .map(([name, ...sources]) => [name, ...sources.toSorted()].join(' '))
+        .join('; '),
+    )
+  return policies.join(', ')
 }
 
 interface Cookie {

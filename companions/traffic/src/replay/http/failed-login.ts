@@ -2,7 +2,7 @@
 
 import { tagsIn } from '../../fields/html-tags.ts'
 import { decodedBody } from '../../http/content.ts'
-import { type Exchange, headerOf, pathOf } from '../../http/exchange.ts'
+import { type Exchange, headerOf, type HttpResponse, pathOf } from '../../http/exchange.ts'
 
 const LOGIN =
   /(?:log[-_]?(?:in|on)|sign[-_]?in|\/sessions?|\/(?:access-)?token|\/auth(?:enticate)?)(?:\.\w+)?\/?$/i
@@ -11,9 +11,22 @@ const LOGIN =
 export function isFailedLogin({ request, response }: Exchange): boolean {
   if (response === undefined || request.method !== 'POST') return false
   const path = pathOf(request)
-  if (!LOGIN.test(path)) return false
+  if (!isLoginPath(path)) return false
+  return response.status === 400 || response.status === 422 || showsFormAgain(response, path)
+}
+
+export function isLoginPath(path: string): boolean {
+  return LOGIN.test(path)
+}
+
+/** For any form that has a password, such as a sign-up. */
+export function isRejectedForm({ request, response }: Exchange): boolean {
+  if (response === undefined) return false
+  return response.status >= 400 || showsFormAgain(response, pathOf(request))
+}
+
+function showsFormAgain(response: HttpResponse, path: string): boolean {
   const { status, headers } = response
-  if (status === 400 || status === 422) return true
   if (status === 302 || status === 303) return leadsBack(headerOf(headers, 'location') ?? '', path)
   if (status !== 200 || !/html/i.test(headerOf(headers, 'content-type') ?? '')) return false
   return asksForPassword(decodedBody(response)?.toString('latin1') ?? '')

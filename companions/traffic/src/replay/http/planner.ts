@@ -2,7 +2,9 @@
 
 import { filterFrom } from '../../command/request.ts'
 import { compileExchangeFilter, type ExchangeFilter } from '../../filter/exchange-filter.ts'
+import { fieldsOf } from '../../fields/editor.ts'
 import type { Field } from '../../fields/field.ts'
+import { detached } from '../../fields/recent-map.ts'
 import { MASK } from '../../fields/redaction.ts'
 import {
   type Exchange,
@@ -22,6 +24,8 @@ import { isRefusedWrite, Rewriter, type Rewritten, UNSENDABLE } from './rewriter
 import { type RequestKey, requestKeyFor } from './sample-key.ts'
 import { SuppliedFields } from './supplied-fields.ts'
 import type { HttpTarget } from './targets.ts'
+
+const MAX_UNFILLED_NAMES = 20
 
 export interface Plan {
   readonly exchange: Exchange
@@ -51,6 +55,8 @@ export class PlanCounts {
   unsendable = 0
   withoutCredentials = 0
   withMaskedFields = 0
+  /** The names of those fields. */
+  readonly unfilled = new Set<string>()
   withoutTrailers = 0
   withoutSupplied = 0
   failedLogins = 0
@@ -118,12 +124,19 @@ export class Planner {
   }
 
   /** Counts what a request lacks as it is sent. */
-  countMasked({ request: { masked } }: Exchange, request: Rewritten, copies = 1): void {
+  countMasked({ request: { masked, headers } }: Exchange, request: Rewritten, copies = 1): void {
     const { counts } = this
     if (request.lacksCredentials) counts.withoutCredentials += copies
     const isInBody = masked.includes(MASKED_BODY) && request.body.includes(MASK)
-    if (isInBody || (masked.includes(MASKED_QUERY) && request.path.includes(MASK)))
-      counts.withMaskedFields += copies
+    if (!isInBody && !(masked.includes(MASKED_QUERY) && request.path.includes(MASK))) return
+    counts.withMaskedFields += copies
+    const { unfilled } = counts
+    const types = headers.filter(([name]) => /^content-type$/i.test(name))
+    for (const field of fieldsOf({ target: request.path, headers: types, body: request.body })) {
+      const name = field.name.slice(0, 100) || 'a whole body'
+      if (field.value !== MASK || unfilled.has(name)) continue
+      unfilled.add(unfilled.size < MAX_UNFILLED_NAMES ? detached(name) : 'and others')
+    }
   }
 
   /** Begins a round of `--loop`. */

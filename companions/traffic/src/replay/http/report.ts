@@ -46,9 +46,11 @@ export function changeLines(counts: PlanCounts, rounds = 1): string[] {
     ['without their trailers', counts.withoutTrailers],
     ['as HTTP/1.1 instead of 1.0', counts.asNewerVersion],
   ]
-  return changes.flatMap(([how, count]) =>
+  const lines = changes.flatMap(([how, count]) =>
     count === 0 ? [] : [`requests ${how}: ${whole(count * rounds)}`],
   )
+  if (counts.unfilled.size > 0) lines.push(`fields left as ***: ${[...counts.unfilled].join(', ')}`)
+  return lines
 }
 
 export function httpProgress({ results, isTimed }: Outcome, open: number): string {

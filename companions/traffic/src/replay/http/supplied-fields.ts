@@ -9,9 +9,10 @@ import type { Field } from '../../fields/field.ts'
 import { isPassword, isSecret, isSecretName } from '../../fields/names.ts'
 import { covers, nameOf, parseRules, type PathRule } from '../../fields/paths.ts'
 import { MASK, REFUSED } from '../../fields/redaction.ts'
-import type { Exchange, HttpRequest } from '../../http/exchange.ts'
+import { type Exchange, type HttpRequest, MASKED_BODY } from '../../http/exchange.ts'
 import { isFailedLogin } from './failed-login.ts'
 import { isRefusedWrite } from './rewriter.ts'
+import { SignUps } from './sign-ups.ts'
 import { type Account, SuppliedLogins } from './supplied-logins.ts'
 
 /** Shorter secrets would be found in any text. */
@@ -34,6 +35,7 @@ export class SuppliedFields {
   readonly logins: SuppliedLogins
   readonly #settings: readonly Setting[]
   readonly #accounts: readonly Account[]
+  readonly #signUps: SignUps
   #hasUsedAccounts = false
 
   /** @throws {Error} if the file of accounts cannot be read */
@@ -41,6 +43,7 @@ export class SuppliedFields {
     this.#settings = settings.flatMap(parseSetting)
     this.#accounts = file === '' ? [] : readAccounts(file)
     this.logins = new SuppliedLogins(this.#accounts)
+    this.#signUps = new SignUps(this.#accounts)
   }
 
   get isEmpty(): boolean {
@@ -51,7 +54,9 @@ export class SuppliedFields {
     const named = this.#settings.map(
       ({ pattern, value }) => [String(pattern.at(-1)), value] as const,
     )
-    const logins = this.logins.encoded.map((value) => ['password', value] as const)
+    const logins = [...this.logins.encoded, this.#signUps.generatedPassword].map(
+      (value) => ['password', value] as const,
+    )
     return [...named, ...logins, ...this.#accounts.flatMap((account) => [...account])].flatMap(
       ([name, value]) => (isSecretName(name) && value.length >= MIN_SECRET_CHARS ? [value] : []),
     )
@@ -65,6 +70,9 @@ export class SuppliedFields {
       ),
       ...(isIdle ? ['--credentials filled no masked field'] : []),
       ...this.logins.lines,
+      ...(this.#signUps.hasGenerated
+        ? ['users who signed up got a random password, since none was supplied']
+        : []),
     ]
   }
 
@@ -82,7 +90,7 @@ export class SuppliedFields {
   apply(exchange: Exchange, route: string, request = exchange.request): HttpRequest {
     const wasRefused = refusedIn(exchange)
     let accounts: readonly Account[] | undefined
-    return editMessage(this.logins.apply(exchange, request), (field) => {
+    const supplied = (field: Field): string | undefined => {
       if (!isParameter(field)) return undefined
       if (wasRefused?.(field) === true && this.supplies(field, route)) return REFUSED
       const setting = this.#settings.findLast((one) => isAt(one, field, route))
@@ -96,6 +104,15 @@ export class SuppliedFields {
       }
       if (setting !== undefined) setting.isUsed = true
       return setting?.value
+    }
+    const fields = request.masked.includes(MASKED_BODY)
+      ? fieldsOf(exchange.request).filter(isParameter)
+      : []
+    const passwords = this.#signUps.passwordsFor(exchange, fields, supplied)
+    return editMessage(this.logins.apply(exchange, request), (field) => {
+      const isChosen = this.#settings.some((one) => one.route === route && isAt(one, field, route))
+      if (isChosen || field.value !== MASK) return supplied(field)
+      return passwords.get(field.place) ?? supplied(field)
     })
   }
 

@@ -151,13 +151,17 @@ function tokenOf(account: Account, { header, scheme, fingerprint }: Login): stri
   return token.includes(' ') ? token : `${fingerprint === undefined ? 'Bearer ' : scheme}${token}`
 }
 
-function namesOf(account: Account): string[] {
+export function namesOf(account: Account): string[] {
   return [...account].flatMap(([name, value]) =>
     isSecretName(name) || name === 'fingerprint' ? [] : [value],
   )
 }
 
+export function passwordOf(account: Account): string | undefined {
+  return [...account].find(([name]) => isPasswordName(name))?.[1]
+}
+
 function basicOf(account: Account, user: string): string | undefined {
-  const password = [...account].find(([name]) => isPasswordName(name))?.[1]
+  const password = passwordOf(account)
   return password && Buffer.from(`${user}:${password}`).toString('base64')
 }

@@ -9,10 +9,8 @@ import { test } from 'node:test'
 import { SEED } from '@tsq/testing'
 
 import { inRequestOrder, LateStreams } from '../../../src/replay/source/exchange-order.ts'
-import { exchange, JSON_TYPE, line, replay, serve } from '../http/support.ts'
-
-/** Makes the handler of one server. The target is server 0. */
-type Service = (server: number) => (url: string, response: ServerResponse) => unknown
+import { exchange, JSON_TYPE, line } from '../http/support.ts'
+import { gate, json, send, type Service } from './support.ts'
 
 const ACCEPT = '--accept-unreplayable'
 const EVENTS = [['Content-Type', 'text/event-stream']]
@@ -20,27 +18,6 @@ const EVENTS = [['Content-Type', 'text/event-stream']]
 let count = 0
 const hex = () => `k7${createHash('sha1').update(`${SEED} ${count++}`).digest('hex').slice(0, 8)}`
 const letters = () => hex().replace(/\d/g, (digit) => 'ghijklmnop'[Number(digit)]!)
-const json = (value: unknown) => ({ response: { headers: JSON_TYPE, body: JSON.stringify(value) } })
-const send = (response: ServerResponse, value: unknown, status = 200) =>
-  response.writeHead(status, JSON_TYPE.flat()).end(JSON.stringify(value))
-
-async function gate(lines: readonly object[], service: Service, ...flags: string[]) {
-  const start = (server: number) => {
-    const handle = service(server)
-    return serve(({ url }, response) => handle(url!, response))
-  }
-  using target = await start(0)
-  using first = await start(1)
-  using second = await start(2)
-  return await replay(
-    lines,
-    target.to,
-    `--baseline=http://${first.address}`,
-    `--second-baseline=http://${second.address}`,
-    ...'--speed=max --correlate --compare-header=all --strict'.split(' '),
-    ...flags,
-  )
-}
 
 /** A path lists the status of each server. */
 const statuses: Service = (server) => (url, response) =>
