@@ -8,7 +8,8 @@ import { buildReference } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const OURS = scriptOf('nsqd')
-const COUNTED = '.topic.b.topic.message_count:1|c'
+/** nsqd 1.3.0 counts a publish before it has copied the message to the channels. */
+const COPIED = ['a#ephemeral', 'c'].map((name) => `.channel.${name}.depth:1|g`)
 const FLAGS = [
   '--tcp-address=127.0.0.1:0',
   '--http-address=127.0.0.1:0',
@@ -17,7 +18,7 @@ const FLAGS = [
   '--e2e-processing-latency-percentile=0.999,0.5',
 ]
 
-/** The lines of the push that counts the publish, without the values for memory, which differ. */
+/** The lines of the push after the publish, with the totals of the message counters, and without the values for memory, which differ. */
 async function pushOf(t: TestContext, command: readonly string[]): Promise<string[]> {
   const folder = new TempFolder('statsd')
   const socket = createSocket('udp4')
@@ -26,8 +27,10 @@ async function pushOf(t: TestContext, command: readonly string[]): Promise<strin
   let text = ''
   socket.on('message', (packet) => (text += packet.toString()))
   // On a busy machine, other pushes come first. Each ends with the line for `mem.gc_runs`.
+  const pushes = (): string[] => text.match(/[^]*?mem\.gc_runs.*\n/g) ?? []
+  // The first such push may have read some numbers too early.
   const wanted = (): string | undefined =>
-    text.match(/[^]*?mem\.gc_runs.*\n/g)?.find((push) => push.includes(COUNTED))
+    pushes().filter((push) => COPIED.every((line) => push.includes(line)))[1]
   const target = `--statsd-address=127.0.0.1:${socket.address().port}`
   const nsqd = new DaemonProcess([...command, ...FLAGS, target, `--data-path=${folder.path}`])
   t.after(async () => {
@@ -38,9 +41,17 @@ async function pushOf(t: TestContext, command: readonly string[]): Promise<strin
   await nsqd.listening()
   await publish(nsqd)
   await until('a push counts the publish', () => wanted() !== undefined)
+  const totals = new Map<string, number>()
+  for (const [, name, count] of pushes()
+    .join('')
+    .matchAll(/^(.*):(\d+)\|c$/gm))
+    totals.set(name!, (totals.get(name!) ?? 0) + Number(count))
   return wanted()!
     .trimEnd()
     .split('\n')
+    .map((line) =>
+      line.replace(/^(.*):\d+\|c$/, (_, name: string) => `${name}:${totals.get(name)}|c`),
+    )
     .map((line) => line.replace(/^nsq\.a_host_\d+\./, 'PREFIX.'))
     .map((line) => (line.includes('.mem.') ? line.replace(/:\d+\|/, ':N|') : line))
 }
