@@ -22,6 +22,7 @@ function setUp(
   responses: (Json | Error)[] = [],
   features = ['cluster'],
   silent = new Set<string>(),
+  needsEachNode = false,
 ) {
   const info = { broadcast_address: 'a', http_port: 1, peers: ['b:1'], features }
   const stats = { topics: [{ topic_name: 't' }], replication: {} }
@@ -47,7 +48,7 @@ function setUp(
   const access = new ClusterAccess(api, transport, servers)
   return async (...methods: ('GET' | 'POST')[]): Promise<string[]> => {
     sent.length = 0
-    await access.run({ topic: 't', isPerNode: false }, async (chosen) => {
+    await access.run({ topic: 't', isPerNode: needsEachNode, needsEachNode }, async (chosen) => {
       for (const node of (await chosen.discover('t')).addresses)
         for (const method of methods) await chosen.request(node, { method, path: '/x', params: {} })
     })
@@ -83,4 +84,8 @@ test('a node that has made an answer incomplete is not asked for the next', asyn
   silent.add('b:1')
   await run('GET')
   assert.deepEqual(await run('GET'), ['a:1 for all'])
+})
+
+test('an operation that needs each node uses a load balancer only to find them', async () => {
+  assert.deepEqual(await setUp(['lb:1'], [], undefined, undefined, true)('POST'), NODES)
 })

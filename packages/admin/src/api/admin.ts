@@ -171,10 +171,15 @@ export class Admin implements Disposable {
 
   /** Creates the topic on every nsqd that lacks it. */
   createTopic(topic: string): Promise<AdminResult> {
-    return this.#runOnAll('repeat', { topic }, [], async (op) =>
-      op.result(
-        await op.postAll(await op.allNodes(), '/topic/create', { topic, ...op.scope('topic') }),
-      ),
+    return this.#runOnAll(
+      'repeat',
+      { topic },
+      [],
+      async (op) =>
+        op.result(
+          await op.postAll(await op.allNodes(), '/topic/create', { topic, ...op.scope('topic') }),
+        ),
+      this.#onEachNode(topic),
     )
   }
 
@@ -212,8 +217,12 @@ export class Admin implements Disposable {
 
   /** Deletes the topic with its channels, history and settings. */
   deleteTopic(topic: string, options: DryRunOptions = {}): Promise<DiscardResult> {
-    return this.#runOnAll('repeat', { topic, options }, ['dryRun'], (op) =>
-      discard(op, 'delete', options, topic),
+    return this.#runOnAll(
+      'repeat',
+      { topic, options },
+      ['dryRun'],
+      (op) => discard(op, 'delete', options, topic),
+      this.#perNode(topic),
     )
   }
 
@@ -223,8 +232,12 @@ export class Admin implements Disposable {
     channel: string,
     options: CreateChannelOptions = {},
   ): Promise<TotalResult<ChannelStart>> {
-    return this.#runOnAll('repeat', { topic, channel, options }, ['from', 'dryRun'], (op) =>
-      createChannel(op, topic, channel, options),
+    return this.#runOnAll(
+      'repeat',
+      { topic, channel, options },
+      ['from', 'dryRun'],
+      (op) => createChannel(op, topic, channel, options),
+      this.#onEachNode(topic),
     )
   }
 
@@ -287,8 +300,12 @@ export class Admin implements Disposable {
     channel: string,
     options: DryRunOptions = {},
   ): Promise<DiscardResult> {
-    return this.#runOnAll('repeat', { topic, channel, options }, ['dryRun'], (op) =>
-      discard(op, 'delete', options, topic, channel),
+    return this.#runOnAll(
+      'repeat',
+      { topic, channel, options },
+      ['dryRun'],
+      (op) => discard(op, 'delete', options, topic, channel),
+      this.#perNode(topic),
     )
   }
 
@@ -304,6 +321,7 @@ export class Admin implements Disposable {
       { topic, channel, position, options },
       ['keepUnread', 'dryRun'],
       (op) => seek(op, topic, channel, position, options),
+      this.#onEachNode(topic),
     )
   }
 
@@ -322,6 +340,7 @@ export class Admin implements Disposable {
         checkArguments({ channel: destination })
         return copyChannel(op, topic, source, destination, options)
       },
+      this.#onEachNode(topic),
     )
   }
 
@@ -361,8 +380,12 @@ export class Admin implements Disposable {
     settings: SettingsChange,
     options: TopicSettingsOptions = {},
   ): Promise<SettingsResult> {
-    return this.#runOnAll('repeat', { topic, settings, options }, ['maxPauseMs'], (op) =>
-      changeSettings(op, settings, topic, undefined, options),
+    return this.#runOnAll(
+      'repeat',
+      { topic, settings, options },
+      ['maxPauseMs'],
+      (op) => changeSettings(op, settings, topic, undefined, options),
+      this.#onEachNode(topic),
     )
   }
 
@@ -372,8 +395,12 @@ export class Admin implements Disposable {
     channel: string,
     settings: SettingsChange,
   ): Promise<SettingsResult> {
-    return this.#runOnAll('repeat', { topic, channel, settings }, [], (op) =>
-      changeSettings(op, settings, topic, channel),
+    return this.#runOnAll(
+      'repeat',
+      { topic, channel, settings },
+      [],
+      (op) => changeSettings(op, settings, topic, channel),
+      this.#onEachNode(topic),
     )
   }
 
@@ -558,38 +585,74 @@ export class Admin implements Disposable {
    * Without replication it lives on one nsqd, the result's `owner`.
    */
   setSchedule(name: string, definition: ScheduleDefinition): Promise<TotalResult<ScheduleChange>> {
-    return this.#runOnAll('schedules', { name, definition }, [], (op) => {
-      checkArguments({ topic: definition.topic })
-      return setSchedule(op, name, definition)
-    })
+    return this.#runOnAll(
+      'schedules',
+      { name, definition },
+      [],
+      (op) => {
+        checkArguments({ topic: definition.topic })
+        return setSchedule(op, name, definition)
+      },
+      this.#perNode(undefined),
+    )
   }
 
   /** Sorted by name. A schedule that several nodes run separately is listed for each, with a warning. */
   listSchedules(): Promise<TotalResult<{ readonly schedules: readonly Schedule[] }>> {
-    return this.#runOnAll('schedules', {}, [], listSchedules)
+    return this.#runOnAll('schedules', {}, [], listSchedules, this.#perNode(undefined))
   }
 
   /** @throws {AdminError} `SCHEDULE_NOT_FOUND`, as do the other methods that take an existing schedule. */
   schedule(name: string): Promise<TotalResult<Schedule>> {
-    return this.#runOnAll('schedules', { name }, [], (op) => actOnSchedule(op, 'show', name))
+    return this.#runOnAll(
+      'schedules',
+      { name },
+      [],
+      (op) => actOnSchedule(op, 'show', name),
+      this.#perNode(undefined),
+    )
   }
 
   /** Due times during a pause are never published. */
   pauseSchedule(name: string): Promise<TotalResult<Schedule>> {
-    return this.#runOnAll('schedules', { name }, [], (op) => actOnSchedule(op, 'pause', name))
+    return this.#runOnAll(
+      'schedules',
+      { name },
+      [],
+      (op) => actOnSchedule(op, 'pause', name),
+      this.#perNode(undefined),
+    )
   }
 
   unpauseSchedule(name: string): Promise<TotalResult<Schedule>> {
-    return this.#runOnAll('schedules', { name }, [], (op) => actOnSchedule(op, 'unpause', name))
+    return this.#runOnAll(
+      'schedules',
+      { name },
+      [],
+      (op) => actOnSchedule(op, 'unpause', name),
+      this.#perNode(undefined),
+    )
   }
 
   /** Publishes one extra message, due now. If `requested` is not 0, that has not happened within 5 s and follows later. */
   runSchedule(name: string): Promise<TotalResult<Schedule>> {
-    return this.#runOnAll('schedules', { name }, [], (op) => actOnSchedule(op, 'run', name))
+    return this.#runOnAll(
+      'schedules',
+      { name },
+      [],
+      (op) => actOnSchedule(op, 'run', name),
+      this.#perNode(undefined),
+    )
   }
 
   deleteSchedule(name: string): Promise<AdminResult> {
-    return this.#runOnAll('schedules', { name }, [], (op) => deleteSchedule(op, name))
+    return this.#runOnAll(
+      'schedules',
+      { name },
+      [],
+      (op) => deleteSchedule(op, name),
+      this.#perNode(undefined),
+    )
   }
 
   /**
@@ -647,6 +710,11 @@ export class Admin implements Disposable {
   /** @param searchesPeers whether the operation covers a replicated cluster even without `wholeCluster`. */
   #inTotal(topic: string, searchesPeers = false): Reach | undefined {
     return this.#isWholeCluster || searchesPeers ? { topic, isPerNode: false } : undefined
+  }
+
+  /** For an operation that coordinates the nodes itself, and so needs their own addresses. */
+  #onEachNode(topic: string): Reach | undefined {
+    return this.#isWholeCluster ? { topic, isPerNode: true, needsEachNode: true } : undefined
   }
 
   /** Like `#run`, for work that is incomplete while a node is stopped. */

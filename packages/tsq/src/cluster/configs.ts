@@ -96,6 +96,10 @@ export function connectionFile(plan: Plan, user: 'admin' | 'app', first?: string
   const hosts = hostsOf(plan).toSorted((a, b) => Number(b === first) - Number(a === first))
   const others = [...(plan.aliases ?? []), ...(first === undefined ? [] : LOOPBACK)]
   const further = [PORTS.tcp, PORTS.http, PORTS.https].flatMap((port) => addresses(others, port))
+  // The load balancer has an alias, or runs on one of the machines.
+  const balanced = [CONSUMERS_PORT, HTTPS_CONSUMERS_PORT].flatMap((port) =>
+    addresses([...hosts, ...(plan.aliases ?? [])], port),
+  )
   const nats = `replicate_to = ${list(addresses(natsHosts(plan), PORTS.nats, 'tls://'))}
 replicate_tls_cert = "nats.pem"
 replicate_tls_key = "nats.key"
@@ -103,7 +107,7 @@ replicate_tls_key = "nats.key"
   return `${GENERATED} Paths are relative, so copy the whole folder.
 lookupd_http_addresses = ${list(addresses(hosts, PORTS.https, 'https://'))}
 nsqd_tcp_addresses = ${list(addresses(hosts, PORTS.tcp))}
-other_addresses = ${list([...addresses(hosts, PORTS.http), ...further])}
+other_addresses = ${list([...addresses(hosts, PORTS.http), ...further, ...balanced])}
 nsqd_secret_file = "secret"
 tls_root_ca_file = "ca.pem"
 ${user === 'admin' ? nats : ''}`

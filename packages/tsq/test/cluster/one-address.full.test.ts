@@ -40,6 +40,23 @@ test('Admin reaches a replicated cluster through one node, and a find is one req
   assert.equal((await admin.countMessages('t', 'c')).waiting, 7)
   assert.equal((await admin.returnDeadLetters('t', 'c')).left, 0)
   assert.deepEqual((await admin.pauseChannel('t', 'c')).warnings, [])
+  for (const counted of [
+    await admin.deleteTopic('t', { dryRun: true }),
+    await admin.deleteChannel('t', 'c', { dryRun: true }),
+  ])
+    assert.deepEqual([counted.messages, counted.warnings], [7, []])
   assert.equal((await admin.emptyChannel('t', 'c')).messages, 7)
   assert.equal((await admin.stats({ topic: 't' })).topics[0]!.channels[0]!.depth, 0)
+
+  for (const { warnings } of [
+    await admin.setSchedule('s', { topic: 't', body: 'x', every: '1h' }),
+    await admin.listSchedules(),
+    await admin.pauseSchedule('s'),
+    await admin.schedule('s'),
+    await admin.deleteSchedule('s'),
+    await admin.createChannel('t', 'other'),
+    await admin.deleteTopic('t'),
+  ])
+    assert.deepEqual(warnings, [])
+  await assert.rejects(admin.deleteTopic('no'), { code: 'TOPIC_NOT_FOUND' })
 })

@@ -194,6 +194,7 @@ test('aliases reach the certificates of present and later machines, and restart 
   }
   assert.deepEqual(files(/\/e\/.*\.(key|cfg|conf)$/), earlier)
   assert.match(read('app/connection.toml'), /^other_addresses = .*"mq.example:4150"/m)
+  assert.match(read('app/connection.toml'), /"mq.example:4250".*"mq.example:4252"/)
   // Only on a machine is the local nsqd known to be the cluster's.
   assert.match(read('machines/e/admin/connection.toml'), /^other_addresses = .*"127.0.0.1:4151"/m)
   assert.doesNotMatch(read('admin/connection.toml'), /127.0.0.1|localhost/)

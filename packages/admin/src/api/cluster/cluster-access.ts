@@ -39,7 +39,7 @@ export class ClusterAccess {
   }
 
   async run<R>(
-    { topic, isPerNode }: Reach,
+    { topic, isPerNode, needsEachNode = false }: Reach,
     work: (transport: Transport) => Promise<R>,
   ): Promise<R> {
     if (isPerNode && !this.#hasOneAddress) return work(this.#transport)
@@ -49,7 +49,7 @@ export class ClusterAccess {
     else if (performance.now() - this.#learnedMs > REFRESH_MS)
       this.#learn(topic).catch(() => undefined)
     const known = this.#known
-    if (known?.info.features.includes('cluster') === true) {
+    if (!needsEachNode && known?.info.features.includes('cluster') === true) {
       try {
         return await work(this.#asOneNode(known))
       } catch (error) {
@@ -58,7 +58,7 @@ export class ClusterAccess {
         discovered = this.#hasOneAddress ? undefined : await this.#learn(topic)
       }
     }
-    const needsNodes = known !== undefined && this.#hasOneAddress && !isPerNode
+    const needsNodes = known !== undefined && this.#hasOneAddress && (needsEachNode || !isPerNode)
     const direct = needsNodes ? await this.#toAdvertised(known.entries[0]!, topic) : undefined
     return work(direct ?? beginningWith(this.#transport, topic, discovered))
   }

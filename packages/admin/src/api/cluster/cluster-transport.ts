@@ -45,6 +45,9 @@ export class ClusterTransport implements Transport {
   /** @throws {Declined}, {SourceError}, or {AdminError} `TOPIC_NOT_FOUND` */
   async request(_node: string, request: AdminRequest): Promise<Json> {
     if (request.path === '/info') return this.#entry.info
+    // This concerns discovery, which any node reaches, and takes no `cluster`.
+    if (request.path.endsWith('/unregister'))
+      return this.#transport.request(this.#entry.address, request)
     // By this id, nsqd would know that every node gets the request, and would ask no other.
     const { request_id: _, ...given } = request.params
     const params = { ...given, cluster: 'true' }

@@ -7,6 +7,7 @@ import { CHANNELS, TOPICS, UNREGISTERED } from '../../responses/nodes.ts'
 import { SCHEDULES } from '../../responses/schedules.ts'
 import { SETTINGS_COPY_STATE } from '../../responses/settings.ts'
 import { statsIn } from '../../responses/stats/index.ts'
+import { Declined } from '../cluster/cluster-transport.ts'
 import { Operation, refusal, sum } from '../operation.ts'
 import { describeFailures, type Params, statsParams, targetParams } from '../transport.ts'
 import type { AdminResult, DiscardResult, DryRunOptions, PartitionSummary } from '../types.ts'
@@ -71,6 +72,9 @@ export async function discard(
     consumers += sum(channels, 'consumers')
     partitions.push(...topics.flatMap((one) => one.partitions ?? []))
     const [found] = statsIn(stats).topics ?? []
+    // Discovery may still have a name that no node has.
+    if (verb === 'delete' && found === undefined && transport.clusterGaps !== undefined)
+      throw new Declined()
     if (verb === 'delete' && found !== undefined)
       holdings.set(node, await holdingsOf(operation, node, found, channel))
     if (channel === undefined) {
