@@ -17,6 +17,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode"
@@ -53,6 +54,8 @@ type Client struct {
 	turn  atomic.Uint32 // chooses a node while none is healthy
 	calls chan struct{}
 	log   *slog.Logger
+
+	declared sync.Map // of *declaredTopic, by name
 
 	lease          time.Duration
 	callTimeout    time.Duration

@@ -8,7 +8,10 @@ import (
 	"time"
 )
 
-var errLeaseEnded = errors.New("its lease had ended")
+var (
+	errLeaseEnded = errors.New("its lease had ended")
+	errTooLong    = errors.New("the handler ran longer than max_run_time")
+)
 
 // A lease is a message, from its arrival until nsqd has confirmed the response.
 type lease struct {
@@ -19,6 +22,17 @@ type lease struct {
 	// The handler's context. nsqd may honour the token after it has ended, as after nsqd's restart.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+}
+
+// limitRun enforces a max_run_time that is shorter than the lease, which nsqd leaves to the worker.
+func (l *lease) limitRun(limit time.Duration) {
+	ctx, release := context.WithTimeoutCause(l.ctx, limit, ErrLeaseLost)
+	cancel := l.cancel
+	l.ctx = ctx
+	l.cancel = func(cause error) {
+		cancel(cause)
+		release()
+	}
 }
 
 // A response is a request to one of the routes that take tokens.
@@ -42,13 +56,14 @@ type tokenResult struct {
 
 func (w *worker) responseTo(l *lease, err error, stack string) response {
 	var delay postponement
-	if errors.As(err, &delay) {
+	switch {
+	case errors.Is(l.ctx.Err(), context.DeadlineExceeded):
+		err = errTooLong
+	case errors.As(err, &delay):
 		return response{path: "/postpone", Delay: formatDuration(time.Duration(delay))}
-	}
-	if l.ctx.Err() != nil {
+	case l.ctx.Err() != nil:
 		return giveBack // the handler was told to stop, so the job has neither failed nor succeeded
-	}
-	if err == nil {
+	case err == nil:
 		return finish
 	}
 	r := response{path: "/requeue", Error: fmt.Sprintf("%.1024s", err.Error()), Stack: fmt.Sprintf("%.4096s", stack)}

@@ -73,6 +73,7 @@ type WorkOptions struct {
 
 // Declare creates a topic and a channel, with settings that may be nil.
 // A channel gets only what is published after it exists, so call this before publishing.
+// The client repeats its declarations if it finds the topic deleted.
 func (c *Client) Declare(ctx context.Context, topic, channel string, settings Settings) error {
 	scopes, err := c.scopes(ctx)
 	if err != nil {
@@ -87,6 +88,7 @@ func (c *Client) Declare(ctx context.Context, topic, channel string, settings Se
 			return err
 		}
 	}
+	c.remember(topic, channel, settings)
 	return nil
 }
 
@@ -97,10 +99,15 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, options
 	if err != nil {
 		return err
 	}
-	return c.call(ctx, nil, func(ctx context.Context, n *node) error {
+	send := func(ctx context.Context, n *node) error {
 		_, err := n.send(ctx, "POST", "/pub", query, body)
 		return err
-	})
+	}
+	if known := c.declaredTopic(topic); known != nil {
+		query.Set("existing", "true")
+		send = known.whileDeclared(send)
+	}
+	return c.call(ctx, nil, send)
 }
 
 // Consume handles a channel's messages as [Queue.Work] does jobs. It creates a missing channel.

@@ -62,6 +62,7 @@ type receiveRequest struct {
 	Lease    string   `json:"lease"`
 	Finish   []string `json:"finish,omitempty"`
 	Declared bool     `json:"declared,omitempty,string"`
+	Existing bool     `json:"existing,omitempty,string"`
 }
 
 type receiveReply struct {
@@ -75,8 +76,9 @@ type receiveReply struct {
 		Text      string  `json:"body"`
 		Bytes     []byte  `json:"body_base64"`
 	} `json:"messages"`
-	Results []tokenResult `json:"results"`
-	Scope   string        `json:"scope"`
+	Results      []tokenResult `json:"results"`
+	Scope        string        `json:"scope"`
+	MaxRunTimeMs int64         `json:"max_run_time_ms"`
 }
 
 func (c *Client) work(ctx context.Context, from source, handler func(context.Context, *Message) error, options WorkOptions) error {
@@ -178,6 +180,9 @@ func (w *worker) receive(n *node, wait time.Duration) ([]*lease, error) {
 	}
 	if w.whileDeclared != nil {
 		send = w.whileDeclared(send)
+	} else if known := w.client.declaredTopic(w.topic); known != nil {
+		request.Existing = true
+		send = known.whileDeclared(send)
 	}
 	// Stopping does not abort the request, since a batch on its way would wait for its lease.
 	if err := n.try(w.values, wait+w.client.requestTimeout, send); err != nil {
@@ -205,6 +210,9 @@ func (w *worker) receive(n *node, wait time.Duration) ([]*lease, error) {
 			l.message.Body = []byte(m.Text)
 		}
 		l.ctx, l.cancel = context.WithCancelCause(w.values)
+		if reply.MaxRunTimeMs > 0 {
+			l.limitRun(time.Duration(reply.MaxRunTimeMs) * time.Millisecond)
+		}
 		w.held[l] = struct{}{}
 		leases[i] = l
 	}

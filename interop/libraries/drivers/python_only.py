@@ -60,6 +60,33 @@ class PythonOnly(unittest.TestCase):
 
         asyncio.run(main())
 
+    def test_the_end_of_the_loop_neither_finishes_nor_fails_a_job(self) -> None:
+        async def main(name: str, cancels_first: bool) -> None:
+            begun = asyncio.Semaphore(0)
+
+            async def handle(job: Job) -> None:
+                begun.release()
+                try:
+                    await asyncio.Event().wait()
+                except asyncio.CancelledError:
+                    if job.data % 2:
+                        raise
+
+            queue = AsyncQueue(name, URL, attempts=1, lease=3)
+            working = asyncio.create_task(queue.work(handle, concurrency=10))
+            for i in range(10):
+                await queue.add(i, id=str(i))
+                await begun.acquire()
+            if cancels_first:
+                working.cancel()
+                await asyncio.sleep(0.01)
+
+        for name, cancels_first in ("ended", False), ("cancelled-and-ended", True):
+            asyncio.run(main(name, cancels_first))
+            queue = Queue(name, URL)
+            found = [queue.find(str(i)) for i in range(10)]
+            self.assertEqual({job and job.state for job in found}, {"waiting"})
+
     def test_a_signal_stops_all_workers_and_reaches_the_earlier_handler(self) -> None:
         seen = []
 

@@ -72,6 +72,17 @@ export const CALLS: Scenarios = {
     await assert.rejects(caller.add(ANN), { code: 'TOPIC_FULL', isUnavailable: false })
   },
 
+  async 'declares a deleted topic again, with all its channels'(stage) {
+    const caller = stage.caller()
+    await caller.declare('billing', { dedupe_by: 'id' })
+    await caller.declare('audit')
+    await stage.nsqd.postOk(`/topic/delete?topic=${stage.topic}`)
+    await caller.publish('00', { id: 'one' })
+    await caller.publish('00', { id: 'one' })
+    for (const channel of ['billing', 'audit'])
+      assert.equal((await stage.nsqd.channel(stage.topic, channel))!.depth, 1)
+  },
+
   async 'publishes bytes with headers and a key to the channels that exist'(stage) {
     const caller = stage.caller()
     await caller.declare('billing', { dedupe_by: 'id' })

@@ -88,6 +88,14 @@ export const HANDLERS: Scenarios = {
     assert.match(worker.output, /lease lost/)
   },
 
+  async 'fails a job at a max_run_time that is shorter than its lease'(stage) {
+    await stage.caller({ attempts: 1, settings: { max_run_time: '1s' } }).add(ENDLESS)
+    await stage.worker({ leaseMs: 600_000 }).seen('lost')
+    await stage.nsqd.drained(stage.topic, 'workers')
+    const dead = await stage.nsqd.get(`/dead/list?topic=${stage.topic}&channel=workers`)
+    assert.match(dead, /ran longer than max_run_time/)
+  },
+
   async 'tells a handler when it has been cut off for a lease'(stage) {
     const proxy = await stage.proxy()
     await stage.queue().add(ENDLESS)

@@ -9,7 +9,8 @@ from ._channel import Channel, publish_query
 from ._handlers import Handlers
 from ._models import Duration, Message, Settings, encode_json, read_message
 from ._signals import Stop
-from ._transport import DEFAULT_LEASE, DEFAULT_URL, Tls, Transport
+from ._topic import ClientChannel, DeclaredTopic
+from ._transport import DEFAULT_LEASE, DEFAULT_URL, Node, Tls, Transport
 
 
 class _BaseClient:
@@ -33,17 +34,24 @@ class _BaseClient:
             timeout: How long a call is repeated while nsqd is unavailable; two leases by default.
         """
         self._transport = Transport(url, secret, tls, lease, timeout)
+        self._declared: dict[str, DeclaredTopic] = {}
 
     async def _publish(self, query: dict[str, str], body: bytes) -> None:
-        await self._transport.call(
-            lambda node, timeout: node.send("POST", "/pub", timeout, query, body)
-        )
+        if topic := self._declared.get(query["topic"]):
+            query = query | {"existing": "true"}
+
+        async def send(node: Node, timeout: float) -> bytes:
+            return await node.send("POST", "/pub", timeout, query, body)
+
+        await self._transport.call(partial(topic.while_declared, send) if topic else send)
 
     async def _declare(self, topic: str, name: str, settings: Settings | None) -> None:
         channel = Channel(self._transport, topic, name)
         declare = partial(channel.declare, declaration={"settings": dict(settings or {})})
         for scope in await channel.scopes():
             await self._transport.call(declare, scope)
+        declared = self._declared.setdefault(topic, DeclaredTopic(self._transport, topic))
+        declared.remember(name, dict(settings or {}))
 
 
 class Client(_BaseClient):
@@ -53,6 +61,7 @@ class Client(_BaseClient):
         """Create a topic and a channel, with settings such as `{"max_attempts": 5}`.
 
         A channel gets only what is published after it exists, so call this before publishing.
+        The client repeats its declarations if it finds the topic deleted.
         """
         run(self._declare(topic, channel, settings))
 
@@ -85,7 +94,7 @@ class Client(_BaseClient):
         stop: Stop | None = None,
     ) -> None:
         """Handle a channel's messages as `Queue.work` does jobs. Creates a missing channel."""
-        source = Channel(self._transport, topic, channel)
+        source = ClientChannel(self._transport, topic, channel, self._declared)
         Handlers(source, read_message, handler, concurrency).run(stop)
 
 
@@ -121,7 +130,7 @@ class AsyncClient(_BaseClient):
         stop: Stop | None = None,
     ) -> None:
         """Handle a channel's messages as `AsyncQueue.work` does jobs."""
-        source = Channel(self._transport, topic, channel)
+        source = ClientChannel(self._transport, topic, channel, self._declared)
         await Handlers(source, read_message, handler, concurrency).run_async(stop)
 
 

@@ -1,7 +1,9 @@
 """Runs an application's handlers: functions on threads, and coroutines on the caller's loop."""
 
 import asyncio
+import builtins
 import inspect
+import sys
 import threading
 import traceback
 from collections import deque
@@ -30,6 +32,11 @@ class Handlers(Generic[D]):
     _loop: asyncio.AbstractEventLoop
     _worker_loop: asyncio.AbstractEventLoop
     _worker: Worker
+    _sentinel: asyncio.Future[None]
+    """Cancelled when all tasks are, as at the end of the loop, before any of them has resumed.
+
+    A task of its own awaits it. A handler's task could not tell, since timeouts cancel it too.
+    """
 
     def __init__(
         self,
@@ -63,17 +70,27 @@ class Handlers(Generic[D]):
         with stop_on_signals() if stop is None else nullcontext(stop) as event:
             for _ in range(self._threads):
                 threading.Thread(target=self._serve, name="tsq-handler", daemon=True).start()
+            self._sentinel = self._loop.create_future()
+            watching = self._loop.create_task(self._watch())
             working = asyncio.wrap_future(background().submit(self._work(event)))
+            working.add_done_callback(lambda _: watching.cancel())
             try:
                 await asyncio.shield(working)
             except asyncio.CancelledError:
                 self._is_cancelled = True
-                await asyncio.shield(working)
+                try:
+                    await asyncio.shield(working)
+                except asyncio.CancelledError:
+                    if self._sentinel.cancelled():
+                        await asyncio.shield(working)  # Until the jobs have been given back.
                 raise
+
+    async def _watch(self) -> None:
+        await self._sentinel
 
     async def _work(self, stop: Stop) -> None:
         def is_stopping() -> bool:
-            return self._is_cancelled or stop.is_set()
+            return self._is_cancelled or self._sentinel.cancelled() or stop.is_set()
 
         self._worker_loop = asyncio.get_running_loop()
         self._worker = Worker(self._channel, self._concurrency, self._start, is_stopping)
@@ -122,8 +139,11 @@ class Handlers(Generic[D]):
             try:
                 await pending
             except BaseException as error:
+                if self._sentinel.cancelled() and not isinstance(error, Postpone):
+                    return GIVE_BACK
                 return self._response_to(lease, error)
-            return FINISH
+            # The handler may have caught its cancellation, and returned with its work half done.
+            return GIVE_BACK if self._sentinel.cancelled() else FINISH
 
         def report(task: asyncio.Task[Response]) -> None:
             lease.task = None
@@ -131,14 +151,14 @@ class Handlers(Generic[D]):
 
         lease.task = task = self._loop.create_task(outcome())
         task.add_done_callback(report)
-        if lease.is_lost:
+        if lease.is_lost or self._sentinel.cancelled():
             task.cancel()
 
     def _response_to(self, lease: Lease, error: BaseException) -> Response:
+        error = _unwrap(error)
         if isinstance(error, Postpone):
             return "/postpone", {"delay": format_duration(error.seconds)}
-        # asyncio cancels all tasks when its loop ends, which is not the job's failure.
-        if lease.is_lost or (self._is_cancelled and isinstance(error, asyncio.CancelledError)):
+        if lease.is_lost:
             return GIVE_BACK
         log.error("%s: %s has failed", self._channel.names["topic"], lease.id, exc_info=error)
         return "/reject" if isinstance(error, Reject) else "/requeue", {
@@ -160,3 +180,12 @@ class Handlers(Generic[D]):
         self._is_flush_due = False
         while self._outbox:
             self._worker.handled(*self._outbox.popleft())
+
+
+def _unwrap(error: BaseException) -> BaseException:
+    """Take a lone `Postpone` or `Reject` out of the group in which a `TaskGroup` raises it."""
+    inner = error
+    if sys.version_info >= (3, 11):
+        while isinstance(inner, builtins.BaseExceptionGroup) and len(inner.exceptions) == 1:
+            inner = inner.exceptions[0]
+    return inner if isinstance(inner, Postpone | Reject) else error

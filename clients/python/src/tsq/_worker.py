@@ -18,6 +18,7 @@ Response = tuple[str, Json]
 
 FINISH: Response = ("/finish", {})
 GIVE_BACK: Response = ("/postpone", {})
+_TOO_LONG: Response = ("/requeue", {"error": "the handler ran longer than max_run_time"})
 
 _LINGER = 0.005
 """How long the next request waits for the handlers of a batch, to finish their messages with it."""
@@ -32,6 +33,8 @@ class Lease:
     renewed_at: float
     is_lost: bool = False
     """Whether the handler is to stop. nsqd may still honour the token, as after its restart."""
+    is_overdue: bool = False
+    run_limit: asyncio.TimerHandle | None = None
     response: Response | None = None
     delivery: Delivery | None = None
     task: asyncio.Task[object] | None = None
@@ -86,6 +89,10 @@ class Worker:
 
     def handled(self, lease: Lease, response: Response) -> None:
         """Take the outcome of a handler."""
+        if lease.run_limit is not None:
+            lease.run_limit.cancel()
+        if lease.is_overdue:
+            response = _TOO_LONG
         lease.response = response
         self._batch.discard(lease)
         self._busy.discard(lease)
@@ -157,7 +164,17 @@ class Worker:
         if reply.get("scope") == "node" and not reply["messages"]:
             await self._look_elsewhere(node)
         now = time.monotonic()
-        return [Lease(received, node, now) for received in reply["messages"]]
+        leases = [Lease(received, node, now) for received in reply["messages"]]
+        # nsqd ends no lease within its first period, so a shorter limit is the worker's to enforce.
+        if limit_ms := reply.get("max_run_time_ms"):
+            loop = asyncio.get_running_loop()
+            for lease in leases:
+                lease.run_limit = loop.call_later(limit_ms / 1000, self._end_run, lease)
+        return leases
+
+    def _end_run(self, lease: Lease) -> None:
+        lease.is_overdue = True
+        self._lose(lease, "it has reached max_run_time")
 
     async def _look_elsewhere(self, node: Node) -> None:
         """Other nodes may have messages. A load balancer may choose one for a new connection."""

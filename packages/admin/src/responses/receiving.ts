@@ -38,6 +38,9 @@ export const RECEIVED = object(
     lease_ms: integer('How long each lease lasts unless it is extended.'),
   },
   {
+    max_run_time_ms: integer(
+      "The channel's `max_run_time`, if it is shorter than the lease. It is then the worker's to enforce.",
+    ),
     results: results('With `finish`: the outcome of each token, in the order given.'),
     scope: text(
       '`node` if this node is replicated and the topic is not partitioned, so other nodes may have more.',

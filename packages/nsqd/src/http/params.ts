@@ -63,3 +63,8 @@ export function checkDeclared({ broker }: Pick<HttpHost, 'broker'>, name: TopicN
   const detail = `topic ${name} lacks track_ids on this nsqd, until a queue declares it`
   throw new HttpError(409, 'IDS_NOT_TRACKED', {}, detail)
 }
+
+/** @throws {HttpError} 404 `TOPIC_NOT_FOUND` */
+export function checkExisting({ broker }: Pick<HttpHost, 'broker'>, name: TopicName): void {
+  if (broker.find(name) === undefined) throw new HttpError(404, 'TOPIC_NOT_FOUND')
+}

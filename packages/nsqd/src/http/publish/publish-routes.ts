@@ -22,7 +22,7 @@ import {
 } from './headers.ts'
 import type { HttpHost } from '../host.ts'
 import { type Batch, checkBinary, splitLines } from './mpub-body.ts'
-import { channelOf, checkDeclared, paramsOf, topicOf } from '../params.ts'
+import { channelOf, checkDeclared, checkExisting, paramsOf, topicOf } from '../params.ts'
 import { PublishWarnings } from './publish-warnings.ts'
 
 const pub = paramsOf('POST /pub')
@@ -66,6 +66,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         if (body.length === 0) throw new HttpError(400, 'MSG_EMPTY')
         const name = pub.topic(request)
         if (pub.declared(request)) checkDeclared(nsqd, name)
+        if (pub.existing(request)) checkExisting(nsqd, name)
         warnings.checkTtl(request, name)
         const delayMs = delayOf(request, name, warnings)
         if (delayMs !== 0) checkDefer(delayMs, limits.maxDeferMs(name))

@@ -10,6 +10,7 @@ export const PUB_ONLY: Readonly<Record<string, string>> = {
   answer: 'the response to a batch is always OK',
   headers_json: 'a batch takes its headers from X-Nsqext- request headers',
   declared: 'jobs need an id each',
+  existing: 'only --auto-create-topics=false keeps a batch from creating its topic',
 }
 const PUB_ONLY_NAMES = Object.keys(PUB_ONLY)
 

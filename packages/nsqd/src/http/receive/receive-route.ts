@@ -3,6 +3,7 @@
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 
+import { maxInFlightMs } from '@tsq/broker'
 import type { DenialCode } from '@tsq/admin/stats'
 import { HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
 
@@ -12,7 +13,7 @@ import { type Demand, type HttpClientInfo, HttpConsumer } from '../../receive/co
 import type { ConsumerRequest, HttpConsumers } from '../../receive/consumers.ts'
 import type { ReceiveHost } from '../../receive/host.ts'
 import { grantOf } from '../middleware/require-auth.ts'
-import { checkDeclared, paramsOf } from '../params.ts'
+import { checkDeclared, checkExisting, paramsOf } from '../params.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 import { acceptedBy, Arguments, tokensOf } from './arguments.ts'
 import { checkLease, checkPermitted, CONSUMER_ROUTE } from './checks.ts'
@@ -67,11 +68,13 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   params.cluster(request)
   const unlisted = params.finish(request)
   const mustBeDeclared = params.declared(request)
+  const mustExist = params.existing(request)
   const wanted = consumerRequestOf(host, request)
   const tokens = tokensOf(request, 'finish', unlisted)
   checkPermitted(host, request, wanted)
   for (const { origin } of tokens?.groups ?? []) checkPermitted(host, request, origin)
   if (mustBeDeclared) checkDeclared(host, wanted.topic)
+  if (mustExist) checkExisting(host, wanted.topic)
   checkLease(host, wanted, wanted.leaseMs)
 
   const finished = tokens && (await applyAll(consumers, tokens, FINISH))
@@ -80,6 +83,7 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   let opened = consumers.open(wanted)
   while (!(opened instanceof HttpConsumer)) {
     await opened
+    if (mustExist) checkExisting(host, wanted.topic)
     opened = consumers.open(wanted)
   }
   const { origin } = opened
@@ -88,7 +92,7 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   const isPartial =
     host.replication !== undefined && host.broker.find(wanted.topic)?.router === undefined
   const scope = isPartial ? ',"scope":"node"' : ''
-  const end = `],"lease_ms":${wanted.leaseMs}${scope}${finished ? `,${finished.field}` : ''}}`
+  const end = `],"lease_ms":${wanted.leaseMs}${runLimitField(host, wanted)}${scope}${finished ? `,${finished.field}` : ''}}`
   if (batch === undefined || batch.leases.length === 0) return replyWith('', end)
   // If this fails too, the leases time out.
   const giveBack = (): void =>
@@ -98,6 +102,16 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   if (!isGone(socket)) return replyWith(batch.json, end, giveBack)
   giveBack()
   return replyWith('', end)
+}
+
+/** A lease always gets its first period, so only the worker can enforce a shorter `max_run_time`. */
+function runLimitField(
+  { broker, options }: ReceiveHost,
+  { topic, channel, leaseMs }: ConsumerRequest,
+): string {
+  const setMs = broker.find(topic)?.settings.forChannel(channel).maxRunTimeMs
+  const limitMs = setMs ? Math.floor(maxInFlightMs(options, setMs)) : Infinity
+  return limitMs < leaseMs ? `,"max_run_time_ms":${limitMs}` : ''
 }
 
 function replyWith(messages: string, end: string, onUnsent?: () => void): HttpReply {

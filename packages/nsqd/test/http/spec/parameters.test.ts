@@ -59,6 +59,7 @@ const VALUES: Record<string, string> = {
   after_run: 'false',
   headers_json: '{}',
   declared: 'false',
+  existing: 'false',
   queue: 'false',
   if_id: '0'.repeat(16),
 }

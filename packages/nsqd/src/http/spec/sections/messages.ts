@@ -36,6 +36,7 @@ import {
 import {
   BYTES,
   DECLARED_ONLY,
+  EXISTING_ONLY,
   NO_CHANNEL,
   NO_TOPIC,
   NOT_DURABLE,
@@ -94,6 +95,7 @@ export const MESSAGES = {
         'a JSON object of strings',
       ),
       declared: word(DECLARED_ONLY, 'true'),
+      existing: word(EXISTING_ONLY, 'true'),
     },
     body: BYTES,
     returns: [TEXT],

@@ -15,7 +15,7 @@ import {
   yesOrNo,
 } from '../parameter.ts'
 import { channel, position, topicOfChannel } from '../parameters.ts'
-import { DECLARED_ONLY } from './shared.ts'
+import { DECLARED_ONLY, EXISTING_ONLY } from './shared.ts'
 
 const MAX_CLIENT_ID_LENGTH = 200
 
@@ -83,6 +83,7 @@ export const RECEIVING = {
       ),
       from: described(position, 'Where the channel begins, if this request creates it.'),
       declared: flag(DECLARED_ONLY),
+      existing: flag(EXISTING_ONLY),
       cluster,
     },
     body: 'Receive',

@@ -1,0 +1,69 @@
+package tsq
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// A declaredTopic is what a client has declared, so that it creates no deleted topic without that.
+type declaredTopic struct {
+	name     string
+	missing  atomic.Bool
+	mu       sync.Mutex
+	channels []declaredChannel // the latest last, since each can change the topic's settings
+}
+
+type declaredChannel struct {
+	name     string
+	settings Settings
+}
+
+// declaredTopic returns nil unless the client has declared the topic.
+func (c *Client) declaredTopic(name string) *declaredTopic {
+	value, _ := c.declared.Load(name)
+	topic, _ := value.(*declaredTopic)
+	return topic
+}
+
+func (c *Client) remember(topic, channel string, settings Settings) {
+	c.declared.LoadOrStore(topic, &declaredTopic{name: topic})
+	t := c.declaredTopic(topic)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	merged := Settings{}
+	if i := slices.IndexFunc(t.channels, func(one declaredChannel) bool { return one.name == channel }); i >= 0 {
+		maps.Copy(merged, t.channels[i].settings)
+		t.channels = slices.Delete(t.channels, i, i+1)
+	}
+	maps.Copy(merged, settings)
+	t.channels = append(t.channels, declaredChannel{channel, merged})
+}
+
+// whileDeclared repeats the declarations, and then the request, if the topic is missing.
+func (t *declaredTopic) whileDeclared(send attempt) attempt {
+	return func(ctx context.Context, n *node) error {
+		if !t.missing.Load() {
+			if err := send(ctx, n); !hasCode(err, "TOPIC_NOT_FOUND") {
+				return err
+			}
+			t.missing.Store(true)
+		}
+		t.mu.Lock()
+		channels := slices.Clone(t.channels)
+		t.mu.Unlock()
+		for _, channel := range channels {
+			if _, err := n.declare(ctx, channelQuery(t.name, channel.name), declaration{Settings: channel.settings}); err != nil {
+				return err
+			}
+		}
+		t.missing.Store(false)
+		err := send(ctx, n)
+		if hasCode(err, "TOPIC_NOT_FOUND") {
+			asError(err).temporary = true // a node behind a load balancer has yet to learn of the topic
+		}
+		return err
+	}
+}
