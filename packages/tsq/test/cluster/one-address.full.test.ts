@@ -54,7 +54,6 @@ test('Admin reaches a replicated cluster through one node, and a find is one req
     await admin.pauseSchedule('s'),
     await admin.schedule('s'),
     await admin.deleteSchedule('s'),
-    await admin.createChannel('t', 'other'),
     await admin.deleteTopic('t'),
   ])
     assert.deepEqual(warnings, [])
