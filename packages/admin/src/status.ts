@@ -11,6 +11,7 @@ import { finding, type Finding, groupBy, listed, notChecked } from './findings/f
 import { loggedBy, loggedFindings, unreportedLogFindings } from './findings/flow/logged.ts'
 import { clusterFindings } from './findings/index.ts'
 import { registrationFindings } from './findings/registrations.ts'
+import { missingServers } from './findings/replication.ts'
 import { type NodeReport, reportOf } from './findings/report.ts'
 import { Api, type ApiOptions } from './http/api.ts'
 import type { SourceError } from './http/upstream-error.ts'
@@ -70,7 +71,7 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
       lookupds.length > 0
         ? await otherNodes(api, registered, nsqds)
         : { others: [...new Set(nsqds)], unlisted: [] }
-    const reports = new Reports(survey, patientApi)
+    const reports = new Reports(survey, patientApi, [...traces.departed.keys()])
     await reports.ask([...registered, ...others])
     if (isWholeCluster || servers === undefined || lookupds.length > 0)
       await reports.askPeers(new Survey(api))
@@ -137,8 +138,11 @@ class Reports {
   readonly #patientApi: Api
   readonly #diagnoses: Promise<void>[] = []
   readonly #undiagnosed = new Map<string, string>()
+  readonly #departed: readonly string[]
 
-  constructor(survey: Survey, patientApi: Api) {
+  /** @param departed the nodes that discovery knows to have left. */
+  constructor(survey: Survey, patientApi: Api, departed: readonly string[]) {
+    this.#departed = departed
     this.#survey = survey
     this.#patientApi = patientApi
   }
@@ -197,7 +201,22 @@ class Reports {
         []),
       ...(gossip?.absent.filter(({ state }) => state === 'dead').map(({ node }) => node) ?? []),
     ])
-    return [...new Set(named)].filter((node) => !this.#isAsked(node)).toSorted()
+    return [...new Set([...named, ...this.#withoutStream])]
+      .filter((node) => !this.#isAsked(node))
+      .toSorted()
+  }
+
+  /**
+   * Nodes that only the adopter of their deleted stream remembers, as after a restart of discovery. Such a node may have been
+   * retired, so it counts only while a NATS server is missing too.
+   */
+  get #withoutStream(): string[] {
+    if (missingServers(this.#reports).length === 0) return []
+    const snapshots = this.#reports.map(({ replication }) => replication)
+    const known = new Set([...this.#departed, ...missedNodes(snapshots).map(({ node }) => node)])
+    return snapshots
+      .flatMap((snapshot) => snapshot?.adopted.map(({ from }) => from) ?? [])
+      .filter((node) => !known.has(node))
   }
 
   #isAsked(address: string): boolean {

@@ -112,10 +112,9 @@ export class Replication implements ReplicationView {
     cancel?.()
     if (first !== 'late') return
     if (!stopping?.aborted)
-      this.#logger.error(
-        'no quorum of NATS servers: replicated topics stay closed until there is one',
-        { about: 'cluster' },
-      )
+      this.#logger.error(`replicated topics are still closed: ${this.#own.closedBecause}`, {
+        about: 'cluster',
+      })
     opened.catch((error: unknown) => {
       if (!this.#stopping.signal.aborted) this.#logger.error((error as Error).message)
     })
@@ -290,7 +289,7 @@ export class Replication implements ReplicationView {
   get state(): StreamState {
     const term = this.#own.term
     if (this.#fullBecause !== undefined) return 'full'
-    if (term === undefined) return 'connecting'
+    if (term === undefined || this.#own.openError !== '') return 'connecting'
     if (term.writer.isWaitingLong) return 'no quorum'
     return term.unreplicatedBytes > 0 ? 'stating' : 'open'
   }

@@ -25,6 +25,8 @@ const STARTING_MS = 20_000
 const REPLICAS = 3
 /** Nodes notice an outage of NATS up to a heartbeat apart, and report it after 5 s. */
 const WRITING_MS = 4_000
+/** How NATS refuses a new stream while a server is missing. Every release of nsqd quotes it. */
+const LACKS_SERVER = /no suitable peers for placement(, peer offline)?(, miscellaneous issue)?:/
 
 /**
  * @param nodes those that responded to the last sample.
@@ -128,7 +130,9 @@ function fullFindings(
 /** One warning for all affected nodes, because a NATS outage usually affects all of them. */
 function quorumFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[] {
   const withoutQuorum = nodes.filter(({ state }) => state === 'no quorum')
-  const closed = nodes.filter(({ state, upMs }) => state === 'connecting' && upMs >= STARTING_MS)
+  const waiting = nodes.filter(({ state, upMs }) => state === 'connecting' && upMs >= STARTING_MS)
+  const refused = waiting.filter(({ error }) => LACKS_SERVER.test(error))
+  const closed = waiting.filter((node) => !refused.includes(node))
   const found: Finding[] = []
   if (withoutQuorum.length > 0) {
     const longest = Math.max(...withoutQuorum.map((node) => node.last_ok_ms ?? 0))
@@ -150,6 +154,18 @@ function quorumFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[
           `since startup.`,
         ...quorumAdvice(closed, nodes, nameOf),
         link: linkToAll(closed),
+      }),
+    )
+  }
+  if (refused.length > 0) {
+    found.push(
+      finding('NO_QUORUM', {
+        cause:
+          `Replicated topics are closed on ${namesOf(refused, nameOf)}, to publishers and consumers: NATS responds, but needs ` +
+          `all three servers to create a replica stream.`,
+        advice: 'third',
+        error: lastErrorOf(refused),
+        link: linkToAll(refused),
       }),
     )
   }

@@ -551,6 +551,8 @@ export const FINDINGS = {
       servers:
         'Check that two of the three NATS servers are running and can reach each other. If two have lost their disks, copy the data of the third to them before they start, or they can erase it.{error}',
       connection: 'NATS works for {writing}, so check the connection of {affected} to it.{error}',
+      third:
+        'Start or replace the third NATS server, and keep the other nodes running until then. The topics then open without a restart.{error}',
     },
   },
   NATS_SERVER_MISSING: {

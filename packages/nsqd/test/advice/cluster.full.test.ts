@@ -92,6 +92,31 @@ for (const [id, seconds, cut] of OUTAGES) {
   })
 }
 
+testAdvice('NO_QUORUM.third', async (follow) => {
+  const { cluster, leader, others, pass, publish } = await staged()
+  const { nodes, shards } = cluster.nats
+  for (const node of cluster.nodes) node.kill()
+  nodes.lacksThirdServer = shards.lacksThirdServer = true
+  const early = cluster.restart(others[0]!)
+  await pass(25)
+  const late = cluster.restart(leader)
+  await pass(25)
+  assert.deepEqual([await publish(early), await publish(late)], [true, false])
+  // Findings are made at time 0, so this is an uptime of 25 s.
+  const look = () => findingsOf(cluster.listening, (stats) => ({ ...stats, start_time: -25 }))
+  await follow(look, async () => {
+    nodes.lacksThirdServer = shards.lacksThirdServer = false
+    await pass(5)
+    const deliveries = subscribe(cluster, finish)
+    assert.ok(await publish(late))
+    await pass(5)
+    assert.deepEqual(
+      idsOf(deliveries).toSorted((a, b) => a - b),
+      [1, 2, 4],
+    )
+  })
+})
+
 testAdvice('NO_LEADER.wait', async (follow) => {
   const { leader, others, look, pass, publish } = await staged()
   setCut(others, Infinity)

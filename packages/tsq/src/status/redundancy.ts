@@ -45,7 +45,7 @@ const UNLESS_NOTICE: Reasons = {
   LINK_FAULT: 'a link is failing',
   NAME_UNRESOLVED: 'a link is failing',
   FLAPPING: 'a machine keeps failing',
-  NO_QUORUM: 'NATS has no quorum',
+  NO_QUORUM: 'a node cannot write to NATS',
   NATS_SERVER_DOWN: 'a NATS server is unavailable',
   NATS_SERVER_MISSING: 'a NATS server is unavailable',
   NATS_SERVER_SLOW: 'a NATS server is unavailable',

@@ -14,6 +14,7 @@ import {
   type Replicas,
   type StoredRecord,
   type RecordStream,
+  StreamNotPlaced,
 } from '../stream/replica-streams.ts'
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
 import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api.ts'
@@ -188,8 +189,7 @@ export class JetStreamReplicas implements ReplicaStreams {
         })
       }
       if (code !== ERROR.tooFewServers && code !== ERROR.notClustered) throw error
-      const hint = 'three NATS servers with JetStream must be up and form a cluster'
-      throw new Error(`NATS: ${(error as Error).message}: ${hint}`, { cause: error })
+      throw new StreamNotPlaced((error as Error).message, { cause: error })
     }
   }
 

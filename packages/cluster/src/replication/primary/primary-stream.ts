@@ -15,7 +15,7 @@ import { isFull } from '@tsq/protocol/system-errors'
 import { claimStream } from '../term/claim.ts'
 import { Epochs } from './epochs.ts'
 import { readStateFile, type SavedState } from '../stream/state-file.ts'
-import type { StreamView } from '../stream/replica-streams.ts'
+import { StreamNotPlaced, type StreamView } from '../stream/replica-streams.ts'
 import { BrokerSource } from '../compaction/broker-source.ts'
 import { StreamIndex } from '../compaction/stream-index.ts'
 import { type StreamContext, StreamTerm } from '../term/stream-term.ts'
@@ -43,6 +43,7 @@ import { readPosition } from '../term/position-file.ts'
 /** A poll can race with a purge, so damage counts only after two consecutive polls. */
 const DAMAGED_POLLS = 2
 const NEVER_OPENED = 'there was no quorum of NATS servers since nsqd started'
+const NOT_PLACED = 'this node cannot create a replica stream'
 const NAME_ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
 const NAME_LENGTH = 8
 
@@ -81,7 +82,9 @@ export class PrimaryStream implements Replicator {
   #damagedPolls = 0
   /** Whether the stream that was to be resumed had unreadable records. */
   #hasLostRecords = false
-  /** The last reason why the topics could not be opened at the start. */
+  /** What has been logged or counted since a stream was last opened. */
+  readonly #reported = new Set<string>()
+  /** The last reason why the topics could not be opened at the start, or why NATS has refused a later stream. Empty once they open. */
   openError = ''
   /** Whether this process has started the first stream of its data path. */
   hasNewDataPath = false
@@ -198,8 +201,24 @@ export class PrimaryStream implements Replicator {
       this.#context.logger.warn(`the topics stay closed for now - ${error.message}`, {
         about: 'cluster',
       })
-      this.failedToOpen(error.message)
+      if (error instanceof StreamNotPlaced && this.closedBecause !== undefined) {
+        this.openError = error.message
+        this.closedBecause = `${NOT_PLACED} (${error.message})`
+      } else {
+        this.failedToOpen(error.message)
+      }
     })
+  }
+
+  /** Opening is retried every second, and each attempt finds the same things to report. */
+  #isFirstReport(text: string): boolean {
+    const isFirst = !this.#reported.has(text)
+    this.#reported.add(text)
+    return isFirst
+  }
+
+  #logOnce(level: 'warn' | 'error', ...line: Parameters<StreamContext['logger']['error']>): void {
+    if (this.#isFirstReport(line[0])) this.#context.logger[level](...line)
   }
 
   /** Passes NATS's reason on to operators and to refused clients. */
@@ -214,7 +233,7 @@ export class PrimaryStream implements Replicator {
   }
 
   async #open(): Promise<void> {
-    const { replicaStreams, files, logger } = this.#context
+    const { replicaStreams, files } = this.#context
     const facts = await this.#gatherFacts()
     const { saved, owner } = facts
     this.#followedEnd = followedEnds(saved, owner, this.#isContinuous(saved?.streamName ?? ''))
@@ -229,7 +248,10 @@ export class PrimaryStream implements Replicator {
       case 'create': {
         this.hasNewDataPath = true
         if (files.readWhole(this.#file) !== undefined) {
-          logger.error(`${this.#file} is damaged; starting a new replica stream from the local log`)
+          this.#logOnce(
+            'error',
+            `${this.#file} is damaged; starting a new replica stream from the local log`,
+          )
         }
         // In a restored backup, the topics have the epochs of a stream that another node may deliver.
         const owners = await allOwners(replicaStreams)
@@ -238,7 +260,8 @@ export class PrimaryStream implements Replicator {
         )
       }
       case 'leave':
-        logger.error(
+        this.#logOnce(
+          'error',
           `replica stream ${plan.saved.streamName} ${plan.reason} while this node was down; starting a new stream`,
           { about: 'cluster' },
         )
@@ -294,7 +317,8 @@ export class PrimaryStream implements Replicator {
       await this.#resume(saved, view, owner)
     } catch (error) {
       if (!(error instanceof Diverged)) throw error
-      this.#context.logger.warn(
+      this.#logOnce(
+        'warn',
         `cannot resume replica stream ${streamName} from this data path: ${error.message}. ` +
           'Adopting the stream and starting a new one; some messages may be delivered twice',
       )
@@ -327,13 +351,14 @@ export class PrimaryStream implements Replicator {
     coverage: Coverage
     patterns?: string | undefined
   }): Promise<void> {
-    const { replicaStreams, logger } = this.#context
+    const { replicaStreams } = this.#context
     const owners = await allOwners(replicaStreams)
     const last = this.#lastAcknowledged(streamName, coverage)
     if (owners.some(({ ownerRecord }) => hasLostSince(ownerRecord, streamName, last))) {
       if (owners.some(({ ownerRecord }) => wasAdoptedBefore(ownerRecord, streamName, last)))
         this.#countLoss(streamName)
-      logger.warn(
+      this.#logOnce(
+        'warn',
         `replica stream ${streamName} has lost records or topics; keeping all local messages`,
         { about: 'loss' },
       )
@@ -467,6 +492,7 @@ export class PrimaryStream implements Replicator {
     const isOpen = this.closedBecause === undefined
     try {
       this.closedBecause = undefined
+      this.openError = ''
       if (isOpen && before !== undefined) term.inherit(before)
       else this.#broker.replicated.open(renews)
       const source = new BrokerSource(() => this.#broker.list().map(({ own }) => own))
@@ -486,6 +512,7 @@ export class PrimaryStream implements Replicator {
     }
     term.onLost = () => void this.#lost('was taken over by another node')
     this.#damagedPolls = 0
+    this.#reported.clear()
     this.#context.logger.info(`replica stream ${term.name} open, term ${term.writer.term}`)
     if (term.unreplicatedBytes > 0) {
       this.#context.logger.info(`${term.unreplicatedBytes} bytes are not replicated yet`)
@@ -587,12 +614,12 @@ export class PrimaryStream implements Replicator {
 
   #reportDamage(streamName: string, what: 'is gone' | 'has lost records'): void {
     const text = `replica stream ${streamName} ${what}; starting a new stream from the local log`
-    this.#context.logger.error(text, { about: 'loss' })
+    this.#logOnce('error', text, { about: 'loss' })
   }
 
   #countLoss(streamName: string): void {
     const what = `NATS has lost all or part of replica stream ${streamName}`
-    this.#context.metrics.addLoss({ what, isRecovered: true })
+    if (this.#isFirstReport(what)) this.#context.metrics.addLoss({ what, isRecovered: true })
   }
 
   async #retryLogged(attempt: () => Promise<void>): Promise<void> {

@@ -6,6 +6,22 @@ export class StreamGone extends Error {
   override readonly name = 'StreamGone'
 }
 
+/**
+ * NATS has found no three servers for a new stream, although it may have a quorum. It counts a server that is down only if its
+ * meta leader has heard from that server since the leader's own start.
+ */
+export class StreamNotPlaced extends Error {
+  override readonly name = 'StreamNotPlaced'
+
+  /** @param reason in NATS's words. */
+  constructor(reason: string, options?: ErrorOptions) {
+    super(
+      `NATS: ${reason}: three NATS servers with JetStream must be up and form a cluster`,
+      options,
+    )
+  }
+}
+
 /** What a listing reports about a stream. */
 export interface StreamView {
   readonly streamName: string
@@ -98,7 +114,7 @@ export interface ReplicaStreams {
   list(): Promise<StreamView[]>
   /** One stream, without waiting for the elections of others. @throws {StreamGone}, or while it has no leader. */
   describe(streamName: string): Promise<StreamView>
-  /** Creates an empty stream. Succeeds if it exists with the same key. */
+  /** Creates an empty stream. Succeeds if it exists with the same key. @throws {StreamNotPlaced} */
   create(streamName: string, nodeId: number, key: string): Promise<void>
   /** Does nothing if the stream does not exist. */
   delete(streamName: string): Promise<void>

@@ -2,6 +2,7 @@ import {
   type Gap,
   type Peeked,
   StreamGone,
+  StreamNotPlaced,
   type ReplicaStreams,
   type StreamView,
   type StoredRecord,
@@ -36,6 +37,8 @@ export class MemoryStreams implements ReplicaStreams {
   maxRecordBytes = 1024 * 1024 - 1024
   /** Whether every request fails, as without a quorum. */
   isAway = false
+  /** Whether one server has been down ever since the others started. Existing streams work, but no new one is created. */
+  lacksThirdServer = false
   /** Streams in a leader election. Requests for them fail. */
   readonly leaderless = new Set<string>()
   /** The number of reconnect requests. */
@@ -92,6 +95,8 @@ export class MemoryStreams implements ReplicaStreams {
     const known = this.#find(streamName)
     if (known !== undefined && known.key !== key) throw new Error('name already in use')
     if (known === undefined) {
+      if (this.lacksThirdServer)
+        throw new StreamNotPlaced('no suitable peers for placement, miscellaneous issue')
       this.byName.set(streamName, { nodeId, key, first: 1, records: new Map(), last: 0 })
     }
   }

@@ -54,7 +54,7 @@ export function replicationStatus(replication: Replication): StatusLabel {
       return {
         tone: 'bad',
         label: 'not connected',
-        sentence: `NATS has not responded since startup. Until it does, replicated topics are closed here.${reason}`,
+        sentence: `This node has no open replica stream in NATS. Until it has one, replicated topics are closed here.${reason}`,
       }
     default:
       return { tone: 'plain', label: state, sentence: error }

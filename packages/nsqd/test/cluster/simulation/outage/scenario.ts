@@ -41,6 +41,7 @@ export async function runOutage(seed: number, outage: Outage): Promise<string[]>
   for (const node of cluster.nodes) node.kill()
   const disks = cluster.nodes.map(({ files }) => files.afterPowerCut(randomCut(random)))
   nats.noQuorumUntilMs = timeline.now + ALONE_MS
+  nats.nodes.lacksThirdServer = nats.shards.lacksThirdServer = outage === 'two return'
   cluster.add(1, disks[0])
   await timeline.pass(ALONE_MS)
   // Findings are made at time 0, so this is the node's uptime.
