@@ -120,8 +120,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'delivers expired messages',
     file: 'broker/dist/src/channel/delivery/expiry.js',
-    text: '> ttlMs',
-    replacement: '> ttlMs + 5_000',
+    text: '> ttlMs &&',
+    replacement: '> ttlMs + 5_000 &&',
     caughtBy: SIMULATION,
   },
   {

@@ -207,15 +207,20 @@ export function clockFindings(nodes: readonly NodeReport[]): Finding[] {
   const [median] = clocks
     .slice(Math.ceil(clocks.length / 2) - 1, Math.floor(clocks.length / 2) + 1)
     .toSorted((a, b) => Math.abs(a.aheadMs) - Math.abs(b.aheadMs))
-  return clocks.flatMap(({ address, aheadMs, errorMs }): Finding[] => {
+  const differing = clocks.filter(
+    ({ aheadMs, errorMs }) =>
+      Math.abs(aheadMs - median!.aheadMs) - errorMs - median!.errorMs > MAX_CLOCK_DIFFERENCE_MS,
+  )
+  const replicated =
+    2 * differing.length < clocks.length
+      ? 'Replicated nodes use the time of the majority.'
+      : 'No majority of the clocks agrees, so replicated nodes may share the wrong time.'
+  return differing.map(({ address, aheadMs }) => {
     const ms = aheadMs - median!.aheadMs
-    if (Math.abs(ms) - errorMs - median!.errorMs <= MAX_CLOCK_DIFFERENCE_MS) return []
-    return [
-      finding('CLOCK_DIFFERENCE', {
-        cause: `The clock of ${address} is ${waitText(Math.abs(ms))} ${ms > 0 ? 'ahead of' : 'behind'} that of ${median!.address}. Replicated nodes use the time of the majority. On other nodes, timestamps, holds and schedules are off by that much.`,
-        advice: 'synchronize',
-        link: nodeLink(address),
-      }),
-    ]
+    return finding('CLOCK_DIFFERENCE', {
+      cause: `The clock of ${address} is ${waitText(Math.abs(ms))} ${ms > 0 ? 'ahead of' : 'behind'} that of ${median!.address}. ${replicated} On other nodes, timestamps, holds and schedules are off by that much.`,
+      advice: 'synchronize',
+      link: nodeLink(address),
+    })
   })
 }

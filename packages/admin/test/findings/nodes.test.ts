@@ -14,9 +14,12 @@ const ahead = (address: string, ms: number, tookMs = 0) =>
 test('the node whose clock differs from the others is named, whatever the reader’s shows', () => {
   const nodes = [ahead('a:1', 90_000), ahead('b:1', 90_400), ahead('c:1', 0), report('nsq:1')]
   const [finding, ...more] = clockFindings(nodes)
-  assert.match(finding!.cause, /^The clock of c:1 is 90 s behind that of a:1\./)
+  assert.match(finding!.cause, /^The clock of c:1 is 90 s behind that of a:1\. .* of the majority/)
   assert.deepEqual(more, [])
-  assert.match(clockFindings([nodes[0]!, nodes[2]!])[0]!.cause, /^The clock of a:1 is 90 s ahead/)
+  assert.match(
+    clockFindings([nodes[0]!, nodes[2]!])[0]!.cause,
+    /^The clock of a:1 is 90 s ahead.* No majority/,
+  )
 })
 
 test('a slow response is no clock difference, and neither is a single node', () => {

@@ -19,6 +19,8 @@ import type { Duplicates } from './duplicates.ts'
 export interface WantedIds {
   /** The earliest publish time, in Unix ms. */
   readonly sinceMs: number
+  /** They count as younger by this much. See `ageMarginOf`. */
+  readonly marginMs?: number
   /** The first sequence number. */
   readonly from: number
   /** Restricts them to this id prefix. */
@@ -53,7 +55,7 @@ export function* restoreIds(duplicates: Duplicates, log: TopicLog, wanted: Wante
 export function restoreBatch(
   duplicates: Duplicates,
   scanner: BatchScanner,
-  { sinceMs, from, prefix }: WantedIds,
+  { sinceMs, marginMs = 0, from, prefix }: WantedIds,
 ): void {
   const { firstSequence, count, hasHeaders, dueMs } = scanner.header
   const isCancellation = dueMs === CANCELLATION_MARKER
@@ -70,9 +72,9 @@ export function restoreBatch(
     const publishedMs = publishedMsAt(frames, at)
     const isOurs = prefix === undefined || readIdPrefix(frames, at + MESSAGE_ID_OFFSET) === prefix
     if (isOurs && publishedMs >= sinceMs && sequence >= from) {
-      if (isForOneChannel)
-        duplicates.rememberRerun(sequence, frames, headers, body, end, publishedMs)
-      else duplicates.restore(sequence, publishedMs, frames, headers, body, end, isCancellation)
+      const latestMs = publishedMs + marginMs
+      if (isForOneChannel) duplicates.rememberRerun(sequence, frames, headers, body, end, latestMs)
+      else duplicates.restore(sequence, latestMs, frames, headers, body, end, isCancellation)
     }
     at = end
   }

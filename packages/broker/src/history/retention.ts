@@ -1,5 +1,5 @@
 import type { Alarms, AlarmTarget } from '../time/alarms.ts'
-import type { Clock } from '../time/clock.ts'
+import { ageMarginOf, type Clock } from '../time/clock.ts'
 import type { SegmentView } from '../log/readable-log.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Logger } from '../base/logger.ts'
@@ -146,7 +146,9 @@ export class Retention implements AlarmTarget {
 
   /** Whether the id of a message published at this time, in Unix ms, is still remembered. */
   dedupes(publishedMs: number): boolean {
-    return this.#dedupeMs > 0 && this.#clock.wallMs() - publishedMs <= this.#dedupeMs
+    return (
+      this.#dedupeMs > 0 && this.#clock.wallMs() - publishedMs <= this.#withMargin(this.#dedupeMs)
+    )
   }
 
   /** Notes that history up to this publish time is about to be deleted to free space. */
@@ -158,7 +160,8 @@ export class Retention implements AlarmTarget {
   get earlyDeletion(): EarlyDeletion | undefined {
     const untilMs = this.deletedUntilMs
     if (untilMs === 0) return undefined
-    const losesHistory = this.keepsHistory && this.#clock.wallMs() - untilMs <= this.#forMs
+    const losesHistory =
+      this.keepsHistory && this.#clock.wallMs() - untilMs <= this.#withMargin(this.#forMs)
     const losesIds = this.dedupes(untilMs)
     return losesHistory || losesIds ? { untilMs, losesHistory, losesIds } : undefined
   }
@@ -179,16 +182,22 @@ export class Retention implements AlarmTarget {
     this.#discardedBelow = this.#oldest(end)?.endSequence ?? this.#discardedBelow
   }
 
+  #withMargin(limitMs: number): number {
+    return limitMs + ageMarginOf(this.#clock, limitMs)
+  }
+
   #oldest(end: number): SegmentView | undefined {
     if (this.#longestMs === 0) return undefined
     const now = this.#clock.wallMs()
+    const forMs = this.#withMargin(this.#forMs)
+    const dedupeMs = this.#withMargin(this.#dedupeMs)
     const past = [...this.#log.segmentsBelow(end)]
     const sizes = past.map((segment) => (this.isBacklog(segment) ? 0 : segment.bytes))
     let bytes = sizes.reduce((sum, size) => sum + size, 0)
     return past.find((segment, i) => {
       const ageMs = now - timeOf(past, i, now)
-      const isHistory = ageMs <= this.#forMs && bytes <= this.#maxBytes
-      const isWanted = isHistory || ageMs <= this.#dedupeMs
+      const isHistory = ageMs <= forMs && bytes <= this.#maxBytes
+      const isWanted = isHistory || ageMs <= dedupeMs
       bytes -= sizes[i]!
       return isWanted && segment.firstSequence >= this.#discardedBelow
     })

@@ -3,6 +3,7 @@
 import { endOfExpired } from '../channel/delivery/expiry.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import { keyUsageUnitOf } from '../settings/table.ts'
+import { ageMarginOf, type Clock } from '../time/clock.ts'
 import type { PartState } from './part-state.ts'
 import { UnreleasedLimit } from './unreleased-limit.ts'
 
@@ -180,7 +181,7 @@ export class Fanout {
   /**
    * Releases messages that are older than every channel's `ttl`. The channels skip and count them.
    */
-  releaseExpired(nowMs: number): void {
+  releaseExpired(clock: Clock): void {
     const { channels, log, settings } = this.#part
     if (channels.size > 0 && !this.isPaused) return
     const all = [...channels.values()].map((channel) => channel.settings)
@@ -188,8 +189,10 @@ export class Fanout {
     // Only a channel can dead-letter a message, so keep expired messages for the first channel.
     if (channels.size === 0 && all[0]!.whenExpired === 'dead_letter') return
     const longest = Math.max(...all.map(({ ttl }) => (typeof ttl === 'number' ? ttl : Infinity)))
-    const oldestMs = nowMs - longest
-    let end = endOfExpired(log, this.endSequence, nowMs, longest)
+    const limitMs = longest + ageMarginOf(clock, longest)
+    const nowMs = clock.wallMs()
+    const oldestMs = nowMs - limitMs
+    let end = endOfExpired(log, this.endSequence, nowMs, limitMs)
     // The `ttl` of a deferred message counts from its due time, not from its publish.
     const keep = (sequence: number, dueMs: number): void => {
       if (dueMs >= oldestMs && log.exists(sequence)) end = Math.min(end, sequence)

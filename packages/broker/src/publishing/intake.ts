@@ -8,6 +8,7 @@ import { Duplicates } from '../dedupe/duplicates.ts'
 import { PendingIds } from '../dedupe/pending-ids.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import { RefusedOriginals } from '../dedupe/refused-originals.ts'
+import { ageMarginOf } from '../time/clock.ts'
 import { restoreIds } from '../dedupe/restore-ids.ts'
 import {
   HAS_HEADERS,
@@ -94,23 +95,25 @@ export class Intake extends Appender {
    */
   *restoreIds(values: TopicValues, prepared?: PreparedIds): Steps<void> {
     if (this.#duplicates === undefined) return
+    const { log, replica } = this.#topic
+    // Topics that are not replicated open before the clock can be confirmed. A margin would lengthen their window at every start.
+    const marginMs = replica === undefined ? 0 : ageMarginOf(this.#host.clock, values.dedupeForMs)
     let from = 0
-    if (prepared?.isValidFor(values) === true) {
+    if (marginMs === 0 && prepared?.isValidFor(values) === true) {
       this.#duplicates = prepared.duplicates
       from = prepared.endSequence
       this.tracked = undefined
       this.apply(values)
     }
-    const { log, replica } = this.#topic
     // A replicated log restores only the ids of messages with the current id prefix. A message of
     // an earlier epoch may never have reached NATS, so its publisher's retry must not be discarded.
     // A partition restores all ids: it has earlier prefixes only after a restore from a backup, and
     // its stream then has those messages.
     const isWhole = replica === undefined || this.#host.kind === 'partition'
     const prefix = isWhole ? undefined : this.#idPrefix
-    const sinceMs = this.#host.clock.wallMs() - values.dedupeForMs
+    const sinceMs = this.#host.clock.wallMs() - values.dedupeForMs - marginMs
     if (this.#topic.traits.appliesTopicSettings)
-      yield* restoreIds(this.#duplicates, log, { sinceMs, from, prefix })
+      yield* restoreIds(this.#duplicates, log, { sinceMs, marginMs, from, prefix })
     if (replica !== undefined) this.#duplicates.forget(replica.endAtStart, Infinity)
     if (this.tracked !== undefined) yield* this.tracked.pending.restore(sinceMs)
   }

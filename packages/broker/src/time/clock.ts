@@ -10,6 +10,8 @@ export interface Clock {
   wallMs(): number
   /** Present if {@link wallMs} may differ from the system clock. See {@link systemMsOf}. */
   systemMs?(): number
+  /** Present if {@link wallMs} may have skipped time that never passed. See {@link ageMarginOf}. */
+  ageMarginMs?(limitMs: number): number
   /** Writes the current time, in Unix nanoseconds, into `target`. */
   stamp(target: TimestampNs): void
   /**
@@ -26,6 +28,14 @@ export interface Clock {
 /** The machine's own clock, in Unix milliseconds, for reporting that it is wrong. */
 export function systemMsOf(clock: Clock): number {
   return clock.systemMs?.() ?? clock.wallMs()
+}
+
+/**
+ * What to add to a limit on age, such as a TTL, before anything is discarded for exceeding it. It is 0 unless the wall clock may make
+ * stored times look older than they are.
+ */
+export function ageMarginOf(clock: Clock, limitMs: number): number {
+  return clock.ageMarginMs?.(limitMs) ?? 0
 }
 
 /** Wraps a clock so that exceptions in its callbacks cannot crash the process. */
@@ -48,6 +58,10 @@ export class GuardedClock implements Clock {
 
   systemMs(): number {
     return systemMsOf(this.#clock)
+  }
+
+  ageMarginMs(limitMs: number): number {
+    return ageMarginOf(this.#clock, limitMs)
   }
 
   stamp(target: TimestampNs): void {

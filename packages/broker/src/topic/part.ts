@@ -575,7 +575,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   #expire(): void {
     this.intake.tracked?.pending.table.sweep()
     this.kept?.sweep()
-    this.fanout.releaseExpired(this.#host.clock.wallMs())
+    this.fanout.releaseExpired(this.#host.clock)
     for (const channel of this.channels.values()) channel.usage.passExpired()
     this.deleteUnneeded()
   }

@@ -10,6 +10,8 @@ export interface Reading {
   readonly systemOffsetMs: number
   /** Of the time that it uses. Undefined while it starts. */
   readonly usedOffsetMs: number | undefined
+  /** Whether it has returned from an outage and has not compared clocks since. */
+  readonly isUnconfirmed: boolean
   /** Of the time that its data path had saved. The true time is later. */
   readonly minOffsetMs: number
 }
@@ -22,11 +24,12 @@ export function agree(aMs: number, bMs: number): boolean {
 export function chooseOffset(all: readonly Reading[]): number {
   const systems = all.map(({ systemOffsetMs }) => systemOffsetMs)
   const used = all.flatMap(({ usedOffsetMs }) => usedOffsetMs ?? [])
+  const confirmed = all.flatMap((one) => (one.isUnconfirmed ? [] : (one.usedOffsetMs ?? [])))
   const majority = majorityOf(systems)
   if (majority !== undefined) return majority
-  // Nothing tells who is right. A time that is in use goes on, and with the earliest possible one nothing expires or comes due too soon.
+  // Nothing tells who is right. A confirmed time goes on, and with the earliest possible one nothing expires or comes due too soon.
   const minMs = Math.max(...all.map(({ minOffsetMs }) => minOffsetMs)) - TOLERANCE_MS
-  for (const offsets of [used, systems]) {
+  for (const offsets of [confirmed, systems]) {
     const possible = offsets.filter((ms) => ms >= minMs)
     if (possible.length > 0) return Math.min(...possible)
   }

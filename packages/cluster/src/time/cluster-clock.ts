@@ -3,6 +3,7 @@
 import { type Clock, writeNanoseconds } from '@tsq/broker'
 import type { TimestampNs } from '@tsq/protocol'
 
+import { AgeMargin } from './age-margin.ts'
 import { agree } from './choice.ts'
 
 const TWO_32 = 2 ** 32
@@ -13,6 +14,7 @@ const NS_PER_MS = 1_000_000
  * the cluster's time on the monotonic clock. Every read makes that comparison, so a step of the system clock never shows.
  */
 export class ClusterClock implements Clock {
+  readonly margin: AgeMargin = new AgeMargin(this)
   readonly #system: Clock
   #isSet = false
   /** The cluster's time minus the monotonic time. */
@@ -43,6 +45,10 @@ export class ClusterClock implements Clock {
     if (!this.#isSet) return systemMs
     const clusterMs = this.#system.now() + this.#offsetMs
     return agree(systemMs, clusterMs) ? systemMs : Math.floor(clusterMs)
+  }
+
+  ageMarginMs(limitMs: number): number {
+    return this.margin.forLimit(limitMs)
   }
 
   stamp(target: TimestampNs): void {

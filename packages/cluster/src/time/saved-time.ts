@@ -13,6 +13,8 @@ export interface Times {
   readonly systemMs: number
 }
 
+const UNKNOWN: Times = { clusterMs: 0, systemMs: 0 }
+
 const TIMES = json.object<Times>({
   clusterMs: ['cluster_ms', json.number],
   systemMs: ['system_ms', json.number],
@@ -20,7 +22,7 @@ const TIMES = json.object<Times>({
 
 /** The cluster's time as this data path last knew it. It only helps a start without a majority of clocks, so errors stop nothing. */
 export class SavedTime {
-  /** Undefined if no earlier process has heard another node, or if a power cut has emptied the file. */
+  /** Undefined if no earlier process has heard another node. Both times are 0 if a power cut has emptied the file. */
   readonly atStart: Times | undefined
   readonly #files: LogFiles
   readonly #file: string
@@ -33,8 +35,9 @@ export class SavedTime {
     this.#logger = logger
     try {
       const content = files.readWhole(this.#file)
-      this.atStart = content && json.tryParse(TIMES, content)
+      this.atStart = content && (json.tryParse(TIMES, content) ?? UNKNOWN)
     } catch (error) {
+      this.atStart = UNKNOWN
       this.#warn('read', error as Error)
     }
   }

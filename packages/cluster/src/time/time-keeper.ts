@@ -32,6 +32,10 @@ interface Answer extends Question {
   readonly systemMs: number
   readonly usedMs: number | undefined
   readonly savedMs: number
+  readonly isUnconfirmed: boolean
+  /** The total size of the steps that the node knows of, and how long ago the last one was. */
+  readonly steppedMs: number
+  readonly sinceStepMs: number
 }
 
 const QUESTION = json.object<Question>({
@@ -45,6 +49,9 @@ const ANSWER = json.object<Answer>({
   systemMs: ['systemMs', json.number],
   usedMs: ['usedMs', json.optional(json.number)],
   savedMs: ['savedMs', json.number],
+  isUnconfirmed: ['isUnconfirmed', json.boolean],
+  steppedMs: ['steppedMs', json.number],
+  sinceStepMs: ['sinceStepMs', json.number],
 })
 
 export class TimeKeeper {
@@ -72,6 +79,7 @@ export class TimeKeeper {
     // Topics that are not replicated open before any node can be asked. A clock that was ahead would expire their messages, so it
     // counts as ahead unless it has been set back. One that shows a time before the saved one is certainly behind.
     const { clusterMs, systemMs } = saved.atStart
+    this.clock.margin.resumeFrom(clusterMs)
     const wallMs = system.wallMs()
     const aheadMs = wallMs < systemMs ? 0 : Math.max(systemMs - clusterMs, 0)
     const assumedMs = Math.max(wallMs - aheadMs, clusterMs)
@@ -93,6 +101,10 @@ export class TimeKeeper {
       const answer = json.tryParse(ANSWER, body)
       if (answer === undefined || answer.askedMs < this.#roundMs) return
       this.#readings.set(answer.from, this.#readingOf(answer))
+      clock.margin.noteSteps({
+        totalMs: answer.steppedMs,
+        lastMs: answer.askedMs - answer.sinceStepMs,
+      })
       this.#onAnswer()
     })
   }
@@ -110,6 +122,7 @@ export class TimeKeeper {
       await Promise.race([heard, pause(clock, REPEAT_MS, this.#signal)])
     } while (hasPeers() && !this.#isConfirmed && clock.now() < endMs)
     this.#decide()
+    clock.margin.endOutage()
     this.#isRunning = true
     this.#nextRound()
   }
@@ -135,14 +148,17 @@ export class TimeKeeper {
   }
 
   #ownTimes(): Omit<Answer, keyof Question> {
+    const { isUnconfirmed, unconfirmedMs, steps } = this.clock.margin
+    const wallMs = this.clock.wallMs()
+    // A saved time was wrong if the cluster has since gone back before it.
+    const savedMs = Math.min(this.#saved.atStart?.clusterMs ?? 0, wallMs)
     return {
       systemMs: this.clock.systemMs(),
-      usedMs: this.#isRunning ? this.clock.wallMs() : undefined,
-      // A saved time was wrong if the cluster has since gone back before it.
-      savedMs: Math.min(
-        this.#saved.atStart?.clusterMs ?? 0,
-        this.#lastOffsetMs === undefined ? Infinity : this.clock.wallMs(),
-      ),
+      usedMs: this.#isRunning ? wallMs : undefined,
+      savedMs: isUnconfirmed ? wallMs - unconfirmedMs : savedMs,
+      isUnconfirmed,
+      steppedMs: steps.totalMs,
+      sinceStepMs: this.clock.now() - steps.lastMs,
     }
   }
 
@@ -151,13 +167,14 @@ export class TimeKeeper {
   }
 
   /** Of the offsets that an answer allows, this takes the nearest to the one in use. A delay therefore never moves the clock. */
-  #readingOf({ askedMs, systemMs, usedMs, savedMs }: Omit<Answer, 'from'>): Reading {
+  #readingOf({ askedMs, systemMs, usedMs, savedMs, isUnconfirmed }: Omit<Answer, 'from'>): Reading {
     const nowMs = this.clock.now()
     const currentMs = this.clock.wallMs() - nowMs
     const offsetOf = (ms: number): number => Math.min(Math.max(currentMs, ms - nowMs), ms - askedMs)
     return {
       systemOffsetMs: offsetOf(systemMs),
       usedOffsetMs: usedMs === undefined ? undefined : offsetOf(usedMs),
+      isUnconfirmed,
       minOffsetMs: savedMs - nowMs,
     }
   }
@@ -166,16 +183,35 @@ export class TimeKeeper {
     const { clock } = this
     if (this.#readings.size > 0) {
       const offsetMs = chooseOffset([own, ...this.#readings.values()])
-      // A step can expire messages, so it takes two rounds with the same result.
-      if (agree(offsetMs, this.#lastOffsetMs ?? offsetMs)) clock.follow(offsetMs)
+      // A step moves holds and schedules, so it takes two rounds with the same result.
+      if (agree(offsetMs, this.#lastOffsetMs ?? offsetMs)) this.#follow(offsetMs)
       this.#lastOffsetMs = offsetMs
     }
     const hasChanged = clock.isCorrecting !== this.#wasCorrecting
     if (hasChanged) this.#report()
-    if (this.#lastOffsetMs === undefined) return
+    const { isUnconfirmed, unconfirmedMs } = clock.margin
+    if (this.#lastOffsetMs === undefined && !isUnconfirmed) return
     if (!hasChanged && clock.now() - this.#savedAtMs < SAVE_MS) return
     this.#savedAtMs = clock.now()
-    this.#saved.save({ clusterMs: clock.wallMs(), systemMs: clock.systemMs() })
+    // A node that is alone adds only its uptime, so that messages age across its restarts and the saved time is never too late.
+    this.#saved.save({
+      clusterMs: clock.wallMs() - unconfirmedMs,
+      systemMs: clock.systemMs() - unconfirmedMs,
+    })
+  }
+
+  #follow(offsetMs: number): void {
+    const { clock } = this
+    const { margin } = clock
+    // A starting node may lead a shard before the running ones have made the step that its clock brings about.
+    const before = this.#isRunning ? [this.#ownReading] : [...this.#readings.values()]
+    const stepMs = Math.max(
+      ...before.map(({ usedOffsetMs = offsetMs }) => Math.abs(offsetMs - usedOffsetMs)),
+    )
+    if (!agree(stepMs, 0))
+      margin.noteSteps({ totalMs: margin.steps.totalMs + stepMs, lastMs: clock.now() })
+    margin.confirm()
+    clock.follow(offsetMs)
   }
 
   #report(): void {

@@ -126,3 +126,63 @@ test('the saved time corrects a clock before any node answers', async () => {
     0,
   )
 })
+
+/** Two nodes have saved the time and stopped. */
+async function afterOutage() {
+  const net = network()
+  const [a, b] = await net.start(net.add(0), net.add(0))
+  a!.system.isDead = b!.system.isDead = true
+  return { ...net, first: a!.files, second: b!.files }
+}
+
+function marginHours({ keeper }: { keeper: TimeKeeper }, limitMs = HOUR_MS): number {
+  return Math.round(keeper.clock.ageMarginMs(limitMs) / HOUR_MS)
+}
+
+test('a clock that is ahead and starts alone, even twice, yields to the second', async () => {
+  const { timeline, add, start, assertAhead, first, second } = await afterOutage()
+  const [earlier] = await start(add(2, first))
+  earlier!.system.isDead = true
+  const wrong = await start(add(2, first))
+  assertAhead(await start(add(0, second)), 0)
+  await timeline.pass(SETTLE_MS)
+  assertAhead(wrong, 0)
+})
+
+test('a node that is alone stamps by its clock, and an outage counts once it is confirmed', async () => {
+  const { timeline, add, start, assertAhead, first, second } = await afterOutage()
+  await timeline.pass(5 * HOUR_MS)
+  const [alone] = await start(add(0, first))
+  assertAhead([alone!], 0)
+  await timeline.pass(61_000)
+  assert.deepEqual([marginHours(alone!), marginHours(alone!, 60_000)], [5, 0])
+  const [other] = await start(add(0, second))
+  await timeline.pass(SETTLE_MS)
+  assert.deepEqual([marginHours(alone!), marginHours(other!)], [0, 0])
+})
+
+test('the uptime of a node that is alone counts after its restart', async () => {
+  const { timeline, add, start, first } = await afterOutage()
+  const [alone] = await start(add(2, first))
+  await timeline.pass(HOUR_MS)
+  alone!.system.isDead = true
+  assert.equal(marginHours(add(2, first)), 2)
+})
+
+test('if a power cut has emptied the saved time, only the uptime counts', async () => {
+  const { add, start, assertAhead, first, second } = await afterOutage()
+  first.replace('/data/.tsq-clock', Buffer.alloc(0), false)
+  const [alone] = await start(add(2, first))
+  assert.ok(alone!.keeper.clock.ageMarginMs(HOUR_MS) > START_WALL_MS)
+  assertAhead(await start(add(0, second)), 0)
+})
+
+test('a node that starts after a step learns its margin, which ends after one limit', async () => {
+  const { timeline, add, start } = network()
+  for (const { system } of await start(add(0), add(0))) system.shiftWall(2 * HOUR_MS)
+  await timeline.pass(SETTLE_MS)
+  const [late] = await start(add(2))
+  assert.ok(marginHours(late!, 60_000) >= 2)
+  await timeline.pass(60_000)
+  assert.equal(marginHours(late!, 60_000), 0)
+})

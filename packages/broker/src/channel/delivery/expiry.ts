@@ -1,6 +1,6 @@
 // Hot if a channel or its messages have a TTL: runs for every slice that is delivered.
 
-import type { Clock } from '../../time/clock.ts'
+import { ageMarginOf, type Clock } from '../../time/clock.ts'
 import { ChannelHistory } from '../operations/channel-history.ts'
 import { BATCH_SPAN_MS } from '../../log/batch.ts'
 import { publishedMsAt } from '../../log/reading/frame-time.ts'
@@ -62,8 +62,11 @@ export function isOver(
   ttlMs: number,
   now: number,
   dueMs: number,
+  clock: Clock,
 ): boolean {
-  return now - Math.max(publishedMsAt(bytes, offset), dueMs) > ttlMs
+  const ageMs = now - Math.max(publishedMsAt(bytes, offset), dueMs)
+  // The first comparison spares messages that are delivered a call to the clock.
+  return ageMs > ttlMs && ageMs > ttlMs + ageMarginOf(clock, ttlMs)
 }
 
 /**
@@ -137,7 +140,8 @@ export class Expiry {
 
   /** Whether the message whose frame begins at `offset` has expired. */
   isExpired(bytes: Buffer, offset: number, hasHeaders: boolean, dueMs: number): boolean {
-    return isOver(bytes, offset, this.ttlAt(bytes, offset, hasHeaders), this.#clock.wallMs(), dueMs)
+    const ttlMs = this.ttlAt(bytes, offset, hasHeaders)
+    return isOver(bytes, offset, ttlMs, this.#clock.wallMs(), dueMs, this.#clock)
   }
 
   mayExpire(hasHeaders: boolean): boolean {
@@ -156,7 +160,8 @@ export class Expiry {
    */
   passSegments(released: number): void {
     if (this.#ttlMs === Infinity) return
-    const end = endOfExpired(this.#log, released, this.#clock.wallMs(), this.#ttlMs)
+    const limitMs = this.#ttlMs + ageMarginOf(this.#clock, this.#ttlMs)
+    const end = endOfExpired(this.#log, released, this.#clock.wallMs(), limitMs)
     this.#dropRedeliveries(end)
     this.#dropHeldRetries(end)
     this.#heldEnd = end

@@ -61,7 +61,7 @@ export class Screening {
     const ttlMs = this.#expiry.ttlAt(bytes, offset, hasHeaders)
     if (ttlMs === Infinity) return 'deliver'
     this.#nowMs ||= this.#clock.wallMs()
-    return isOver(bytes, offset, ttlMs, this.#nowMs, dueMs) ? 'expire' : 'deliver'
+    return isOver(bytes, offset, ttlMs, this.#nowMs, dueMs, this.#clock) ? 'expire' : 'deliver'
   }
 
   /** Whether every message that passes the other rules is for this subscriber. */

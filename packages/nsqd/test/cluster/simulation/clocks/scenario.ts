@@ -177,7 +177,7 @@ interface Arrival {
 }
 
 /** Consumes a channel. Returns the first arrivals by message id, so a message that was stored twice has two. */
-function record(cluster: SimulatedCluster, target: string): Map<string, Arrival> {
+export function record(cluster: SimulatedCluster, target: string): Map<string, Arrival> {
   const arrivals = new Map<string, Arrival>()
   subscribeEverywhere(cluster, target, (_, send) => ({
     onMessage: (messageId, body) => {
