@@ -12,7 +12,8 @@ const NSQD = path.join(packages, 'tsq/bin/nsqd.js')
 const ALWAYS_LOADED = [
   'index',
   'backup/envelope',
-  'partitions/(catalog/entry|catalog/seek|direct/greeting|errors|leases/response|missing-partitions|peers/setting-features)',
+  'detection/times',
+  'partitions/(calls/coverage|catalog/entry|catalog/seek|direct/greeting|errors|leases/response|missing-partitions|peers/setting-features)',
   'replication/(connecting|options|stats|stream/replica-streams)',
 ]
 

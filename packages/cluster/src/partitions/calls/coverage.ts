@@ -1,7 +1,6 @@
 // Decides whether the answers of some nodes cover every log of a topic. Announcements only say whom
 // to ask. What counts is what each node served while it worked on the request. See ADR 77.
 
-import * as json from '../../json-codec.ts'
 import type { KnownOwner } from '../../replication/adoption/known-owners.ts'
 
 /** What a node serves of a topic, and where it knows the rest to be. */
@@ -16,19 +15,6 @@ export interface Holdings {
   readonly neededStreams: readonly KnownOwner[] | undefined
   readonly isRestoring: boolean
 }
-
-const OWNER = json.object<KnownOwner>({
-  streamName: ['streamName', json.string],
-  address: ['address', json.string],
-})
-
-export const HOLDINGS = json.object<Holdings>({
-  shards: ['shards', json.array(json.pair(json.number, json.number))],
-  streams: ['streams', json.array(json.string)],
-  neededShards: ['neededShards', json.array(json.number)],
-  neededStreams: ['neededStreams', json.optional(json.array(OWNER))],
-  isRestoring: ['isRestoring', json.boolean],
-})
 
 /** What a node has served from the start of a request to its end. */
 export function heldThroughout(before: Holdings, after: Holdings): Holdings {

@@ -9,10 +9,11 @@ import type { Clock } from '@tsq/broker'
 import { LRUCache } from 'lru-cache'
 
 import * as json from '../../json-codec.ts'
+import type { KnownOwner } from '../../replication/adoption/known-owners.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
-import { HOLDINGS, type Holdings } from './coverage.ts'
+import type { Holdings } from './coverage.ts'
 
 const HEADER_BYTES = 8
 /** Small, because a node remembers the last response of each slot. */
@@ -22,6 +23,19 @@ const MAX_KEPT_BYTES = 256 * 1024 * 1024
 const KEPT_MS = 30_000
 /** Requests in flight to one node. They must leave most of its slots to forwarded publishes. */
 const MAX_IN_FLIGHT = 256
+
+const OWNER = json.object<KnownOwner>({
+  streamName: ['streamName', json.string],
+  address: ['address', json.string],
+})
+
+const HOLDINGS = json.object<Holdings>({
+  shards: ['shards', json.array(json.pair(json.number, json.number))],
+  streams: ['streams', json.array(json.string)],
+  neededShards: ['neededShards', json.array(json.number)],
+  neededStreams: ['neededStreams', json.optional(json.array(OWNER))],
+  isRestoring: ['isRestoring', json.boolean],
+})
 
 export interface RouteCall {
   readonly method: string
