@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -42,11 +43,11 @@ func (c *Client) remember(topic, channel string, settings Settings) {
 	t.channels = append(t.channels, declaredChannel{channel, merged})
 }
 
-// whileDeclared repeats the declarations, and then the request, if the topic is missing.
+// whileDeclared repeats the declarations, and then the request, if the topic or a channel is missing.
 func (t *declaredTopic) whileDeclared(send attempt) attempt {
 	return func(ctx context.Context, n *node) error {
 		if !t.missing.Load() {
-			if err := send(ctx, n); !hasCode(err, "TOPIC_NOT_FOUND") {
+			if err := send(ctx, n); !isMissing(err) {
 				return err
 			}
 			t.missing.Store(true)
@@ -61,9 +62,24 @@ func (t *declaredTopic) whileDeclared(send attempt) attempt {
 		}
 		t.missing.Store(false)
 		err := send(ctx, n)
-		if hasCode(err, "TOPIC_NOT_FOUND") {
+		if isMissing(err) {
 			asError(err).temporary = true // a node behind a load balancer has yet to learn of the topic
 		}
 		return err
 	}
+}
+
+// channelNames are for nsqd to check. Another client may be halfway through declaring them again.
+func (t *declaredTopic) channelNames() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	names := make([]string, len(t.channels))
+	for i, channel := range t.channels {
+		names[i] = channel.name
+	}
+	return strings.Join(names, ",")
+}
+
+func isMissing(err error) bool {
+	return hasCode(err, "TOPIC_NOT_FOUND") || hasCode(err, "CHANNEL_NOT_FOUND")
 }

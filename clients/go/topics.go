@@ -104,7 +104,7 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, options
 		return err
 	}
 	if known := c.declaredTopic(topic); known != nil {
-		query.Set("existing", "true")
+		query.Set("existing", known.channelNames())
 		send = known.whileDeclared(send)
 	}
 	return c.call(ctx, nil, send)

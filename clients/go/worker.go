@@ -62,7 +62,7 @@ type receiveRequest struct {
 	Lease    string   `json:"lease"`
 	Finish   []string `json:"finish,omitempty"`
 	Declared bool     `json:"declared,omitempty,string"`
-	Existing bool     `json:"existing,omitempty,string"`
+	Existing string   `json:"existing,omitempty"`
 }
 
 type receiveReply struct {
@@ -181,7 +181,7 @@ func (w *worker) receive(n *node, wait time.Duration) ([]*lease, error) {
 	if w.whileDeclared != nil {
 		send = w.whileDeclared(send)
 	} else if known := w.client.declaredTopic(w.topic); known != nil {
-		request.Existing = true
+		request.Existing = known.channelNames()
 		send = known.whileDeclared(send)
 	}
 	// Stopping does not abort the request, since a batch on its way would wait for its lease.

@@ -130,6 +130,20 @@ threading.Thread(target=add).start()"""
         self.assertEqual(ended.stderr, b"")
         self.assertTrue(Queue("late", URL).cancel("late"))
 
+    def test_a_job_whose_subtask_exits_uses_an_attempt(self) -> None:
+        queue = Queue("exits", URL, attempts=1)
+
+        async def step() -> None:
+            sys.exit(2)
+
+        async def handle(job: Job) -> None:
+            await asyncio.gather(step())
+
+        queue.add(1, id="exits")
+        self.assertRaises(SystemExit, queue.work, handle)
+        found = queue.find("exits")
+        self.assertEqual(found and found.state, "dead")
+
     def test_bad_arguments_are_refused(self) -> None:
         queue = Queue("arguments", URL)
         self.assertRaises(ValueError, queue.add, float("nan"))

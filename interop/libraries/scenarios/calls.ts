@@ -83,6 +83,17 @@ export const CALLS: Scenarios = {
       assert.equal((await stage.nsqd.channel(stage.topic, channel))!.depth, 1)
   },
 
+  async 'publishes nothing while only some of its declared channels exist'(stage) {
+    const caller = stage.caller()
+    await caller.declare('billing')
+    await caller.declare('audit', { max_attempts: 7 })
+    const audit = `topic=${stage.topic}&channel=audit`
+    await stage.nsqd.postOk(`/channel/delete?${audit}`)
+    await caller.publish('00', { id: 'one' })
+    assert.equal((await stage.nsqd.channel(stage.topic, 'audit'))!.depth, 1)
+    assert.match(await stage.nsqd.get(`/topic/settings?${audit}`), /"max_attempts":"?7/)
+  },
+
   async 'publishes bytes with headers and a key to the channels that exist'(stage) {
     const caller = stage.caller()
     await caller.declare('billing', { dedupe_by: 'id' })

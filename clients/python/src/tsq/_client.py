@@ -38,7 +38,7 @@ class _BaseClient:
 
     async def _publish(self, query: dict[str, str], body: bytes) -> None:
         if topic := self._declared.get(query["topic"]):
-            query = query | {"existing": "true"}
+            query = query | {"existing": topic.channels}
 
         async def send(node: Node, timeout: float) -> bytes:
             return await node.send("POST", "/pub", timeout, query, body)

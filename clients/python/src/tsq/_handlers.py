@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import nullcontext
 from queue import SimpleQueue
+from types import AsyncGeneratorType, GeneratorType
 from typing import Generic, TypeVar
 
 from ._background import background
@@ -126,6 +127,8 @@ class Handlers(Generic[D]):
                 self._report(lease, GIVE_BACK)
                 return None
             result = self._handler(delivery)
+            if isinstance(result, (GeneratorType, AsyncGeneratorType)):
+                raise TypeError("the handler has returned a generator, which nothing runs")
         except BaseException as error:
             self._report(lease, self._response_to(lease, error))
             return None
@@ -147,7 +150,13 @@ class Handlers(Generic[D]):
 
         def report(task: asyncio.Task[Response]) -> None:
             lease.task = None
-            self._report(lease, GIVE_BACK if task.cancelled() else task.result())
+            response = GIVE_BACK if task.cancelled() else task.result()
+            # `sys.exit(1)` in a handler's subtask ends the loop. As after a crash, the running jobs
+            # use an attempt, or that job would end one worker after another.
+            ending = sys.exc_info()[1]
+            if response is GIVE_BACK and isinstance(ending, SystemExit) and ending.code:
+                response = self._response_to(lease, ending)
+            self._report(lease, response)
 
         lease.task = task = self._loop.create_task(outcome())
         task.add_done_callback(report)

@@ -21,6 +21,11 @@ class DeclaredTopic:
         self._settings: dict[str, Json] = {}
         self._is_missing = False
 
+    @property
+    def channels(self) -> str:
+        """For nsqd to check. Another client may be halfway through declaring them again."""
+        return ",".join(self._settings)
+
     def remember(self, channel: str, settings: Json) -> None:
         # The latest goes last, since the declaration of any channel can change the topic.
         self._settings[channel] = self._settings.pop(channel, {}) | settings
@@ -37,7 +42,7 @@ class DeclaredTopic:
         try:
             return await send(node, timeout)
         except RefusedError as error:
-            if error.code != "TOPIC_NOT_FOUND":
+            if error.code not in ("TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND"):
                 raise
             self._is_missing = True
             if was_missing:  # A node behind a load balancer has yet to learn of the topic.
@@ -57,5 +62,5 @@ class ClientChannel(Channel):
     async def receive(self, node: Node, timeout: float, fields: Json) -> Json:
         if (topic := self._declared.get(self.names["topic"])) is None:
             return await super().receive(node, timeout, fields)
-        send = partial(super().receive, fields=fields | {"existing": "true"})
+        send = partial(super().receive, fields=fields | {"existing": topic.channels})
         return await topic.while_declared(send, node, timeout)

@@ -64,7 +64,18 @@ export function checkDeclared({ broker }: Pick<HttpHost, 'broker'>, name: TopicN
   throw new HttpError(409, 'IDS_NOT_TRACKED', {}, detail)
 }
 
-/** @throws {HttpError} 404 `TOPIC_NOT_FOUND` */
-export function checkExisting({ broker }: Pick<HttpHost, 'broker'>, name: TopicName): void {
-  if (broker.find(name) === undefined) throw new HttpError(404, 'TOPIC_NOT_FOUND')
+/**
+ * @param channels separated by commas. Without any, nothing is checked.
+ * @throws {HttpError} 404 unless the topic exists with all of them.
+ */
+export function checkExisting(
+  { broker }: Pick<HttpHost, 'broker'>,
+  name: TopicName,
+  channels: string | undefined,
+): void {
+  if (!channels) return
+  const topic = broker.find(name)
+  if (topic === undefined) throw new HttpError(404, 'TOPIC_NOT_FOUND')
+  if (channels.split(',').every((channel) => topic.channels.has(channel as ChannelName))) return
+  throw new HttpError(404, 'CHANNEL_NOT_FOUND', {}, 'a channel that "existing" lists is missing')
 }

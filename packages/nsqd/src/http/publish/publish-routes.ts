@@ -66,7 +66,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         if (body.length === 0) throw new HttpError(400, 'MSG_EMPTY')
         const name = pub.topic(request)
         if (pub.declared(request)) checkDeclared(nsqd, name)
-        if (pub.existing(request)) checkExisting(nsqd, name)
+        checkExisting(nsqd, name, pub.existing(request))
         warnings.checkTtl(request, name)
         const delayMs = delayOf(request, name, warnings)
         if (delayMs !== 0) checkDefer(delayMs, limits.maxDeferMs(name))

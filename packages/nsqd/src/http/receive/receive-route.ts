@@ -68,13 +68,13 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   params.cluster(request)
   const unlisted = params.finish(request)
   const mustBeDeclared = params.declared(request)
-  const mustExist = params.existing(request)
+  const existing = params.existing(request)
   const wanted = consumerRequestOf(host, request)
   const tokens = tokensOf(request, 'finish', unlisted)
   checkPermitted(host, request, wanted)
   for (const { origin } of tokens?.groups ?? []) checkPermitted(host, request, origin)
   if (mustBeDeclared) checkDeclared(host, wanted.topic)
-  if (mustExist) checkExisting(host, wanted.topic)
+  checkExisting(host, wanted.topic, existing)
   checkLease(host, wanted, wanted.leaseMs)
 
   const finished = tokens && (await applyAll(consumers, tokens, FINISH))
@@ -83,7 +83,7 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   let opened = consumers.open(wanted)
   while (!(opened instanceof HttpConsumer)) {
     await opened
-    if (mustExist) checkExisting(host, wanted.topic)
+    checkExisting(host, wanted.topic, existing)
     opened = consumers.open(wanted)
   }
   const { origin } = opened

@@ -59,7 +59,7 @@ const VALUES: Record<string, string> = {
   after_run: 'false',
   headers_json: '{}',
   declared: 'false',
-  existing: 'false',
+  existing: '',
   queue: 'false',
   if_id: '0'.repeat(16),
 }

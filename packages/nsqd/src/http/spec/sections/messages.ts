@@ -95,7 +95,7 @@ export const MESSAGES = {
         'a JSON object of strings',
       ),
       declared: word(DECLARED_ONLY, 'true'),
-      existing: word(EXISTING_ONLY, 'true'),
+      existing: anyText(EXISTING_ONLY),
     },
     body: BYTES,
     returns: [TEXT],

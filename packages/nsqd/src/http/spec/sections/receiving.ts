@@ -5,6 +5,7 @@ import { formatDuration } from '@tsq/protocol'
 
 import { DEFAULT_WAIT_MS, MAX_BATCH, MAX_WAIT_MS, MIN_LEASE_MS } from '../../../receive/limits.ts'
 import {
+  anyText,
   checked,
   count,
   described,
@@ -83,7 +84,7 @@ export const RECEIVING = {
       ),
       from: described(position, 'Where the channel begins, if this request creates it.'),
       declared: flag(DECLARED_ONLY),
-      existing: flag(EXISTING_ONLY),
+      existing: anyText(EXISTING_ONLY),
       cluster,
     },
     body: 'Receive',

@@ -31,7 +31,7 @@ export const unregistering = {
 export const plainText = { returns: [TEXT], plain: true } as const
 
 export const EXISTING_ONLY =
-  'With `existing=true`, a topic that this node lacks is not created, and the response is 404 `TOPIC_NOT_FOUND`.'
+  'Channels, separated by commas. Unless this node has the topic with all of them, nothing is created, and the response is 404.'
 
 export const DECLARED_ONLY =
   'With `declared=true`, the request is refused unless a queue has declared the topic, so that it cannot create a deleted topic without its settings. Needs the feature `queues`.'
