@@ -228,9 +228,12 @@ void suite('summary routes', () => {
       [3, 5, 10, 12],
     )
     const requestsBefore = cluster.requestCounts.get('/stats')
+    const startMs = performance.now()
     for (let i = 0; i < 20; i++) await admin.request('GET /api/summary/topics')
+    // The sampler asks three nodes once a second, and one round may have been under way.
+    const rounds = 1 + Math.ceil((performance.now() - startMs) / 1_000)
     assert.ok(
-      cluster.requestCounts.get('/stats')! - requestsBefore! <= 6,
+      cluster.requestCounts.get('/stats')! - requestsBefore! <= 3 * rounds,
       'viewers cause no extra requests',
     )
     cluster.advance()
