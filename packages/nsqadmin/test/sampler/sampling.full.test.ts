@@ -215,6 +215,14 @@ void suite('history', () => {
 })
 
 void suite('summary routes', () => {
+  void test('viewers cause no extra requests', async (t) => {
+    const { cluster, admin } = await startWithCluster(t, { sampleIntervalMs: 60_000 })
+    await admin.request('GET /api/overview')
+    assert.equal(cluster.requestCounts.get('/stats'), 3)
+    for (let i = 0; i < 20; i++) await admin.request('GET /api/summary/topics')
+    assert.equal(cluster.requestCounts.get('/stats'), 3)
+  })
+
   void test('overview, topics and charts come from the samples', async (t) => {
     const { cluster, admin } = await startWithCluster(t, { sampleIntervalMs: 1_000 })
     const { json: overview } = await admin.request('GET /api/overview')
@@ -226,15 +234,6 @@ void suite('summary routes', () => {
         overview['client_count'],
       ],
       [3, 5, 10, 12],
-    )
-    const requestsBefore = cluster.requestCounts.get('/stats')
-    const startMs = performance.now()
-    for (let i = 0; i < 20; i++) await admin.request('GET /api/summary/topics')
-    // The sampler asks three nodes once a second, and one round may have been under way.
-    const rounds = 1 + Math.ceil((performance.now() - startMs) / 1_000)
-    assert.ok(
-      cluster.requestCounts.get('/stats')! - requestsBefore! <= 3 * rounds,
-      'viewers cause no extra requests',
     )
     cluster.advance()
     const { sampler } = admin.admin
