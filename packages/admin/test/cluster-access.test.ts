@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { ClusterAccess } from '../src/api/cluster/cluster-access.ts'
 import { discover } from '../src/api/discover.ts'
-import type { Transport } from '../src/api/transport.ts'
+import type { Reach, Transport } from '../src/api/transport.ts'
 import { SourceError } from '../src/http/upstream-error.ts'
 import type { Json } from '../src/shapes.ts'
 import type { Getter } from '../src/survey.ts'
@@ -22,10 +22,11 @@ function setUp(
   responses: (Json | Error)[] = [],
   features = ['cluster'],
   silent = new Set<string>(),
-  needsEachNode = false,
+  needsEachNode: NonNullable<Reach['needsEachNode']> = false,
+  partitions: object[] = [],
 ) {
   const info = { broadcast_address: 'a', http_port: 1, peers: ['b:1'], features }
-  const stats = { topics: [{ topic_name: 't' }], replication: {} }
+  const stats = { topics: [{ topic_name: 't', partitions }], replication: {} }
   const api: Getter = {
     get: async (node, path, _params, read) => {
       if (silent.has(node)) throw new SourceError('timeout', node, 0)
@@ -48,10 +49,14 @@ function setUp(
   const access = new ClusterAccess(api, transport, servers)
   return async (...methods: ('GET' | 'POST')[]): Promise<string[]> => {
     sent.length = 0
-    await access.run({ topic: 't', isPerNode: needsEachNode, needsEachNode }, async (chosen) => {
-      for (const node of (await chosen.discover('t')).addresses)
-        for (const method of methods) await chosen.request(node, { method, path: '/x', params: {} })
-    })
+    await access.run(
+      { topic: 't', isPerNode: needsEachNode !== false, needsEachNode },
+      async (chosen) => {
+        for (const node of (await chosen.discover('t')).addresses)
+          for (const method of methods)
+            await chosen.request(node, { method, path: '/x', params: {} })
+      },
+    )
     return sent
   }
 }
@@ -88,4 +93,11 @@ test('a node that has made an answer incomplete is not asked for the next', asyn
 
 test('an operation that needs each node uses a load balancer only to find them', async () => {
   assert.deepEqual(await setUp(['lb:1'], [], undefined, undefined, true)('POST'), NODES)
+})
+
+test('one node empties a partitioned topic for all, and any other only for itself', async () => {
+  const empty = (partitions: object[]): Promise<string[]> =>
+    setUp(['lb:1'], [], undefined, undefined, 'unless partitioned', partitions)('POST')
+  assert.deepEqual(await empty([]), NODES)
+  assert.deepEqual(await empty([{ partition: 0 }]), ['lb:1 for all'])
 })

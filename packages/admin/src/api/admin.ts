@@ -211,7 +211,7 @@ export class Admin implements Disposable {
       { topic, options },
       ['dryRun'],
       (op) => discard(op, 'empty', options, topic),
-      this.#perNode(topic),
+      this.#onEachNode(topic, 'unless partitioned'),
     )
   }
 
@@ -290,7 +290,7 @@ export class Admin implements Disposable {
       { topic, channel, options },
       ['dryRun'],
       (op) => discard(op, 'empty', options, topic, channel),
-      this.#perNode(topic),
+      this.#onEachNode(topic, 'unless partitioned'),
     )
   }
 
@@ -713,8 +713,8 @@ export class Admin implements Disposable {
   }
 
   /** For an operation that coordinates the nodes itself, and so needs their own addresses. */
-  #onEachNode(topic: string): Reach | undefined {
-    return this.#isWholeCluster ? { topic, isPerNode: true, needsEachNode: true } : undefined
+  #onEachNode(topic: string, needsEachNode: Reach['needsEachNode'] = true): Reach | undefined {
+    return this.#isWholeCluster ? { topic, isPerNode: true, needsEachNode } : undefined
   }
 
   /** Like `#run`, for work that is incomplete while a node is stopped. */

@@ -37,7 +37,7 @@ export interface Reach {
   /** Whether its result has each node's share. The nodes are then asked one by one if their addresses are known. */
   readonly isPerNode: boolean
   /** Set if no node can act for the others. A single address then serves to find them. */
-  readonly needsEachNode?: boolean
+  readonly needsEachNode?: boolean | 'unless partitioned'
 }
 
 /** How Admin finds and reaches servers. */

@@ -123,7 +123,7 @@ async function checkMessages(cluster: Cluster, topic: string): Promise<void> {
   assert.equal((await ask('GET /peek?channel=c&state=deferred&limit=11')).messages.length, 11)
   const { logs } = await ask('GET /channel/messages?channel=c')
   assert.equal(logs.flatMap(({ messages }) => messages).length, 12)
-  assert.equal((await ask('POST /channel/empty?channel=c&dry_run=true')).messages, 12)
+  assert.equal((await ask('POST /channel/delete?channel=c&dry_run=true')).messages, 12)
 
   // An answer with it travels in several pieces.
   const large = 'x'.repeat(200_000)
@@ -163,7 +163,8 @@ async function checkMessages(cluster: Cluster, topic: string): Promise<void> {
   assert.equal(await counts(), '3,0,0')
   if (topic === 'parts')
     assert.equal((await ask('POST /channel/seek?channel=c&to=end'))['skipped'], 3)
-  else await ask('POST /channel/empty?channel=c')
+  else
+    for (const node of cluster.nodes) await send(node, 'POST /channel/empty?topic=plain&channel=c')
   assert.equal(await counts(), '0,0,0')
 }
 
@@ -212,7 +213,7 @@ test('a dead node makes answers fail until others serve what it had', async () =
     ...['peek', 'channel/counts', 'channel/messages', 'channel/keys', 'dead/list'].map(
       (path) => `GET /${path}?channel=c`,
     ),
-    ...['dead/return', 'dead/drop', 'channel/empty'].map((path) => `POST /${path}?channel=c`),
+    ...['dead/return', 'dead/drop'].map((path) => `POST /${path}?channel=c`),
   ]) {
     const { message, detail } = await send(asked, `${line}&topic=plain&cluster=true`)
     assert.equal(message, 'INCOMPLETE', line)
@@ -252,15 +253,35 @@ test('a count is right or fails while a node hands its partitions over', async (
   assert.ok([...statuses].every((status) => status === 200 || status === 503))
 })
 
-test('nothing is changed while a node is too old, except by an Admin that asks each node', async (t) => {
+test('an unpartitioned topic is emptied on one node, and the response says so', async () => {
   const { nodes } = await start()
-  const [asked, other] = nodes as [Node, Node]
+  const [asked] = nodes as [Node]
   for (const node of nodes) await publish(node, 'topic=plain&id=a')
-  t.mock.method(asked.process.coordinator.peers, 'lacking', () => ['old:4151'])
   const query = 'topic=plain&channel=c&cluster=true'
-  assert.equal((await send(asked, `POST /channel/empty?${query}`))['message'], 'UPGRADE_PENDING')
-  await send(asked, `POST /channel/empty?${query}&request_id=${crypto.randomUUID()}-empty`)
-  assert.equal((await send(other, `GET /channel/counts?${query}`))['waiting'], 2)
+  assert.equal((await send(asked, `POST /channel/empty?${query}&dry_run=true`)).messages, 1)
+  const { status, scope, missing } = await send(asked, `POST /channel/empty?${query}`)
+  assert.deepEqual([status, scope], [200, 'node'])
+  assert.match(String(missing), /not partitioned/)
+  assert.equal((await send(asked, `GET /channel/counts?${query}`))['waiting'], 2)
+})
+
+test('while a node is too old, only the requests that it lacks are refused', async (t) => {
+  const [asked, other] = (await start()).nodes as [Node, Node]
+  for (const id of IDS) await publish(asked, `topic=parts&id=${id}`)
+  const query = 'topic=parts&channel=c&cluster=true'
+  const dryRun = `POST /channel/empty?${query}&dry_run=true`
+  assert.equal((await send(asked, dryRun)).messages, IDS.length)
+  // An Admin that asks each node adds up their shares.
+  const share = await send(asked, `${dryRun}&request_id=${crypto.randomUUID()}-empty`)
+  assert.equal(share['scope'], 'node')
+
+  t.mock.method(asked.process.coordinator.peers, 'lacking', (feature: string) =>
+    feature === 'routes' ? ['old:4151'] : [],
+  )
+  assert.equal((await send(asked, `POST /dead/drop?${query}`))['message'], 'UPGRADE_PENDING')
+  for (const line of [dryRun, `POST /channel/seek?${query}&to=end`])
+    assert.match(String((await send(asked, line))['missing']), /were not counted/, line)
+  assert.equal((await send(other, `GET /channel/counts?${query}`))['waiting'], 0)
 })
 
 test('a default does not partition a topic that has messages on another node', async () => {

@@ -6,10 +6,11 @@ import { hostPort } from '@tsq/daemon'
 import { SourceError } from '../../http/upstream-error.ts'
 import { readAs } from '../../responses/fields.ts'
 import { INFO, type InfoBody } from '../../responses/nodes.ts'
+import { statsIn } from '../../responses/stats/index.ts'
 import type { Getter } from '../../survey.ts'
 import type { Servers } from '../arguments.ts'
 import { discover } from '../discover.ts'
-import type { Discovered, Reach, Transport } from '../transport.ts'
+import { type Discovered, type Reach, statsParams, type Transport } from '../transport.ts'
 import { ClusterTransport, Declined } from './cluster-transport.ts'
 
 /** After this long, the next operation also looks for new nodes, without waiting for that. */
@@ -39,7 +40,7 @@ export class ClusterAccess {
   }
 
   async run<R>(
-    { topic, isPerNode, needsEachNode = false }: Reach,
+    { topic, isPerNode, needsEachNode: when = false }: Reach,
     work: (transport: Transport) => Promise<R>,
   ): Promise<R> {
     if (isPerNode && !this.#hasOneAddress) return work(this.#transport)
@@ -49,6 +50,10 @@ export class ClusterAccess {
     else if (performance.now() - this.#learnedMs > REFRESH_MS)
       this.#learn(topic).catch(() => undefined)
     const known = this.#known
+    const needsEachNode =
+      when === 'unless partitioned'
+        ? known !== undefined && !(await this.#isPartitioned(known, topic))
+        : when
     if (!needsEachNode && known?.info.features.includes('cluster') === true) {
       try {
         return await work(this.#asOneNode(known))
@@ -82,6 +87,17 @@ export class ClusterAccess {
       return await this.#api.get(node, '/info', {}, (json) => readAs(INFO, json))
     } catch (error) {
       if (error instanceof SourceError) return undefined
+      throw error
+    }
+  }
+
+  /** False if the node does not answer. The operation then asks each node, which is right for any topic. */
+  async #isPartitioned({ entries }: KnownCluster, topic: string | undefined): Promise<boolean> {
+    try {
+      const { topics } = await this.#api.get(entries[0]!, '/stats', statsParams(topic), statsIn)
+      return (topics?.[0]?.partitions?.length ?? 0) > 0
+    } catch (error) {
+      if (error instanceof SourceError) return false
       throw error
     }
   }

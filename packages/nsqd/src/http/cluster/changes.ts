@@ -17,6 +17,7 @@ import { incomplete, Inquiry, localMarks, type Marks, total } from './inquiry.ts
 type Response = Promise<object | undefined>
 
 const DRY_RUN = { params: { dry_run: 'true' } }
+const NOT_COUNTED = 'the other nodes were not counted, because one runs 0.5.0 or earlier'
 const isDryRun = readersOf({ optional: dryRun }).dry_run
 
 /** Runs the route here, with the caller's own request. */
@@ -76,22 +77,32 @@ export function remove(inquiry: Inquiry, host: HttpHost, route: Route): Response
   return (inquiry.request.query.has('tombstone') ? here : atHolder)(inquiry, host, route)
 }
 
-export async function empty(inquiry: Inquiry, host: HttpHost, route: Route): Response {
-  if (isDryRun(inquiry.request)) return countDiscarded(inquiry, host, route)
-  if (!inquiry.members.isReplicated || isPartitioned(inquiry, host))
-    return here(inquiry, host, route)
-  // Nothing is discarded unless every node can be asked, since a repetition would discard more.
-  const counted = await inquiry.askAll(DRY_RUN)
-  counted.require()
-  const done = await inquiry.askAll()
-  if (!done.isComplete) throw done.incomplete(`${done.found.length} nodes were emptied`)
-  return undefined
+/** Released versions empty an unpartitioned topic on one node whatever `cluster` says, and the same request must not discard more. */
+export function empty(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  if (inquiry.members.isReplicated && !isPartitioned(inquiry, host))
+    return here(
+      alone(inquiry, 'the topic is not partitioned, so each node is emptied by itself'),
+      host,
+      route,
+    )
+  return (isDryRun(inquiry.request) ? countDiscarded : here)(inquiry, host, route)
 }
 
 async function countDiscarded(inquiry: Inquiry, host: HttpHost, route: Route): Response {
   if (!inquiry.members.isReplicated) return here(inquiry, host, route)
+  if (hasOlderNode(host)) return here(alone(inquiry, NOT_COUNTED), host, route)
   const { bodies, marks } = (await inquiry.askAll<ResponseBody<'Discarded'>>()).require()
   return { messages: total(bodies, 'messages'), ...marks }
+}
+
+/** The same request, for a response that says why it covers no other node. */
+function alone({ request, members }: Inquiry, reason: string): Inquiry {
+  return new Inquiry(request, { ...members, outsiders: () => Promise.resolve([reason]) })
+}
+
+/** Such a node cannot be asked. The requests that its release took with `cluster=true` must work during an upgrade all the same. */
+function hasOlderNode({ replication }: HttpHost): boolean {
+  return (replication?.coordinator?.peers.lacking('routes').length ?? 0) > 0
 }
 
 function isPartitioned({ request }: Inquiry, { broker }: HttpHost): boolean {
@@ -108,10 +119,10 @@ export async function move(inquiry: Inquiry, host: HttpHost, route: Route): Resp
   if (!members.isReplicated || isEphemeralName(request.query.get('channel') ?? ''))
     return here(inquiry, host, route)
   if (!isPartitioned(inquiry, host)) {
-    const reasons = ['the topic is not partitioned, so a position holds on one node only']
-    const alone = { ...members, outsiders: () => Promise.resolve(reasons) }
-    return here(new Inquiry(request, alone), host, route)
+    const reason = 'the topic is not partitioned, so a position holds on one node only'
+    return here(alone(inquiry, reason), host, route)
   }
+  if (hasOlderNode(host)) return here(alone(inquiry, NOT_COUNTED), host, route)
   type Position = Partial<ResponseBody<'Position'>>
   const { found, bodies } = (await inquiry.askAll<Position>(DRY_RUN)).require()
   const [first] = found.toSorted((a, b) => ((a.body.time ?? '~') < (b.body.time ?? '~') ? -1 : 1))

@@ -55,7 +55,7 @@ A part cannot be asked while its partition changes its leader, or while its node
 | --- | --- |
 | Find, cancel, promote, replace, rerun | Succeeds if another part has the pending message, or the record. Otherwise 503 |
 | List | Returns what was found, and names the rest in \`missing\`. 503 if nothing was found |
-| Count, \`/stats\`, empty, seek | 503 |
+| Count, \`/stats\`, dry run, seek | 503 |
 | Return or drop dead letters | Takes those that it reaches. 503 instead of \`"left":0\`, unless it has taken every id that was named |
 
 | 503 | Meaning |
@@ -64,6 +64,7 @@ A part cannot be asked while its partition changes its leader, or while its node
 | \`UPGRADE_PENDING\` | Nothing was changed, because a node runs 0.5.0 or earlier |
 | \`NOT_REPLICATED\` | The change may have been made, or was made in part |
 
+- In a topic without partitions, an empty or a seek stays on the node that gets it, and its response has \`missing\`.
 - A node waits up to 8 s for another's answer, or 30 s for a change. It gives up on a node that has stopped announcing itself.
 - \`limit\` applies to the whole response, except in \`/channel/messages\`. Dead letters are taken one node after another; \`limit_bytes\`
   applies to each node, and \`after\` is refused.

@@ -78,6 +78,8 @@ export const CHANNELS = {
   },
   'POST /channel/empty': {
     summary: "Discard a channel's waiting, in-flight and deferred messages",
+    notes:
+      '`cluster` matters only for a partitioned topic. Any other is emptied on this node alone.',
     ...onChannel,
     ...discarding,
     errors: { ...onChannel.errors, ...PROTECTED },

@@ -57,6 +57,8 @@ export const TOPICS = {
   },
   'POST /topic/empty': {
     summary: 'Discard the messages that no channel has received',
+    notes:
+      '`cluster` matters only for a partitioned topic. Any other is emptied on this node alone.',
     ...onTopic,
     discards: true,
     ...discarding,
