@@ -49,6 +49,7 @@ import { TopicFolders } from './storage/topic-folders.ts'
 import { Turn } from './time/turn.ts'
 import { recoverRecords } from './finished/recovery.ts'
 
+const MAX_DELETED_CHANNELS = 100
 const PROBE_FILE = 'topics/.probe'
 const DEFECT_INTERVAL_MS = 1_000
 const CLOSED_AT_ONCE = 32
@@ -76,6 +77,8 @@ export class Broker implements TopicHost {
   readonly memoryLimits: MemoryLimits
   readonly topicRules: TopicRules
   readonly formerSettings: FormerSettings
+  /** The last durable channels that this process has deleted, as `topic/channel`. Another node may have missed that. */
+  readonly deletedChannels: string[] = []
   readonly autoCreatesTopics: boolean
   readonly nodeId: number
   readonly logger: Logger
@@ -450,6 +453,9 @@ export class Broker implements TopicHost {
   channelDeleted(topic: Topic, channel: Channel): void {
     passDeadLimits(this, topic, [channel])
     this.watcher?.channelDeleted(topic, channel)
+    if (topic.isEphemeral || isEphemeralName(channel.name)) return
+    this.deletedChannels.push(`${topic.name}/${channel.name}`)
+    if (this.deletedChannels.length > MAX_DELETED_CHANNELS) this.deletedChannels.shift()
   }
 
   /** Logs an internal error, at most once a second, because the same bug may recur in every turn. */

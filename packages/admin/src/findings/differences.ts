@@ -40,7 +40,7 @@ function channelFindings(topic: string, all: readonly Copy[]): TopicFinding[] {
     const having = copies.filter(({ names }) => names.has(channel))
     const isLosing = lacking.some(
       ({ report }) =>
-        report.message_count > 0 && having.some((other) => isMeantToMatch(report, other.names)),
+        report.message_count > 0 && having.some((other) => isMeantToMatch(report, other)),
     )
     const target = { topic, channel }
     const found = finding('CHANNEL_MISSING', {
@@ -55,19 +55,17 @@ function channelFindings(topic: string, all: readonly Copy[]): TopicFinding[] {
 }
 
 /**
- * A node with a durable channel of its own may be meant to have its own consumers. But if it shares other channels, and its
- * own only collect messages that nobody takes, it has probably missed their replacement.
- *
- * @param others the channels of another node.
+ * A node with a durable channel of its own may be meant to have its own consumers, even if they are not running now. But if
+ * the other node has deleted that channel and nobody consumes it, the node has missed its replacement.
  */
-function isMeantToMatch({ channels }: TopicReport, others: ReadonlySet<string>): boolean {
-  const durable = channels.filter(({ name }) => !name.endsWith('#ephemeral'))
-  const own = durable.filter(({ name }) => !others.has(name))
-  if (own.length === 0) return true
-  return (
-    own.length < durable.length &&
-    own.every(({ consumers, pending }) => consumers === 0 && pending > 0)
-  )
+function isMeantToMatch(
+  { topic_name: topic, channels }: TopicReport,
+  other: Copy & { readonly names: ReadonlySet<string> },
+): boolean {
+  const deleted = other.node.node?.deleted_channels ?? []
+  return channels
+    .filter(({ name }) => !name.endsWith('#ephemeral') && !other.names.has(name))
+    .every(({ name, consumers }) => consumers === 0 && deleted.includes(`${topic}/${name}`))
 }
 
 function settingsFindings(topic: string, all: readonly Copy[]): TopicFinding[] {

@@ -325,6 +325,7 @@ function nodeSnapshot(
     disk_size_bytes: disk.size ?? null,
     largest_topics: largestTopics(topics),
     ...(nsqBytes > 0 && { nsq_file_bytes: nsqBytes }),
+    ...(broker.deletedChannels.length > 0 && { deleted_channels: [...broker.deletedChannels] }),
     disk_reserve_bytes: broker.reserve.bytes,
     disk_full: isFull(broker.failure()),
     ...(errorCode !== '' && { disk_error_code: errorCode }),

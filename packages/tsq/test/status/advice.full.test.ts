@@ -102,11 +102,21 @@ testAdvice('CHANNEL_MISSING.create', async (follow, t) => {
   })
 })
 
-test('channels that each node has for its own consumer, and ephemeral ones, leave a cluster healthy', async (t) => {
+test('a node that has missed the replacement of a channel causes a warning', async (t) => {
+  const { nodes, flag } = await fleet(t, 2)
+  for (const node of nodes) await post(node, '/channel/create?topic=t&channel=old')
+  await post(nodes[0]!, '/channel/create?topic=t&channel=new')
+  await post(nodes[0]!, '/channel/delete?topic=t&channel=old')
+  await post(nodes[1]!, '/pub?topic=t', 'm')
+  const { code, out } = await tsq('status', flag)
+  assert.equal(code, 1)
+  assert.match(out, /^warning: .*new of t is missing/m)
+})
+
+test('channels that each node has for itself, and ephemeral ones, leave a cluster healthy', async (t) => {
   const { nodes, flag } = await fleet(t, 2)
   for (const [i, node] of nodes.entries()) {
     await post(node, `/channel/create?topic=t&channel=host${i}`)
-    void new Consumer(node.broker.find('t')!.channels.get(`host${i}` as never)!)
     await post(node, '/pub?topic=t', 'm')
   }
   await post(nodes[0]!, '/channel/create?topic=t&channel=tail%23ephemeral')

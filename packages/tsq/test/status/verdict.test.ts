@@ -291,7 +291,7 @@ test('partitions are not said to be delivered without a quorum, or to wait for a
   assert.match(text, /Its unpartitioned messages .* wait for it/)
 })
 
-test('a channel that a node lacks is a warning if that node fills another that nobody consumes', () => {
+test('a channel that a node lacks is a warning if that node fills a deleted one that nobody consumes', () => {
   for (const [consumers, verdict] of [
     [0, /^2 warnings/],
     [1, /^healthy/],
@@ -302,7 +302,14 @@ test('a channel that a node lacks is a warning if that node fills another that n
         depth: 5,
         client_count: consumers,
       }))
-      return node(host, {}, [{ topic_name: 't', message_count: 5, channels }])
+      const deleted = {
+        node: {
+          disk_free_bytes: 1e12,
+          disk_size_bytes: 2e12,
+          deleted_channels: [host === 'a' ? 't/b' : 't/a'],
+        },
+      }
+      return node(host, {}, [{ topic_name: 't', message_count: 5, channels }], deleted)
     })
     assert.match(linesOf({ nodes }).at(-1)!, verdict)
   }

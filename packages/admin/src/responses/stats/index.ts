@@ -120,6 +120,10 @@ const NODE = object(
       MAX_ITEMS,
     ),
     nsq_file_bytes: integer("The size of NSQ's queue files in the data path, if any are left."),
+    deleted_channels: list(
+      text(),
+      'The last 100 durable channels that were deleted since the start, as `topic/channel`.',
+    ),
     disk_reserve_bytes: integer('The free space below which publishes are refused.'),
     disk_full: boolean('True if publishes are refused for lack of disk space.'),
     disk_error_code: text(
