@@ -14,6 +14,7 @@ export type {
   AddResult,
   CancelOptions,
   CancelResult,
+  CheckedQueueOptions,
   FoundJob,
   Job,
   JobCounts,

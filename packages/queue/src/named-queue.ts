@@ -9,6 +9,7 @@ import type { JobPage, ListOptions } from './support-types.ts'
 import type {
   AddOptions,
   AddResult,
+  CheckedQueueOptions,
   FoundJob,
   Job,
   JobOptions,
@@ -29,11 +30,11 @@ export type NamedData<Jobs> = {
   [N in keyof Jobs]: { readonly name: N; readonly data: Jobs[N] }
 }[keyof Jobs]
 
-/** A job that was looked up. Checking its `name` narrows its `data`. nsqd may no longer have either. */
+/** A job that was looked up. Checking its `name` narrows its `data`. nsqd may no longer have either, and other code may have added any name. */
 export type FoundNamedJob<Jobs> = FoundJob<Jobs[keyof Jobs]> &
   (
     | { [N in keyof Jobs]: { readonly name: N; readonly data: Jobs[N] | undefined } }[keyof Jobs]
-    | { readonly name?: never }
+    | { readonly name?: string; readonly data: undefined }
   )
 
 /** For each name, the data that its schema takes (`input`) or returns (`output`). */
@@ -92,10 +93,12 @@ export const NamedQueue = Queue as unknown as {
   // With two type parameters, this signature does not compete for `extends NamedQueue<Jobs>`.
   new <Schemas extends Readonly<Record<string, Schema>>, Jobs extends JobsOf<Schemas>>(
     name: string,
-    options: NoInfer<Omit<NamedQueueOptions<Jobs>, 'schemas'>> & { readonly schemas: Schemas },
+    options: NoInfer<Omit<NamedQueueOptions<Jobs>, 'schemas' | 'settings'>> &
+      Pick<CheckedQueueOptions, 'settings'> & { readonly schemas: Schemas },
   ): NamedQueue<Jobs, JobsOf<Schemas, 'output'>>
   new <Jobs extends object>(
     name: string,
-    options?: NamedQueueOptions<NoInfer<Jobs>>,
+    options?: Omit<NamedQueueOptions<NoInfer<Jobs>>, 'settings'> &
+      Pick<CheckedQueueOptions, 'settings'>,
   ): NamedQueue<Jobs>
 }

@@ -36,6 +36,7 @@ import type {
   AddResult,
   CancelOptions,
   CancelResult,
+  CheckedQueueOptions,
   Duration,
   FoundJob,
   JobCounts,
@@ -94,7 +95,7 @@ export class Queue<Input = unknown, Output = Input>
    * @throws {OptionError} for invalid options. An option that only nsqd can find invalid makes
    * {@link ready} and every call reject instead.
    */
-  constructor(name: string, options: QueueOptions<Input, Output> = {}) {
+  constructor(name: string, options: CheckedQueueOptions<Input, Output> = {}) {
     super()
     checkOptions(name, options)
     const { outbox, tracing } = options

@@ -3,7 +3,7 @@
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import type { Message, Schema, Tracing } from '@tsq/client'
-import type { ScheduleDefinition } from '@tsq/admin/api'
+import type { ScheduleDefinition, SettingsChange } from '@tsq/admin/api'
 import type { OutboxClient, OutboxTransaction } from '@tsq/outbox'
 
 import type { QueueSettings } from './arguments/settings.ts'
@@ -97,7 +97,7 @@ export interface QueueOptions<Input = unknown, Output = Input> {
    */
   readonly keepFinished?: string | KeepFinished | null | undefined
   /** Other settings of the topic and the channel, such as `max_per_key` or `max_run_time`. */
-  readonly settings?: QueueSettings | undefined
+  readonly settings?: SettingsChange | undefined
   /**
    * Recurring jobs. Operators see each as `queue.name`. If this option is given, the queue's
    * earlier schedules that it omits are deleted.
@@ -131,6 +131,14 @@ export interface QueueOptions<Input = unknown, Output = Input> {
   /** The largest job, as JSON; 1 MiB by default. It should equal nsqd's `--max-msg-size`. */
   readonly maxMessageBytes?: number | undefined
   readonly tracing?: Tracing | undefined
+}
+
+/** {@link QueueOptions} as the constructor takes them: a misspelt name in `settings` does not compile. */
+export interface CheckedQueueOptions<Input = unknown, Output = Input> extends Omit<
+  QueueOptions<Input, Output>,
+  'settings'
+> {
+  readonly settings?: QueueSettings | undefined
 }
 
 /** How many records of finished jobs are kept, and for how long. */

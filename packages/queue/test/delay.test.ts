@@ -38,3 +38,8 @@ test('a timestamp is refused, and a long delay is not', () => {
   assert.equal(delayMsOf(seconds, NOW_MS), seconds)
   assert.throws(() => holdMsOf(9e15, NOW_MS), /too long/)
 })
+
+test('a hold of three weeks also works on the day whose Unix time it equals', () => {
+  const ms = 21 * 86_400_000
+  assert.equal(holdMsOf(ms, ms * 1_000), ms)
+})

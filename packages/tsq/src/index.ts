@@ -73,6 +73,7 @@ export type {
   AddResult,
   CancelOptions,
   CancelResult,
+  CheckedQueueOptions,
   DropResult,
   EmbeddedBroker,
   FoundJob,

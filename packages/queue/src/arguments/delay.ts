@@ -5,7 +5,8 @@ import { parseDuration } from '@tsq/protocol'
 
 import type { Duration } from '../types.ts'
 
-const DAY_MS = 86_400_000
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
 /** A number this close to the current Unix time is taken for a timestamp. As a delay it is over 40 years. */
 const TIMESTAMP_RANGE_MS = 3_650 * DAY_MS
 /** The dates of HTTP (RFC 9110, section 5.6.7): the usual form and RFC 850's, and that of `asctime`. */
@@ -42,9 +43,14 @@ export function retryAfterMsOf(delay: Duration | Date, nowMs: number): number {
 /**
  * As {@link retryAfterMsOf}, and also refuses today's Unix time in seconds, as in `X-RateLimit-Reset`.
  * As milliseconds that is about three weeks, which is plausible for one job but not for a hold.
+ * Whole hours are a duration on any date, or a constant such as 21 days would fail once the Unix time has reached it.
  */
 export function holdMsOf(delay: Duration | Date, nowMs: number): number {
-  if (typeof delay === 'number' && isTimestamp(delay * 1_000, nowMs, DAY_MS))
+  if (
+    typeof delay === 'number' &&
+    delay % HOUR_MS !== 0 &&
+    isTimestamp(delay * 1_000, nowMs, DAY_MS)
+  )
     refuseTimestamp(delay, 'seconds * 1000')
   const ms = retryAfterMsOf(delay, nowMs)
   if (Number.isNaN(new Date(nowMs + ms).getTime())) refuseDelay(delay, 'it is too long')

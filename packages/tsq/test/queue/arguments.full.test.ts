@@ -13,6 +13,7 @@ import {
   type NamedJob,
   NamedQueue,
   type NamedQueueOptions,
+  Queue,
   type QueueOptions,
 } from '../../src/index.ts'
 import { setUp } from './set-up.ts'
@@ -25,14 +26,20 @@ function openNamed<T extends object>(options: NamedQueueOptions<T>): NamedQueue<
 
 test('the type of settings has exactly the names that nsqd takes', async (t) => {
   assert.deepEqual(SETTING_NAMES.toSorted(), SETTINGS.map(({ name }) => name).toSorted())
-  const { admin, open } = await setUp(t)
+  const { admin, broker: connection, open } = await setUp(t)
   // @ts-expect-error: misspelt
-  await assert.rejects(open({ settings: { max_dept: 5 } }).ready(), /did you mean max_depth/)
+  await using plain = new Queue('mail', { connection, settings: { max_dept: 5 } })
+  // @ts-expect-error: misspelt
+  await using named = new NamedQueue<Jobs>('mail', { connection, settings: { max_dept: 5 } })
+  await Promise.all(
+    [plain, named].map((queue) => assert.rejects(queue.ready(), /did you mean max_depth/)),
+  )
   const loaded: Record<string, string | number> = { max_depth: 5 }
   const all: QueueOptions[] = [{ settings: loaded }, { settings: { 'max-run_time': '1h' } }]
   for (const options of all) {
     await open(options).ready()
     await admin.setTopicSettings('mail', options.settings!)
+    for (const name of Object.keys(options.settings!)) assert.ok(options.settings![name])
   }
 })
 
@@ -95,6 +102,7 @@ test('each name has its own schema, which gives its types', async (t) => {
     { data: 1, name: 'mail' },
     { data: 2, name: 'newer' },
   ])
+  assert.ok((await queue.list()).jobs.some(({ name }) => name === 'newer'))
   const seen: string[] = []
   queue.on('failed', (error, { name }) => name === 'mail' && seen.push(error.name))
   queue.on('warning', () => {})
