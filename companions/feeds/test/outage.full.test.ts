@@ -16,8 +16,15 @@ test('without nsqd, writes fail and reads work', async () => {
   )
   const activity = { actor: 'anna', verb: 'run', object: 'a' }
   await feed.addActivity(activity)
+  const api = new Api(service.url)
+  await api.ok('POST user/', { id: 'anna', data: { age: 7 } })
   await service.stopNsqd()
-  await assert.rejects(feed.addActivity(activity), /nsqd or the store is unavailable; try again/)
+  const [existing] = await Promise.all([
+    api.ok('POST user/?get_or_create=true', { id: 'anna' }),
+    assert.rejects(api.ok('POST user/?get_or_create=true', { id: 'bob' }), /unavailable/),
+    assert.rejects(feed.addActivity(activity), /nsqd or the store is unavailable; try again/),
+  ])
+  assert.deepEqual(existing.data, { age: 7 })
   assert.equal((await feed.get()).results.length, 1)
 })
 

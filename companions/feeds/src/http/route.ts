@@ -29,7 +29,10 @@ export interface Context {
   readonly olderMembers: OlderMembers
   readonly activeFeeds: ActiveFeedTracker
   readonly stats: Stats
-  readonly queue: Pick<Queue, 'submit' | 'confirm' | 'apply' | 'admit' | 'requireCurrent'>
+  readonly queue: Pick<
+    Queue,
+    'submit' | 'confirm' | 'confirmIfPossible' | 'apply' | 'admit' | 'requireCurrent'
+  >
   readonly stamps: Stamps
   readonly limits: Limits
   readonly groups: Groups

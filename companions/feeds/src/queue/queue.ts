@@ -96,6 +96,17 @@ export class Queue implements AsyncDisposable {
     return commands.map(({ at }) => at)
   }
 
+  /** As {@link confirm}, for a request that finds its records as it wants them. Like a read, it also succeeds without nsqd. */
+  async confirmIfPossible(bodies: readonly Submitted[]): Promise<string[]> {
+    const commands = await this.#stamp(bodies)
+    await this.#send(commands).catch(({ message }: Error) =>
+      this.#options.logger.warn(
+        `existing records were returned without nsqd, so a queued deletion may still remove them - ${message}`,
+      ),
+    )
+    return commands.map(({ at }) => at)
+  }
+
   /**
    * For commands whose response does not depend on the store.
    *

@@ -25,6 +25,8 @@ export interface Reaction {
   /** Custom fields of the activity that the targets get. */
   readonly extra: Readonly<Record<string, unknown>>
   readonly isSoftDeleted?: boolean
+  /** The stamp of a soft deletion that was repeated. The API goes on showing its time. */
+  readonly softDeletedAt?: string | undefined
 }
 
 /** No commas, which separate kinds in queries, no control characters, and no space at either end. */

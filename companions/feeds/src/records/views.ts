@@ -30,6 +30,7 @@ export function splitEntryName(name: string): { id: string; collection: string }
 /** Without its user and children. */
 export function reactionView(id: string, record: LiveRecord<Reaction>): View {
   const { kind, activityId, userId, data, parent, targets, isSoftDeleted = false } = record.value
+  const at = isSoftDeleted ? (record.value.softDeletedAt ?? record.at) : record.at
   return {
     id,
     kind,
@@ -37,8 +38,8 @@ export function reactionView(id: string, record: LiveRecord<Reaction>): View {
     user_id: userId,
     data,
     parent,
-    ...timesOf(record),
+    ...timesOf({ ...record, at }),
     ...(targets.length > 0 && { target_feeds: targets }),
-    ...(isSoftDeleted && { deleted_at: timeOf(record.at) }),
+    ...(isSoftDeleted && { deleted_at: timeOf(at) }),
   }
 }

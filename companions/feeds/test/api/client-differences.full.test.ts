@@ -138,13 +138,19 @@ test("Java's privacy deletions delete activities and soft-delete reactions", asy
   const listed = async (): Promise<string[]> =>
     usersOf((await api.ok(`GET reaction/activity_id/${id}/`)).results)
   const soft = { ids: [ids[0], ids[0], 'unknown'], soft_delete: true }
-  await api.ok('POST data_privacy/delete_reactions/', soft)
-  await api.ok('POST data_privacy/delete_reactions/', soft)
+  const softDelete = async (): Promise<string[]> => {
+    await api.ok('POST data_privacy/delete_reactions/', soft)
+    const reaction = await api.ok(`GET reaction/${ids[0]}/`)
+    return [reaction.deleted_at, reaction.updated_at]
+  }
+  const times = await softDelete()
+  assert.deepEqual([await softDelete(), await softDelete()], [times, times])
   assert.deepEqual(await listed(), ['bob'])
   const [counted] = await api.read('user/private/?withReactionCounts=1', 'reaction_counts')
   assert.deepEqual(counted, { like: 1 })
   await api.ok(`PUT reaction/${ids[0]}/restore/`)
   assert.deepEqual(await listed(), ['bob', 'ann'])
+  assert.notDeepEqual(await softDelete(), times)
   await api.ok('POST data_privacy/delete_reactions/', { ids, soft_delete: false })
   await api.fails(404, /does not exist/, `GET reaction/${ids[0]}/`)
 

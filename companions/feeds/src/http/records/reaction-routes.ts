@@ -223,6 +223,10 @@ async function restore(context: Context, call: Call): Promise<string> {
   return respond(
     context,
     id,
-    await update(context, 'reaction', id, old, { ...old.value, isSoftDeleted: false }),
+    await update(context, 'reaction', id, old, {
+      ...old.value,
+      isSoftDeleted: false,
+      softDeletedAt: undefined,
+    }),
   )
 }

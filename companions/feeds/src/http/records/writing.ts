@@ -111,7 +111,7 @@ export async function create<Kind extends RecordKind>(
     // The owner of a collection entry survives a replacement.
     return { ...put, value: { ...old.value, ...put.value }, created, keeps: created }
   })
-  const given = isWriting ? await queue.apply(commands) : await queue.confirm(commands)
+  const given = isWriting ? await queue.apply(commands) : await queue.confirmIfPossible(commands)
   const after = await readRecords(store, kind, names)
   return names.map((name, at) => {
     const stamp = given[at]!
@@ -177,7 +177,8 @@ export async function softDelete(context: Context, ids: readonly string[]): Prom
     if (!isLive(record)) return deletionOf(context, 'reaction', name, record)
     stamps.observe(record.at)
     // One that is soft-deleted already is written too, since its restoration may be queued.
-    const value = { ...record.value, isSoftDeleted: true }
+    const { isSoftDeleted = false, softDeletedAt = record.at } = record.value
+    const value = { ...record.value, isSoftDeleted: true, ...(isSoftDeleted && { softDeletedAt }) }
     return { op: 'put', kind: 'reaction', name, created: record.created, value }
   })
   const isWriting = records.some((one) => isLive(one) && one.value.isSoftDeleted !== true)
