@@ -464,7 +464,7 @@ groups:
       - alert: NsqdDeepChannel
         # Dead letters are meant to wait.
         expr: >-
-          sum by (job, topic, channel) (nsqd_channel_depth{topic!~".*[.](dead|_finished)"} > 100000 and nsqd_channel_drain_seconds > 3600)
+          sum by (job, topic, channel) (nsqd_channel_depth{topic!~".*[.](dead|_tsq_finished)"} > 100000 and nsqd_channel_drain_seconds > 3600)
           unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled",alertstate="firing"}
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
         for: 10m
@@ -479,7 +479,7 @@ groups:
 
       - alert: NsqdChannelFallsBehind
         expr: >-
-          sum by (job, topic, channel) (nsqd_channel_depth{topic!~".*[.](dead|_finished)"} > 1000 and delta(nsqd_channel_depth[15m]) > 0
+          sum by (job, topic, channel) (nsqd_channel_depth{topic!~".*[.](dead|_tsq_finished)"} > 1000 and delta(nsqd_channel_depth[15m]) > 0
           and min_over_time(nsqd_channel_drain_seconds[15m]) == +Inf)
           unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled|NsqdDeepChannel",alertstate="firing"}
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
@@ -494,7 +494,7 @@ groups:
       - alert: NsqdOldMessages
         # A delayed or replayed message is old as soon as it waits, so the backlog must have lasted too.
         expr: >-
-          max by (job, topic, channel) (nsqd_channel_oldest_message_age_seconds{topic!~".*[.](dead|_finished)"}
+          max by (job, topic, channel) (nsqd_channel_oldest_message_age_seconds{topic!~".*[.](dead|_tsq_finished)"}
           unless min_over_time(nsqd_channel_depth[15m]) == 0) > 900
           unless on (job, topic, channel) max_over_time(nsqd_channel_stalled_seconds{reason="rate"}[5m])
           unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled|NsqdDeepChannel|NsqdChannelFallsBehind",alertstate="firing"}

@@ -35,7 +35,7 @@ export function isEphemeralName(name: string): boolean {
 }
 
 /** Ends the name of a topic in which tsq's nsqd keeps the records of `keep_finished`. */
-export const RECORDS_SUFFIX = '._finished'
+export const RECORDS_SUFFIX = '._tsq_finished'
 
 /** Whether a topic has records of finished messages. Its depth is then not a backlog. */
 export function isRecordTopic(name: string): boolean {

@@ -9,7 +9,7 @@ import type { PeekedMessage } from '../../src/peek/peek.ts'
 import type { ManualBroker } from '../support/manual-broker.ts'
 
 export const C = 'c' as ChannelName
-export const RECORDS = 't.c._finished'
+export const RECORDS = 't.c._tsq_finished'
 export const DEAD = 't.c.dead'
 const MAX_BYTES = 32
 

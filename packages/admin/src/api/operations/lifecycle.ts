@@ -227,7 +227,7 @@ async function warnOfDeadLetters(
     const { finished = 0 } = await countRecords(step, able, topic, channel)
     if (finished > 0)
       operation.warnings.push(
-        `the records of finished messages of ${topic}/${channel} are kept until they expire, in the topic ending in ._finished that "tsq topic list" shows`,
+        `the records of finished messages of ${topic}/${channel} are kept until they expire, in the topic ending in ._tsq_finished that "tsq topic list" shows`,
       )
     const count = sum(counts, 'count')
     if (count === 0) continue

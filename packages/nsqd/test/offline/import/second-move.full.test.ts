@@ -244,7 +244,7 @@ describe('the check before a data path is deleted', () => {
   it('does not count the records of finished messages', async (t) => {
     const dataPath = await servedPath(t, async (nsqd) => {
       await post(nsqd, '/channel/empty?topic=t&channel=c')
-      await post(nsqd, '/pub?topic=t.c._finished', 'record')
+      await post(nsqd, '/pub?topic=t.c._tsq_finished', 'record')
     })
     assert.equal(await backlogIn(dataPath), '')
   })
