@@ -109,8 +109,8 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
   mutant(
     'finishes a job whose signal has aborted',
     'subscription',
-    'else if (lease !== undefined)\n',
-    'else if (lease?.wasStarted)\n lease.respond(undefined);\n else if (lease !== undefined)\n',
+    "this.#sendReq(message, 1, false, 'interrupted')",
+    'lease.respond(undefined)',
     RUN_LIMIT,
   ),
   mutant(
