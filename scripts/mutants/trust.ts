@@ -14,6 +14,7 @@ const nodes = caughtBy('cluster/test/partitions/peers/node-trust')
 const pace = caughtBy('cluster/test/partitions/pace')
 const choice = caughtBy('cluster/test/replication/nats/server-choice')
 const leaders = caughtBy('cluster/test/replication/nats/slow-leaders')
+const rotation = caughtBy('cluster/test/replication/nats/servers/leader-rotation')
 const flapping = caughtBy('nsqd/test/cluster/faults/flapping-machine.full')
 
 const TRUST = 'detection/trust'
@@ -21,8 +22,9 @@ const NODES = 'partitions/peers/node-trust'
 const PLACEMENT = 'partitions/shards/placement'
 const CHOICE = 'replication/nats/servers/server-choice'
 const LEADERS = 'replication/nats/slow-leaders'
+const ROTATION = 'replication/nats/servers/leader-rotation'
 
-/** One for each rule of ADR 66. */
+/** One for each rule of ADRs 66 and 81. */
 export const TRUST_MUTANTS: readonly Mutant[] = [
   rule('waits no longer after a relapse', TRUST, '** (count - 1)', '** 0'),
   rule('counts one failure many times', TRUST, 'sinceMs - last.lastMs', 'nowMs - last.lastMs'),
@@ -81,6 +83,17 @@ export const TRUST_MUTANTS: readonly Mutant[] = [
   leaders('blames a NATS leader for its follower', LEADERS, '< nowMs - startMs', '< 0'),
   leaders('hands over to any NATS server', LEADERS, 'failures(name) === fewest', 'true'),
   leaders('hands all streams to one server', LEADERS, 'state.turn++ % best.length', '0'),
+  choice('moves to a server whose beacons are late', CHOICE, ' && !other.beacons.hasDelays', ''),
+  choice('blames a server for one of its routes', CHOICE, 'others.every(hasStalled)', 'true'),
+  choice('rotates for ever after a crash', TRUST, 'Math.min(earlierMs, failedMs)', 'failedMs'),
+  rotation('rotates between slow servers', ROTATION, 'tookMs >= ROTATION.quickWriteMs', 'false'),
+  rotation('loses a turn to an outdated listing', ROTATION, 'if (!hasSteppedDown)', 'if (false)'),
+  flapping(
+    'succeeds itself after a stall',
+    'partitions/shards/failover/vacancies',
+    ' && id !== stalled',
+    '',
+  ),
   flapping(
     'keeps its shards through short dropouts',
     'partitions/shards/moves',

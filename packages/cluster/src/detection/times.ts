@@ -6,6 +6,8 @@
 
 /** The longest election in NATS. */
 export const ELECTION_MS = 8_000
+/** A NATS follower campaigns after at least this long without word from its leader. */
+export const CAMPAIGN_MS = 4_000
 /** How often a node lists the shards and announces itself, and a leader tells its standby how far to read. */
 export const POLL_MS = 1_000
 /** An idle owner writes an empty record at this interval. Other nodes treat an owner without heartbeats as dead. */
@@ -32,7 +34,7 @@ export const MISSED_ROUNDS = 5
 export const LATE_BEACON_MS = 200
 /** Another server must be better at this many consecutive ticks, since connections notice one change at slightly different times. */
 export const BETTER_TICKS = 4
-/** Likewise, if all that makes it better is a route to a server that keeps failing. */
+/** Likewise, if all that makes it better is a route to a server that keeps failing, or if its beacons are delayed too. */
 export const BARELY_BETTER_TICKS = ELECTION_MS / BEACON_MS
 
 // ---- Writes that stall ------------------------------------------------------------------------------------------
@@ -54,6 +56,16 @@ export const OTHERS_WORK_MS = 2_000
 export const WRITING_MS = 5_000
 /** A slow server may take this long to get to a request for a handover. */
 export const HANDOVER_REQUEST_MS = 20_000
+/** While a NATS server is unsteady, the two others take turns in leading each stream. */
+export const ROTATION = {
+  /** The first quick write after this time ends a turn. */
+  turnMs: 1_500,
+  quickWriteMs: SLOW_WRITE_MS / 4,
+  /** A successor campaigns after 10 ms, and then syncs twice. */
+  firstProbeMs: 25,
+  /** The longest that a write waits for a handover. */
+  waitMs: WRITE_RETRY_MS,
+}
 
 // ---- A shard without a leader -----------------------------------------------------------------------------------
 

@@ -1,7 +1,7 @@
 // A machine earns trust back by staying healthy, and each relapse makes that take longer.
 // See docs/dev/adr/0066-earned-trust.md.
 
-import { FORGIVEN_MS, PROBATION, SAME_FAILURE_MS } from './times.ts'
+import { DROPOUT_MS, FORGIVEN_MS, PROBATION, SAME_FAILURE_MS } from './times.ts'
 
 /** The state of a node or NATS server that has failed, and is not trusted again yet. */
 export interface Probation {
@@ -50,11 +50,13 @@ interface Failures {
 /** Remembers the failures that the detectors report, by the name of what has failed. It has no timer. */
 export class Trust {
   readonly #failures = new Map<string, Failures>()
+  /** When each was last heard again after a stall, and the time before that. */
+  readonly #returns = new Map<string, readonly [lastMs: number, earlierMs: number]>()
 
   /** Call for as long as a failure lasts, or at the end of a delay. */
   failed(name: string, nowMs: number, delay?: Delay): void {
     for (const [other, { trustedFromMs }] of this.#failures) {
-      if (nowMs - trustedFromMs >= FORGIVEN_MS) this.#failures.delete(other)
+      if (nowMs - trustedFromMs >= FORGIVEN_MS) this.forget(other)
     }
     const { sinceMs = nowMs, wasAnswered = false } = delay ?? {}
     const last = this.#failures.get(name) ?? { count: 0, lastMs: -Infinity, answeredMs: Infinity }
@@ -67,8 +69,27 @@ export class Trust {
     this.#failures.set(name, { count, lastMs: nowMs, answeredMs, trustedFromMs: nowMs + waitMs })
   }
 
+  /** Call when it is heard again after a stall, however short. */
+  returned(name: string, nowMs: number): void {
+    const [lastMs = -Infinity] = this.#returns.get(name) ?? []
+    if (nowMs - lastMs >= DROPOUT_MS) this.#returns.set(name, [nowMs, lastMs])
+  }
+
+  /** The one that has failed, and returned twice, within the time of a first probation. Undefined if several have. */
+  onlyUnsteady(nowMs: number): string | undefined {
+    let unsteady: string | undefined
+    for (const [name, [, earlierMs]] of this.#returns) {
+      const failedMs = this.#failures.get(name)?.lastMs ?? -Infinity
+      if (nowMs - Math.min(earlierMs, failedMs) >= PROBATION.firstMs) continue
+      if (unsteady !== undefined) return undefined
+      unsteady = name
+    }
+    return unsteady
+  }
+
   forget(name: string): void {
     this.#failures.delete(name)
+    this.#returns.delete(name)
   }
 
   /** Undefined while it is trusted. */

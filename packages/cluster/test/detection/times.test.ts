@@ -97,6 +97,18 @@ const RULES: readonly (readonly [rule: string, ms: number, is: '<' | '<=', other
     '<',
     times.MAX_ADOPTION_GAP_MS,
   ],
+  [
+    'the Raft term of an idle shard changes before a follower can campaign against it',
+    times.ROTATION.turnMs + times.SHARD_HEARTBEAT_MS + times.ROTATION.waitMs,
+    '<',
+    times.CAMPAIGN_MS,
+  ],
+  [
+    'a write that waits for a handover is sent before it is retried',
+    times.ROTATION.waitMs,
+    '<',
+    times.WRITE_RESPONSE_MS,
+  ],
   ['one pause does not make a node slow', times.PAUSED_MS, '<', NAMED_SLOW_MS],
   [
     'the others take what a slow node holds while it still closes its consumers',

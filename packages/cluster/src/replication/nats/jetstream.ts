@@ -20,7 +20,9 @@ import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
 import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api.ts'
 import { Names } from './names.ts'
 import { ReplicaHealth } from './health/replicas.ts'
+import { REAL_TIME } from './real-time.ts'
 import { type Reserve, StorageFull } from './reserve.ts'
+import { LeaderRotation } from './servers/leader-rotation.ts'
 import { SlowLeaders } from './slow-leaders.ts'
 import type { SpaceWatch } from './space/space-watch.ts'
 import { StreamLimit } from './stream-limit.ts'
@@ -37,6 +39,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   reserve: Reserve | undefined
   space: SpaceWatch | undefined
   #slowLeaders = new SlowLeaders()
+  #rotation: LeaderRotation
 
   readonly health = new ReplicaHealth()
   readonly #maxBytes: number
@@ -59,6 +62,14 @@ export class JetStreamReplicas implements ReplicaStreams {
     this.#names = new Names(clusterName)
     this.#nats = nats
     this.#now = now
+    this.#rotation = new LeaderRotation({
+      clock: { ...REAL_TIME, now },
+      trust: this.trust,
+      serversOf: (stream) => this.#slowLeaders.serversOf(stream),
+      stepDown: async (stream, successor) =>
+        hasSteppedDown(await this.#stepDown(stream, successor)),
+      describe: (stream) => new StreamRecords(nats, stream).info(),
+    })
   }
 
   /** The streams of the cluster's shards, over the same connection. */
@@ -67,6 +78,7 @@ export class JetStreamReplicas implements ReplicaStreams {
     shards.#isOfShards = true
     shards.#names = this.#names.ofShards
     shards.#slowLeaders = this.#slowLeaders
+    shards.#rotation = this.#rotation
     return shards
   }
 
@@ -223,11 +235,13 @@ export class JetStreamReplicas implements ReplicaStreams {
   }
 
   #replaceLeader(stream: string): void {
+    this.#slowLeaders.replace(stream, this.#now(), (successor) => this.#stepDown(stream, successor))
+  }
+
+  #stepDown(stream: string, preferred: string | undefined): Promise<Buffer> {
     const subject = `$JS.API.STREAM.LEADER.STEPDOWN.${stream}`
-    this.#slowLeaders.replace(stream, this.#now(), (preferred) => {
-      const body = preferred === undefined ? '' : JSON.stringify({ placement: { preferred } })
-      return this.#nats.request(subject, body, {}, HANDOVER_REQUEST_MS)
-    })
+    const body = preferred === undefined ? '' : JSON.stringify({ placement: { preferred } })
+    return this.#nats.request(subject, body, {}, HANDOVER_REQUEST_MS)
   }
 
   lastOwner(streamName: string): Promise<StoredRecord | undefined> {
@@ -260,6 +274,8 @@ export class JetStreamReplicas implements ReplicaStreams {
       ? this.#names.ownerSubject(streamName)
       : this.#names.recordSubject(streamName)
     const stream = this.#names.stream(streamName)
+    const handover = this.#rotation.handoverOf(stream)
+    if (handover !== undefined) await handover
     const startMs = this.#now()
     this.#slowLeaders.writing(stream, startMs)
     const headers = {
@@ -272,6 +288,8 @@ export class JetStreamReplicas implements ReplicaStreams {
       number = (response as { readonly seq: number }).seq
       if (this.#slowLeaders.acknowledged(stream, record.length, startMs, this.#now())) {
         this.#replaceLeader(stream)
+      } else {
+        this.#rotation.acknowledged(stream, this.#now() - startMs)
       }
       this.#limits.get(streamName)?.appended(record.length)
       this.space?.appended(record.length)
@@ -285,6 +303,17 @@ export class JetStreamReplicas implements ReplicaStreams {
     }
     this.error = ''
     return number
+  }
+}
+
+/** False if NATS found no other server of the requested name, which means that this one leads already. */
+function hasSteppedDown(response: Buffer): boolean {
+  try {
+    parseResponse(response)
+    return true
+  } catch (error) {
+    if (codeOf(error) === ERROR.tooFewServers) return false
+    throw error
   }
 }
 

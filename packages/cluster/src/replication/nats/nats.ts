@@ -22,6 +22,7 @@ import { Names } from './names.ts'
 import { MIN_PAYLOAD_BYTES, type NatsAddress, parseNatsAddress } from './nats-server.ts'
 import { StreamPadding } from './padding.ts'
 import { NatsPresence } from './presence.ts'
+import { REAL_TIME } from './real-time.ts'
 import { Reserve } from './reserve.ts'
 import { BEACON_SUBJECT } from './servers/beacons.ts'
 import { dial, type Dialed, type DialOptions, greet } from './servers/dial.ts'
@@ -42,14 +43,6 @@ const UNKNOWN_SYNCING =
   'If they have sync_interval: always it is not; name them in --replicate-monitor to make sure, and to keep their disks from filling'
 /** Listing streams takes 4 s while one of them has no leader. */
 const REQUEST_MS = 6_000
-
-const REAL_TIME: Pick<Clock, 'after' | 'now'> = {
-  now: () => performance.now(),
-  after: (ms, run) => {
-    const timer = setTimeout(run, ms)
-    return () => clearTimeout(timer)
-  },
-}
 
 export interface NatsOptions extends DialOptions {
   /** `nats://host:port`, or `tls://host:port`. */

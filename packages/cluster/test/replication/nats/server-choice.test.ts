@@ -36,6 +36,13 @@ class Processes extends Machines {
     return this.choices.map(({ url }) => url)
   }
 
+  /** The unsteady server, as each process sees it. */
+  get unsteady(): (string | undefined)[] {
+    return Array.from(this.links.values(), ({ trust }) =>
+      trust.onlyUnsteady(this.nats.timeline.now),
+    )
+  }
+
   pass(ms: number): Promise<void> {
     return this.nats.timeline.pass(ms)
   }
@@ -146,6 +153,43 @@ test('neither an announced restart nor the loss of several servers costs trust',
   for (const one of all.servers.slice(1)) one.kill()
   await all.pass(5_000)
   assert.deepEqual(trust.probations(0), [])
+})
+
+test('a server is unsteady from its second return, and not for long once it stays away', async () => {
+  const all = await Processes.start()
+  for (const expected of [undefined, 'nats2']) {
+    all.servers[2]!.clock.pauseFor(2_500)
+    await all.pass(8_000)
+    assert.deepEqual(new Set(all.unsteady), new Set([expected]))
+  }
+  all.servers[2]!.kill()
+  await all.pass(50_000)
+  assert.deepEqual(new Set(all.unsteady), new Set([undefined]))
+})
+
+test('one route that keeps stalling makes neither end unsteady', async () => {
+  const all = await Processes.start()
+  for (const { trust } of all.links.values()) trust.failed('nats0', all.nats.timeline.now)
+  for (let i = 0; i < 3; i++) {
+    const sinceMs = all.nats.timeline.now
+    const untilMs = sinceMs + 2_000
+    all.paths.faults.push({ from: 0, to: 2, traffic: 'routes', state: 'cut', sinceMs, untilMs })
+    await all.pass(6_000)
+  }
+  assert.deepEqual(new Set(all.unsteady), new Set([undefined]))
+})
+
+test('a server whose beacons come late must stay better for longer to attract a node', async () => {
+  const all = await Processes.start()
+  const used = Number(all.used[0]!.at(-1))
+  const [other, third] = MACHINES.filter((machine) => machine !== used)
+  const fault = { traffic: 'clients', state: 'slow', sinceMs: 0, untilMs: 1e9 } as const
+  all.paths.faults.push({ ...fault, from: third!, to: 0 })
+  all.harmRoute(used, other!, 'cut')
+  await all.pass(9_000)
+  assert.equal(all.used[0], `nats${used}`)
+  await all.pass(9_000)
+  assert.equal(all.used[0], `nats${third}`)
 })
 
 let beaconCount = 0

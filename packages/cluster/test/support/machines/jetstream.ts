@@ -89,11 +89,12 @@ export class JetStream {
   }
 
   /** `STREAM.LEADER.STEPDOWN`, which reaches whoever leads by then. A leader that is the preferred server stays. */
-  stepDown(entry: NatsServer, name: string, respond: Respond<void>, preferred?: string): void {
+  stepDown(entry: NatsServer, name: string, respond: Respond<boolean>, preferred?: string): void {
     this.#toLeaders(entry, name, 0, (leader) => {
       if (leader.server.isApiBlocked) return
-      if (leader.server.name !== preferred) this.group(name).stepDown(leader, preferred)
-      if (leader.isActive) respond(leader.server, Promise.resolve())
+      const stepsDown = leader.server.name !== preferred
+      if (stepsDown) this.group(name).stepDown(leader, preferred)
+      if (leader.isActive) respond(leader.server, Promise.resolve(stepsDown))
     })
   }
 

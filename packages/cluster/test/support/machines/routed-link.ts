@@ -2,6 +2,7 @@ import type { Logger } from '@tsq/broker'
 import { HostLookups } from '@tsq/daemon'
 import type { ProcessClock } from '@tsq/testing/simulation'
 
+import { LeaderRotation } from '../../../src/replication/nats/servers/leader-rotation.ts'
 import { ServerChoice } from '../../../src/replication/nats/servers/server-choice.ts'
 import { SlowLeaders } from '../../../src/replication/nats/slow-leaders.ts'
 import type { ReplicaStreams, StreamView } from '../../../src/replication/stream/replica-streams.ts'
@@ -35,6 +36,7 @@ export class RoutedLink implements Bus {
   readonly #lookups: HostLookups
   readonly #handlers = new Map<string, BusHandler>()
   readonly #slowLeaders = new SlowLeaders()
+  readonly #rotation: LeaderRotation
 
   constructor(machines: Machines, machine: number, clock: ProcessClock, logger: Logger) {
     const { nats, servers } = machines
@@ -44,6 +46,13 @@ export class RoutedLink implements Bus {
     this.#id = `process.${++nats.linkCount}`
     this.#lookups = new HostLookups(new Resolver(machines, clock).lookup, clock)
     this.#handlers.set(this.#id, (_, respond) => respond(EMPTY))
+    this.#rotation = new LeaderRotation({
+      clock,
+      trust: this.trust,
+      serversOf: (group) => this.#slowLeaders.serversOf(group),
+      stepDown: (group, successor) => this.#stepDown(group, successor),
+      describe: (group) => this.#read(group, async () => undefined),
+    })
     this.choice = new ServerChoice({
       urls: servers.map(({ name }) => name),
       clock,
@@ -124,11 +133,15 @@ export class RoutedLink implements Bus {
     )
   }
 
-  #stepDown(group: string): void {
-    this.#slowLeaders.replace(group, this.#clock.now(), (preferred) =>
-      this.#call<void>(0, (entry, respond) =>
-        this.#machines.jetStream.stepDown(entry, group, respond, preferred),
-      ),
+  #replaceLeader(group: string): void {
+    this.#slowLeaders.replace(group, this.#clock.now(), (successor) =>
+      this.#stepDown(group, successor),
+    )
+  }
+
+  #stepDown(group: string, preferred: string | undefined): Promise<boolean> {
+    return this.#call(0, (entry, respond) =>
+      this.#machines.jetStream.stepDown(entry, group, respond, preferred),
     )
   }
 
@@ -162,6 +175,8 @@ export class RoutedLink implements Bus {
     const append = async (name: string, record: Buffer, expected: number) => {
       const run = () => streams.stream(name).append(record, expected)
       const last = () => streams.byName.get(name)?.last ?? expected
+      const handover = this.#rotation.handoverOf(groupOf(name))
+      if (handover !== undefined) await handover
       const startMs = this.#clock.now()
       this.#slowLeaders.writing(groupOf(name), startMs)
       const condition = { expected, last, conflict: undefined }
@@ -172,7 +187,9 @@ export class RoutedLink implements Bus {
       if (
         this.#slowLeaders.acknowledged(groupOf(name), record.length, startMs, this.#clock.now())
       ) {
-        this.#stepDown(groupOf(name))
+        this.#replaceLeader(groupOf(name))
+      } else {
+        this.#rotation.acknowledged(groupOf(name), this.#clock.now() - startMs)
       }
       return number
     }
@@ -226,7 +243,7 @@ export class RoutedLink implements Bus {
         },
         replaceLeader: () => {
           if (this.#slowLeaders.unanswered(groupOf(name), this.#clock.now()))
-            this.#stepDown(groupOf(name))
+            this.#replaceLeader(groupOf(name))
         },
       }),
     }

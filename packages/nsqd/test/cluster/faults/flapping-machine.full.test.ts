@@ -39,3 +39,17 @@ test('a machine that is away for 8 s in every 20 pauses no key after its second 
   const row = { fault: 'machine: cut, long dropouts', natsLeader: 0 } as const
   assert.deepEqual((await runIntermittent(SEED, row)).violations, [])
 })
+
+test('a leader that has lost its shard because it could not write is not its own successor', async (t) => {
+  const [{ timeline, nodes }, machines] = await startMachines(SEED, false, 0)
+  const leaderOf = () => nodes.find(({ coordinator }) => coordinator.shards.led.has(0))
+  const former = leaderOf()
+  const stall = t.mock.method(machines.jetStream.group('shards 0'), 'propose', () => undefined)
+  await timeline.pass(8_000)
+  // As when a publish has waited for the quorum in vain.
+  former!.coordinator.shards.led.get(0)!.onStorageFailure()
+  assert.ok(await timeline.until(() => leaderOf() === undefined, 1_000))
+  stall.mock.restore()
+  assert.ok(await timeline.until(() => leaderOf() !== undefined, 20_000))
+  assert.notEqual(leaderOf()!.nodeId, former!.nodeId)
+})

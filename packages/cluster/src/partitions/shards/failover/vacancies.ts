@@ -261,13 +261,16 @@ export class Vacancies {
 
   #isSuccessor(shard: number): boolean {
     const { all, self } = this.#peers
-    const standby = this.#context.table.of(shard).watched?.standby
+    const { standby, leader } = this.#context.table.of(shard).watched ?? {}
     const isStandbyDue = this.#context.clock.now() - (standby?.atMs ?? -Infinity) < STANDBY_AWAY_MS
     if (isStandbyDue && standbyOf(shard, all) === undefined) return false
     const vacant = this.#watched
       .map(([one]) => one)
       .filter((one) => one === shard || !this.#isAnnounced(one, all))
-    return successors(vacant, all).get(shard) === self.id
+    // A leader that could not write to the stream is now the idlest node, but the least likely to succeed.
+    const stalled = leader?.isStalled === true ? leader.node.id : undefined
+    const others = all.filter(({ id, isAvailable }) => isAvailable && id !== stalled)
+    return successors(vacant, others.length > 0 ? others : all, all).get(shard) === self.id
   }
 
   #precedence(shard: number): Precedence {

@@ -63,6 +63,8 @@ interface Heard {
  * merely slow delays all beacons alike, and so loses no server.
  */
 export class Beacons {
+  /** Called when a route delivers a beacon of this server after a stall. */
+  onReturn: ((server: string) => void) | undefined
   readonly #id: string
   readonly #server: string
   readonly #heard = new Map<string, Heard>()
@@ -74,6 +76,8 @@ export class Beacons {
   #ticks = 0
   /** The tick after which the own server's last beacon arrived. */
   #ownTick = 0
+  /** The tick after which a beacon last arrived much later than on another connection. */
+  #delayedTick = -Infinity
   #hasEcho = false
   /** Whether another node has sent a beacon through this server since the last tick. */
   #isCovered = false
@@ -105,6 +109,11 @@ export class Beacons {
     return this.#ticks - this.#ownTick > SILENT_TICKS
   }
 
+  /** Whether a recent beacon was delayed, by a route or by this connection. The latter hides late routes from {@link reach}. */
+  get hasDelays(): boolean {
+    return this.#ticks - this.#delayedTick <= MISSED_ROUNDS
+  }
+
   /** Whether another server's beacons have stopped, or its route has ceased to count. */
   misses(server: string): boolean {
     const { tick = 0, mutualRound = -Infinity } = this.#heard.get(server) ?? {}
@@ -132,6 +141,7 @@ export class Beacons {
     const beacon = json.tryParse(BEACON, body)
     if (beacon === undefined) return
     const delayMs = this.#arrivals.delayOf(beacon, nowMs)
+    if (delayMs > LATE_BEACON_MS) this.#delayedTick = this.#ticks
     if (beacon.server !== this.#server) {
       const heard = this.#heard.get(beacon.server) ?? {
         round: 0,
@@ -139,11 +149,13 @@ export class Beacons {
         mutualRound: -Infinity,
         wasLate: false,
       }
+      const wasMissed = this.#round - heard.round >= SILENT_TICKS
       heard.round = this.#round
       heard.tick = this.#ticks
       const isLate = delayMs - this.#ownDelayMs > LATE_BEACON_MS
       // A server that is starved of CPU passes on the newest beacon in time whenever it runs.
       const isQuick = !isLate && !heard.wasLate
+      if (wasMissed || (isLate && !heard.wasLate)) this.onReturn?.(beacon.server)
       heard.wasLate = isLate
       if (isQuick && beacon.hears.includes(this.#server)) heard.mutualRound = this.#round
       this.#heard.set(beacon.server, heard)

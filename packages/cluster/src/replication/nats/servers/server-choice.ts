@@ -60,6 +60,8 @@ interface Server<C> {
   isDown: boolean
   /** From the announcement of its shutdown until it works again. That absence is no failure. */
   isRestarting: boolean
+  /** The servers whose routes to this one have stalled since their last return was recorded. */
+  readonly stalledPeers: Set<string>
   isConnecting: boolean
   triedMs: number
   loggedFailure: string | undefined
@@ -94,6 +96,7 @@ export class ServerChoice<C extends ServerConnection> {
       open: undefined,
       isDown: false,
       isRestarting: false,
+      stalledPeers: new Set<string>(),
       isConnecting: false,
       triedMs: -Infinity,
       loggedFailure: undefined,
@@ -172,6 +175,8 @@ export class ServerChoice<C extends ServerConnection> {
 
   /** The server that keeps failing while the others do not, if there is one. */
   get #avoided(): Server<C> | undefined {
+    const unsteady = this.#context.trust.onlyUnsteady(this.#context.clock.now())
+    if (unsteady !== undefined) return this.#servers.find(({ name }) => name === unsteady)
     const probations = this.#servers.map((server) => this.#probationOf(server))
     return this.#servers.find((_, i) => shouldVacate(probations[i], probations.toSpliced(i, 1)))
   }
@@ -212,6 +217,17 @@ export class ServerChoice<C extends ServerConnection> {
     if (!isRestarting) trust.failed(name!, clock.now())
   }
 
+  /** Each end of a route that stalls sees the other one return. So a return counts once all of a server's routes have stalled. */
+  #recordReturn(name: string, observer: Server<C>): void {
+    observer.stalledPeers.add(name)
+    const others = this.#servers.filter((other) => other.name !== name)
+    const hasStalled = ({ stalledPeers, open }: Server<C>): boolean =>
+      stalledPeers.has(name) || open?.beacons.misses(name) === true
+    if (others.length < 2 || !others.every(hasStalled)) return
+    for (const { stalledPeers } of others) stalledPeers.delete(name)
+    this.#context.trust.returned(name, this.#context.clock.now())
+  }
+
   #isFailing(server: Server<C>): boolean {
     const { name, open, isDown } = server
     if (name === undefined) return false
@@ -241,7 +257,7 @@ export class ServerChoice<C extends ServerConnection> {
     if (gain <= 0) return undefined
     return {
       reason: `reaches ${used.beacons.reach} NATS servers, and ${other.server.url} reaches ${other.beacons.reach}`,
-      ticks: steadyGain > 0 ? BETTER_TICKS : BARELY_BETTER_TICKS,
+      ticks: steadyGain > 0 && !other.beacons.hasDelays ? BETTER_TICKS : BARELY_BETTER_TICKS,
     }
   }
 
@@ -274,6 +290,7 @@ export class ServerChoice<C extends ServerConnection> {
     server.name = connection.serverName
     server.isDown = false
     server.loggedFailure = undefined
+    beacons.onReturn = (name) => this.#recordReturn(name, server)
     connection.onBeacon((body) => beacons.receive(body, clock.now()))
     sendBeacon(open)
     void connection.closed.then((reason) => this.#lost(open, reason))

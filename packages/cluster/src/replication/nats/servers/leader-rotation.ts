@@ -1,0 +1,98 @@
+// NATS has no pre-vote. A follower that hears nothing for 4 s campaigns in the next Raft term, and
+// that alone deposes a healthy leader, at the cost of an election. A server whose routes keep stalling
+// does so again and again.
+//
+// A request for votes is ignored unless its term is new. So meanwhile the two other servers take turns
+// in leading. Each handover takes some milliseconds and starts a term, which keeps them ahead of the
+// third. See docs/dev/adr/0081-leader-rotation.md.
+//
+// This file loads no NATS library, so that the simulator runs it too.
+
+import type { Clock } from '@tsq/broker'
+
+import type { Trust } from '../../../detection/trust.ts'
+import { ROTATION } from '../../../detection/times.ts'
+
+export interface RotationContext {
+  readonly clock: Pick<Clock, 'after' | 'now'>
+  readonly trust: Trust
+  /** The NATS servers that hold a stream, with its leader first. Empty until it has been listed. */
+  serversOf(stream: string): readonly string[]
+  /** Resolves to false if the successor leads already. @throws if NATS refuses, or does not respond. */
+  stepDown(stream: string, successor: string): Promise<boolean>
+  /** Resolves once a leader has described the stream. @throws without one. */
+  describe(stream: string): Promise<unknown>
+}
+
+interface Turn {
+  readonly successor: string
+  readonly startMs: number
+}
+
+export class LeaderRotation {
+  readonly #context: RotationContext
+  readonly #turns = new Map<string, Turn>()
+  readonly #handovers = new Map<string, Promise<void>>()
+
+  constructor(context: RotationContext) {
+    this.#context = context
+  }
+
+  /** The next write must wait for this, since NATS drops what arrives during a handover. It never rejects. */
+  handoverOf(stream: string): Promise<void> | undefined {
+    return this.#handovers.get(stream)
+  }
+
+  /** Call when a write has been acknowledged. Only a quick one shows that both servers are fit for a handover. */
+  acknowledged(stream: string, tookMs: number): void {
+    const { clock, trust } = this.#context
+    const nowMs = clock.now()
+    const unsteady = trust.onlyUnsteady(nowMs)
+    if (unsteady === undefined) return this.#turns.clear()
+    const turn = this.#turns.get(stream)
+    if (tookMs >= ROTATION.quickWriteMs || this.#handovers.has(stream)) return
+    if (turn !== undefined && nowMs - turn.startMs < ROTATION.turnMs) return
+    const servers = this.#context.serversOf(stream)
+    const pair = servers.filter((name) => name !== unsteady)
+    if (pair.length !== 2 || !servers.includes(unsteady)) return
+    // A listing may be older than the last turn.
+    const successors = turn?.successor === pair[1] ? pair : pair.toReversed()
+    this.#handovers.set(stream, this.#handOver(stream, successors))
+  }
+
+  /**
+   * Ends when the stream has a leader again, when NATS refuses, or after `ROTATION.waitMs`. The
+   * outcome does not matter for safety: a write that finds no leader is retried.
+   */
+  async #handOver(stream: string, successors: readonly string[]): Promise<void> {
+    const { clock } = this.#context
+    let isOver = false
+    let cancelTimeout: (() => void) | undefined
+    let cancelProbe: (() => void) | undefined
+    await new Promise<unknown>((resolve) => {
+      // The probes overlap, since one that is sent too early may get no response.
+      const probeAfter = (ms: number): void => {
+        cancelProbe = clock.after(ms, () => {
+          this.#context.describe(stream).then(resolve, () => undefined)
+          probeAfter(Math.min(2 * ms, ROTATION.quickWriteMs))
+        })
+      }
+      const stepDown = async (): Promise<void> => {
+        for (const successor of successors) {
+          const hasSteppedDown = await this.#context.stepDown(stream, successor)
+          if (isOver) return
+          if (!hasSteppedDown) continue
+          this.#turns.set(stream, { successor, startMs: clock.now() })
+          return probeAfter(ROTATION.firstProbeMs)
+        }
+      }
+      this.#turns.set(stream, { successor: successors[1]!, startMs: clock.now() })
+      cancelTimeout = clock.after(ROTATION.waitMs, () => resolve(undefined))
+      stepDown().catch(resolve)
+    })
+    isOver = true
+    cancelTimeout?.()
+    cancelProbe?.()
+    this.#handovers.delete(stream)
+  }
+}
