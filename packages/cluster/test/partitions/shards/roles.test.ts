@@ -39,6 +39,7 @@ test('a claim is due after the documented silence', () => {
     yieldsDisk: false,
     isReleased: false,
     isOverdue: false,
+    isAbandoned: false,
     isConnected: false,
     reachableMs: Infinity,
   }

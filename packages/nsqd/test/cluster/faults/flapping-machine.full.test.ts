@@ -50,6 +50,6 @@ test('a leader that has lost its shard because it could not write is not its own
   former!.coordinator.shards.led.get(0)!.onStorageFailure()
   assert.ok(await timeline.until(() => leaderOf() === undefined, 1_000))
   stall.mock.restore()
-  assert.ok(await timeline.until(() => leaderOf() !== undefined, 20_000))
+  assert.ok(await timeline.until(() => leaderOf() !== undefined, 2_000))
   assert.notEqual(leaderOf()!.nodeId, former!.nodeId)
 })

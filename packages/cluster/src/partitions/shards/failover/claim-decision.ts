@@ -22,6 +22,8 @@ export interface VacancyFacts extends Precedence {
   readonly isReleased: boolean
   /** Whether its leader is slow, serves it no more, and has had its time to release it. */
   readonly isOverdue: boolean
+  /** Whether its leader could not write, and now announces itself without the shard. */
+  readonly isAbandoned: boolean
   /** Whether NATS may have a connection to the last leader. */
   readonly isConnected: boolean
   /** The time since that leader's last sign of life. */
@@ -49,6 +51,7 @@ export function isFirstClaimDue(precedence: Precedence, polls: number): boolean 
 function vacantMs(facts: VacancyFacts): number {
   if (facts.isAnnounced) return facts.steadyMs - STEADY_MS.announced
   if (facts.isReleased) return facts.steadyMs - STEADY_MS.released
+  if (facts.isAbandoned) return Math.min(facts.silentMs, facts.steadyMs - STEADY_MS.silent)
   return Math.min(
     facts.silentMs - (facts.isConnected ? SILENT_MS.connected : SILENT_MS.disconnected),
     facts.steadyMs - STEADY_MS.silent,

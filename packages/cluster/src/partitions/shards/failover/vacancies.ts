@@ -87,7 +87,9 @@ export class Vacancies {
     const peers = this.#peers
     const leader = peers.leaderOf(shard)
     if (leader !== undefined) {
-      watched.watch.noteLife(peers.heardMs(leader.node.id))
+      // If this node abandons the shard, its turn to claim must count from the same time as the others'.
+      const isOwnStall = leader.isStalled === true && leader.node.id === peers.self.id
+      watched.watch.noteLife(isOwnStall ? this.#context.clock.now() : peers.heardMs(leader.node.id))
       watched.leader = leader
     }
     const standby = standbyOf(shard, peers.others)
@@ -243,6 +245,7 @@ export class Vacancies {
       ...this.#precedence(shard),
       isReleased,
       isOverdue: this.#overdueLeader(shard)?.term === former.term,
+      isAbandoned: this.#isAbandoned(shard, former),
       isConnected: former.isConnected,
       silentMs: watch.silentMs,
       steadyMs: watch.steadyMs,
@@ -257,6 +260,13 @@ export class Vacancies {
     const isWithdrawable = watched !== undefined && !this.#isAnnounced(shard)
     const withdrawal = isWithdrawable ? (watched.withdrawal ??= new AbortController()) : undefined
     this.#host.startClaim(shard, async () => vacancy, withdrawal?.signal)
+  }
+
+  #isAbandoned(shard: number, { term }: Former): boolean {
+    const leader = this.#context.table.of(shard).watched?.leader
+    if (leader?.isStalled !== true || leader.term !== term) return false
+    const node = this.#peers.all.find(({ id }) => id === leader.node.id)
+    return node !== undefined && !node.shards.some((one) => one.shard === shard)
   }
 
   #isSuccessor(shard: number): boolean {
