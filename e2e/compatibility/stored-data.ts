@@ -13,6 +13,7 @@ import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
 import { readFixtures } from './archives/fixture.ts'
 import { checkCheckpoints } from './parts/checkpoints.ts'
 import { checkConfiguration } from './parts/configuration.ts'
+import { checkDeletedChannels } from './parts/deleted-channels.ts'
 import { checkDelivery } from './parts/delivery.ts'
 import { checkDiskFaults } from './parts/disk-faults.ts'
 import { checkFeedsMigration } from './parts/feeds-migration.ts'
@@ -139,6 +140,7 @@ const CHECKS: Record<string, (folder: string, release: string) => Promise<void> 
   settings: checkSettings,
   checkpoints: checkCheckpoints,
   configuration: checkConfiguration,
+  'deleted-channels': checkDeletedChannels,
   delivery: checkDelivery,
   'disk-faults': checkDiskFaults,
   'feeds-migration': checkFeedsMigration,

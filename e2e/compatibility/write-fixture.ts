@@ -19,6 +19,7 @@ import { writeCluster } from './cluster.ts'
 import { writePartitions } from './partitions.ts'
 import { writeCheckpoints } from './parts/checkpoints.ts'
 import { writeConfiguration } from './parts/configuration.ts'
+import { writeDeletedChannels } from './parts/deleted-channels.ts'
 import { writeDelivery } from './parts/delivery.ts'
 import { writeDiskFaults } from './parts/disk-faults.ts'
 import { writeFeedsMigration } from './parts/feeds-migration.ts'
@@ -245,6 +246,10 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   'split-segments': [hasClusterPackage, (into) => writeSplitSegments(release, into)],
   machines: [hasClusterPackage, (into) => writeMachines(release, into)],
   stranded: [hasClusterPackage, async (into) => writeStranded(release, into, await natsProgram())],
+  'deleted-channels': [
+    existsSync(path.join(release, 'packages/broker/src/storage/deleted-channels.ts')),
+    (into) => writeDeletedChannels(release, into),
+  ],
   'disk-faults': [hasLeases, (into) => writeDiskFaults(release, into)],
   'feeds-migration': [hasLeases, (into) => writeFeedsMigration(release, into)],
   'freed-ids': [hasLeases, (into) => writeFreedIds(release, into)],

@@ -95,6 +95,6 @@ export function restorePart(
   const isNewPrefix = !state.idPrefixes.includes(ownPrefix!)
   const { isNew } = folder
   folder.isNew = false
-  if (isNew || isNewPrefix || hasLostMarked || restored.length !== state.channels.length)
-    part.saver.saveState()
+  const isListStale = restored.length !== state.channels.length || folder.hasDeletions
+  if (isNew || isNewPrefix || hasLostMarked || isListStale) part.saver.saveState()
 }

@@ -95,8 +95,8 @@ export class TopicSaver {
 
   /** Why a restart would not find a channel. Undefined once it has been saved for the first time. */
   creationError(name: ChannelName): Error | undefined {
-    const isListed = this.#folder?.state.channels.includes(name) === true
-    const isNew = !isListed && this.#topic.channels.get(name)?.saves.count === 0
+    const isUnsaved = this.#topic.channels.get(name)?.saves.count === 0
+    const isNew = isUnsaved && this.#folder?.lists(name) !== true
     return isNew ? this.channelError(name) : undefined
   }
 
@@ -228,10 +228,7 @@ export class TopicSaver {
     channel.checkpoints.isUnsaved = false
     if (channel.isExiting || this.#folder === undefined) return
     if (channel.isEphemeral) {
-      // An ephemeral channel has no checkpoint. But after a crash, a channel created later must not
-      // receive its messages again, so `topic.json` records how far they were released.
-      const isMoved = this.#folder.state.releasedSequence !== this.#topic.releasedSequence
-      if (isMoved && !this.#topic.hasDurableChannel()) this.saveState()
+      this.#saveReleased()
       return
     }
     const { saves } = channel
@@ -293,6 +290,22 @@ export class TopicSaver {
     }
   }
 
+  /**
+   * An ephemeral channel has no checkpoint. But after a crash, a channel created later must not
+   * receive its messages again, so `topic.json` records how far they were released.
+   */
+  #saveReleased(): void {
+    const isMoved = this.#folder?.state.releasedSequence !== this.#topic.releasedSequence
+    if (isMoved && this.#folder !== undefined && !this.#topic.hasDurableChannel()) this.saveState()
+  }
+
+  /** Records in the topic's state that a channel is deleted. */
+  unlistChannel({ name, isEphemeral }: CheckpointedChannel): void {
+    if (isEphemeral) this.#saveReleased()
+    else if (this.stateError !== undefined || this.#folder?.tryUnlist(name) !== true)
+      this.saveState()
+  }
+
   /** Removes the checkpoint of a deleted channel, retrying until it succeeds. Then releases the channel's waiters. */
   removeChannel({ name, saves }: CheckpointedChannel): void {
     this.unsaved.delete(checkpointOf(name))
@@ -305,7 +318,7 @@ export class TopicSaver {
   #removeCheckpoint(name: ChannelName): void {
     const remove = (): void => {
       // Unlist it first: after a crash, a listed channel without a checkpoint would restart at the oldest message.
-      if (this.#folder?.state.channels.includes(name) === true) this.#writeState()
+      if (this.#folder?.lists(name) === true) this.#writeState()
       this.#folder?.removeChannel(name)
       this.#removed(name)
     }
@@ -409,7 +422,6 @@ export class TopicSaver {
     const deletedUntilMs = Math.ceil(this.#topic.retention.deletedUntilMs)
     const quotas = []
     const replays = []
-    // Deleting each of thousands of channels comes here, so the usual channel allocates nothing.
     for (const { name, quota, admin } of channels.values()) {
       if (quota !== undefined) quotas.push({ channel: name, usage: quota.usage })
       if (admin.history.sequences.isEmpty) continue

@@ -4,6 +4,7 @@
 //                             shutdowns, optionally followed by a space and a label
 //   .schedules/<name>.json    a schedule and its progress, on a node without replication
 //   <topic>/topic.json        its name, epoch, paused state, channels
+//   <topic>/deleted-channels  channels that topic.json still lists; only in a topic with many channels
 //   <topic>/settings.json     the overrides of the topic and its channels; missing if there are none
 //   <topic>/<channel>.channel a checkpoint
 //   <topic>/<sequence>.log    a segment, and its .index; <sequence>.log.compacting while it is rewritten
@@ -33,12 +34,32 @@ import type { LogContext } from '../log/context.ts'
 import { TopicFiles } from '../log/topic-files.ts'
 import { SETTINGS_FILE } from '../settings/topic-settings.ts'
 import { doAll, type Steps } from '../base/steps.ts'
+import {
+  applyDeletions,
+  DELETED_CHANNELS_FILE,
+  encodeDeletion,
+  MANY_CHANNELS,
+} from './deleted-channels.ts'
 import { decodeState, type TopicState } from './stored-state.ts'
 
 const CHANNEL_SUFFIX = '.channel'
 export const STATE_FILE = 'topic.json'
 /** Relative to the data path. It is among the topics, since older versions restore nothing else from a backup. */
 export const SCHEDULES_FOLDER = 'topics/.schedules'
+
+interface Saved {
+  state: TopicState
+  /** Defined while the file of deleted channels may exist. */
+  deletions?: Deletions | undefined
+}
+
+interface Deletions {
+  /** The channels that this process has added to the file. */
+  readonly names: Set<string>
+  lineCount: number
+  /** False if the file may end in a torn line, or is about to be removed. */
+  canAppend: boolean
+}
 
 /** The folder of one topic. Its files are replaced atomically or appended to, so a crash leaves the old content intact. */
 export class TopicFolder {
@@ -59,7 +80,7 @@ export class TopicFolder {
   readonly #files: LogFiles
   readonly #sync: boolean
   /** Shared with the views that {@link open} returns. */
-  #saved: { state: TopicState }
+  #saved: Saved
   /** What the `topic.json` of a new folder holds, until the first {@link writeState}. That need only have it synced. */
   #firstState: Buffer | undefined
   #handle: TopicFiles | undefined
@@ -123,10 +144,12 @@ export class TopicFolder {
     const names = new Set(this.#list())
     for (const name of new Set([...names].flatMap((one) => originalOf(one) ?? []))) {
       const file = path.join(this.path, name)
-      if (name === STATE_FILE) replaced.recover(file, readState(this.#files, this.path))
+      if (name === STATE_FILE) replaced.recover(file, readReplaced(this.#files, file, isState))
       else replaced.recover(file, this.#readChannel(name, names))
     }
     for (const file of checkpointsIn(names)) this.#channelFile(channelOf(file)!)
+    if (names.has(DELETED_CHANNELS_FILE))
+      this.#saved.deletions ??= { names: new Set(), lineCount: 0, canAppend: false }
   }
 
   /** @param listener called when a sync in the background has failed. The file must then be written again. */
@@ -151,10 +174,55 @@ export class TopicFolder {
     return this.#saved.state
   }
 
+  /** Whether a start would expect this channel's checkpoint. */
+  lists(channel: string): boolean {
+    return !this.#isDeleted(channel) && this.state.channels.includes(channel)
+  }
+
+  #isDeleted(channel: string): boolean {
+    return this.#saved.deletions?.names.has(channel) === true
+  }
+
+  /** Whether deletions may be recorded outside `topic.json`, until the next {@link writeState}. */
+  get hasDeletions(): boolean {
+    return this.#saved.deletions !== undefined
+  }
+
+  /**
+   * Takes a deleted channel off a long list without rewriting `topic.json`. Returns false if the
+   * caller must write the state instead.
+   */
+  tryUnlist(name: string): boolean {
+    const { channels, quotas = [], replays = [] } = this.state
+    const deletions = this.#saved.deletions ?? {
+      names: new Set<string>(),
+      lineCount: 0,
+      canAppend: true,
+    }
+    if (this.#replaced === undefined || !deletions.canAppend) return false
+    if (channels.length - deletions.lineCount <= MANY_CHANNELS) return false
+    // A new channel of the same name must not inherit these after a crash.
+    if ([...quotas, ...replays].some(({ channel }) => channel === name)) return false
+    this.#saved.deletions = deletions
+    try {
+      this.#append(path.join(this.path, DELETED_CHANNELS_FILE), encodeDeletion(name), true)
+      deletions.names.add(name)
+      deletions.lineCount += 1
+      return true
+    } catch {
+      // Writing the state reports what is wrong with the disk, and is retried.
+      deletions.canAppend = false
+      return false
+    }
+  }
+
   /** A higher version is durable when this returns. @throws file system errors. */
   writeState(state: TopicState): void {
     const content = this.encode(state)
-    const sync = this.#sync || state.version > this.#saved.state.version
+    const { deletions } = this.#saved
+    if (deletions !== undefined) deletions.canAppend = false
+    // The file of deleted channels may go only once the new list is durable.
+    const sync = this.#sync || state.version > this.#saved.state.version || deletions !== undefined
     const stateFile = path.join(this.path, STATE_FILE)
     const isWritten = this.#firstState?.equals(content) === true
     this.#firstState = undefined
@@ -162,6 +230,11 @@ export class TopicFolder {
     else if (!sync) this.#replaced?.changed(stateFile)
     this.#saved.state = state
     this.replica?.takeState(content)
+    if (deletions === undefined) return
+    deletions.names.clear()
+    this.#remove(path.join(this.path, DELETED_CHANNELS_FILE))
+    this.#files.syncFolder(this.path)
+    this.#saved.deletions = undefined
   }
 
   /** What `topic.json` holds for a state. */
@@ -185,7 +258,8 @@ export class TopicFolder {
   readChannels(): Map<string, Buffer | undefined> {
     const channels = new Map<string, Buffer | undefined>()
     if (this.isNew) return channels
-    for (const name of this.#saved.state.channels) channels.set(name, undefined)
+    for (const name of this.#saved.state.channels)
+      if (!this.#isDeleted(name)) channels.set(name, undefined)
     const names = new Set(this.#list())
     for (const file of checkpointsIn(names)) {
       const name = channelOf(file)
@@ -202,9 +276,7 @@ export class TopicFolder {
     if (!hasEarlierVersions(name, names)) return this.#files.readWhole(file)
     // An earlier release leaves the earlier versions behind when it deletes a channel.
     const exists =
-      names.has(name) ||
-      isBeingReplaced(name, names) ||
-      this.state.channels.includes(channelOf(name) ?? '')
+      names.has(name) || isBeingReplaced(name, names) || this.lists(channelOf(name) ?? '')
     return exists ? readCheckpointFile(this.#files, file) : undefined
   }
 
@@ -245,13 +317,16 @@ export class TopicFolder {
     frame: readonly Uint8Array[],
     mustBeDurable: boolean,
   ): void {
+    this.#append(this.#channelFile(name), Buffer.concat(frame), mustBeDurable, bytes)
+  }
+
+  /** @param bytes the length that the file must have so far, if that matters. */
+  #append(file: string, content: Buffer, mustBeDurable: boolean, bytes?: number): void {
     const files = this.#files
-    const file = this.#channelFile(name)
     const descriptor = files.open(file, 'append')
     try {
-      if (files.size(descriptor) !== bytes)
+      if (bytes !== undefined && files.size(descriptor) !== bytes)
         throw new Error(`${file} was changed by another program`)
-      const content = Buffer.concat(frame)
       for (let at = 0; at < content.length;) at += files.writev(descriptor, [content.subarray(at)])
       if (this.#sync && mustBeDurable) {
         files.sync(descriptor)
@@ -275,11 +350,15 @@ export class TopicFolder {
     }
   }
 
-  removeChannel(name: string): void {
+  #remove(file: string): void {
     const files = this.#replaced ?? this.#files
-    files.remove(this.#channelFile(name))
+    files.remove(file)
     // A removal also succeeds while the volume is detached.
     if (!canOpen(this.#files, path.join(this.path, STATE_FILE))) this.#list()
+  }
+
+  removeChannel(name: string): void {
+    this.#remove(this.#channelFile(name))
     this.#channelFiles?.delete(name)
     // Otherwise a power cut could restore the channel, which would then accumulate a backlog without consumers.
     if (this.#sync) this.#files.syncFolder(this.path)
@@ -297,9 +376,16 @@ export class TopicFolder {
   }
 }
 
-/** Reads the newest intact version of the `topic.json` in a folder. @throws file system errors, and `NewerFormat`. */
+/**
+ * Reads the newest intact version of the `topic.json` in a folder, without the channels that were deleted since.
+ *
+ * @throws file system errors, and `NewerFormat`.
+ */
 export function readState(files: Pick<LogFiles, 'readWhole'>, folder: string): Buffer | undefined {
-  return readReplaced(files, path.join(folder, STATE_FILE), isState)
+  // In this order, because a running nsqd removes the deletions after it has written the state.
+  const deletions = files.readWhole(path.join(folder, DELETED_CHANNELS_FILE))
+  const content = readReplaced(files, path.join(folder, STATE_FILE), isState)
+  return content && deletions ? applyDeletions(content, deletions) : content
 }
 
 /** Reads the newest intact version of a checkpoint. @throws file system errors. */

@@ -335,10 +335,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const channel = this.channels.get(name)
     if (channel === undefined) return false
     this.channels.delete(name)
-    // Save the topic's state if it lists this channel, or if no durable channel is left. In that
-    // case the saved released sequence makes a channel that is created later begin with new
-    // messages.
-    if (!channel.isEphemeral || !this.hasDurableChannel()) this.saver.saveState()
+    this.saver.unlistChannel(channel)
     channel.exit()
     if (this.settings.forget(name)) this.saver.saveSettings()
     this.#host.checkpointer.drop(channel)
