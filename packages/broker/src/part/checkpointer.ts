@@ -2,12 +2,14 @@ import { type OnDefect, rethrow } from '../base/assert.ts'
 import type { Clock } from '../time/clock.ts'
 import type { CheckpointedChannel } from '../channel/interfaces.ts'
 import type { TopicSaver } from './topic-saver.ts'
+import { MANY_CHANNELS } from '../storage/deleted-channels.ts'
 import type { Steps } from '../base/steps.ts'
 import { TimeSlicer } from '../time/time-slicer.ts'
 
 interface CheckpointedPart {
   readonly isExiting: boolean
   readonly saver: TopicSaver
+  readonly channels: { readonly size: number }
   deleteUnneeded(): void
 }
 
@@ -50,6 +52,8 @@ export class Checkpointer {
   readonly #round = new Map<CheckpointedChannel, CheckpointedPart>()
   /** The checkpoints that have paused and not continued yet. */
   readonly #paused = new Map<CheckpointedChannel, Save>()
+  /** The parts that wait for {@link cleanUp}, each with the function that cancels its timer. */
+  readonly #cleanups = new Map<CheckpointedPart, () => void>()
   readonly #slicer: TimeSlicer
   #isInRound = false
   #cancel: (() => void) | undefined
@@ -92,7 +96,24 @@ export class Checkpointer {
     this.#paused.delete(channel)
   }
 
+  /**
+   * Deletes the messages that a channel's checkpoint or deletion has freed. Finding them means going
+   * through all channels, so a part with many does that at most once per interval.
+   */
+  cleanUp(topic: CheckpointedPart): void {
+    if (topic.channels.size <= MANY_CHANNELS) {
+      topic.deleteUnneeded()
+    } else if (!this.#cleanups.has(topic) && !this.#slicer.isStopped) {
+      const cancel = this.#clock.after(INTERVAL_MS, () => {
+        this.#cleanups.delete(topic)
+        if (!topic.isExiting) topic.deleteUnneeded()
+      })
+      this.#cleanups.set(topic, cancel)
+    }
+  }
+
   close(): void {
+    for (const cancel of this.#cleanups.values()) cancel()
     this.#slicer.stop()
     this.#cancel?.()
     this.#unsaved.clear()
@@ -159,7 +180,7 @@ export class Checkpointer {
     }
     channel.saves.nextMs = this.#clock.now() + save.stepCount * DELAY_MS_PER_STEP
     if (save.isOutdated) this.#enqueue(topic, channel)
-    if (!topic.isExiting) topic.deleteUnneeded()
+    if (!topic.isExiting) this.cleanUp(topic)
   }
 
   #pauseIfWaiting(channel: CheckpointedChannel, save: Save): boolean {

@@ -342,7 +342,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     if (!channel.isEphemeral) this.saver.removeChannel(channel)
     this.#applyTtlAfter(channel)
     this.logger.info(`deleting channel(${name})`)
-    this.deleteUnneeded()
+    this.#host.checkpointer.cleanUp(this)
     return true
   }
 
@@ -565,7 +565,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   /** For a channel that was added or deleted. Usually this need not go through the others. */
   #applyTtlAfter(channel: ChannelLog): void {
-    if (this.channels.size <= 1 || channel.usage.ttlMs < Infinity) this.applyTtl()
+    for (const other of this.channels.values()) {
+      if (other !== channel && other.usage.ttlMs <= channel.usage.ttlMs) return
+    }
+    this.applyTtl()
   }
 
   /** Expires and deletes messages in an idle topic, where no delivery or checkpoint would. */

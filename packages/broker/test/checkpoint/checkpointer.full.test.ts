@@ -179,6 +179,7 @@ function busyTopic(checkpointer: Checkpointer, steps: number): { saved: number }
   const topic = {
     saved: 0,
     isExiting: false,
+    channels: { size: 1 },
     deleteUnneeded() {},
     saver: {
       *saveChannelInSteps(): Steps<void> {
