@@ -2,15 +2,18 @@
 // deleting each in turn would take quadratic time.
 
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { MemoryFiles } from '../../src/in-memory/memory-files.ts'
+import { MANY_CHANNELS } from '../../src/storage/deleted-channels.ts'
+import { TopicFolder } from '../../src/storage/topic-folder.ts'
 import {
   CHANNEL,
   DATA_PATH,
+  filesOf,
   freshFiles,
   ManualBroker,
   TOPIC,
@@ -110,4 +113,60 @@ test('the checkpoint that a start found is kept until its successor is synced', 
   broker.advance(2_000)
   assert.notDeepEqual(files.readWhole(file), found)
   assert.deepEqual(files.readWhole(`${file}.synced`), found)
+})
+
+/** Creates channels and deletes them one by one. Counts the passes over all of them. */
+function passesFor(count: number, suffix: string): number[] {
+  const broker = new ManualBroker(freshFiles())
+  const topic = broker.topic(TOPIC)
+  topic.changeSettings({ ttl: '1d' })
+  const passes = [
+    mock.method(TopicFolder.prototype, 'writeState'),
+    mock.method(topic.own, 'deleteUnneeded'),
+    mock.method(topic.own, 'applyTtl'),
+  ]
+  const names = Array.from({ length: count }, (_, i) => `${i}${suffix}` as ChannelName)
+  for (const name of names) topic.channel(name)
+  broker.pass(3_000)
+  for (const name of names) topic.deleteChannel(name)
+  broker.pass(3_000)
+  mock.restoreAll()
+  return passes.map((one) => one.mock.callCount())
+}
+
+test('more channels take no more writes of topic.json, and no more passes over all channels', () => {
+  for (const suffix of ['', '#ephemeral'])
+    assert.deepEqual(passesFor(3 * MANY_CHANNELS, suffix), passesFor(MANY_CHANNELS + 5, suffix))
+})
+
+test('deleting one of many channels frees its backlog within a second', () => {
+  const files = freshFiles()
+  const broker = new ManualBroker(files, { maxBytesPerFile: 100 })
+  broker.channel(TOPIC, CHANNEL)
+  for (let i = 0; i < 5; i++) broker.publishAndRun(TOPIC, 'm'.repeat(100))
+  for (let i = 0; i <= MANY_CHANNELS; i++) broker.channel(TOPIC, `late-${i}`)
+  broker.pass(5_000)
+  assert.ok(filesOf(files, '.log').length > 1)
+  broker.topic(TOPIC).deleteChannel(CHANNEL as ChannelName)
+  broker.pass(1_000)
+  assert.equal(broker.topic(TOPIC).log.firstSequence, 5)
+})
+
+test('a shutdown writes and syncs nothing for a topic that was idle since the start', async (t) => {
+  const files = freshFiles()
+  const first = new ManualBroker(files)
+  first.channel(TOPIC, CHANNEL)
+  first.publishAndRun(TOPIC, 'm1')
+  await first.close()
+  // The next start scans the message, which changes the checkpoint once more.
+  await new ManualBroker(files).close()
+  const broker = new ManualBroker(files)
+  const calls = (['replace', 'replaceInSteps', 'syncLater'] as const).map((name) =>
+    t.mock.method(files, name),
+  )
+  await broker.close()
+  assert.deepEqual(
+    calls.map((one) => one.mock.callCount()),
+    [0, 0, 0],
+  )
 })

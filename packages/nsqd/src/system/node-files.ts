@@ -142,10 +142,21 @@ export class NodeFiles implements LogFiles {
   }
 
   syncFolderLater(folder: string, done: (error: Error | null) => void): void {
-    fs.open(folder, 'r', (openError, descriptor) => {
-      if (openError === null)
-        fs.fsync(descriptor, (error) => fs.close(descriptor, () => done(named(error))))
-      else done(named(openError))
+    // Only the sync waits for the device. Passing the other calls to a thread costs more than making them.
+    let descriptor: number
+    try {
+      descriptor = fs.openSync(folder, 'r')
+    } catch (error) {
+      setImmediate(done, named(error as Error))
+      return
+    }
+    fs.fsync(descriptor, (error) => {
+      try {
+        fs.closeSync(descriptor)
+      } catch {
+        // The descriptor is released in any case.
+      }
+      done(named(error))
     })
   }
 

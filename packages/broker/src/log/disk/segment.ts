@@ -192,6 +192,19 @@ export class Segment {
   }
 
   writeIndex(files: LogFiles, sync: boolean): void {
+    files.replace(this.indexFile, this.#encodeIndex(), sync)
+  }
+
+  /** Whether {@link writeIndex} is known to change nothing. */
+  hasCurrentIndex(files: LogFiles): boolean {
+    try {
+      return files.readWhole(this.indexFile)?.equals(this.#encodeIndex()) === true
+    } catch {
+      return false
+    }
+  }
+
+  #encodeIndex(): Buffer {
     const entries = this.#sequences.length
     const pairs = entries + this.gaps.length
     const content = Buffer.alloc(INDEX_HEADER_BYTES + pairs * INDEX_PAIR_BYTES)
@@ -208,7 +221,7 @@ export class Segment {
       writeUint64(content, at + 8, second)
     }
     content.writeUInt32BE(crc32c(content.subarray(INDEX_CHECKED_OFFSET)), INDEX_MAGIC.length)
-    files.replace(this.indexFile, content, sync)
+    return content
   }
 
   /** Moves the files, which must be closed, into another folder on the same file system. Replaces what is there. */

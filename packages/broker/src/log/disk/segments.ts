@@ -248,11 +248,14 @@ export class Segments {
   seal(): void {
     const segment = this.#active
     if (segment === undefined) return
+    const isIdle = this.#activeFile === undefined
     this.#active = undefined
     this.#activeFile = undefined
     if (segment.bytes === 0) return
     this.#trim(segment)
     try {
+      // A shutdown may seal thousands of segments that have not changed since the last one.
+      if (isIdle && segment.hasCurrentIndex(this.#open.files)) return
       segment.writeIndex(this.#open.files, false)
     } catch {
       // A missing index is rebuilt on demand. If the disk is full, the next write reports it.
