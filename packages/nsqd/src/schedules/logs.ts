@@ -77,6 +77,20 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
     return partitions[Math.max(partition, 0)]!.shard
   }
 
+  /**
+   * A run must not create a deleted partitioned topic again. Its message would stay outside the
+   * partitions that the topic gets later, where newer messages of its key could overtake it.
+   */
+  function checkNotDeleted(name: TopicName): void {
+    const entry = catalog.get(name)
+    if (entry === undefined || entry.partitionCount === 0) return
+    if (entry.created !== undefined || broker.find(name) !== undefined) return
+    throw new PublishFailure(
+      'no_topic',
+      `topic ${name} has had partitions and was deleted: create it again, or delete the schedule`,
+    )
+  }
+
   function access(shard: number): LogAccess | undefined {
     const leader = shards.led.get(shard)
     if (leader?.isServing !== true) return undefined
@@ -87,6 +101,7 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
     }
     async function open(name: TopicName, message: ScheduledMessage): Promise<TopicPart> {
       broker.checkExists(name)
+      checkNotDeleted(name)
       if (find(name) === undefined && catalog.get(name)?.layout === undefined) {
         const share = broker.random()
         leader!.addLog(name, scheduleIdPrefix(await coordinator.operations.spareNodeId(), share))

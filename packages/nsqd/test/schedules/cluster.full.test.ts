@@ -111,6 +111,27 @@ test('deleting the topic deletes its scheduled messages', async () => {
   assert.equal(leaderOf(cluster)!.broker.find('ticks'), undefined)
 })
 
+test('a schedule waits for a deleted partitioned topic, but creates any other again', async () => {
+  const cluster = await startWithSchedules(SEED)
+  const { timeline, nodes } = cluster
+  const values = { partitions: 3, order_by: 'json:/key' }
+  const exists = (): boolean => nodes.some(({ broker }) => broker.find('ticks') !== undefined)
+  await timeline.wait(schedulesOf(nodes[0]!).set(JOB, GIVEN))
+  await cluster.change({ kind: 'create' }, 'ticks')
+  await cluster.change({ kind: 'delete' }, 'ticks')
+  await timeline.pass(10_000)
+  assert.ok(exists())
+  await cluster.change({ kind: 'set', values }, 'ticks')
+  await timeline.pass(5_000)
+  await cluster.change({ kind: 'delete' }, 'ticks')
+  await timeline.pass(10_000)
+  assert.ok(!exists())
+  await cluster.change({ kind: 'set', values }, 'ticks')
+  const ids = collect(cluster, 'ticks')
+  await timeline.pass(15_000)
+  assertEachOnce(ids, 23)
+})
+
 test('the messages of a deleted schedule are delivered after a restart of every node', async () => {
   const cluster = await startWithSchedules(SEED)
   const { timeline } = cluster
