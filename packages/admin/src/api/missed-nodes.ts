@@ -1,6 +1,8 @@
 import type { ReplicationSnapshot } from '../responses/stats/index.ts'
 import type { NodeFailure } from './types.ts'
 
+const UNLISTED = 'it is stopped, or not among the listed nodes'
+
 /**
  * The nodes of a replicated cluster whose messages none of the responding nodes serves. nsqlookupd forgets a node as soon as it
  * stops, so only the other nodes know of them. They are told apart by their replica streams, since addresses may change.
@@ -13,7 +15,7 @@ export function missedNodes(reports: readonly (ReplicationSnapshot | undefined)[
   const known = new Set([...all, ...adopted].map(({ home }) => home))
   const missed = new Map<string, string>()
   for (const { address, home } of all.flatMap(({ peers = [] }) => peers)) {
-    if (!known.has(home)) missed.set(address, 'it is stopped, or not among the listed nodes')
+    if (!known.has(home)) missed.set(address, UNLISTED)
   }
   for (const { home, from, why } of all.flatMap(({ silent }) => silent)) {
     if (known.has(home) || why === 'damaged') continue
@@ -28,4 +30,9 @@ export function missedNodes(reports: readonly (ReplicationSnapshot | undefined)[
     code: 'UNREACHABLE',
     message: `${reason}, so its messages were not reached`,
   }))
+}
+
+/** Gives the known reason why a node was not asked, unless the other nodes report it as stopped or down. */
+export function withReason(missed: NodeFailure, reason: string): NodeFailure {
+  return { ...missed, message: missed.message.replace(UNLISTED, () => reason) }
 }

@@ -172,7 +172,7 @@ export class Operation {
     for (const one of this.#missed) {
       this.failed.push({
         ...one,
-        message: `${one.message}; repeat the command when they are served again`,
+        message: `${one.message}; repeat the command when they can be reached`,
       })
     }
     this.#missed = []

@@ -10,6 +10,7 @@ import { statsIn } from '../../responses/stats/index.ts'
 import type { Getter } from '../../survey.ts'
 import type { Servers } from '../arguments.ts'
 import { discover } from '../discover.ts'
+import { withReason } from '../missed-nodes.ts'
 import { type Discovered, type Reach, statsParams, type Transport } from '../transport.ts'
 import { ClusterTransport, Declined } from './cluster-transport.ts'
 
@@ -116,7 +117,8 @@ export class ClusterAccess {
 
   /**
    * Asking node by node needs an address for each, and a load balancer's is that of none. Undefined
-   * if the node is alone, or cannot be reached at the address that it advertises.
+   * if the node is alone. If it cannot be reached at the address that it advertises, only the given
+   * address is asked.
    */
   async #toAdvertised(given: string, topic: string | undefined): Promise<Transport | undefined> {
     const info = await this.#infoOf(given)
@@ -130,7 +132,19 @@ export class ClusterAccess {
     const discovered = await direct.discover(topic)
     return discovered.fleet?.replicated.includes(own)
       ? beginningWith(direct, topic, discovered)
-      : undefined
+      : withoutOwnAddresses(this.#transport, own)
+  }
+}
+
+/** Reports the nodes that the given address does not reach as not asked, since they may well be running. */
+function withoutOwnAddresses(transport: Transport, unreachable: string): Transport {
+  const reason = `it was not asked (this operation needs each node's own address, and ${unreachable} cannot be reached from here)`
+  return {
+    ...transport,
+    discover: async (topic) => {
+      const { missed = [], ...discovered } = await transport.discover(topic)
+      return { ...discovered, missed: missed.map((one) => withReason(one, reason)) }
+    },
   }
 }
 
