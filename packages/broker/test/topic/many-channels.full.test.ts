@@ -10,7 +10,7 @@ import { DELETED_CHANNELS_FILE, MANY_CHANNELS } from '../../src/storage/deleted-
 import { decodeState } from '../../src/storage/stored-state.ts'
 import { readState, TopicFolder } from '../../src/storage/topic-folder.ts'
 import { canHave, FailingFiles, type Fault, type Recorded } from '../file-faults/failing-files.ts'
-import { discard, LEVELS } from '../file-faults/workload.ts'
+import { discard, type Level, LEVELS } from '../file-faults/workload.ts'
 import { DATA_PATH, ManualBroker, TOPIC, TOPIC_FOLDER } from '../support/manual-broker.ts'
 import { RecordingFiles } from '../support/recording-files.ts'
 
@@ -61,6 +61,44 @@ function afterCuts(files: RecordingFiles): RecordingFiles[] {
   )
 }
 
+/** Deletes two channels and rewrites the state. Returns the calls that this took, and the number of the first. */
+function deleteTwo(ackAfter: Level, fault?: Fault): { first: number; calls: Recorded[] } {
+  const files = original.afterKill()
+  const failing = new FailingFiles(files, fault)
+  const broker = new ManualBroker(failing.files, { ackAfter })
+  const first = failing.calls.length
+  const label = JSON.stringify(fault)
+  for (const name of ['c0', 'c1']) {
+    if (!remove(broker, name)) continue
+    const left =
+      ackAfter === 'fsync'
+        ? files.afterChosenCut(
+            () => 'lost',
+            () => false,
+          )
+        : files
+    assert.ok(deletedIn(left).includes(name), label)
+  }
+  broker.pass(200)
+  broker.topic(TOPIC).setPaused(true)
+  const calls = failing.calls.slice(first)
+  failing.repair()
+  broker.pass(10_000)
+  assert.deepEqual(
+    deletedIn(
+      files.afterChosenCut(
+        () => 'lost',
+        () => true,
+      ),
+    ),
+    ['c0', 'c1'],
+    label,
+  )
+  assert.equal(files.readWhole(DELETIONS), undefined, label)
+  discard(broker)
+  return { first, calls }
+}
+
 for (const ackAfter of LEVELS) {
   test(`with ${ackAfter}, a power cut at any point undoes no synced deletion and makes no other`, () => {
     const files = original.afterKill()
@@ -83,50 +121,15 @@ for (const ackAfter of LEVELS) {
     }
   })
 
-  test(`with ${ackAfter}, deletions survive the failure of any call`, () => {
-    function run(fault?: Fault): { first: number; calls: Recorded[] } {
-      const files = original.afterKill()
-      const failing = new FailingFiles(files, fault)
-      const broker = new ManualBroker(failing.files, { ackAfter })
-      const first = failing.calls.length
-      const label = JSON.stringify(fault)
-      for (const name of ['c0', 'c1']) {
-        if (!remove(broker, name)) continue
-        const left =
-          ackAfter === 'fsync'
-            ? files.afterChosenCut(
-                () => 'lost',
-                () => false,
-              )
-            : files
-        assert.ok(deletedIn(left).includes(name), label)
-      }
-      broker.pass(200)
-      broker.topic(TOPIC).setPaused(true)
-      const calls = failing.calls.slice(first)
-      failing.repair()
-      broker.pass(10_000)
-      assert.deepEqual(
-        deletedIn(
-          files.afterChosenCut(
-            () => 'lost',
-            () => true,
-          ),
-        ),
-        ['c0', 'c1'],
-        label,
-      )
-      assert.equal(files.readWhole(DELETIONS), undefined, label)
-      discard(broker)
-      return { first, calls }
-    }
-    const { first, calls } = run()
+  test(`with ${ackAfter}, deletions survive a failed call on the state's files`, () => {
+    const { first, calls } = deleteTwo(ackAfter)
     for (const [i, call] of calls.entries()) {
       if (call.file.includes('.channel')) continue
       for (const outcome of ['EIO', 'ENOENT', 'short write'] as const) {
         if (!canHave(call, outcome)) continue
-        if (outcome !== 'ENOENT') run({ call: first + i, outcome, extent: 'that call' })
-        run({ call: first + i, outcome, extent: 'all files' })
+        if (outcome !== 'ENOENT')
+          deleteTwo(ackAfter, { call: first + i, outcome, extent: 'that call' })
+        deleteTwo(ackAfter, { call: first + i, outcome, extent: 'all files' })
       }
     }
   })
