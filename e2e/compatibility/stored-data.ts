@@ -16,15 +16,20 @@ import { checkConfiguration } from './parts/configuration.ts'
 import { checkDeletedChannels } from './parts/deleted-channels.ts'
 import { checkDelivery } from './parts/delivery.ts'
 import { checkDiskFaults } from './parts/disk-faults.ts'
+import { checkFeedsIntents } from './parts/feeds-intents.ts'
 import { checkFeedsMigration } from './parts/feeds-migration.ts'
 import { checkFingerprints } from './parts/fingerprints.ts'
+import { checkFinished } from './parts/finished.ts'
 import { checkFreedIds } from './parts/freed-ids.ts'
 import { checkHttpRecordings } from './parts/http-recordings.ts'
+import { checkImported } from './parts/imported.ts'
+import { checkInterruptions } from './parts/interruptions.ts'
 import { checkJobOptions } from './parts/job-options.ts'
 import { checkJobs } from './parts/jobs.ts'
 import { checkLargeChannels } from './parts/large-channels.ts'
 import { checkLeases } from './parts/leases.ts'
 import { checkMachines } from './parts/machines.ts'
+import { checkNodeState } from './parts/node-state.ts'
 import { checkOutboxJobs } from './parts/outbox-jobs.ts'
 import { checkOutboxOptions } from './parts/outbox-options.ts'
 import { checkOutbox } from './parts/outbox.ts'
@@ -143,15 +148,20 @@ const CHECKS: Record<string, (folder: string, release: string) => Promise<void> 
   'deleted-channels': checkDeletedChannels,
   delivery: checkDelivery,
   'disk-faults': checkDiskFaults,
+  'feeds-intents': checkFeedsIntents,
   'feeds-migration': checkFeedsMigration,
   fingerprints: checkFingerprints,
+  finished: checkFinished,
   'freed-ids': checkFreedIds,
   'http-recordings': checkHttpRecordings,
+  imported: checkImported,
+  interruptions: checkInterruptions,
   'job-options': checkJobOptions,
   jobs: checkJobs,
   'large-channels': checkLargeChannels,
   leases: checkLeases,
   machines: checkMachines,
+  'node-state': checkNodeState,
   outbox: checkOutbox,
   'outbox-jobs': checkOutboxJobs,
   'outbox-options': checkOutboxOptions,

@@ -22,15 +22,20 @@ import { writeConfiguration } from './parts/configuration.ts'
 import { writeDeletedChannels } from './parts/deleted-channels.ts'
 import { writeDelivery } from './parts/delivery.ts'
 import { writeDiskFaults } from './parts/disk-faults.ts'
+import { writeFeedsIntents } from './parts/feeds-intents.ts'
 import { writeFeedsMigration } from './parts/feeds-migration.ts'
 import { writeFingerprints } from './parts/fingerprints.ts'
+import { writeFinished } from './parts/finished.ts'
 import { writeFreedIds } from './parts/freed-ids.ts'
 import { writeHttpRecordings } from './parts/http-recordings.ts'
+import { writeImported } from './parts/imported.ts'
+import { writeInterruptions } from './parts/interruptions.ts'
 import { writeJobOptions } from './parts/job-options.ts'
 import { writeJobs } from './parts/jobs.ts'
 import { writeLargeChannels } from './parts/large-channels.ts'
 import { writeLeases } from './parts/leases.ts'
 import { writeMachines } from './parts/machines.ts'
+import { writeNodeState } from './parts/node-state.ts'
 import { writeOutboxJobs } from './parts/outbox-jobs.ts'
 import { writeOutboxOptions } from './parts/outbox-options.ts'
 import { writeOutbox } from './parts/outbox.ts'
@@ -79,6 +84,8 @@ const hasClusterBackups =
   hasClusterPackage || existsSync(path.join(release, 'packages/nsqd/src/cluster-backup'))
 /** Whether it is later than 0.4.0. */
 const hasLeases = existsSync(path.join(release, 'packages/broker/src/channel/leases'))
+/** Whether it is later than 0.5.0. */
+const hasRecords = existsSync(path.join(release, 'packages/broker/src/finished'))
 
 function folder(part: string): string {
   mkdirSync(work.at(part), { recursive: true })
@@ -260,6 +267,11 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
     hasLeases,
     async (into) => writeReplicatedJobs(release, into, await natsProgram()),
   ],
+  'feeds-intents': [hasRecords, (into) => writeFeedsIntents(release, into)],
+  finished: [hasRecords, (into) => writeFinished(release, into)],
+  imported: [hasRecords, (into) => writeImported(release, into)],
+  interruptions: [hasRecords, (into) => writeInterruptions(release, into)],
+  'node-state': [hasRecords, (into) => writeNodeState(release, into)],
 }
 
 const possible = Object.keys(WRITERS).filter((part) => WRITERS[part]![0])

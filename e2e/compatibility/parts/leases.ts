@@ -37,13 +37,17 @@ export function loadTokens(folder: string): Tokens {
 
 /** Subscribes as the same holder each time, and sends the command. */
 function connectWorker(nsqd: DaemonProcess, connection: number, command: string): Socket {
-  const identity = JSON.stringify({
-    feature_negotiation: true,
+  const holder = {
     lease_holder: '9f86d081884c7d65',
     lease_connection: connection,
     lease_grace: 600_000,
-    msg_timeout: 600_000,
-  })
+  }
+  return connectHolder(nsqd, holder, `SUB reclaimed billing\n${command}`)
+}
+
+/** @param holder the fields of IDENTIFY that ask for leases. */
+export function connectHolder(nsqd: DaemonProcess, holder: object, commands: string): Socket {
+  const identity = JSON.stringify({ feature_negotiation: true, msg_timeout: 600_000, ...holder })
   const size = Buffer.alloc(4)
   size.writeUInt32BE(identity.length)
   const socket = connect(nsqd.tcpPort, '127.0.0.1').resume()
@@ -51,7 +55,7 @@ function connectWorker(nsqd: DaemonProcess, connection: number, command: string)
   socket.on('error', () => undefined)
   socket.write('  V2IDENTIFY\n')
   socket.write(size)
-  socket.write(`${identity}SUB reclaimed billing\n${command}`)
+  socket.write(identity + commands)
   return socket
 }
 

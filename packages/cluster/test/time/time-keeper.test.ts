@@ -186,3 +186,11 @@ test('a node that starts after a step learns its margin, which ends after one li
   await timeline.pass(60_000)
   assert.equal(marginHours(late!, 60_000), 0)
 })
+
+test('the time that 0.6.0 has saved is read', () => {
+  const files = emptyDisk()
+  files.makeFolder('/data')
+  files.replace('/data/.tsq-clock', Buffer.from('{"cluster_ms":2000.5,"system_ms":1000}'), false)
+  const { atStart } = new SavedTime(files, '/data', silentLogger())
+  assert.deepEqual(atStart, { clusterMs: 2_000.5, systemMs: 1_000 })
+})
