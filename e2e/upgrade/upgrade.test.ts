@@ -4,6 +4,7 @@ import { test } from 'node:test'
 
 import { TempFolder } from '@tsq/testing'
 
+import { goBack } from './going-back.ts'
 import { rollBackLeases } from './leases.ts'
 import { rollBackRecords } from './records.ts'
 import { upgradeAndBack } from './upgrade.ts'
@@ -27,3 +28,5 @@ void test('finished records go from one nsqd to the next', async () => {
   using folder = new TempFolder('records')
   await rollBackRecords(older, folder.path)
 })
+
+void test("the commands of the guide's way back work", () => goBack(older, '0.4.0'))
