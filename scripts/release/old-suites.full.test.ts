@@ -8,12 +8,13 @@ import { TempFolder } from '@tsq/testing'
 
 const ROOT = realpathSync(path.resolve(import.meta.dirname, '../../..'))
 /** Stands in for a release's test runner: reports what a test would get, and fails. */
-const RUNNER = `const { realpathSync } = require('node:fs')
+const RUNNER = `const { existsSync, realpathSync } = require('node:fs')
 console.log(JSON.stringify({
   folder: process.cwd(),
   args: process.argv.slice(2),
   nsqd: realpathSync('packages/tsq/bin/nsqd.js'),
   client: realpathSync('node_modules/@tsq/client/package.json'),
+  hasPackage: existsSync('dist/tsq/bin/tsq.js'),
 }))
 process.exitCode = 3`
 
@@ -22,6 +23,7 @@ interface Report {
   args: string[]
   nsqd: string
   client: string
+  hasPackage: boolean
 }
 
 function oldSuites(...args: string[]) {
@@ -33,6 +35,7 @@ function fakeRelease() {
   const release = new TempFolder('old-suites')
   for (const [file, text] of Object.entries({
     'scripts/dist/test.js': RUNNER,
+    'scripts/package.json': '{}',
     'scripts/test-runner/suites.ts': '',
     'packages/tsq/bin/nsqd.js': 'old',
     'node_modules/@tsq/client/package.json': '{}',
@@ -56,10 +59,11 @@ test("a copy of the release runs its suites with this checkout's commands, and i
   assert.ok(existsSync(nsqd))
 })
 
-test('--libraries replaces the client too, and test paths reach the runner', () => {
+test('--libraries replaces the client and the package too, and test paths reach the runner', () => {
   using release = fakeRelease()
   const { stdout } = oldSuites('--libraries', '--jobs=1', release.path, 'e2e/client')
-  const { args, client } = JSON.parse(stdout) as Report
+  const { args, client, hasPackage } = JSON.parse(stdout) as Report
+  assert.ok(hasPackage)
   assert.deepEqual(args, ['--jobs=1', 'e2e/client'])
   assert.equal(client, path.join(ROOT, 'packages/client/package.json'))
 })

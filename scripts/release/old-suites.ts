@@ -18,7 +18,8 @@ cloned and built in a temporary folder; a built checkout is copied there, and st
 Test paths are those of the release, and default to "e2e interop", and its release suite if it
 has one.
 
-  --libraries  also give the tests this checkout's tsq, @tsq/client and @tsq/memberlist
+  --libraries  also give the tests this checkout's tsq, @tsq/client and @tsq/memberlist,
+               and its package to those that install one
   --jobs=<n>   number of CPU-bound files to run at once
   --keep       keep the temporary folder, and print its path
 `
@@ -32,6 +33,8 @@ const LIBRARIES = {
   'node_modules/@tsq/client': 'packages/client',
   'node_modules/@tsq/memberlist': 'packages/memberlist',
 }
+/** What `npm pack` takes. It follows no links, so these are copied. */
+const PACKAGE = ['package.json', 'dist']
 
 class UsageError extends Error {}
 
@@ -95,6 +98,10 @@ function main(): number {
     const links = { [COMMANDS]: COMMANDS, ...(values.libraries ? LIBRARIES : {}) }
     for (const [file, target] of Object.entries(links)) {
       replaceWithLink(path.join(copy, file), path.join(ROOT, target))
+    }
+    for (const file of values.libraries ? PACKAGE : []) {
+      rmSync(path.join(copy, file), { recursive: true, force: true })
+      runStep(ROOT, 'cp', '-a', file, copy)
     }
     // The container tests read every file that git lists, which a link to a folder is not.
     appendFileSync(path.join(copy, '.gitignore'), `\n/${COMMANDS}\n`)
