@@ -99,6 +99,10 @@ export async function goBack(older: string, target: string): Promise<void> {
   assert.deepEqual(await drain(nsqd, 'interrupted', 'billing'), ['suspect'])
   assert.equal(await rateOf(nsqd, 'orders'), target === '0.4.0' ? 2 : '10/5s')
   if (target !== '0.4.0' || older === THIS_CHECKOUT) return
+  const probes = ['delivering', 'live'].map(
+    async (probe) => (await fetch(`http://${nsqd.httpAddress}/${probe}`)).status,
+  )
+  assert.deepEqual(await Promise.all(probes), [404, 200])
   // Without the steps, neither the rate nor the hold applies.
   assert.equal(await rateOf(nsqd, 'unprepared'), 0)
   assert.deepEqual(await drain(nsqd, 'unprepared', 'billing'), ['finished', 'waiting'])
@@ -169,7 +173,8 @@ export function regenerateCluster(older: string, target: string): void {
     read('machines/192.0.2.1/nsqd.cfg').includes('http_auth_tombstones'),
     target !== '0.4.0',
   )
-  assert.doesNotMatch(read('haproxy.cfg'), /bind :4[12]52/)
+  // 0.4.0 does not write this file.
+  if (target !== '0.4.0') assert.doesNotMatch(read('haproxy.cfg'), /bind :4[12]52/)
 }
 
 /** The store and the queued work of feeds need no step. */
