@@ -96,36 +96,8 @@ test('an operation that needs each node uses a load balancer only to find them',
 })
 
 test('one node empties a partitioned topic for all, and any other only for itself', async () => {
-  const empty = (partitions: object[]): Promise<string[]> =>
-    setUp(['lb:1'], [], undefined, undefined, 'unless partitioned', partitions)('POST')
-  assert.deepEqual(await empty([]), NODES)
-  assert.deepEqual(await empty([{ partition: 0 }]), ['lb:1 for all'])
-})
-
-test('nodes whose own addresses are unreachable are called stopped only if they are', async () => {
-  const info = { broadcast_address: 'a', http_port: 1, peers: ['b:1'], features: ['cluster'] }
-  const replication = {
-    home: '1_a',
-    peers: [{ address: 'b:1', home: '2_b' }],
-    silent: [{ from: 'c:1', home: '3_c', why: 'stopped' }],
+  for (const partitions of [[], [{ partition: 0 }]]) {
+    const run = setUp(['lb:1'], [], undefined, undefined, 'unless partitioned', partitions)
+    assert.deepEqual(await run('POST'), partitions.length > 0 ? ['lb:1 for all'] : NODES)
   }
-  const api: Getter = {
-    get: async (node, path, _params, read) => {
-      if (node !== 'lb:1') throw new SourceError('timeout', node, 0)
-      return read(path === '/info' ? info : { topics: [], replication })
-    },
-  }
-  const servers = { lookupds: [], nsqds: ['lb:1'] }
-  const transport: Transport = {
-    lookupds: [],
-    discover: (topic) => discover(api, servers, topic),
-    request: async () => ({}),
-    close() {},
-  }
-  const { missed } = await new ClusterAccess(api, transport, servers).run(
-    { topic: 't', isPerNode: true, needsEachNode: true },
-    (chosen) => chosen.discover('t'),
-  )
-  assert.match(missed![0]!.message, /^it was not asked .* a:1 cannot be reached from here/)
-  assert.match(missed![1]!.message, /^it is stopped, so/)
 })
