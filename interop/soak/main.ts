@@ -8,12 +8,12 @@ import { parseArgs } from 'node:util'
 import { longRunSeed, parseNumber } from '@tsq/testing'
 import { postgresMissing } from '@tsq/testing/postgres'
 
+import { balancerMissing } from '../balancers/balancer.ts'
 import { buildDriver } from '../libraries/driver.ts'
 import { preparePrograms } from '../partitions/clients/programs.ts'
 import { assertSandboxWorks, playIn } from '../partitions/limping/sandbox.ts'
-import { PORTS } from '../partitions/limping/site/site.ts'
-import { FAULTS } from './faults.ts'
-import { OPERATIONS } from './operations.ts'
+import { FAULTS } from './steps/draw.ts'
+import { OPERATIONS } from './steps/operations.ts'
 import type { Plan } from './play.ts'
 
 const STEPS = [...Object.keys(FAULTS), ...Object.keys(OPERATIONS)]
@@ -21,13 +21,14 @@ const USAGE = `Usage: node interop/dist/soak/main.js [option]... <older-checkout
 
 The older checkout must be built. Needs root. TSQ_SEED sets the seed.
 
-  --minutes=30  for how long steps are drawn after the upgrade
+  --minutes=30  for how long steps are drawn after the upgrade, though at least
+                until every kind of fault has come
   --steps=A,B   play these steps instead
   --keep-logs   also if it passes
 
 ${STEPS.join('\n')}`
-/** For the setup, the upgrade, the last step and the drain. */
-const SPARE_MINUTES = 20
+/** For the setup, the upgrade, one fault of each kind and the drain. */
+const SPARE_MINUTES = 45
 const STEP_MINUTES = 5
 
 function fail(text: string): never {
@@ -51,19 +52,17 @@ const older = resolve(positionals[0]!)
 if (!existsSync(join(older, 'packages/tsq/dist'))) fail(`${older} is not a built checkout`)
 for (const step of steps ?? [])
   if (!STEPS.includes(step)) fail(`unknown step "${step}"; see --help`)
-const missing = postgresMissing()
+const missing = postgresMissing() || balancerMissing('haproxy')
 if (missing !== false) fail(missing)
 assertSandboxWorks()
 
-const mail = {
-  urls: [`http://127.0.0.1:${PORTS.http}`],
-  topic: 'mail',
-  concurrency: 1,
-  leaseMs: 10_000,
+const drivers = {
+  python: await buildDriver('python'),
+  asyncio: await buildDriver('asyncio'),
+  go: await buildDriver('go'),
 }
-const httpWorker = [...(await buildDriver('go')), JSON.stringify(mail)]
 const seed = longRunSeed()
-const plan: Plan = { seed, minutes, steps, older, programs: await preparePrograms(), httpWorker }
+const plan: Plan = { seed, minutes, steps, older, programs: await preparePrograms(), drivers }
 const folder = mkdtempSync(join(tmpdir(), 'tsq-soak-'))
 const cwd = join(folder, String(seed))
 const timeline = join(cwd, 'timeline.log')

@@ -18,7 +18,6 @@ import { run } from '../partitions/limping/site/run.ts'
 import {
   configure,
   type Machine,
-  PORTS,
   Site,
   type SiteOptions,
   writeClusterFolder,
@@ -26,10 +25,13 @@ import {
 import { seconds } from '../partitions/limping/verdict/judge.ts'
 import { longest } from '../partitions/limping/verdict/pauses.ts'
 import { CHANNELS, Workload } from '../partitions/limping/workload.ts'
-import { Application, WORKERS } from './application.ts'
-import { asFault, FAULTS } from './faults.ts'
-import { deployWorker, OPERATIONS, restart, returnDeadLetters } from './operations.ts'
-import { FLOW_MS, log, RECOVERY, Stage } from './stage.ts'
+import { Application, CALLERS, type Drivers, WORKERS } from './application/application.ts'
+import { log } from './log.ts'
+import { FLOW_MS, RECOVERY, Stage } from './stage.ts'
+import { installClock } from './steps/clocks.ts'
+import { drawSteps, FAULTS } from './steps/draw.ts'
+import { deployWorker, OPERATIONS, restart, returnDeadLetters } from './steps/operations.ts'
+import { missingAnswers } from './verdict/answers.ts'
 import type { Violation } from './verdict/record.ts'
 
 export interface Plan {
@@ -40,7 +42,7 @@ export interface Plan {
   /** The built checkout of the previous release. */
   readonly older: string
   readonly programs: Programs
-  readonly httpWorker: readonly string[]
+  readonly drivers: Drivers
 }
 
 /** Low, so that several runs fit on two cores. Every key also gets a message when a fault begins. */
@@ -66,13 +68,13 @@ function randomFor(purpose: string): Random {
   return new Random(crc32(`${plan.seed} ${purpose}`))
 }
 
-/** Starts the previous release. Its load balancer probes `/live`, which every release has. */
-async function setUp(): Promise<[Stage, Balancer]> {
+/** Starts the previous release. */
+async function setUp(): Promise<Stage> {
   await writeClusterFolder(siteOptions.clusterFolder, true, join(older, 'packages/tsq/bin/tsq.js'))
   const site = await Site.create(siteOptions)
   for (const { nats, nsqd } of site.machines) for (const service of [nats, nsqd]) service.start()
   const producers = new Balancer(site, '/ready', log)
-  const consumers = new Balancer(site, '/live', log)
+  const consumers = new Balancer(site, '/delivering', log)
   await until('every probe passes', () => producers.allPass && consumers.allPass, RECOVERY)
   for (const { nsqd } of site.machines) nsqd.exits = 0
   await createTopic(site, CHANNELS)
@@ -90,53 +92,41 @@ async function setUp(): Promise<[Stage, Balancer]> {
     producers,
     consumers,
   })
-  const application = await Application.start(url, older, randomFor('jobs'))
-  return [new Stage({ site, producers, consumers, workload, application }), consumers]
+  const application = await Application.start(url, older, randomFor)
+  return new Stage({ site, producers, consumers, workload, application })
 }
 
-/** Follows docs/upgrading.md. A release without leases runs the jobs of a node that stops again. */
-async function upgrade(stage: Stage, consumers: Balancer): Promise<void> {
-  await asFault(stage, { workers: WORKERS }, async () => {
-    await writeClusterFolder(siteOptions.clusterFolder, true)
-    const options = { ...siteOptions, nsqd: scriptOf('nsqd') }
-    for (const machine of stage.site.machines) {
-      const { text } = await stage.site.request(machine, 'GET', '/info')
-      const hasLeases = (JSON.parse(text) as { features: string[] }).features.includes('leases')
-      await restart(stage, machine, () => {
-        if (!hasLeases) stage.leasesFromMs = performance.now()
-        return configure(machine, options)
-      })
-      // Otherwise a client could wait through the shutdown grace of two nodes in one pause.
-      await stage.untilRecovered()
-    }
-    consumers.route = '/delivering'
-    await deployWorker(stage, WORKERS[0])
-  })
-  await consumers.httpEntrance('127.0.0.1', PORTS.http)
-  stage.application.startHttpWorker(plan.httpWorker)
-}
-
-/** Alternates faults and operations. Each comes once before any comes again. */
-function* drawSteps(): Generator<string> {
-  const random = randomFor('steps')
-  const endMs = performance.now() + plan.minutes * 60_000
-  const decks = [FAULTS, OPERATIONS].map((all) => ({ all: Object.keys(all), left: [] as string[] }))
-  for (let turn = 0; performance.now() < endMs; turn++) {
-    const { all, left } = decks[turn % decks.length]!
-    if (left.length === 0) left.push(...all)
-    yield left.splice(random.below(left.length), 1)[0]!
+/** Follows docs/upgrading.md, and then turns on what needs this release. It must repeat nothing. */
+async function upgrade(stage: Stage): Promise<void> {
+  await writeClusterFolder(siteOptions.clusterFolder, true)
+  for (const machine of stage.site.machines) {
+    await restart(stage, machine, () => {
+      configure(machine, { ...siteOptions, nsqd: scriptOf('nsqd') })
+      installClock(machine)
+    })
+    await stage.untilOkToStop()
+    // Otherwise a client could wait through the shutdown grace of two nodes in one pause.
+    await stage.untilRecovered()
   }
+  await deployWorker(stage, WORKERS[0])
+  for (const queue of ['jobs', 'mail'])
+    await stage.tsq('channel', 'set', queue, 'workers', 'keep_finished=7d')
+  stage.recordsFromMs = performance.now()
+  stage.application.startMail(plan.drivers, join(siteOptions.clusterFolder, 'haproxy.cfg'))
+  await stage.untilRecovered()
 }
 
 async function drain(stage: Stage): Promise<void> {
   const { application, workload } = stage
-  application.stopAdding()
+  application.stopCalling()
   await sleep(QUIET_MS)
   await returnDeadLetters(stage)
   await workload.drain(FLOW_MS)
   // What is not done by then is reported as lost.
   const endMs = performance.now() + FLOW_MS
   while (application.pending.length > 0 && performance.now() < endMs) await sleep(1_000)
+  log('finding every job')
+  for (const job of application.known) await application.calls.ask(application.node, 'find', job)
 }
 
 /** @throws if the cluster does not recover. */
@@ -193,6 +183,7 @@ const write = (file: string, all: readonly object[]): void =>
 
 function writeRecords({ workload, application }: Stage): void {
   write('jobs.jsonl', application.jobs)
+  write('answers.jsonl', application.calls.answers)
   write(
     'messages.jsonl',
     workload.history.map(({ timeMs, ...event }) => ({
@@ -203,13 +194,15 @@ function writeRecords({ workload, application }: Stage): void {
 }
 
 async function play(): Promise<string[]> {
-  const [stage, consumers] = await setUp()
+  const stage = await setUp()
   process.once('exit', () => writeRecords(stage))
   try {
     await sleep(WARM_UP_MS)
     await stage.untilRecovered()
-    await playStep(stage, 'upgrade', () => upgrade(stage, consumers))
-    for (const name of plan.steps ?? drawSteps()) {
+    await playStep(stage, 'upgrade', () => upgrade(stage))
+    const endMs = performance.now() + plan.minutes * 60_000
+    const hasTime = (): boolean => performance.now() < endMs
+    for (const name of plan.steps ?? drawSteps(randomFor('steps'), hasTime)) {
       const random = randomFor(`step ${played.length}`)
       await playStep(stage, name, async () => {
         if (name in FAULTS) return FAULTS[name]!(stage, random)
@@ -227,11 +220,14 @@ async function play(): Promise<string[]> {
     // Without a drain, what is still waiting is not known to be lost.
     return describe(stage.violations().filter(({ kind }) => kind !== 'loss'))
   }
-  const { jobs } = stage.application
+  const { jobs, calls, node } = stage.application
+  if (plan.steps === undefined)
+    for (const answer of missingAnswers(calls.answers, [node.name, ...CALLERS]))
+      stage.note('answer', `the run has never had "${answer}"`)
   const runs = jobs.reduce((sum, job) => sum + job.runs.length, 0)
   const messages = stage.workload.keys.reduce((sum, key) => sum + key.messages.length, 0)
   log(
-    `${jobs.length} jobs in ${runs} runs, and ${messages} messages on ${CHANNELS.length} channels`,
+    `${jobs.length} jobs in ${runs} runs, ${calls.answers.length} answers, and ${messages} messages on ${CHANNELS.length} channels`,
   )
   return describe(stage.violations())
 }

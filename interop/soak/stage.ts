@@ -10,12 +10,14 @@ import { run } from '../partitions/limping/site/run.ts'
 import type { Machine, Site } from '../partitions/limping/site/site.ts'
 import { findingsIn } from '../partitions/limping/verdict/advice.ts'
 import { LIMIT_MS } from '../partitions/limping/verdict/judge.ts'
-import { flowPauses, type Pause } from '../partitions/limping/verdict/pauses.ts'
+import { flowPauses, type Interval, type Pause } from '../partitions/limping/verdict/pauses.ts'
 import { CHANNELS, type Workload } from '../partitions/limping/workload.ts'
-import { type Application, logTo } from './application.ts'
-import { jobPauses, judgeJobs, lostJobs, stalls } from './verdict/jobs.ts'
+import type { Application } from './application/application.ts'
+import { log, logTo } from './log.ts'
+import { judgeAnswers } from './verdict/answers.ts'
+import { apartFrom, jobPauses, judgeJobs, lostJobs, stalls } from './verdict/jobs.ts'
 import { judgeMessages } from './verdict/messages.ts'
-import type { Fault, JobRecord, Violation } from './verdict/record.ts'
+import type { AnswerRecord, Fault, JobRecord, Violation } from './verdict/record.ts'
 import {
   alarmsIn,
   missedPauses,
@@ -33,10 +35,6 @@ const STATUS_INTERVAL_MS = 10_000
 
 const isMail = ({ subject }: Pause): boolean => subject.includes('@mail')
 
-export function log(text: string): void {
-  logTo('timeline', text)
-}
-
 export interface StageParts {
   readonly site: Site
   readonly producers: Balancer
@@ -50,8 +48,10 @@ export class Stage {
   readonly workload: Workload
   readonly application: Application
   readonly faults: Fault[] = []
-  /** When the last node of a release without leases stopped. */
-  leasesFromMs = 0
+  /** From each stop of all machines until those that return are ready. */
+  readonly outages: Interval[] = []
+  /** From when the queues have had `keep_finished`. */
+  recordsFromMs = Infinity
   readonly #balancers: readonly Balancer[]
   /** Those that the records cannot show. */
   readonly #noted: Violation[] = []
@@ -95,6 +95,19 @@ export class Stage {
     return until(`${machine.nsqd.name} is ready`, isReady, RECOVERY)
   }
 
+  /** One command may take only a minute here, and a machine that keeps failing needs longer. */
+  untilOkToStop(): Promise<void> {
+    const isOk = (): Promise<boolean> =>
+      this.tsq('ok-to-stop', '--wait=40s').then(
+        () => true,
+        ({ stdout }: { stdout: string }) => {
+          logTo('commands', stdout)
+          return false
+        },
+      )
+    return until('a machine may be stopped', isOk, RECOVERY)
+  }
+
   untilNatsIsHealthy(machine: Machine): Promise<void> {
     const isHealthy = async (): Promise<boolean> =>
       (await this.site.monitor(machine, '/healthz')) !== undefined
@@ -134,13 +147,14 @@ export class Stage {
   pauses(): [name: string, pauses: Pause[], limitMs: number][] {
     const nowMs = performance.now()
     const { keys, consumers } = this.workload
-    const jobs = jobPauses(this.#record, nowMs)
+    const counted = (pause: Pause): Pause => apartFrom(this.outages, pause)
+    const jobs = jobPauses(this.#record, nowMs).map(counted)
     return [
       ['jobs', jobs.filter((pause) => !isMail(pause)), LIMIT_MS],
       ['mail', jobs.filter(isMail), LIMIT_MS],
       ...consumers.map((one): [string, Pause[], number] => [
         one.name,
-        keys.flatMap((key) => flowPauses(key, one, nowMs)),
+        keys.flatMap((key) => flowPauses(key, one, nowMs)).map(counted),
         // The absences of a consumer that uses discovery are unknown, and so part of its pauses.
         LIMIT_MS + (one.absences === undefined ? one.reconnectMs : 0),
       ]),
@@ -159,17 +173,19 @@ export class Stage {
       ...this.#noted,
       ...lostJobs(this.#record),
       ...judgeJobs(this.#record),
+      ...judgeAnswers(this.#record),
       ...judgeMessages(history, CHANNELS, faults),
       ...missedRefusals(this.#statuses, history),
       ...this.pauses().flatMap(([, pauses, limitMs]) => [
-        ...stalls(pauses, limitMs, this.leasesFromMs),
+        ...stalls(pauses, limitMs),
         ...missedPauses(this.#statuses, pauses, limitMs),
       ]),
     ].toSorted((a, b) => a.atMs - b.atMs)
   }
 
-  get #record(): JobRecord {
-    const { jobs, returnsMs } = this.application
-    return { jobs, returnsMs, faults: this.faults }
+  get #record(): JobRecord & AnswerRecord {
+    const { jobs, returnsMs, calls } = this.application
+    const { faults, recordsFromMs } = this
+    return { jobs, returnsMs, answers: calls.answers, faults, recordsFromMs }
   }
 }

@@ -1,7 +1,7 @@
 // Judges the jobs by docs/guarantees.md. It uses no code of tsq.
 
 import { LIMIT_MS, seconds } from '../../partitions/limping/verdict/judge.ts'
-import type { Pause } from '../../partitions/limping/verdict/pauses.ts'
+import type { Interval, Pause } from '../../partitions/limping/verdict/pauses.ts'
 import {
   ATTEMPTS,
   type Fault,
@@ -9,6 +9,7 @@ import {
   isOwed,
   type Job,
   type JobRecord,
+  overlaps,
   RETRY_MS,
   type Run,
   type Violation,
@@ -18,8 +19,6 @@ import {
 const CHECKPOINT_MS = 5_000
 /** Due times pass through the clocks of PostgreSQL, the relay and nsqd. */
 const CLOCK_SLACK_MS = 100
-/** A node without leases holds a shard's deliveries back for this long, to move it after a running job. */
-const HANDOVER_WAIT_MS = 60_000
 
 /** Call it once everything has had time to run. */
 export function lostJobs({ jobs }: JobRecord): Violation[] {
@@ -64,15 +63,17 @@ export function jobPauses({ jobs, returnsMs }: JobRecord, nowMs: number): Pause[
   })
 }
 
-/** @param leasesFromMs when the last node of a release without leases stopped. */
-export function stalls(
-  pauses: readonly Pause[],
-  limitMs = LIMIT_MS,
-  leasesFromMs = 0,
-): Violation[] {
-  const heldMs = ({ startMs }: Pause): number => (startMs < leasesFromMs ? HANDOVER_WAIT_MS : 0)
+/** Nothing can flow while all machines are down, so the times before and after that count apart. */
+export function apartFrom(outages: readonly Interval[], pause: Pause): Pause {
+  const outage = outages.find((one) => overlaps(one, pause))
+  if (outage === undefined) return pause
+  const longerMs = Math.max(0, outage.startMs - pause.startMs, pause.endMs - outage.endMs)
+  return { ...pause, netMs: Math.min(pause.netMs, longerMs) }
+}
+
+export function stalls(pauses: readonly Pause[], limitMs = LIMIT_MS): Violation[] {
   return pauses
-    .filter((pause) => pause.netMs > limitMs + heldMs(pause))
+    .filter(({ netMs }) => netMs > limitMs)
     .map(({ subject, startMs, netMs }) => ({
       kind: 'progress',
       atMs: startMs,

@@ -27,7 +27,7 @@ export interface Job {
   readonly kind: Kind
   /** It must not start earlier. */
   readonly dueMs: number
-  /** Infinity if its transaction was rolled back. */
+  /** Infinity if its transaction was rolled back. Without one, the first attempt to add it. */
   committedMs: number
   isCancelled: boolean
   /** In the order of their starts. */
@@ -40,6 +40,8 @@ export interface Fault extends Interval {
   readonly workers?: readonly string[] | undefined
   /** Whether runs that had begun well before it must survive it. */
   readonly keepsLeases?: boolean | undefined
+  /** A full disk may cost the records of the jobs that have ended so far. */
+  readonly fillsDisk?: boolean | undefined
 }
 
 export interface JobRecord {
@@ -50,8 +52,38 @@ export interface JobRecord {
   readonly returnsMs: readonly number[]
 }
 
+/** One call of a library. A job is found or cancelled only once it is acknowledged or rolled back. */
+export interface Answer extends Interval {
+  readonly library: string
+  readonly call: 'add' | 'find' | 'cancel'
+  readonly id: string
+  /**
+   * A state or result of `Queue`, or one of these:
+   *
+   * - `completed`: finished, and known to have succeeded
+   * - `not_waiting`: `cancel` has returned false in Python or Go
+   * - `in_doubt`: `cancel` has said that it cannot tell its outcome
+   * - `error`: any other failure
+   */
+  readonly result: string
+}
+
+export interface AnswerRecord extends Pick<JobRecord, 'jobs' | 'faults'> {
+  readonly answers: readonly Answer[]
+  /** From when the queues have had `keep_finished`. */
+  readonly recordsFromMs: number
+}
+
 export interface Violation {
-  readonly kind: 'loss' | 'unwanted' | 'order' | 'repeat' | 'progress' | 'status' | 'operation'
+  readonly kind:
+    | 'loss'
+    | 'unwanted'
+    | 'order'
+    | 'repeat'
+    | 'progress'
+    | 'answer'
+    | 'status'
+    | 'operation'
   readonly atMs: number
   readonly text: string
 }
@@ -62,4 +94,8 @@ export function isOwed({ committedMs, isCancelled }: Job): boolean {
 
 export function isDone({ runs }: Job): boolean {
   return runs.some(({ outcome }) => outcome === 'done')
+}
+
+export function overlaps(a: Interval, b: Interval): boolean {
+  return a.startMs <= b.endMs && b.startMs <= a.endMs
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
-import { jobPauses, judgeJobs, lostJobs, stalls } from './jobs.ts'
+import { apartFrom, jobPauses, judgeJobs, lostJobs, stalls } from './jobs.ts'
 import { judgeMessages, type TimedEvent } from './messages.ts'
 import type { Fault, Job, Run } from './record.ts'
 import { alarmsIn, judgeDiagnosis, missedPauses, missedRefusals, statusRunOf } from './status.ts'
@@ -45,11 +45,17 @@ const failures = (count: number): Run[] =>
   Array.from({ length: count }, (_, i) => run(2 * i, 2 * i + 1, 'failed', i + 1))
 
 describe('the judge of jobs', () => {
-  it('allows for one handover that waits, and only while a node without leases runs', () => {
-    const pauses = [pause('held', 10, 61), pause('held-longer', 10, 91), pause('later', 100, 31)]
+  it('applies the limit before and after an outage of all machines', () => {
+    const pauses = [
+      pause('during', 99, 81),
+      pause('before', 69, 82),
+      pause('after', 110, 71),
+      pause('later', 200, 31),
+    ]
+    const counted = pauses.map((one) => apartFrom([fault(100, 150)], one))
     assert.deepEqual(
-      stalls(pauses, 30_000, 100_000).map(({ text }) => text.split(' ')[0]),
-      ['held-longer', 'later'],
+      stalls(counted).map(({ text }) => text.split(' ')[0]),
+      ['before', 'after', 'later'],
     )
   })
 

@@ -1,9 +1,5 @@
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
-import { createServer as createHttpServer } from 'node:http'
-import { request } from 'node:https'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { pipeline } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { Interval } from '../verdict/pauses.ts'
@@ -28,7 +24,7 @@ export interface Entrance {
  */
 export class Balancer {
   /** The probe. */
-  route: string
+  readonly route: string
   readonly #site: Site
   readonly #log: (text: string) => void
   readonly #passing = new Set<Machine>()
@@ -71,41 +67,6 @@ export class Balancer {
     })
     await once(server.listen(0, ROUTER), 'listening')
     return { address: `${ROUTER}:${(server.address() as AddressInfo).port}`, absences }
-  }
-
-  /**
-   * Opens a plain HTTP address that sends each request to the next node whose probe passes, with the
-   * login of applications.
-   */
-  async httpEntrance(host: string, port: number): Promise<void> {
-    const headers = { authorization: `Bearer ${readFileSync('app/secret', 'utf8')}` }
-    const tls = { ca: readFileSync('app/ca.pem'), servername: 'localhost' }
-    let turn = 0
-    const server = createHttpServer((near, response) => {
-      const { socket, method, url: path } = near
-      const machine = [...this.#passing][turn++ % this.#passing.size]
-      if (machine === undefined) {
-        response.writeHead(503).end()
-        return
-      }
-      this.#sessions.set(socket, machine)
-      const far = request({
-        host: machine.address,
-        port: PORTS.https,
-        method,
-        path,
-        headers,
-        ...tls,
-      })
-      far.on('error', () => socket.destroy())
-      far.on('response', (body) => pipeline(body, response.writeHead(body.statusCode!), () => {}))
-      response.on('close', () => {
-        this.#sessions.delete(socket)
-        if (!response.writableFinished) far.destroy()
-      })
-      near.pipe(far)
-    })
-    await once(server.listen(port, host), 'listening')
   }
 
   async #watch(machine: Machine): Promise<never> {

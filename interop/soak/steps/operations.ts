@@ -6,19 +6,20 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { until } from '@tsq/testing'
 
-import { type Machine, PORTS } from '../partitions/limping/site/site.ts'
-import { TOPIC } from '../partitions/topic.ts'
-import { WORKERS } from './application.ts'
-import type { Step } from './faults.ts'
-import { log, RECOVERY, type Stage } from './stage.ts'
+import { type Machine, PORTS } from '../../partitions/limping/site/site.ts'
+import { TOPIC } from '../../partitions/topic.ts'
+import { WORKERS } from '../application/application.ts'
+import type { Steps } from './faults.ts'
+import { LANGUAGES } from '../../libraries/driver.ts'
+import { log } from '../log.ts'
+import { RECOVERY, type Stage } from '../stage.ts'
+import { isOwed, type Job } from '../verdict/record.ts'
 
 const PAUSE_MS = 10_000
 /** Deliveries that were under way when a pause began have arrived by then. */
 const UNDER_WAY_MS = 2_000
 
-const isFar = ({ dueMs }: { dueMs: number }): boolean => dueMs > performance.now() + PAUSE_MS
-
-/** Step 3 of docs/upgrading.md. @param whileDown runs between the stop and the start. */
+/** @param whileDown runs between the stop and the start. */
 export async function restart(
   stage: Stage,
   machine: Machine,
@@ -47,7 +48,7 @@ export async function returnDeadLetters(stage: Stage): Promise<void> {
   await stage.tsq('dead', 'return', 'jobs', 'workers')
 }
 
-export const OPERATIONS: Readonly<Record<string, Step>> = {
+export const OPERATIONS: Steps = {
   async 'rolling-restart'(stage) {
     for (const machine of stage.site.machines) await restart(stage, machine)
   },
@@ -123,13 +124,22 @@ export const OPERATIONS: Readonly<Record<string, Step>> = {
 
   'return-dead-letters': returnDeadLetters,
 
+  /** It comes too late for the jobs that are running. */
   async cancel({ application }) {
-    await until('a delayed job is far from due', () => application.pending.some(isFar), RECOVERY)
-    for (const job of application.pending.filter(isFar)) {
-      const result = await application.queue.cancel(job.id)
-      log(`cancelling ${job.id}: ${result}`)
-      assert.match(result, /^(cancelled|outbox)$/)
-      job.isCancelled = true
+    const { calls, node, known } = application
+    const next = (): Job | undefined => known.find((job) => isOwed(job) && calls.isCancellable(job))
+    await until('a delayed job is far from due', () => next() !== undefined, RECOVERY)
+    for (let job = next(); job !== undefined; job = next())
+      assert.match(await calls.cancel(node, job), /^(cancelled|outbox)$/)
+    for (const job of application.pending)
+      if (job.kind === 'long' && job.runs.at(-1)?.endMs === Infinity) await calls.cancel(node, job)
+  },
+
+  async 'deploy-http-workers'({ application }) {
+    for (const language of LANGUAGES) {
+      const code = await application.stop(language, 'SIGTERM')
+      application.startHttpWorker(language)
+      assert.equal(code, 0, `the worker in ${language} has exited with ${code}`)
     }
   },
 

@@ -1,8 +1,9 @@
 // An application that adds jobs to two queues in PostgreSQL transactions. Two processes with a
-// `Queue` run those of `jobs`, and a worker on the Go library runs those of `mail`.
+// `Queue` run those of `jobs`, and workers in Python and Go run those of `mail`, through HAProxy.
+// Programs in those languages add mail too, and all libraries find and cancel jobs.
 
 import { once } from 'node:events'
-import { appendFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -11,20 +12,29 @@ import { type Random, scriptOf } from '@tsq/testing'
 import { Client, Pool } from 'pg'
 import { Queue } from 'tsq'
 
-import { repositoryFolder } from '../folders.ts'
-import { LoggedProcess } from '../partitions/clients/logged-process.ts'
-import { run as runProgram } from '../partitions/limping/site/run.ts'
+import { repositoryFolder } from '../../folders.ts'
+import { LoggedProcess } from '../../partitions/clients/logged-process.ts'
+import { run as runProgram } from '../../partitions/limping/site/run.ts'
+import { Caller, type DriverConfig, type Language, LANGUAGES } from '../../libraries/driver.ts'
+import { ROUTER } from '../../partitions/limping/site/network.ts'
+import { logTo } from '../log.ts'
+import { Calls, drivenLibrary, type Library, nodeLibrary } from './calls.ts'
 import { QUEUE_OPTIONS } from './queue-options.ts'
-import { isDone, isOwed, type Job, type Kind, type Run } from './verdict/record.ts'
+import { isDone, isOwed, type Job, type Kind, type Run } from '../verdict/record.ts'
 
 const TRANSACTION_INTERVAL_MS = 2_000
+const ADD_INTERVAL_MS = 3_000
+/** HAProxy's listener for programs that both publish and consume. */
+const BALANCER_URL = `https://${ROUTER}:4252`
+/** This many of the latest adds are well within the hour for which a queue remembers ids. */
+const REPEATABLE = 300
 const KEYS = 8
 const LONG_KEYS = 3
 /** Some are longer than a lease's period, so that they need its renewal. */
 const LONG_MS = [20_000, 80_000] as const
 const DELAY_MS = [5_000, 60_000] as const
 const SHORT_MS = 50
-/** The HTTP worker extends its lease after 3 s. */
+/** An HTTP worker renews its lease after 1.5 s. */
 const LONG_MAIL_MS = 4_000
 const KINDS: readonly [number, Kind][] = [
   [20, 'short'],
@@ -34,25 +44,36 @@ const KINDS: readonly [number, Kind][] = [
 ]
 
 export const WORKERS = ['worker-1', 'worker-2'] as const
-export const HTTP_WORKER = 'http-worker'
+export const CALLERS = ['python', 'go'] as const
 export const RELAYS = ['relay-1', 'relay-2'] as const
+
+/** By language, the command of its driver. */
+export type Drivers = Readonly<Record<Language, readonly string[]>>
 
 export class Application {
   readonly jobs: Job[] = []
   readonly returnsMs: number[] = []
-  readonly queue: Queue
+  /** The jobs that were acknowledged or rolled back. */
+  readonly known: Job[] = []
+  readonly calls = new Calls()
+  readonly node = nodeLibrary(({ key }) => (key.startsWith('mail') ? this.#mail : this.#queue))
+  readonly #queue: Queue
   readonly #mail: Queue
   readonly #postgresUrl: string
-  readonly #random: Random
+  readonly #randomFor: (purpose: string) => Random
   readonly #byId = new Map<string, Job>()
   readonly #lengthsMs = new Map<Job, number>()
   /** The processes that must be running, by name. */
   readonly #processes = new Map<string, LoggedProcess>()
-  #httpWorker: readonly string[] | undefined
-  #isAdding = true
+  readonly #stopping = new AbortController()
+  #drivers: Drivers | undefined
 
   /** @param older the checkout whose library the first worker uses until it is restarted. */
-  static async start(postgresUrl: string, older: string, random: Random): Promise<Application> {
+  static async start(
+    postgresUrl: string,
+    older: string,
+    randomFor: (purpose: string) => Random,
+  ): Promise<Application> {
     await runProgram(
       process.execPath,
       scriptOf('tsq'),
@@ -60,24 +81,25 @@ export class Application {
       'create',
       `--postgres-url=${postgresUrl}`,
     )
-    const application = new Application(postgresUrl, random)
-    await Promise.all([application.queue.ready(), application.#mail.ready()])
+    const application = new Application(postgresUrl, randomFor)
+    await Promise.all([application.#queue.ready(), application.#mail.ready()])
     for (const name of RELAYS) application.startRelay(name)
     application.startWorker(WORKERS[0], older)
     application.startWorker(WORKERS[1])
     void application.#keepAdding()
+    application.#startAsking(application.node, application.known)
     return application
   }
 
-  private constructor(postgresUrl: string, random: Random) {
+  private constructor(postgresUrl: string, randomFor: (purpose: string) => Random) {
     this.#postgresUrl = postgresUrl
-    this.#random = random
+    this.#randomFor = randomFor
     const outbox = { db: new Pool({ connectionString: postgresUrl, max: 2 }) }
     const open = (name: string): Queue => {
       const log = (text: unknown): void => logTo('application', `${name}: ${String(text)}`)
       return new Queue(name, { ...QUEUE_OPTIONS, outbox }).on('error', log).on('warning', log)
     }
-    this.queue = open('jobs')
+    this.#queue = open('jobs')
     this.#mail = open('mail')
   }
 
@@ -90,8 +112,8 @@ export class Application {
     for (const one of this.#processes.values()) one.assertRunning()
   }
 
-  stopAdding(): void {
-    this.#isAdding = false
+  stopCalling(): void {
+    this.#stopping.abort()
   }
 
   startRelay(name: string): void {
@@ -118,16 +140,33 @@ export class Application {
     })
   }
 
-  /** Mail is added from its first start on, because an earlier release may lack HTTP consumers. */
-  startHttpWorker(command = this.#httpWorker!): void {
-    this.#httpWorker = command
-    let run: Run | undefined
-    this.#start(HTTP_WORKER, ['sh', '-c', 'exec "$@" 2>&1', 'sh', ...command], (words) => {
-      const [event, , id = ''] = words
-      if (event === 'begin') run = this.#begin(id, HTTP_WORKER, 1)[1]
-      else if (event === 'end') end(run!, 'done')
-      else logTo(HTTP_WORKER, words.join(' '))
-      if (event === 'lost') end(run!, 'lost')
+  /** Mail is added from now on, because its libraries need this release on every node. */
+  startMail(drivers: Drivers, haproxyConfig: string): void {
+    this.#drivers = drivers
+    this.#start('haproxy', ['haproxy', '-db', '-n', '400', '-f', haproxyConfig])
+    for (const language of LANGUAGES) this.startHttpWorker(language)
+    // These libraries cannot see the outbox, so they ask only for each other's jobs.
+    const acknowledged: Job[] = []
+    for (const language of CALLERS) {
+      const command = this.#driverCommand(language)
+      const library = drivenLibrary(language, new Caller(command), new Caller(command))
+      void this.#keepAddingMail(library, acknowledged)
+      this.#startAsking(library, acknowledged)
+    }
+  }
+
+  /** Its process is named after the language. */
+  startHttpWorker(language: Language): void {
+    let run: Run
+    const command = this.#driverCommand(language, { concurrency: 1 })
+    this.#start(language, ['sh', '-c', 'exec "$@" 2>&1', 'sh', ...command], (words) => {
+      const [event = '', , id = '', ...json] = words
+      if (!['begin', 'end', 'lost'].includes(event)) return logTo(language, words.join(' '))
+      // The lines of several workers may be read in another order than they were written.
+      const details = JSON.parse(json.join(' ')) as { atMs: number; attempts: number }
+      const atMs = details.atMs - performance.timeOrigin
+      if (event === 'begin') run = this.#begin(id, language, details.attempts, atMs)[1]
+      else end(run, event === 'end' ? 'done' : 'lost', atMs)
     })
   }
 
@@ -158,10 +197,30 @@ export class Application {
     return started
   }
 
-  #begin(id: string, worker: string, attempt: number): [Job, Run] {
+  #driverCommand(language: Language, more?: DriverConfig): string[] {
+    const login = { secret: readFileSync('app/secret', 'utf8'), ca: 'app/ca.pem' }
+    const config = { urls: [BALANCER_URL], topic: 'mail', orderBy: 'key', ...login, ...more }
+    return [...this.#drivers![language], JSON.stringify(config)]
+  }
+
+  #startAsking(library: Library, jobs: readonly Job[]): void {
+    const random = this.#randomFor(`calls of ${library.name}`)
+    void this.calls.keepAsking(library, jobs, random, this.#stopping.signal)
+  }
+
+  #create(kind: Kind, key: string, delayMs = 0): Job {
+    const id = `${kind}-${this.jobs.length}@${key}`
+    const dueMs = performance.now() + delayMs
+    const job = { id, key, kind, dueMs, committedMs: Infinity, isCancelled: false, runs: [] }
+    this.jobs.push(job)
+    this.#byId.set(id, job)
+    return job
+  }
+
+  #begin(id: string, worker: string, attempt: number, startMs = performance.now()): [Job, Run] {
     const job = this.#byId.get(id)
     if (job === undefined) throw new Error(`${worker} has got ${id}, which was never added`)
-    const run = { worker, attempt, startMs: performance.now(), endMs: Infinity }
+    const run = { worker, attempt, startMs, endMs: Infinity }
     job.runs.push(run)
     return [job, run]
   }
@@ -174,18 +233,16 @@ export class Application {
 
   /** A transaction depends only on PostgreSQL, so any error here ends the run. */
   async #keepAdding(): Promise<void> {
-    const random = this.#random
+    const random = this.#randomFor('jobs')
     const transaction = new Client({ connectionString: this.#postgresUrl })
     await transaction.connect()
-    while (this.#isAdding) {
+    while (!this.#stopping.signal.aborted) {
       const added: Job[] = []
       const add = async (queue: Queue, kind: Kind, key: string, ms = SHORT_MS): Promise<void> => {
-        const id = `${kind}-${this.jobs.length}@${key}`
         const delay = kind === 'delayed' ? random.between(...DELAY_MS) : undefined
-        const dueMs = performance.now() + (delay ?? 0)
-        const job = { id, key, kind, dueMs, committedMs: Infinity, isCancelled: false, runs: [] }
-        for (const list of [this.jobs, added]) list.push(job)
-        this.#byId.set(id, job)
+        const job = this.#create(kind, key, delay)
+        const { id } = job
+        added.push(job)
         this.#lengthsMs.set(job, ms)
         await queue.add({ to: id, ms }, { id, key, delay, transaction })
       }
@@ -193,16 +250,16 @@ export class Application {
       const kind = random.weighted(KINDS)
       // A delayed job is outside its key's order.
       await add(
-        this.queue,
+        this.#queue,
         kind,
         kind === 'delayed' ? `own-${this.jobs.length}` : `key-${random.below(KEYS)}`,
       )
       const slow = `slow-${random.below(LONG_KEYS)}`
       if (!this.pending.some(({ key }) => key === slow)) {
-        await add(this.queue, 'long', slow, random.between(...LONG_MS))
-        await add(this.queue, 'short', slow)
+        await add(this.#queue, 'long', slow, random.between(...LONG_MS))
+        await add(this.#queue, 'short', slow)
       }
-      if (this.#httpWorker !== undefined) {
+      if (this.#drivers !== undefined) {
         const isLong = random.chance(0.02)
         await add(
           this.#mail,
@@ -214,19 +271,32 @@ export class Application {
       const commits = random.chance(0.9)
       await transaction.query(commits ? 'COMMIT' : 'ROLLBACK')
       if (commits) for (const job of added) job.committedMs = performance.now()
+      this.known.push(...added)
       await sleep(TRANSACTION_INTERVAL_MS)
+    }
+  }
+
+  /** An add is repeated until it is acknowledged, and that time counts towards its key's pause. */
+  async #keepAddingMail(library: Library, acknowledged: Job[]): Promise<void> {
+    const random = this.#randomFor(`mail of ${library.name}`)
+    for (; !this.#stopping.signal.aborted; await sleep(ADD_INTERVAL_MS)) {
+      const job = random.chance(0.3)
+        ? this.#create('delayed', `mail-own-${this.jobs.length}`, random.between(...DELAY_MS))
+        : this.#create('short', `mail-${library.name}-${random.below(KEYS)}`)
+      job.committedMs = performance.now()
+      await this.calls.ask(library, 'add', job)
+      for (const list of [acknowledged, this.known]) list.push(job)
+      // It must be a duplicate. A delayed job may have been cancelled, which frees its id.
+      const earlier = random.pick(acknowledged.slice(-REPEATABLE))
+      if (earlier.kind === 'short' && random.chance(0.3))
+        await this.calls.ask(library, 'add', earlier)
     }
   }
 }
 
 /** Returns whether the run was still going. */
-function end(run: Run, outcome: Run['outcome']): boolean {
+function end(run: Run, outcome: Run['outcome'], endMs = performance.now()): boolean {
   if (run.outcome !== undefined) return false
-  Object.assign(run, { endMs: performance.now(), outcome })
+  Object.assign(run, { endMs, outcome })
   return true
-}
-
-/** Appends a line with the time to `<name>.log`. */
-export function logTo(name: string, text: string): void {
-  appendFileSync(`${name}.log`, `${new Date().toISOString()} ${text}\n`)
 }

@@ -1,6 +1,6 @@
 import type { QueueOptions } from 'tsq'
 
-import { ATTEMPTS, RETRY_MS } from './verdict/record.ts'
+import { ATTEMPTS, RETRY_MS } from '../verdict/record.ts'
 
 /** Every instance of both queues has these. Earlier releases take `retry` only as a range. */
 export const QUEUE_OPTIONS: QueueOptions = {

@@ -1,0 +1,165 @@
+// The faults of one machine, and the deaths of the application's processes.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import type { Random } from '@tsq/testing'
+
+import { LANGUAGES } from '../../libraries/driver.ts'
+import { INTERMITTENT_ROWS } from '../../partitions/limping/intermittent-rows.ts'
+import type { Roles } from '../../partitions/limping/placement.ts'
+import type { Repair } from '../../partitions/limping/site/network.ts'
+import type { Machine } from '../../partitions/limping/site/site.ts'
+import { watchGrowth } from '../../partitions/limping/verdict/resources.ts'
+import { log } from '../log.ts'
+import { type Row, ROWS } from '../../partitions/limping/rows.ts'
+import { LIMIT_MS, namesOf } from '../../partitions/limping/verdict/judge.ts'
+import { RELAYS, WORKERS } from '../application/application.ts'
+import type { Stage } from '../stage.ts'
+import type { Fault } from '../verdict/record.ts'
+import { type Expectation, judgeDiagnosis } from '../verdict/status.ts'
+
+/** Returns once the cluster has recovered. `random` is the step's own. */
+export type Step = (stage: Stage, random: Random) => Promise<void>
+export type Steps = Readonly<Record<string, Step>>
+
+/** A brief fault ends while the cluster is still reacting to it. */
+export const BRIEF_MS = [2_000, 20_000] as const
+/** A lasting one outlasts the limit, so that a pause which only the repair ends is too long. */
+export const LASTING_MS = [LIMIT_MS + 10_000, LIMIT_MS + 45_000] as const
+/** The default of the Python and Go libraries. */
+const LEASE_MS = 15_000
+
+const POWER_CUT: Row = {
+  name: 'machine:power-cut',
+  part: 'process',
+  culprits: ['faulty'],
+  inject: ({ faulty }) => cutPower(faulty),
+}
+
+export async function cutPower({ number, nats, nsqd }: Machine): Promise<Repair> {
+  log(`machine ${number} loses its power`)
+  const services = [nats, nsqd]
+  // Frozen processes cannot notice that their disks fail first.
+  for (const service of services) await service.freeze()
+  for (const { disk } of services) await disk.cutPower()
+  const starts = await Promise.all(services.map((service) => service.kill()))
+  return async () => {
+    for (const { disk } of services) await disk.remount()
+    log(`machine ${number} starts`)
+    for (const start of starts) await start()
+  }
+}
+
+/** Records the time of `cause` and the recovery as a fault, which may repeat runs. */
+export async function asFault(
+  stage: Stage,
+  scope: Omit<Fault, 'startMs' | 'endMs'>,
+  cause: () => Promise<unknown>,
+): Promise<void> {
+  const fault = { ...scope, startMs: performance.now(), endMs: Infinity }
+  stage.faults.push(fault)
+  await cause()
+  await stage.untilRecovered()
+  fault.endMs = performance.now()
+}
+
+export function drawRoles({ site: { machines } }: Stage, random: Random): Roles {
+  const faulty = random.pick(machines)
+  const peer = random.pick(machines.filter((one) => one !== faulty))
+  return { faulty, peer, third: machines.find((one) => one !== faulty && one !== peer)! }
+}
+
+/** Runs `tsq status`, and notes what is wrong with its report. */
+export async function diagnose(
+  stage: Stage,
+  culprits: readonly Machine[],
+  healthy: readonly Machine[],
+  rules: Pick<Expectation, 'isDue' | 'allowsNotice'>,
+): Promise<void> {
+  const expected = { culprits: culprits.map(namesOf), healthy: healthy.map(namesOf), ...rules }
+  for (const text of judgeDiagnosis(await stage.status(), expected)) stage.note('status', text)
+}
+
+function stepOf(row: Row): Step {
+  return async (stage, random) => {
+    const roles = drawRoles(stage, random)
+    const { faulty, peer, third } = roles
+    const culprits = row.culprits.map((role) => roles[role])
+    const healthy = stage.site.machines.filter((one) => !culprits.includes(one))
+    const isLasting = row.lastsMs !== undefined || random.chance(0.7)
+    const [leastMs, mostMs] = isLasting ? LASTING_MS : BRIEF_MS
+    const lengthMs = row.lastsMs ?? random.between(leastMs, mostMs)
+    const statusAfterMs = row.lastsMs ?? (isLasting ? LIMIT_MS : lengthMs / 2)
+    const rules = {
+      isDue: isLasting && row.mayGoUnnoticed !== true,
+      allowsNotice: row.allowsNotice,
+    }
+    const scope = {
+      keepsLeases: row.name === 'process:nsqd:killed',
+      fillsDisk: row.name.endsWith(':full'),
+    }
+
+    await asFault(stage, scope, async () => {
+      log(
+        `THE FAULT BEGINS on machine ${faulty.number}, with peer ${peer.number}, for ${lengthMs} ms`,
+      )
+      const growth = watchGrowth(third.nsqd)
+      const repair = await row.inject(roles, stage.site, () => {
+        log('THE FAULT BEGINS AGAIN')
+        stage.workload.publishAll()
+      })
+      stage.workload.publishAll()
+      const diagnosed = sleep(statusAfterMs).then(() => diagnose(stage, culprits, healthy, rules))
+      await Promise.all([sleep(lengthMs), isLasting && diagnosed])
+      for (const text of growth()) stage.note('operation', text)
+      log('THE REPAIR BEGINS')
+      await Promise.all([repair(), diagnosed])
+    })
+    // A server may stop when its disk fails.
+    if (row.part === 'disk') faulty.nats.exits = faulty.nsqd.exits = 0
+  }
+}
+
+const stepsOf = (rows: readonly Row[]): Steps =>
+  Object.fromEntries(rows.map((row) => [row.name, stepOf(row)]))
+
+export const LIMPING = stepsOf([
+  ...ROWS.filter(({ placement }) => placement === undefined),
+  POWER_CUT,
+])
+/** A row of rare dropouts would take a third of the run. */
+export const DROPOUTS = stepsOf(
+  INTERMITTENT_ROWS.filter(({ name }) => /^(short|long|stalls):/.test(name)),
+)
+export const PACKET_LOSS = stepsOf(INTERMITTENT_ROWS.filter(({ name }) => name.startsWith('loss:')))
+
+export const APPLICATION_FAULTS: Steps = {
+  'application:worker-killed'(stage, random) {
+    const name = random.pick(WORKERS)
+    return asFault(stage, { workers: [name] }, async () => {
+      await stage.application.stop(name, 'SIGKILL')
+      await sleep(random.between(...BRIEF_MS))
+      stage.application.startWorker(name)
+    })
+  },
+
+  'application:http-worker-killed'(stage, random) {
+    const language = random.pick(LANGUAGES)
+    return asFault(stage, { workers: [language] }, async () => {
+      await stage.application.stop(language, 'SIGKILL')
+      stage.application.startHttpWorker(language)
+      // Its job stays with it until the lease ends.
+      await sleep(LEASE_MS)
+    })
+  },
+
+  /** Each in turn, so that the active one is among them. That must repeat nothing. */
+  async 'application:relays-killed'(stage, random) {
+    for (const name of RELAYS) {
+      await stage.application.stop(name, 'SIGKILL')
+      stage.application.startRelay(name)
+      await sleep(random.between(...BRIEF_MS))
+    }
+    await stage.untilRecovered()
+  },
+}
