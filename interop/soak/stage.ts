@@ -10,16 +10,16 @@ import { run } from '../partitions/limping/site/run.ts'
 import type { Machine, Site } from '../partitions/limping/site/site.ts'
 import { findingsIn } from '../partitions/limping/verdict/advice.ts'
 import { LIMIT_MS } from '../partitions/limping/verdict/judge.ts'
-import { flowPauses, type Interval, type Pause } from '../partitions/limping/verdict/pauses.ts'
+import { flowPauses, type Pause } from '../partitions/limping/verdict/pauses.ts'
 import { CHANNELS, type Workload } from '../partitions/limping/workload.ts'
 import type { Application } from './application/application.ts'
 import { log, logTo } from './log.ts'
 import { judgeAnswers } from './verdict/answers.ts'
 import { apartFrom, jobPauses, judgeJobs, lostJobs, stalls } from './verdict/jobs.ts'
 import { judgeMessages } from './verdict/messages.ts'
-import type { AnswerRecord, Fault, JobRecord, Violation } from './verdict/record.ts'
+import type { AnswerRecord, Fault, JobRecord, Outage, Violation } from './verdict/record.ts'
 import {
-  alarmsIn,
+  falseAlarms,
   missedPauses,
   missedRefusals,
   type StatusRun,
@@ -48,8 +48,7 @@ export class Stage {
   readonly workload: Workload
   readonly application: Application
   readonly faults: Fault[] = []
-  /** From each stop of all machines until those that return are ready. */
-  readonly outages: Interval[] = []
+  readonly outages: Outage[] = []
   /** From when the queues have had `keep_finished`. */
   recordsFromMs = Infinity
   readonly #balancers: readonly Balancer[]
@@ -137,7 +136,7 @@ export class Stage {
   async untilNoAlarm(): Promise<void> {
     const endMs = performance.now() + RECOVERY.timeoutMs
     for (; ; await sleep(STATUS_INTERVAL_MS)) {
-      const alarms = alarmsIn(await this.status())
+      const alarms = falseAlarms(await this.status(), this.faults, performance.now())
       if (alarms.length === 0) return
       if (performance.now() > endMs) return this.note('status', `a false alarm: ${alarms[0]}`)
     }
@@ -147,17 +146,18 @@ export class Stage {
   pauses(): [name: string, pauses: Pause[], limitMs: number][] {
     const nowMs = performance.now()
     const { keys, consumers } = this.workload
-    const counted = (pause: Pause): Pause => apartFrom(this.outages, pause)
-    const jobs = jobPauses(this.#record, nowMs).map(counted)
+    const jobs = jobPauses(this.#record, nowMs).map((pause) => apartFrom(this.outages, pause))
     return [
       ['jobs', jobs.filter((pause) => !isMail(pause)), LIMIT_MS],
       ['mail', jobs.filter(isMail), LIMIT_MS],
-      ...consumers.map((one): [string, Pause[], number] => [
-        one.name,
-        keys.flatMap((key) => flowPauses(key, one, nowMs)).map(counted),
+      ...consumers.map((one): [string, Pause[], number] => {
         // The absences of a consumer that uses discovery are unknown, and so part of its pauses.
-        LIMIT_MS + (one.absences === undefined ? one.reconnectMs : 0),
-      ]),
+        const pollMs = one.absences === undefined ? one.reconnectMs : 0
+        const pauses = keys
+          .flatMap((key) => flowPauses(key, one, nowMs))
+          .map((pause) => apartFrom(this.outages, pause, pollMs))
+        return [one.name, pauses, LIMIT_MS + pollMs]
+      }),
     ]
   }
 

@@ -57,8 +57,9 @@ export function drivenLibrary(name: string, adder: Caller, asker: Caller): Libra
     },
     cancel: async ({ id }) => ((await asker.cancel(id)) ? 'cancelled' : 'not_waiting'),
     async add({ id, key, dueMs }) {
-      const delayMs = Math.ceil(dueMs - performance.now())
-      const options = { id, key, ...(delayMs > 0 && { delayMs }) }
+      // A duration would count from whichever request gets through.
+      const atMs = Math.ceil(performance.timeOrigin + dueMs)
+      const options = { id, key, ...(dueMs > performance.now() && { atMs }) }
       return (await adder.add({ to: id }, options)).duplicate ? 'duplicate' : 'added'
     },
   }

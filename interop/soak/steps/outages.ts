@@ -44,7 +44,7 @@ function outage(returning: 2 | 3): Step {
     asFault(stage, {}, async () => {
       const { faulty, peer, third } = drawRoles(stage, random)
       const machines = [peer, third, faulty]
-      const down = { startMs: performance.now(), endMs: Infinity }
+      const down = { startMs: performance.now(), endMs: Infinity, leavesOneDown: returning === 2 }
       stage.outages.push(down)
       const starts = await Promise.all(machines.map(cutPower))
       stage.workload.publishAll()
@@ -58,7 +58,7 @@ function outage(returning: 2 | 3): Step {
       const text = `${returning} machines are ready after ${seconds(down.endMs - startedMs)} s`
       log(text)
       if (down.endMs - startedMs > LIMIT_MS) stage.note('progress', text)
-      if (returning === machines.length) return
+      if (!down.leavesOneDown) return
 
       await sleep(random.between(...LASTING_MS))
       await diagnose(stage, [faulty], [peer, third], { isDue: true })

@@ -1,7 +1,7 @@
 // Judges the jobs by docs/guarantees.md. It uses no code of tsq.
 
 import { LIMIT_MS, seconds } from '../../partitions/limping/verdict/judge.ts'
-import type { Interval, Pause } from '../../partitions/limping/verdict/pauses.ts'
+import type { Pause } from '../../partitions/limping/verdict/pauses.ts'
 import {
   ATTEMPTS,
   type Fault,
@@ -9,6 +9,7 @@ import {
   isOwed,
   type Job,
   type JobRecord,
+  type Outage,
   overlaps,
   RETRY_MS,
   type Run,
@@ -63,11 +64,17 @@ export function jobPauses({ jobs, returnsMs }: JobRecord, nowMs: number): Pause[
   })
 }
 
-/** Nothing can flow while all machines are down, so the times before and after that count apart. */
-export function apartFrom(outages: readonly Interval[], pause: Pause): Pause {
+/**
+ * Nothing can flow while all machines are down, so the times before and after that count apart.
+ *
+ * @param pollMs for a consumer that uses discovery. It has lost all of its connections and asks one
+ *   machine in each poll, so it may waste a poll on the one that stays down.
+ */
+export function apartFrom(outages: readonly Outage[], pause: Pause, pollMs = 0): Pause {
   const outage = outages.find((one) => overlaps(one, pause))
   if (outage === undefined) return pause
-  const longerMs = Math.max(0, outage.startMs - pause.startMs, pause.endMs - outage.endMs)
+  const endMs = outage.endMs + (outage.leavesOneDown === true ? pollMs : 0)
+  const longerMs = Math.max(0, outage.startMs - pause.startMs, pause.endMs - endMs)
   return { ...pause, netMs: Math.min(pause.netMs, longerMs) }
 }
 

@@ -44,6 +44,11 @@ export interface Fault extends Interval {
   readonly fillsDisk?: boolean | undefined
 }
 
+/** From a stop of all machines until those that return are ready. */
+export interface Outage extends Interval {
+  readonly leavesOneDown?: boolean
+}
+
 export interface JobRecord {
   /** Those of one key are in the order of their commits. */
   readonly jobs: readonly Job[]

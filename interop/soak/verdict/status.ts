@@ -8,10 +8,14 @@ import {
 } from '../../partitions/limping/verdict/advice.ts'
 import type { Interval, Pause } from '../../partitions/limping/verdict/pauses.ts'
 import type { TimedEvent } from './messages.ts'
-import type { Violation } from './record.ts'
+import type { Fault, Violation } from './record.ts'
 
 /** A refusal must be reported for at least this long. */
 const RECENT_MS = 60_000
+/** A node warns for this long that a full disk has cost records of finished jobs. */
+const LOST_RECORDS_MS = 300_000
+const LOST_RECORDS =
+  /^PROBLEM_LOGGED: .*(records of finished messages up to \S+ are deleted early|messages end without a record)/
 
 export interface Expectation {
   readonly culprits: readonly Names[]
@@ -32,11 +36,19 @@ export function judgeDiagnosis(output: string, expected: Expectation): string[] 
   return [...harmfulAdvice(output, healthy), ...(isMissed ? [missed] : [])]
 }
 
-/** The errors and warnings, of which a cluster that has recovered must have none. */
+/** The errors and warnings. */
 export function alarmsIn(output: string): string[] {
   return findingsIn(output)
     .filter(({ level }) => level === 'error' || level === 'warning')
     .map(({ code, cause }) => `${code}: ${cause}`)
+}
+
+/** A cluster that has recovered may warn only of the records that a recent full disk has cost. */
+export function falseAlarms(output: string, faults: readonly Fault[], nowMs: number): string[] {
+  const wasFull = faults.some(
+    ({ fillsDisk, endMs }) => fillsDisk === true && nowMs < endMs + LOST_RECORDS_MS,
+  )
+  return alarmsIn(output).filter((alarm) => !(wasFull && LOST_RECORDS.test(alarm)))
 }
 
 /** One run of `tsq status`. */

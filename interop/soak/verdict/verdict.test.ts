@@ -4,7 +4,14 @@ import { describe, it } from 'node:test'
 import { apartFrom, jobPauses, judgeJobs, lostJobs, stalls } from './jobs.ts'
 import { judgeMessages, type TimedEvent } from './messages.ts'
 import type { Fault, Job, Run } from './record.ts'
-import { alarmsIn, judgeDiagnosis, missedPauses, missedRefusals, statusRunOf } from './status.ts'
+import {
+  alarmsIn,
+  falseAlarms,
+  judgeDiagnosis,
+  missedPauses,
+  missedRefusals,
+  statusRunOf,
+} from './status.ts'
 
 // Times are given in seconds.
 const NOW = 500
@@ -57,6 +64,14 @@ describe('the judge of jobs', () => {
       stalls(counted).map(({ text }) => text.split(' ')[0]),
       ['before', 'after', 'later'],
     )
+  })
+
+  it('allows one more poll of discovery only while a machine stays down after an outage', () => {
+    const counted = [false, true].map(
+      (leavesOneDown) =>
+        apartFrom([{ ...fault(0, 20), leavesOneDown }], pause('key', 0, 130), 60_000).netMs,
+    )
+    assert.deepEqual(counted, [110_000, 50_000])
   })
 
   it('accepts long, retried, returned, delayed, cancelled and rolled back jobs', () => {
@@ -154,8 +169,8 @@ describe('the judge of messages', () => {
   })
 })
 
-const report = (level: string, cause: string, next = ''): string =>
-  JSON.stringify({ findings: [{ code: 'X', level, cause, next }] })
+const report = (level: string, cause: string, next = '', code = 'X'): string =>
+  JSON.stringify({ findings: [{ code, level, cause, next }] })
 
 describe('the judge of tsq status', () => {
   const expected = { culprits: [['one']], healthy: [['two']], isDue: true }
@@ -167,6 +182,21 @@ describe('the judge of tsq status', () => {
     assert.deepEqual(judgeDiagnosis(silent, { ...expected, isDue: false }), [])
     const harmful = report('error', 'one is down', 'Restart two.')
     assert.match(judgeDiagnosis(harmful, expected).join(), /against a healthy machine/)
+  })
+
+  it('accepts only the warning of lost records, and only for five minutes after a full disk', () => {
+    const lost = 'the records of finished messages up to noon are deleted early'
+    const cases = [
+      [lost, true, 309],
+      [lost, true, 310],
+      [lost, false, 20],
+      ['the disk is full', true, 20],
+    ] as const
+    const counts = cases.map(([cause, fillsDisk, at]) => {
+      const output = report('warning', cause, '', 'PROBLEM_LOGGED')
+      return falseAlarms(output, [fault(0, 10, { fillsDisk })], at * 1_000).length
+    })
+    assert.deepEqual(counts, [0, 1, 1, 1])
   })
 
   it('finds a false alarm, and a missing report', () => {
