@@ -5,7 +5,7 @@ import type { ChannelName } from '@tsq/protocol'
 import type { ChannelView } from '../channel/interfaces.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
 import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../window/cells.ts'
-import { checkedSequenceOf } from '../history/positions.ts'
+import { checkedSequenceOf, sequenceOf } from '../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { Topic } from '../topic/topic.ts'
 
@@ -59,6 +59,21 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
     return { isStored, channels }
   }
   return undefined
+}
+
+/**
+ * Whether `id` names the message `other` or a later one of the same log. The ids alone cannot tell,
+ * because a log gets a new id prefix after a restore or an outage.
+ *
+ * @throws if a read fails.
+ */
+export function isSameOrLater(topic: Topic, id: string, other: string): boolean {
+  return (
+    id === other ||
+    topic.parts.some(
+      (part) => (checkedSequenceOf(part, id) ?? -1) >= (sequenceOf(part, other) ?? Infinity),
+    )
+  )
 }
 
 function withRuns(

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { TRANSPORT, type Transport } from '@tsq/admin'
 import { Admin, type ListMessagesOptions } from '@tsq/admin/api'
-import { doAll, type Steps, TimeSlicer, whenStored } from '@tsq/broker'
+import { DeadLetterQueue, doAll, type Steps, TimeSlicer, whenStored } from '@tsq/broker'
 import { HttpReply } from '@tsq/daemon'
 import { type TopicName, withHeaders } from '@tsq/protocol'
 
@@ -153,6 +153,41 @@ test('a dead message is not called finished if its partition moves during the se
     /MESSAGE_NOT_FOUND/,
   )
 })
+
+for (const [response, expected] of [
+  ['FIN', ['finished', 'completed']],
+  ['REQ', ['dead', undefined]],
+] as const) {
+  test(`a dead letter that is returned after all nodes have stopped is found as ${expected[0]}`, async () => {
+    const settings = { partitions: 1, max_attempts: 1, dedupe_for: '1h', keep_finished: '1d' }
+    const cluster = await clusterWith({ ...TRACKED, ...settings })
+    const { timeline } = cluster
+    subscribe(cluster, ({ respond }) => respond('REQ'))
+    await send(cluster, 1, { '##id': 'a' })
+    await timeline.pass(3_000)
+    // Nodes that have never seen this instance of the stream give its logs a new id prefix.
+    cluster.nats.shards.byName.get('0')!.instance = 'first'
+    const nodes = [...cluster.listening]
+    for (const node of nodes) node.kill()
+    for (const node of nodes) cluster.restart(node)
+    await timeline.pass(2 * FAILOVER_MS)
+
+    const { broker } = leaderOf(cluster)!
+    const topic = broker.find(TOPIC)!
+    assert.ok(topic.parts.some(({ idPrefixes }) => idPrefixes.length > 1))
+    subscribe(cluster, ({ respond }) => respond(response))
+    const dead = new DeadLetterQueue(broker.find(`${TOPIC}.${CHANNEL}.dead`)!, async (steps) =>
+      doAll(steps),
+    )
+    await timeline.wait(dead.return(topic, CHANNEL, {}, 1))
+    await timeline.pass(3_000)
+    const route = messageRoute({ broker, slicer: new TimeSlicer(broker.clock), statsSource })
+    const query = new Map(Object.entries({ topic: TOPIC, channel: CHANNEL, publish_id: 'a' }))
+    const reply = await timeline.wait(Promise.resolve(route.handle({ query } as never)))
+    const [{ state, record }] = JSON.parse(String((reply as HttpReply).body)).channels
+    assert.deepEqual([state, record?.outcome], expected)
+  })
+}
 
 test('a replacement with if_id applies only to that message, through any node', async () => {
   const cluster = await clusterWith(TRACKED)

@@ -6,6 +6,7 @@ import {
   coverageOf,
   deadTopicName,
   findKept,
+  isSameOrLater,
   recordsOf,
   showKept,
   type Topic,
@@ -14,9 +15,6 @@ import { HttpError } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
 import type { AdminHost } from '../params.ts'
-
-/** A message id begins with this many digits that name its log. */
-const LOG_DIGITS = 6
 
 export type ChannelView = Omit<ResponseBody<'MessageStatus'>['channels'][number], 'channel'>
 
@@ -57,7 +55,7 @@ export async function endOf(
     if (entry === undefined) continue
     const end = endIn(state, showKept(entry.frame, maxBytes))
     // A message id, which may be the dead letter's own, names only one message.
-    if (publishId !== undefined && !isCurrent(end.message.id, id)) continue
+    if (publishId !== undefined && !isCurrent(topic, end.message.id, id)) continue
     // A crash can undo the drop of a dead letter and leave its record.
     const isUndone =
       latest?.view.record?.outcome === 'dropped' && latest.message.id === end.message.id
@@ -70,8 +68,8 @@ export async function endOf(
  * Whether a message that has ended is the one that a publish id was resolved to, or a later one of
  * its log. A returned dead letter has a new message id, while an earlier one is of an earlier job.
  */
-function isCurrent(endedId = '', id: string | undefined): boolean {
-  return id === undefined || (endedId.startsWith(id.slice(0, LOG_DIGITS)) && endedId >= id)
+function isCurrent(topic: Topic, endedId = '', id: string | undefined): boolean {
+  return id === undefined || isSameOrLater(topic, endedId, id)
 }
 
 function endIn(state: 'finished' | 'dead', entry: ReturnType<typeof showKept>): End {
