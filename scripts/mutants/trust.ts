@@ -85,7 +85,13 @@ export const TRUST_MUTANTS: readonly Mutant[] = [
   leaders('hands all streams to one server', LEADERS, 'state.turn++ % best.length', '0'),
   choice('moves to a server whose beacons are late', CHOICE, ' && !other.beacons.hasDelays', ''),
   choice('blames a server for one of its routes', CHOICE, 'others.every(hasStalled)', 'true'),
-  choice('rotates for ever after a crash', TRUST, 'Math.min(earlierMs, failedMs)', 'failedMs'),
+  choice('rotates for ever after a crash', TRUST, '!this.keepsStalling(name, nowMs)', 'false'),
+  leaders(
+    'hands over to a server that stalls',
+    LEADERS,
+    '!this.trust.keepsStalling(name, nowMs)',
+    'true',
+  ),
   rotation('rotates between slow servers', ROTATION, 'tookMs >= ROTATION.quickWriteMs', 'false'),
   rotation('loses a turn to an outdated listing', ROTATION, 'if (!hasSteppedDown)', 'if (false)'),
   flapping(

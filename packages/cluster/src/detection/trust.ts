@@ -75,12 +75,17 @@ export class Trust {
     if (nowMs - lastMs >= DROPOUT_MS) this.#returns.set(name, [nowMs, lastMs])
   }
 
-  /** The one that has failed, and returned twice, within the time of a first probation. Undefined if several have. */
+  /** Whether it has returned twice within the time of a first probation. */
+  keepsStalling(name: string, nowMs: number): boolean {
+    return nowMs - (this.#returns.get(name)?.[1] ?? -Infinity) < PROBATION.firstMs
+  }
+
+  /** The one that keeps stalling, and has also failed within that time. Undefined if there are several. */
   onlyUnsteady(nowMs: number): string | undefined {
     let unsteady: string | undefined
-    for (const [name, [, earlierMs]] of this.#returns) {
+    for (const name of this.#returns.keys()) {
       const failedMs = this.#failures.get(name)?.lastMs ?? -Infinity
-      if (nowMs - Math.min(earlierMs, failedMs) >= PROBATION.firstMs) continue
+      if (!this.keepsStalling(name, nowMs) || nowMs - failedMs >= PROBATION.firstMs) continue
       if (unsteady !== undefined) return undefined
       unsteady = name
     }

@@ -139,23 +139,29 @@ export class SlowLeaders {
   replace(stream: string, nowMs: number, request: (successor?: string) => Promise<unknown>): void {
     const state = this.#stateOf(stream)
     if (nowMs - state.askedMs < HANDOVER_REQUEST_MS || state.isAttemptOutdated) return
+    const successor = this.#successorOf(state, nowMs)
+    if (successor === undefined && state.followers.length > 0) return
     state.askedMs = state.lastAskedMs = nowMs
     const onResponse = (): void => {
       state.askedMs = -Infinity
       state.isAttemptOutdated = true
     }
-    request(this.#successorOf(state, nowMs)).then(onResponse, () => undefined)
+    request(successor).then(onResponse, () => undefined)
   }
 
   /**
    * The listed follower that has failed least. If the listed leader has been replaced already, NATS
    * might otherwise hand the stream back to it. Equals take turns, since a single route to a server
    * that loses packets would be too slow for the heartbeats of all streams.
+   *
+   * A follower whose routes keep stalling is never chosen. To the node on its machine, it is the
+   * one that seems to fail least.
    */
   #successorOf(state: WrittenStream, nowMs: number): string | undefined {
     const failures = (name: string): number => this.trust.probationOf(name, nowMs)?.failures ?? 0
-    const fewest = Math.min(...state.followers.map(failures))
-    const best = state.followers.filter((name) => failures(name) === fewest).toSorted()
+    const steady = state.followers.filter((name) => !this.trust.keepsStalling(name, nowMs))
+    const fewest = Math.min(...steady.map(failures))
+    const best = steady.filter((name) => failures(name) === fewest).toSorted()
     return best[state.turn++ % best.length]
   }
 

@@ -108,3 +108,17 @@ test('a leader is not blamed for a write during which a follower failed', () => 
   leaders.acknowledged('stream', 100, 2_000, 4_000)
   assert.equal(leaders.trust.probationOf('a', 4_000)?.failures, 1)
 })
+
+for (const [stalling, expected] of [
+  [['c'], ['b']],
+  [['b', 'c'], []],
+] as const) {
+  test(`no stream goes to a server whose routes keep stalling: ${stalling.join(', ')}`, () => {
+    const leaders = ledByA('s')
+    leaders.trust.failed('b', 0)
+    for (const name of stalling) for (const ms of [0, 3_000]) leaders.trust.returned(name, ms)
+    const successors: unknown[] = []
+    leaders.replace('s', 5_000, async (successor) => successors.push(successor))
+    assert.deepEqual(successors, expected)
+  })
+}
