@@ -92,7 +92,7 @@ export const TRUST_MUTANTS: readonly Mutant[] = [
     '!this.trust.keepsStalling(name, nowMs)',
     'true',
   ),
-  rotation('rotates between slow servers', ROTATION, 'tookMs >= ROTATION.quickWriteMs', 'false'),
+  rotation('rotates between slow servers', ROTATION, 'tookMs >= SLOW_WRITE_MS', 'false'),
   rotation('loses a turn to an outdated listing', ROTATION, 'if (!hasSteppedDown)', 'if (false)'),
   flapping(
     'succeeds itself after a stall',

@@ -58,9 +58,8 @@ export const WRITING_MS = 5_000
 export const HANDOVER_REQUEST_MS = 20_000
 /** While a NATS server is unsteady, the two others take turns in leading each stream. */
 export const ROTATION = {
-  /** The first quick write after this time ends a turn. */
+  /** The first write after this time that is not slow ends a turn. */
   turnMs: 1_500,
-  quickWriteMs: SLOW_WRITE_MS / 4,
   /** A successor campaigns after 10 ms, and then syncs twice. */
   firstProbeMs: 25,
   /** The longest that a write waits for a handover. */

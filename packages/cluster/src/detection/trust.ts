@@ -50,8 +50,8 @@ interface Failures {
 /** Remembers the failures that the detectors report, by the name of what has failed. It has no timer. */
 export class Trust {
   readonly #failures = new Map<string, Failures>()
-  /** When each was last heard again after a stall, and the time before that. */
-  readonly #returns = new Map<string, readonly [lastMs: number, earlierMs: number]>()
+  /** When each was heard again after a stall, oldest first. */
+  readonly #returns = new Map<string, readonly number[]>()
 
   /** Call for as long as a failure lasts, or at the end of a delay. */
   failed(name: string, nowMs: number, delay?: Delay): void {
@@ -71,25 +71,33 @@ export class Trust {
 
   /** Call when it is heard again after a stall, however short. */
   returned(name: string, nowMs: number): void {
-    const [lastMs = -Infinity] = this.#returns.get(name) ?? []
-    if (nowMs - lastMs >= DROPOUT_MS) this.#returns.set(name, [nowMs, lastMs])
+    const times = this.#recentReturns(name, nowMs)
+    if (nowMs - (times.at(-1) ?? -Infinity) >= DROPOUT_MS)
+      this.#returns.set(name, [...times, nowMs])
   }
 
-  /** Whether it has returned twice within the time of a first probation. */
+  /** Those within the time of a first probation. */
+  #recentReturns(name: string, nowMs: number): number[] {
+    return (this.#returns.get(name) ?? []).filter((ms) => nowMs - ms < PROBATION.firstMs)
+  }
+
   keepsStalling(name: string, nowMs: number): boolean {
-    return nowMs - (this.#returns.get(name)?.[1] ?? -Infinity) < PROBATION.firstMs
+    return this.#recentReturns(name, nowMs).length >= 2
   }
 
-  /** The one that keeps stalling, and has also failed within that time. Undefined if there are several. */
-  onlyUnsteady(nowMs: number): string | undefined {
-    let unsteady: string | undefined
-    for (const name of this.#returns.keys()) {
-      const failedMs = this.#failures.get(name)?.lastMs ?? -Infinity
-      if (!this.keepsStalling(name, nowMs) || nowMs - failedMs >= PROBATION.firstMs) continue
-      if (unsteady !== undefined) return undefined
-      unsteady = name
+  /** Whether it keeps stalling, and at least twice as often as any other. To a node with a faulty link, all seem to stall. */
+  stallsMost(name: string, nowMs: number): boolean {
+    if (!this.keepsStalling(name, nowMs)) return false
+    const count = (one: string): number => this.#recentReturns(one, nowMs).length
+    return [...this.#returns.keys()].every((one) => one === name || 2 * count(one) <= count(name))
+  }
+
+  /** The one that stalls most, if it has also failed within the time of a first probation. */
+  findUnsteady(nowMs: number): string | undefined {
+    for (const [name, { lastMs }] of this.#failures) {
+      if (nowMs - lastMs < PROBATION.firstMs && this.stallsMost(name, nowMs)) return name
     }
-    return unsteady
+    return undefined
   }
 
   forget(name: string): void {

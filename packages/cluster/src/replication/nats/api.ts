@@ -17,6 +17,8 @@ export interface NatsRequests {
     headers?: Readonly<Record<string, string>>,
     timeoutMs?: number,
   ): Promise<Buffer>
+  /** Sends a request through every server that is connected, and ignores the responses. */
+  requestThroughAll?(subject: string, body: string): void
   /** A batch ends with an empty response, which is missing if the batch was cut short. */
   readDirect(subject: string, query: DirectQuery): Promise<NatsResponse[]>
   /** Tries another server. @param leader the NATS leader of the stream that stalls, if it is known. */

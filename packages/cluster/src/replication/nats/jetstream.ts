@@ -22,6 +22,7 @@ import { Names } from './names.ts'
 import { ReplicaHealth } from './health/replicas.ts'
 import { REAL_TIME } from './real-time.ts'
 import { type Reserve, StorageFull } from './reserve.ts'
+import { LeaderEviction, type Placement } from './servers/leader-eviction.ts'
 import { LeaderRotation } from './servers/leader-rotation.ts'
 import { SlowLeaders } from './slow-leaders.ts'
 import type { SpaceWatch } from './space/space-watch.ts'
@@ -38,8 +39,9 @@ export class JetStreamReplicas implements ReplicaStreams {
   error = ''
   reserve: Reserve | undefined
   space: SpaceWatch | undefined
-  #slowLeaders = new SlowLeaders()
-  #rotation: LeaderRotation
+  readonly #slowLeaders: SlowLeaders
+  readonly #rotation: LeaderRotation
+  readonly #eviction: LeaderEviction
 
   readonly health = new ReplicaHealth()
   readonly #maxBytes: number
@@ -56,16 +58,23 @@ export class JetStreamReplicas implements ReplicaStreams {
     clusterName = '',
     maxBytes = 0,
     logger: Logger = SILENT_LOGGER,
+    slowLeaders = new SlowLeaders(),
   ) {
+    this.#slowLeaders = slowLeaders
     this.#maxBytes = maxBytes
     this.#logger = logger
     this.#names = new Names(clusterName)
     this.#nats = nats
     this.#now = now
+    this.#eviction = new LeaderEviction({
+      now,
+      trust: this.trust,
+      stepDown: (stream, successor) =>
+        nats.requestThroughAll?.(...stepDownRequest(stream, successor)),
+    })
     this.#rotation = new LeaderRotation({
       clock: { ...REAL_TIME, now },
       trust: this.trust,
-      serversOf: (stream) => this.#slowLeaders.serversOf(stream),
       stepDown: async (stream, successor) =>
         hasSteppedDown(await this.#stepDown(stream, successor)),
       describe: (stream) => new StreamRecords(nats, stream).info(),
@@ -74,11 +83,16 @@ export class JetStreamReplicas implements ReplicaStreams {
 
   /** The streams of the cluster's shards, over the same connection. */
   ofShards(): JetStreamReplicas {
-    const shards = new JetStreamReplicas(this.#nats, this.#now, '', this.#maxBytes, this.#logger)
+    const shards = new JetStreamReplicas(
+      this.#nats,
+      this.#now,
+      '',
+      this.#maxBytes,
+      this.#logger,
+      this.#slowLeaders,
+    )
     shards.#isOfShards = true
     shards.#names = this.#names.ofShards
-    shards.#slowLeaders = this.#slowLeaders
-    shards.#rotation = this.#rotation
     return shards
   }
 
@@ -120,6 +134,7 @@ export class JetStreamReplicas implements ReplicaStreams {
     try {
       const { led, leaderless } = await listStreams(this.#nats, this.#names.recordSubject('*'))
       const views: StreamView[] = []
+      const placements: Placement[] = []
       for (const stream of led) {
         const streamName = this.#names.streamNameOf(stream.config.name)
         if (streamName === undefined) continue
@@ -127,8 +142,11 @@ export class JetStreamReplicas implements ReplicaStreams {
         listed.set(streamName, stream)
         const followers = stream.cluster?.replicas?.map(({ name }) => name) ?? []
         this.#slowLeaders.listed(stream.config.name, stream.cluster?.leader, followers)
+        placements.push({ stream: stream.config.name, leader: stream.cluster?.leader, followers })
         this.#measure(streamName, stream)
       }
+      this.#rotation.listed(placements, leaderless)
+      this.#eviction.listed(placements, leaderless)
       for (const name of leaderless) {
         const streamName = this.#names.streamNameOf(name)
         if (streamName !== undefined) views.push(leaderlessView(streamName))
@@ -239,9 +257,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   }
 
   #stepDown(stream: string, preferred: string | undefined): Promise<Buffer> {
-    const subject = `$JS.API.STREAM.LEADER.STEPDOWN.${stream}`
-    const body = preferred === undefined ? '' : JSON.stringify({ placement: { preferred } })
-    return this.#nats.request(subject, body, {}, HANDOVER_REQUEST_MS)
+    return this.#nats.request(...stepDownRequest(stream, preferred), {}, HANDOVER_REQUEST_MS)
   }
 
   lastOwner(streamName: string): Promise<StoredRecord | undefined> {
@@ -274,6 +290,7 @@ export class JetStreamReplicas implements ReplicaStreams {
       ? this.#names.ownerSubject(streamName)
       : this.#names.recordSubject(streamName)
     const stream = this.#names.stream(streamName)
+    this.#eviction.check()
     const handover = this.#rotation.handoverOf(stream)
     if (handover !== undefined) await handover
     const startMs = this.#now()
@@ -304,6 +321,11 @@ export class JetStreamReplicas implements ReplicaStreams {
     this.error = ''
     return number
   }
+}
+
+function stepDownRequest(stream: string, preferred?: string): [subject: string, body: string] {
+  const body = preferred === undefined ? '' : JSON.stringify({ placement: { preferred } })
+  return [`$JS.API.STREAM.LEADER.STEPDOWN.${stream}`, body]
 }
 
 /** False if NATS found no other server of the requested name, which means that this one leads already. */

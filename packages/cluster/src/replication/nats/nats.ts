@@ -244,6 +244,12 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     }
   }
 
+  requestThroughAll(subject: string, body: string): void {
+    for (const { nats } of this.#choice.connections) {
+      nats.request(this.#routed(subject), body, { timeout: REQUEST_MS }).catch(() => undefined)
+    }
+  }
+
   /** Sends requests to the JetStream API to the configured domain. */
   #routed(subject: string): string {
     const { domain } = this.#options

@@ -52,12 +52,6 @@ export class SlowLeaders {
     return this.#streams.get(stream)?.leader
   }
 
-  /** As last listed, with the leader first. */
-  serversOf(stream: string): readonly string[] {
-    const state = this.#streams.get(stream)
-    return state?.leader === undefined ? [] : [state.leader, ...state.followers]
-  }
-
   /** Returns whether the stream's leader should hand over. */
   acknowledged(stream: string, bytes: number, startMs: number, nowMs: number): boolean {
     const state = this.#stateOf(stream)
@@ -95,7 +89,6 @@ export class SlowLeaders {
   #shouldVacate({ leader, followers, lastAskedMs }: WrittenStream, nowMs: number): boolean {
     const probation = leader === undefined ? undefined : this.trust.probationOf(leader, nowMs)
     if (probation === undefined || nowMs - lastAskedMs < ELECTION_MS) return false
-    if (leader === this.trust.onlyUnsteady(nowMs)) return true
     const others = followers.map((name) => this.trust.probationOf(name, nowMs))
     // Under packet loss a handover cannot wait for a relapse: by then the routes are too congested to carry it.
     const areOthersTrusted = others.filter((other) => other === undefined).length >= 2

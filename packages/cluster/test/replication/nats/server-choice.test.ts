@@ -39,7 +39,7 @@ class Processes extends Machines {
   /** The unsteady server, as each process sees it. */
   get unsteady(): (string | undefined)[] {
     return Array.from(this.links.values(), ({ trust }) =>
-      trust.onlyUnsteady(this.nats.timeline.now),
+      trust.findUnsteady(this.nats.timeline.now),
     )
   }
 
@@ -177,6 +177,17 @@ test('one route that keeps stalling makes neither end unsteady', async () => {
     await all.pass(6_000)
   }
   assert.deepEqual(new Set(all.unsteady), new Set([undefined]))
+})
+
+test('a server whose routes stall in turns is unsteady', async () => {
+  const all = await Processes.start()
+  for (const to of [0, 1, 0, 1, 0]) {
+    const sinceMs = all.nats.timeline.now
+    const untilMs = sinceMs + 2_500
+    all.paths.faults.push({ from: 2, to, traffic: 'routes', state: 'cut', sinceMs, untilMs })
+    await all.pass(6_000)
+  }
+  assert.deepEqual(new Set(all.unsteady), new Set(['nats2']))
 })
 
 test('a server whose beacons come late must stay better for longer to attract a node', async () => {

@@ -2,6 +2,10 @@ import type { Logger } from '@tsq/broker'
 import { HostLookups } from '@tsq/daemon'
 import type { ProcessClock } from '@tsq/testing/simulation'
 
+import {
+  LeaderEviction,
+  type Placement,
+} from '../../../src/replication/nats/servers/leader-eviction.ts'
 import { LeaderRotation } from '../../../src/replication/nats/servers/leader-rotation.ts'
 import { ServerChoice } from '../../../src/replication/nats/servers/server-choice.ts'
 import { SlowLeaders } from '../../../src/replication/nats/slow-leaders.ts'
@@ -36,7 +40,6 @@ export class RoutedLink implements Bus {
   readonly #lookups: HostLookups
   readonly #handlers = new Map<string, BusHandler>()
   readonly #slowLeaders = new SlowLeaders()
-  readonly #rotation: LeaderRotation
 
   constructor(machines: Machines, machine: number, clock: ProcessClock, logger: Logger) {
     const { nats, servers } = machines
@@ -46,13 +49,6 @@ export class RoutedLink implements Bus {
     this.#id = `process.${++nats.linkCount}`
     this.#lookups = new HostLookups(new Resolver(machines, clock).lookup, clock)
     this.#handlers.set(this.#id, (_, respond) => respond(EMPTY))
-    this.#rotation = new LeaderRotation({
-      clock,
-      trust: this.trust,
-      serversOf: (group) => this.#slowLeaders.serversOf(group),
-      stepDown: (group, successor) => this.#stepDown(group, successor),
-      describe: (group) => this.#read(group, async () => undefined),
-    })
     this.choice = new ServerChoice({
       urls: servers.map(({ name }) => name),
       clock,
@@ -145,6 +141,16 @@ export class RoutedLink implements Bus {
     )
   }
 
+  #stepDownThroughAll(group: string, preferred: string): void {
+    for (const connection of this.choice.connections) {
+      connection
+        .exchange<boolean>(0, REQUEST_MS, (entry, respond) =>
+          this.#machines.jetStream.stepDown(entry, group, respond, preferred),
+        )
+        .catch(() => undefined)
+    }
+  }
+
   #readDirect<T>(group: string, run: () => Promise<T>, bytesOf: (result: T) => number): Promise<T> {
     const sized = async (): Promise<[T, number]> => {
       const result = await run()
@@ -172,10 +178,22 @@ export class RoutedLink implements Bus {
     const streams = nats[kind]
     const groupOf = (name: string): string => (streams.byName.has(name) ? `${kind} ${name}` : META)
     const describe = (name: string) => this.#read(groupOf(name), () => streams.describe(name))
+    const rotation = new LeaderRotation({
+      clock: this.#clock,
+      trust: this.trust,
+      stepDown: (group, successor) => this.#stepDown(group, successor),
+      describe: (group) => this.#read(group, async () => undefined),
+    })
+    const eviction = new LeaderEviction({
+      trust: this.trust,
+      now: () => this.#clock.now(),
+      stepDown: (group, successor) => this.#stepDownThroughAll(group, successor),
+    })
     const append = async (name: string, record: Buffer, expected: number) => {
       const run = () => streams.stream(name).append(record, expected)
       const last = () => streams.byName.get(name)?.last ?? expected
-      const handover = this.#rotation.handoverOf(groupOf(name))
+      eviction.check()
+      const handover = rotation.handoverOf(groupOf(name))
       if (handover !== undefined) await handover
       const startMs = this.#clock.now()
       this.#slowLeaders.writing(groupOf(name), startMs)
@@ -189,7 +207,7 @@ export class RoutedLink implements Bus {
       ) {
         this.#replaceLeader(groupOf(name))
       } else {
-        this.#rotation.acknowledged(groupOf(name), this.#clock.now() - startMs)
+        rotation.acknowledged(groupOf(name), this.#clock.now() - startMs)
       }
       return number
     }
@@ -206,6 +224,7 @@ export class RoutedLink implements Bus {
         const views = await this.#call<StreamView[]>(0, (entry, respond) =>
           jetStream.list(entry, streams, groupOf, respond),
         )
+        const placements: Placement[] = []
         for (const { streamName } of views.filter(({ hasLeader }) => hasLeader)) {
           const group = jetStream.group(groupOf(streamName))
           const leader = group.leaders.find((one) => group.isCurrent(one))
@@ -213,7 +232,11 @@ export class RoutedLink implements Bus {
             .filter((one) => one !== leader)
             .map(({ server }) => server.name)
           this.#slowLeaders.listed(groupOf(streamName), leader?.server.name, followers)
+          placements.push({ stream: groupOf(streamName), leader: leader?.server.name, followers })
         }
+        const unanswered = views.flatMap((view) => (view.hasLeader ? [] : groupOf(view.streamName)))
+        rotation.listed(placements, unanswered)
+        eviction.listed(placements, unanswered)
         return views
       },
       create: (...args) => this.#change(META, () => streams.create(...args)),

@@ -11,13 +11,12 @@
 import type { Clock } from '@tsq/broker'
 
 import type { Trust } from '../../../detection/trust.ts'
-import { ROTATION } from '../../../detection/times.ts'
+import { PROBE_MS, ROTATION, SLOW_WRITE_MS } from '../../../detection/times.ts'
+import type { Placement } from './leader-eviction.ts'
 
 export interface RotationContext {
   readonly clock: Pick<Clock, 'after' | 'now'>
   readonly trust: Trust
-  /** The NATS servers that hold a stream, with its leader first. Empty until it has been listed. */
-  serversOf(stream: string): readonly string[]
   /** Resolves to false if the successor leads already. @throws if NATS refuses, or does not respond. */
   stepDown(stream: string, successor: string): Promise<boolean>
   /** Resolves once a leader has described the stream. @throws without one. */
@@ -31,11 +30,24 @@ interface Turn {
 
 export class LeaderRotation {
   readonly #context: RotationContext
+  /** The NATS servers that hold each stream, with its leader first. */
+  #servers = new Map<string, readonly string[]>()
   readonly #turns = new Map<string, Turn>()
   readonly #handovers = new Map<string, Promise<void>>()
 
   constructor(context: RotationContext) {
     this.#context = context
+  }
+
+  /** Takes every stream, since this node may claim one while no listing gets through. */
+  listed(placements: readonly Placement[], unanswered: readonly string[]): void {
+    const known = this.#servers
+    this.#servers = new Map([...known].filter(([stream]) => unanswered.includes(stream)))
+    for (const { stream, leader, followers } of placements) {
+      // A server that has just lost the lead may answer too. It omits itself, and lists the leader as a follower.
+      const isComplete = leader !== undefined && !followers.includes(leader)
+      this.#servers.set(stream, isComplete ? [leader, ...followers] : (known.get(stream) ?? []))
+    }
   }
 
   /** The next write must wait for this, since NATS drops what arrives during a handover. It never rejects. */
@@ -47,12 +59,12 @@ export class LeaderRotation {
   acknowledged(stream: string, tookMs: number): void {
     const { clock, trust } = this.#context
     const nowMs = clock.now()
-    const unsteady = trust.onlyUnsteady(nowMs)
+    const unsteady = trust.findUnsteady(nowMs)
     if (unsteady === undefined) return this.#turns.clear()
     const turn = this.#turns.get(stream)
-    if (tookMs >= ROTATION.quickWriteMs || this.#handovers.has(stream)) return
+    if (tookMs >= SLOW_WRITE_MS || this.#handovers.has(stream)) return
     if (turn !== undefined && nowMs - turn.startMs < ROTATION.turnMs) return
-    const servers = this.#context.serversOf(stream)
+    const servers = this.#servers.get(stream) ?? []
     const pair = servers.filter((name) => name !== unsteady)
     if (pair.length !== 2 || !servers.includes(unsteady)) return
     // A listing may be older than the last turn.
@@ -74,7 +86,7 @@ export class LeaderRotation {
       const probeAfter = (ms: number): void => {
         cancelProbe = clock.after(ms, () => {
           this.#context.describe(stream).then(resolve, () => undefined)
-          probeAfter(Math.min(2 * ms, ROTATION.quickWriteMs))
+          probeAfter(Math.min(2 * ms, PROBE_MS))
         })
       }
       const stepDown = async (): Promise<void> => {

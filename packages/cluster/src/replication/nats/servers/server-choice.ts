@@ -108,6 +108,11 @@ export class ServerChoice<C extends ServerConnection> {
     return this.#used?.connection
   }
 
+  /** All that are open, including the one in use. */
+  get connections(): C[] {
+    return this.#servers.flatMap(({ open }) => open?.connection ?? [])
+  }
+
   /** Tries the servers in turn until one accepts the connection. @throws {StartupError} if one is unsuitable, or the abort reason. */
   async start(signal: AbortSignal): Promise<void> {
     for (;;) {
@@ -175,7 +180,7 @@ export class ServerChoice<C extends ServerConnection> {
 
   /** The server that keeps failing while the others do not, if there is one. */
   get #avoided(): Server<C> | undefined {
-    const unsteady = this.#context.trust.onlyUnsteady(this.#context.clock.now())
+    const unsteady = this.#context.trust.findUnsteady(this.#context.clock.now())
     if (unsteady !== undefined) return this.#servers.find(({ name }) => name === unsteady)
     const probations = this.#servers.map((server) => this.#probationOf(server))
     return this.#servers.find((_, i) => shouldVacate(probations[i], probations.toSpliced(i, 1)))
@@ -234,7 +239,11 @@ export class ServerChoice<C extends ServerConnection> {
     // On the connection in use, beacons may merely be waiting behind large records.
     if (isDown || (open !== this.#used && open?.beacons.isSilent === true)) return true
     const others = this.#servers.flatMap((other) => (other.name === name ? [] : (other.open ?? [])))
-    return others.length > 1 && others.every(({ beacons }) => beacons.misses(name))
+    const lostRoutes = others.filter(({ beacons }) => beacons.misses(name)).length
+    if (others.length < 2 || lostRoutes === 0) return false
+    // Under packet loss all its routes stall, but seldom at the same time.
+    const { trust, clock } = this.#context
+    return lostRoutes === others.length || trust.stallsMost(name, clock.now())
   }
 
   #moveIfBetter(): void {

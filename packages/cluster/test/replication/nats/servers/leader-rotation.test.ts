@@ -3,7 +3,13 @@ import { test } from 'node:test'
 
 import { ProcessClock, Timeline } from '@tsq/testing/simulation'
 
-import { CAMPAIGN_MS, DROPOUT_MS, PROBATION, ROTATION } from '../../../../src/detection/times.ts'
+import {
+  CAMPAIGN_MS,
+  DROPOUT_MS,
+  PROBATION,
+  ROTATION,
+  SLOW_WRITE_MS,
+} from '../../../../src/detection/times.ts'
 import { Trust } from '../../../../src/detection/trust.ts'
 import {
   LeaderRotation,
@@ -33,7 +39,6 @@ class Stream {
     this.rotation = new LeaderRotation({
       clock,
       trust,
-      serversOf: () => ['a', 'b', 'c'],
       stepDown: async (_, successor) => {
         if (successor === this.leader) return false
         this.successors.push(successor)
@@ -44,6 +49,7 @@ class Stream {
       describe: async () => this.leader ?? never(),
       ...overrides,
     })
+    this.rotation.listed([{ stream: 's', leader: 'a', followers: ['b', 'c'] }], [])
   }
 
   /** Acknowledges a write, and returns how long the next one must wait. */
@@ -81,11 +87,19 @@ test('an outdated listing costs no turn', async () => {
   assert.deepEqual(stream.successors, ['a', 'b', 'a'])
 })
 
+test("neither a missing answer nor a former leader's ends the rotation", async () => {
+  const stream = new Stream(['c'])
+  stream.rotation.listed([], ['s'])
+  stream.rotation.listed([{ stream: 's', leader: 'a', followers: ['a', 'b'] }], [])
+  await stream.write()
+  assert.deepEqual(stream.successors, ['b'])
+})
+
 for (const [situation, unsteady, tookMs] of [
   ['all servers are steady', [], 1],
   ['two are unsteady', ['b', 'c'], 1],
   ['the unsteady one does not hold the stream', ['d'], 1],
-  ['the other two are slow', ['c'], ROTATION.quickWriteMs],
+  ['the other two are slow', ['c'], SLOW_WRITE_MS],
 ] as const) {
   test(`the leader stays if ${situation}`, async () => {
     const stream = new Stream(unsteady)
