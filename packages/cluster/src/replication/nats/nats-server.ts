@@ -94,10 +94,11 @@ export async function readGreeting(
     if (!late.aborted) throw error
     const hint =
       peerAddress !== undefined && tls === undefined
-        ? '; if it has handshake_first, set --replicate-tls-first'
+        ? '; check the network, or if it has handshake_first, set --replicate-tls-first'
         : ''
     throw new Error(`no answer${hint}`, { cause: error })
   }
+  if (read === '') throw new Error('the server closed the connection')
   const [, info] = /^INFO (.+)\r\n/.exec(read) ?? []
   if (info === undefined) throw new Error('this is not a NATS server')
   return { ...(JSON.parse(info) as Greeting), peerAddress }
