@@ -159,7 +159,9 @@ export class Pace {
 
   #score(id: string, pinged: Pinged): void {
     const { clock, peers } = this.#context
-    const isLate = pinged.wasLate || clock.now() - pinged.sentMs >= pinged.lateMs
+    // A node whose announcements are late gets no pings, which must not clear its score.
+    const isUnheard = !peers.others.some((other) => other.id === id)
+    const isLate = isUnheard || pinged.wasLate || clock.now() - pinged.sentMs >= pinged.lateMs
     pinged.heardMs = Math.max(pinged.heardMs, peers.heardMs(id))
     const step = isLate && clock.now() - pinged.heardMs < PAUSED_MS ? SLOW_SCORE.late : -1
     pinged.wasLate = false

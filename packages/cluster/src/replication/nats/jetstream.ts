@@ -303,11 +303,10 @@ export class JetStreamReplicas implements ReplicaStreams {
     try {
       const response = parseResponse(await this.#nats.request(subject, record, headers))
       number = (response as { readonly seq: number }).seq
-      if (this.#slowLeaders.acknowledged(stream, record.length, startMs, this.#now())) {
-        this.#replaceLeader(stream)
-      } else {
-        this.#rotation.acknowledged(stream, this.#now() - startMs)
-      }
+      const nowMs = this.#now()
+      const isLeaderSlow = this.#slowLeaders.acknowledged(stream, record.length, startMs, nowMs)
+      const rotates = this.#rotation.acknowledged(stream, nowMs - startMs)
+      if (isLeaderSlow && !rotates) this.#replaceLeader(stream)
       this.#limits.get(streamName)?.appended(record.length)
       this.space?.appended(record.length)
     } catch (error) {

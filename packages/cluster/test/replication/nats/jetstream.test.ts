@@ -172,3 +172,24 @@ test('a shard near its max_bytes refuses publishes, and the other shards do not'
   assert.match(shards.fullBecause('0') ?? '', /shard 0 is near its max_bytes/)
   assert.equal(shards.fullBecause('1'), undefined)
 })
+
+test('a stream rotates although its last listing shows it on the unsteady server', async () => {
+  const cluster = { leader: 'c', replicas: [{ name: 'a' }, { name: 'b' }] }
+  const listing = { total: 1, limit: 256, streams: [{ ...streamOf('7_a'), cluster }] }
+  const successors: string[] = []
+  const request = async (subject: string, body: unknown) => {
+    if (subject.includes('STEPDOWN')) successors.push(JSON.parse(String(body)).placement.preferred)
+    return Buffer.from(JSON.stringify({ ...listing, cluster, seq: 1 }))
+  }
+  let now = 10_000
+  const replicaStreams = new JetStreamReplicas({ ...natsWith([]), request }, () => now)
+  const write = () => replicaStreams.stream('7_a').append(Buffer.alloc(24), 0)
+  await write()
+  await replicaStreams.list()
+  for (const ms of [0, 5_000]) {
+    replicaStreams.trust.failed('c', ms)
+    replicaStreams.trust.returned('c', ms)
+  }
+  for (; now < 16_000; now += 2_000) for (let i = 0; i < 2; i++) await write()
+  assert.deepEqual(successors, ['b', 'a', 'b'])
+})

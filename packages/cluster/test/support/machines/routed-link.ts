@@ -202,13 +202,10 @@ export class RoutedLink implements Bus {
         jetStream.publish(entry, groupOf(name), record.length, run, respond, condition),
       )
       if (number === undefined) return undefined
-      if (
-        this.#slowLeaders.acknowledged(groupOf(name), record.length, startMs, this.#clock.now())
-      ) {
-        this.#replaceLeader(groupOf(name))
-      } else {
-        rotation.acknowledged(groupOf(name), this.#clock.now() - startMs)
-      }
+      const [group, nowMs] = [groupOf(name), this.#clock.now()]
+      const isLeaderSlow = this.#slowLeaders.acknowledged(group, record.length, startMs, nowMs)
+      const rotates = rotation.acknowledged(group, nowMs - startMs)
+      if (isLeaderSlow && !rotates) this.#replaceLeader(group)
       return number
     }
     return {

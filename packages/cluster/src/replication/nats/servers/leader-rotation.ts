@@ -48,6 +48,8 @@ export class LeaderRotation {
       const isComplete = leader !== undefined && !followers.includes(leader)
       this.#servers.set(stream, isComplete ? [leader, ...followers] : (known.get(stream) ?? []))
     }
+    for (const stream of this.#turns.keys())
+      if (!this.#servers.has(stream)) this.#turns.delete(stream)
   }
 
   /** The next write must wait for this, since NATS drops what arrives during a handover. It never rejects. */
@@ -55,21 +57,26 @@ export class LeaderRotation {
     return this.#handovers.get(stream)
   }
 
-  /** Call when a write has been acknowledged. Only a quick one shows that both servers are fit for a handover. */
-  acknowledged(stream: string, tookMs: number): void {
+  /**
+   * Call when a write has been acknowledged. Only a quick one shows that both servers are fit for a handover.
+   *
+   * @returns whether the stream rotates. Nothing else should move its leader then.
+   */
+  acknowledged(stream: string, tookMs: number): boolean {
     const { clock, trust } = this.#context
     const nowMs = clock.now()
     const unsteady = trust.findUnsteady(nowMs)
-    if (unsteady === undefined) return this.#turns.clear()
-    const turn = this.#turns.get(stream)
-    if (tookMs >= SLOW_WRITE_MS || this.#handovers.has(stream)) return
-    if (turn !== undefined && nowMs - turn.startMs < ROTATION.turnMs) return
+    if (unsteady === undefined || tookMs >= SLOW_WRITE_MS) return false
     const servers = this.#servers.get(stream) ?? []
     const pair = servers.filter((name) => name !== unsteady)
-    if (pair.length !== 2 || !servers.includes(unsteady)) return
+    if (pair.length !== 2 || !servers.includes(unsteady)) return false
+    const turn = this.#turns.get(stream)
+    if (turn !== undefined && nowMs - turn.startMs < ROTATION.turnMs) return true
+    if (this.#handovers.has(stream)) return true
     // A listing may be older than the last turn.
     const successors = turn?.successor === pair[1] ? pair : pair.toReversed()
     this.#handovers.set(stream, this.#handOver(stream, successors))
+    return true
   }
 
   /**
