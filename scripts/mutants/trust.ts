@@ -15,6 +15,7 @@ const pace = caughtBy('cluster/test/partitions/pace')
 const choice = caughtBy('cluster/test/replication/nats/server-choice')
 const leaders = caughtBy('cluster/test/replication/nats/slow-leaders')
 const rotation = caughtBy('cluster/test/replication/nats/servers/leader-rotation')
+const slow = caughtBy('nsqd/test/cluster/faults/slow-machine.full')
 const flapping = caughtBy('nsqd/test/cluster/faults/flapping-machine.full')
 
 const TRUST = 'detection/trust'
@@ -94,6 +95,12 @@ export const TRUST_MUTANTS: readonly Mutant[] = [
   ),
   rotation('rotates between slow servers', ROTATION, 'tookMs >= SLOW_WRITE_MS', 'false'),
   rotation('loses a turn to an outdated listing', ROTATION, 'if (!hasSteppedDown)', 'if (false)'),
+  slow(
+    'blames a consumer that it turns away',
+    'partitions/remote/relay',
+    'consumer.holder === undefined',
+    'false',
+  ),
   flapping(
     'succeeds itself after a stall',
     'partitions/shards/failover/vacancies',

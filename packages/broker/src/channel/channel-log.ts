@@ -161,10 +161,14 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
    * Requeues the messages of a subscriber that has left, except for its leases.
    *
    * @param inFlight how many messages its connection had in flight, from all sources.
-   * @param isInterrupted whether it left because an nsqd is stopping. Its deliveries then do not
-   *   count as failed.
+   * @param isInterrupted whether it left because an nsqd is stopping or has turned it away. Its
+   *   deliveries then do not count as failed.
    */
-  release(subscriber: Subscriber, inFlight: number, isInterrupted = this.#host.isStopping): void {
+  release(
+    subscriber: Subscriber,
+    inFlight: number,
+    isInterrupted = this.#host.isStopping || subscriber.isTurnedAway === true,
+  ): void {
     this.#dispatcher.forget(subscriber)
     this.channel.isolation.forget(subscriber)
     this.#leases?.release(subscriber, inFlight, isInterrupted)

@@ -67,6 +67,7 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   holder: LeaseHolder | undefined
   isSilent = false
   isClosing = false
+  isTurnedAway = false
   inFlight = 0
   inFlightElsewhere = 0
   reserved = 0

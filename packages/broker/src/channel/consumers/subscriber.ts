@@ -46,6 +46,8 @@ export interface Subscriber {
   readonly isSilent?: boolean
   /** Whether its peer has announced with CLS that it is stopping; absent for no. */
   readonly isClosing?: boolean
+  /** Set when its node closes it so that it uses another. Its deliveries then do not count as failed. */
+  isTurnedAway?: boolean
   /** Set while another node fetches regular messages for it. */
   readonly refusesSuspects?: boolean
   /** Whether it has messages in flight. Set only if the counts below may lack some. */

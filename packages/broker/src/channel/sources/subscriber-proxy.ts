@@ -64,6 +64,10 @@ export class SubscriberProxy implements Subscriber {
     return this.#subscriber.isSilent === true
   }
 
+  get isTurnedAway(): boolean {
+    return this.#subscriber.isTurnedAway === true
+  }
+
   get isClosing(): boolean {
     return this.#subscriber.isClosing === true
   }

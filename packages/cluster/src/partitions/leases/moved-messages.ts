@@ -102,7 +102,7 @@ export class MovedMessages implements RemoteSource, AlarmTarget {
     this.#isSubscribed = false
     // A node that was cut off closes its consumers' connections, while their handlers run on.
     if (topic.own.isStopping && !broker.isStopping) this.close()
-    else this.leave(inFlight, broker.isStopping)
+    else this.leave(inFlight, broker.isStopping || subscriber.isTurnedAway === true)
   }
 
   /** The consumer has disconnected, with `inFlight` messages from all sources. */

@@ -57,7 +57,11 @@ export class Relay {
       ({ name, layout }) => (layout && broker.find(name)) ?? [],
     )
     const channels = topics.flatMap((topic) => [...topic.channels.values()])
-    for (const consumer of channels.flatMap(({ subscribers }) => subscribers)) consumer.close()
+    for (const consumer of channels.flatMap(({ subscribers }) => subscribers)) {
+      // The leases of a holder outlast its connection anyway.
+      consumer.isTurnedAway = consumer.holder === undefined
+      consumer.close()
+    }
   }
 
   #partitionsOf(topic: Topic, channels: readonly Channel[]): RemotePartition[] {

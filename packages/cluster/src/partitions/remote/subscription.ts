@@ -220,7 +220,7 @@ export class Subscription implements AlarmTarget {
     queue.send('leave', watch, {
       consumer: this.#subscriber.id,
       inFlight,
-      isInterrupted: broker.isStopping,
+      isInterrupted: broker.isStopping || this.#subscriber.isTurnedAway === true,
       isSilent: this.#subscriber.isSilent,
       isClosing: this.#subscriber.isClosing,
     })

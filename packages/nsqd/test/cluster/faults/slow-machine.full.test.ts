@@ -144,3 +144,32 @@ test('a draining node sends only the keys of partitioned topics elsewhere', asyn
     'E_PUB_FAILED PUB failed draining',
   ])
 })
+
+test('a consumer that its node keeps turning away does not count as crashed', async () => {
+  const [{ timeline, nodes, history }] = await startMachines(SEED)
+  const node = nodes[0]!
+  let received = 0
+  const subscribe = (): void => {
+    received = 0
+    node
+      .connect({ onMessage: () => void received++, onClosed() {} })
+      .send(`SUB ${TOPIC} all\nRDY 20\n`)
+  }
+  subscribe()
+  await timeline.pass(2_000)
+  for (let key = 0; key < 12; key++) {
+    node
+      .connect({ onClosed() {} })
+      .send(`PUB ${TOPIC}\n`, history.send(`${key}`, true, false, 0).body)
+  }
+  const { reachWatch } = node.coordinator
+  reachWatch.tick = async () => undefined
+  for (let round = 0; round < 4; round++) {
+    await timeline.pass(2_000)
+    assert.equal(received, 12, `in round ${round}`)
+    reachWatch.isCutOff = true
+    await timeline.pass(1_500)
+    reachWatch.isCutOff = false
+    subscribe()
+  }
+})
