@@ -124,7 +124,7 @@ const RULES: readonly (readonly [rule: string, ms: number, is: '<' | '<=', other
   ],
   [
     'a node that is only late has not dropped out',
-    times.LATE_PING_MS + times.PING_MS,
+    times.LATE_PING_MS + times.PING_MS + times.RESENT_PING_MS,
     '<',
     times.DROPOUT_MS,
   ],

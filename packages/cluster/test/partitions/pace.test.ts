@@ -112,6 +112,7 @@ test('a node that is blocked for seconds, again and again, is named', async () =
 test('a ping that waits long is a dropout only while another node answers', async () => {
   for (const [delayMs, otherMs, expected] of [
     [1_600, 1, ['b']],
+    [1_450, 1, ['b']],
     [1_200, 1, []],
     [1_600, 1_600, []],
   ] as const) {
@@ -169,4 +170,16 @@ test('a nearby node is named if its responses keep waiting for a resent packet',
   assert.deepEqual(await pass(30), [])
   state.delayMs = 205
   assert.deepEqual(await pass(10), ['b'])
+})
+
+test('a node whose announcements keep expiring is named, although it gets few pings', async () => {
+  const { state, pass } = pinging()
+  const [b, c] = state.others
+  for (let i = 0; i < 6; i++) {
+    state.others = [b!, c!]
+    await pass(1)
+    state.others = [c!]
+    await pass(2)
+  }
+  assert.deepEqual(await pass(0), ['b'])
 })

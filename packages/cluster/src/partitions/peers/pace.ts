@@ -188,7 +188,8 @@ export class Pace {
         .catch(() => undefined)
       const tookMs = clock.now() - pinged.sentMs
       const haveOthersAnswered = this.#timelyResponses - timelyBefore >= OTHER_RESPONSES
-      if (tookMs >= DROPOUT_MS - PING_MS && haveOthersAnswered) {
+      // A dropout may have begun while the previous response was on its way.
+      if (tookMs >= DROPOUT_MS - PING_MS - RESENT_PING_MS && haveOthersAnswered) {
         this.onDropout(id, { sinceMs: pinged.sentMs, wasAnswered: response !== undefined })
       }
       if (tookMs >= pinged.lateMs) pinged.wasLate = true
