@@ -63,7 +63,7 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
     '',
   ),
   choice('counts a slow route', BEACONS, 'isQuick && ', ''),
-  choice('stays on a starved server', BEACONS, ' && !heard.wasLate', ''),
+  choice('stays on a starved server', BEACONS, '!isLate && !heard.wasLate', '!isLate'),
   choice(
     'blames the routes for a slow connection',
     BEACONS,
