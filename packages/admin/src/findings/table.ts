@@ -191,7 +191,8 @@ export const FINDINGS = {
     levels: ['notice'],
     entry: DELIVERING,
     advice: {
-      start: 'Start that node. If it is gone for good, "tsq topic delete" removes the name.',
+      start:
+        'Start that node. If it is gone for good, or the topic was deleted only on the nodes, "tsq topic delete" removes the name.',
     },
   },
 
