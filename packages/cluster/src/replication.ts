@@ -257,10 +257,13 @@ export class Replication implements ReplicationView {
     return this.#context.network?.accept?.(connection) === true
   }
 
-  /** Stops adopting and closes the direct connections. The topics are served until the broker is closed. */
+  /**
+   * Stops adopting, and closes the direct connections from other nodes. This node's own stay open for
+   * the publishes that it has forwarded. The topics are served until the broker is closed.
+   */
   beginStop(): void {
     this.#stopping.abort(new Error('nsqd is shutting down'))
-    this.#context.network?.close()
+    this.#context.network?.stopListening()
   }
 
   /**
@@ -270,6 +273,7 @@ export class Replication implements ReplicationView {
    */
   async stop(isDrained: boolean): Promise<void> {
     this.beginStop()
+    this.#context.network?.close()
     await this.#running
     const waitMs = isDrained ? 0 : this.#settings.adoptStoppedAfterMs
     await Promise.all([this.#own.term?.stop(waitMs), this.#adoptions?.stop(waitMs)])

@@ -11,6 +11,7 @@ import type { SimulatedNats } from './simulated-nats.ts'
 
 /** One process's direct connections. Like TCP they keep their order, but they stall, split writes, and break at any byte. */
 export class SimulatedNetwork implements Network {
+  readonly #accepted = new WeakSet<End>()
   /** Also its address. */
   readonly key: string
   /** Until then its packets are dropped, and they arrive afterwards if the connection still exists. */
@@ -40,6 +41,7 @@ export class SimulatedNetwork implements Network {
       return near
     }
     const far = new End(peer, { onBytes() {}, onClose() {} })
+    peer.#accepted.add(far)
     near.join(far)
     far.join(near)
     near.send(() => {
@@ -56,6 +58,11 @@ export class SimulatedNetwork implements Network {
   /** Resets every connection, as a proxy or a firewall may. */
   reset(): void {
     for (const end of this.ends) end.reset()
+  }
+
+  stopListening(): void {
+    this.nats.networks.delete(this.key)
+    for (const end of this.ends) if (this.#accepted.has(end)) end.close()
   }
 
   close(): void {

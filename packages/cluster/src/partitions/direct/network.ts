@@ -31,6 +31,8 @@ export interface Network {
   listen(listener: WireListener): void
   /** Takes over a connection on the TCP port that comes from a node. Returns false if it accepts none now. */
   accept?(connection: Duplex): boolean
+  /** Closes the connections that other nodes have opened, and accepts no more. */
+  stopListening(): void
   /** Closes all connections, and accepts no more. */
   close(): void
 }

@@ -26,6 +26,7 @@ export class TlsNetwork implements Network {
   readonly #pair = generateKeyPairSync('x25519')
   readonly key = this.#pair.publicKey.export({ format: 'jwk' }).x!
   readonly #sockets = new Set<Socket>()
+  readonly #accepted = new WeakSet<Socket>()
   /** Never listens: connections are handed to it. */
   #server: Server | undefined
   #isClosed = false
@@ -60,7 +61,7 @@ export class TlsNetwork implements Network {
   accept(plain: Duplex): boolean {
     const server = this.#server
     if (server === undefined || this.#isClosed || !(plain instanceof Socket)) return false
-    this.#track(plain)
+    this.#accepted.add(this.#track(plain))
     plain.write(NODE_ACCEPTED)
     server.emit('connection', plain)
     return true
@@ -96,6 +97,11 @@ export class TlsNetwork implements Network {
     }
     open().catch(fail)
     return { write: (bytes) => write(secure!, bytes), close }
+  }
+
+  stopListening(): void {
+    this.#server = undefined
+    for (const socket of this.#sockets) if (this.#accepted.has(socket)) socket.destroy()
   }
 
   close(): void {

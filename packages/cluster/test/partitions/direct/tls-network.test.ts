@@ -122,3 +122,16 @@ test('an invalid key in an announcement fails the connection', async (t) => {
   const { address } = await echoing(t, client.key)
   assert.match((await dial(client, address, 'short')).state.reason!, /invalid key/)
 })
+
+test('a node that stops listening still gets the responses to its own requests', async (t) => {
+  const client = new TlsNetwork()
+  const stopping = await echoing(t, client.key)
+  const leader = await echoing(t, stopping.network.key)
+  const incoming = await dial(client, stopping.address, stopping.network.key)
+  const outgoing = await dial(stopping.network, leader.address, leader.network.key)
+  outgoing.wire.write(Buffer.from('invoice'))
+  stopping.network.stopListening()
+  await until('the incoming connection closes', () => incoming.state.reason !== undefined)
+  await until('the echo', () => outgoing.state.received === 'invoice')
+  assert.equal(outgoing.state.reason, undefined)
+})
