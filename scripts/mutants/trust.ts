@@ -31,7 +31,7 @@ export const TRUST_MUTANTS: readonly Mutant[] = [
   rule('counts one failure many times', TRUST, 'sinceMs - last.lastMs', 'nowMs - last.lastMs'),
   rule('takes packet loss for a single failure', TRUST, 'isDelayedAgain &&', 'false &&'),
   rule('never forgets', TRUST, '>= FORGIVEN_MS', '>= Infinity'),
-  nodes('gathers everything on one machine', TRUST, '.length >= 2', '.length >= 1'),
+  nodes('gathers everything on one machine', TRUST, ')).length >= 2', ')).length >= 1'),
   nodes('believes a single node', NODES, 'judges.every(', 'judges.some('),
   nodes('forgets at the restart of another node', NODES, 'judge.upMs < mildest.healthyMs', 'false'),
   nodes('blames a node for a rolling restart', NODES, 'isAvailable || isFailing', 'true'),
