@@ -237,7 +237,7 @@ export const OPERATING: readonly Scenario[] = [
   },
   {
     row: '`getJobs`, `getDelayed`, `getFailed`',
-    says: 'in the order of adding or dying',
+    says: 'in the order in which the jobs were added or died',
     options: { attempts: 1 },
     async play(side) {
       await side.addAll(['bad 1', 'bad 2', 'slow', 'a', 'b'])
