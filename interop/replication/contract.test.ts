@@ -12,6 +12,7 @@ import { buildNatsServer } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const WAIT = { timeoutMs: 60_000, everyMs: 200 }
+const DAMAGE_ROUNDS = 3
 
 async function damage(
   nats: NatsCluster,
@@ -28,12 +29,24 @@ async function damage(
       async () => (await server.recordsOf(stream)) === state.messages,
     )
   }
-  // A running server would answer from its cache.
-  await Promise.all(servers.map((server) => server.stop()))
-  for (const server of servers) {
-    assert.equal(server.damage(stream, [...records.values()], isNoticed), records.size)
+  const texts = [...records.values()]
+  // At its start, NATS rewrites the records after its last Raft snapshot, which repairs them. It
+  // takes a snapshot when it stops, but that can fail, for example while another is being written.
+  for (let round = 1; round <= DAMAGE_ROUNDS; round++) {
+    // A running server would answer from its cache.
+    await Promise.all(servers.map((server) => server.stop()))
+    for (const server of servers) {
+      const count = server.damage(stream, texts, isNoticed)
+      if (round === 1) assert.equal(count, records.size)
+    }
+    await nats.start()
+    await electFirstServer(nats, link, stream)
+    if (!servers.some((server) => server.hasStored(stream, texts))) return
   }
-  await nats.start()
+  assert.fail('NATS repaired the records at every start')
+}
+
+async function electFirstServer(nats: NatsCluster, link: NatsLink, stream: string): Promise<void> {
   const [leader] = nats.servers
   const leads = async (): Promise<boolean> => {
     const current = await nats.leaderOf(stream)
@@ -42,7 +55,9 @@ async function damage(
       await link.request(`$JS.API.STREAM.LEADER.STEPDOWN.${stream}`, placement).catch(() => {})
     }
     const views = await link.replicaStreams.list().catch(() => [])
-    return current === leader && views.length > 0 && views.every(({ hasLeader }) => hasLeader)
+    const areLed = views.length > 0 && views.every(({ hasLeader }) => hasLeader)
+    // Followers name their former leader until an election, for which the listing may have waited.
+    return current === leader && areLed && (await nats.leaderOf(stream)) === leader
   }
   await until('the damaged server leads', leads, WAIT)
 }

@@ -127,18 +127,33 @@ export class NatsServer {
    * @param dropsIndex makes the server verify the files at startup, as after a crash.
    */
   damage(stream: string, texts: readonly string[], dropsIndex: boolean): number {
-    const folder = path.join(this.#folder, 'jetstream', '$G', 'streams', stream, 'msgs')
     let count = 0
-    for (const name of readdirSync(folder).filter((file) => file.endsWith('.blk'))) {
-      const block = readFileSync(path.join(folder, name))
+    for (const file of this.#blocksOf(stream)) {
+      const block = readFileSync(file)
       for (const at of texts.map((text) => block.indexOf(text)).filter((index) => index >= 0)) {
         block[at]! ^= 1
         count += 1
       }
-      writeFileSync(path.join(folder, name), block)
+      writeFileSync(file, block)
     }
-    if (dropsIndex) rmSync(path.join(folder, 'index.db'), { force: true })
+    if (dropsIndex) rmSync(path.join(this.#folderOf(stream), 'index.db'), { force: true })
     return count
+  }
+
+  /** Whether the stream's files contain one of the texts. */
+  hasStored(stream: string, texts: readonly string[]): boolean {
+    const blocks = this.#blocksOf(stream).map((file) => readFileSync(file))
+    return blocks.some((block) => texts.some((text) => block.includes(text)))
+  }
+
+  #folderOf(stream: string): string {
+    return path.join(this.#folder, 'jetstream', '$G', 'streams', stream, 'msgs')
+  }
+
+  #blocksOf(stream: string): string[] {
+    const folder = this.#folderOf(stream)
+    const names = readdirSync(folder).filter((name) => name.endsWith('.blk'))
+    return names.map((name) => path.join(folder, name))
   }
 
   /** Shuts it down gracefully and waits for the exit. */
