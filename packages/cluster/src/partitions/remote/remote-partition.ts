@@ -116,9 +116,10 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
   }
 
   onMessages(messages: Messages, frames: Buffer): void {
+    // Ahead of the offer, so that this fetch has ended when the turn sends the next one.
+    this.#subscriptions.get(messages.consumer)?.receive(messages, frames)
     this.onOffer(messages.next)
     this.#hasHeld = messages.hasHeld === true
-    this.#subscriptions.get(messages.consumer)?.receive(messages, frames)
   }
 
   /** The leader has handed its shard over. This node becomes the holder for its plain consumer. */

@@ -39,12 +39,15 @@ interface OpenFetch {
   readonly sentMs: number
   readonly limitMs: number
   readonly takesSuspect: boolean
+  /** The leader's response, from its arrival until the turn dispatches. */
+  response: { readonly messages: Messages; readonly frames: Buffer } | undefined
 }
 
 /** On a relay: what one consumer has from one remote partition. */
 export class Subscription implements AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
+  isDirty = false
   /** The part of the subscriber's `inFlightElsewhere` that is from here. */
   inFlight = 0
   readonly #host: SubscriptionHost
@@ -69,7 +72,8 @@ export class Subscription implements AlarmTarget {
     const { id: consumer, name, msgTimeoutMs, sampleRate, takesHeaders = false } = this.#subscriber
     const { mayDiscard = false, holder } = this.#subscriber
     const identity = { consumer, name, msgTimeoutMs, sampleRate, takesHeaders, mayDiscard, holder }
-    this.#open = { count, takesSuspect, sentMs: broker.clock.now(), limitMs: queue.fetchMs }
+    const sentMs = broker.clock.now()
+    this.#open = { count, takesSuspect, sentMs, limitMs: queue.fetchMs, response: undefined }
     this.#reserve(count)
     broker.alarms.set(this, this.#fetchEndMs())
     identity.msgTimeoutMs += this.#open.limitMs - FETCH_MS
@@ -80,10 +84,22 @@ export class Subscription implements AlarmTarget {
     this.#subscriber.reserved = (this.#subscriber.reserved ?? 0) + count
   }
 
-  /** Passes on as many of the fetched messages as the consumer may still get. Keeps the frames. */
+  /**
+   * Keeps the frames for {@link dispatch}. A turn writes to the disk before it writes to sockets,
+   * and a disk can hang for longer than the leader's mandate lasts. So the mandate is checked after
+   * the turn's commit, as it is for a local partition.
+   */
   receive(messages: Messages, frames: Buffer): void {
+    if (this.#open === undefined || messages.fetch !== this.#lastFetch) return
+    this.#open.response ??= { messages, frames }
+    if (!this.isDirty) this.#host.broker.turn.addChannel(this)
+  }
+
+  /** Passes on as many of the fetched messages as the consumer may still get. */
+  dispatch(): void {
     const open = this.#open
-    if (open === undefined || messages.fetch !== this.#lastFetch) return
+    if (open?.response === undefined) return
+    const { messages, frames } = open.response
     const host = this.#host
     const subscriber = this.#subscriber
     const nowMs = host.broker.clock.now()
@@ -130,6 +146,7 @@ export class Subscription implements AlarmTarget {
 
   /** Gives up the messages that have moved to another leader. Returns those without a response. */
   takeMoved(moved: Moved): Moved {
+    this.dispatch()
     this.sendFinished()
     const sequences = moved.sequences.filter((sequence) =>
       moved.prefixes.some((prefix) => this.#ids.deleteSequence(prefix, sequence)),

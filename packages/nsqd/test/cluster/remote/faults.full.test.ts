@@ -144,6 +144,23 @@ test('a stalled relay does not deliver a message that has timed out meanwhile', 
   assert.deepEqual([remote.seen(), local.seen()], [[], ['1/1', '2/1']])
 })
 
+test('a relay that stalls between receiving a message and sending it does not deliver it', async (t) => {
+  const { leader, relay, publish, pass, untilFetched } = await stage({}, { msgTimeoutMs: 200 })
+  await publish([0, 0])
+  const remote = consumerOn(relay)
+  await untilFetched()
+  const { turn } = relay.broker
+  const addChannel = turn.addChannel.bind(turn)
+  const stall: typeof addChannel = (channel) => {
+    relay.clock.pauseFor(1_800)
+    addChannel(channel)
+  }
+  t.mock.method(turn, 'addChannel', stall, { times: 1 })
+  const local = consumerOn(leader, { finishes: true })
+  await pass(2_500)
+  assert.deepEqual([remote.seen(), local.seen()], [[], ['1/1', '2/1']])
+})
+
 test("a relay delivers nothing after the leader's lease has ended", async () => {
   const { cluster, leader, relay, publish, pass, untilFetched } = await stage()
   await publish([0])
