@@ -367,6 +367,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     const { maxDepth } = CHANNEL_DEFAULTS
     const own = this.#host.kept?.settingsOf(this.name, given) ?? given
     const settings = this.traits.dropsAtMaxDepth ? own : { ...own, maxDepth }
+    const liftsCap = settings.messageRetries && !this.settings.messageRetries
+    if (liftsCap && this.#retries.repeatLastAttempts()) this.checkpoints.markChanged()
     this.settings = settings
     this.#setRecording(settings.keepFinished !== 'off' || settings.droppedTo !== undefined)
     // Damaged settings may have lost a `max_attempts`. Cap the attempts that clients see, so that

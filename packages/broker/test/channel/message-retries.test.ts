@@ -76,6 +76,17 @@ test("a message's own attempts decide of how many crashes it dies, and a crash u
   assert.deepEqual(deadLetters(broker), ['poison'])
 })
 
+test('turning the setting on does not take a suspect past its limit', () => {
+  const broker = withSettings({ max_attempts: 1 })
+  const crashing = broker.consume()
+  for (const body of ['a', 'b']) publish(broker, body, { other: 1 })
+  crashing.leave()
+  broker.t.changeSettings({ message_retries: 'yes' })
+  const consumer = broker.consume()
+  broker.pass(120_000)
+  assert.equal(consumer.take()[0]?.attempts, 1)
+})
+
 test("force_retry follows a message's own retry instead of the channel's", () => {
   const cases = [
     { retry: 'off', own: '1s..1s', waitMs: 1_000 },

@@ -6,7 +6,7 @@ import type { Clock } from '../../time/clock.ts'
 import { DeadLetters, type DeadLetterSource, type DeadLetterHost } from '../dead/dead-letters.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import type { Owner, Subscriber } from '../consumers/subscriber.ts'
-import { DEAD_LETTERING, WAITING } from '../../window/cells.ts'
+import { DEAD_LETTERING, IN_FLIGHT, WAITING } from '../../window/cells.ts'
 import type { Messages } from '../messages.ts'
 import type { Wakeups } from '../wakeups.ts'
 import { countsInterruptions, type Failure, type RetryPolicy, waitAfter } from './failures.ts'
@@ -288,6 +288,21 @@ export class Retries<C extends RetryingLog> {
    */
   #repeatLastAttempt(sequence: number): void {
     if (this.#channelLog.settings.messageRetries) this.#window.uncount(sequence)
+  }
+
+  /**
+   * Does the same for the messages that wait already, before `message_retries` lifts the window's
+   * cap. Returns whether there were any.
+   */
+  repeatLastAttempts(): boolean {
+    const window = this.#window
+    const capped: number[] = []
+    window.forEachUnsettled((sequence, state) => {
+      const isWaiting = state !== IN_FLIGHT && state !== DEAD_LETTERING
+      if (isWaiting && window.attemptsOf(sequence) === window.maxAttempts) capped.push(sequence)
+    })
+    for (const sequence of capped) window.uncount(sequence)
+    return capped.length > 0
   }
 
   #backoffMs(attempts: number, policy: RetryPolicy): number {
