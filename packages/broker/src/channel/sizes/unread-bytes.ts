@@ -172,9 +172,10 @@ export class UnreadBytes {
           if (!this.#log.exists(sequence) || (dropped?.skip(sequence) ?? sequence) !== sequence)
             continue
           layout.sequences.push(sequence)
-          layout.sums.push(
-            layout.sums.at(-1)! + frameBytesAt(frames, at) + (i === 0 ? BATCH_HEADER_BYTES : 0),
-          )
+          // A batch needs its header until its last message has left. If the first one counted it,
+          // the size would rise when compaction cuts off the beginning of a batch.
+          const headerBytes = i === count - 1 ? BATCH_HEADER_BYTES : 0
+          layout.sums.push(layout.sums.at(-1)! + frameBytesAt(frames, at) + headerBytes)
         }
       }
     } catch {
