@@ -274,10 +274,12 @@ export class TopicFolder {
   #readChannel(name: string, names: ReadonlySet<string>): Buffer | undefined {
     const file = path.join(this.path, name)
     if (!hasEarlierVersions(name, names)) return this.#files.readWhole(file)
+    if (names.has(name) || this.lists(channelOf(name) ?? ''))
+      return readCheckpointFile(this.#files, file)
     // An earlier release leaves the earlier versions behind when it deletes a channel.
-    const exists =
-      names.has(name) || isBeingReplaced(name, names) || this.lists(channelOf(name) ?? '')
-    return exists ? readCheckpointFile(this.#files, file) : undefined
+    if (!isBeingReplaced(name, names)) return undefined
+    // The channel exists even if no version is intact. Empty content is read as damaged.
+    return readCheckpointFile(this.#files, file) ?? Buffer.alloc(0)
   }
 
   /**

@@ -70,6 +70,18 @@ test('a kill while a damaged checkpoint is being replaced costs no more than the
   assert.deepEqual(bodiesOf(drain(broker, TOPIC, CHANNEL)), ['m1', 'm2', 'm3'])
 })
 
+test('a kill while a damaged checkpoint is recovered keeps a channel that is not listed yet', () => {
+  const files = new SnapshottingFiles(new ManualClock())
+  files.makeFolder(TOPIC_FOLDER)
+  new ManualBroker(files).channel(TOPIC, CHANNEL)
+  for (const suffix of ['', '.synced']) files.put(CHECKPOINT_FILE + suffix, Buffer.alloc(64))
+  files.snapshots.length = 0
+  assert.deepEqual(channelsOf(new ManualBroker(files)), [CHANNEL])
+  assert.ok(files.snapshots.length > 2)
+  for (const left of files.snapshots)
+    assert.deepEqual(channelsOf(new ManualBroker(left)), [CHANNEL])
+})
+
 test('channels missing from topic.json are restored from their checkpoints and listed again', () => {
   const files = freshFiles()
   write(files)
