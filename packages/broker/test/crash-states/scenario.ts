@@ -174,7 +174,8 @@ class Scenario {
       if (kind === 'rename' && isOwn) channel.written = channel.settled.length
       if ((isSynced === true || kind === 'sync') && isOwn) {
         channel.stable = channel.written
-        channel.hasStableFile = true
+        // A start writes an empty checkpoint again as it found it, and an empty file needs no sync.
+        channel.hasStableFile ||= this.#files.readWhole(file)?.length !== 0
       }
       if (kind === 'sync folder') {
         channel.synced = channel.stable
