@@ -36,9 +36,11 @@ void suite('the sixth attempt on a default consumer', { concurrency: true }, () 
         assert.equal(handled, isHidden ? 6 : 5)
         const args = ['status', '--json', `--nsqd-http-address=${nsqd.httpAddress}`]
         const { stdout } = await promisify(execFile)(TSQ, args)
-        assert.deepEqual(stdout.match(/CLIENT_GAVE_UP|DEAD_LETTERS/g), [
-          isHidden ? 'DEAD_LETTERS' : 'CLIENT_GAVE_UP',
-        ])
+        const { findings } = JSON.parse(stdout) as { findings: { code: string }[] }
+        assert.deepEqual(
+          findings.flatMap(({ code }) => /CLIENT_GAVE_UP|DEAD_LETTERS/.exec(code) ?? []),
+          [isHidden ? 'DEAD_LETTERS' : 'CLIENT_GAVE_UP'],
+        )
       })
     }
   }
