@@ -52,7 +52,10 @@ function setUp(
     await access.run(
       { topic: 't', isPerNode: needsEachNode !== false, needsEachNode },
       async (chosen) => {
-        for (const node of (await chosen.discover('t')).addresses)
+        const { addresses, failed, missed = [] } = await chosen.discover('t')
+        sent.push(...failed.map(({ node }) => `${node} failed`))
+        sent.push(...missed.map(({ node }) => `${node} missed`))
+        for (const node of addresses)
           for (const method of methods)
             await chosen.request(node, { method, path: '/x', params: {} })
       },
@@ -93,6 +96,17 @@ test('a node that has made an answer incomplete is not asked for the next', asyn
 
 test('an operation that needs each node uses a load balancer only to find them', async () => {
   assert.deepEqual(await setUp(['lb:1'], [], undefined, undefined, true)('POST'), NODES)
+})
+
+test('a silent node has failed if the caller named it, and is missed if only its peer did', async () => {
+  const post = (nsqds: string[]) => setUp(nsqds, [], undefined, new Set(['b:1']), true)('POST')
+  assert.deepEqual(await post(NODES), ['b:1 failed', 'a:1'])
+  assert.deepEqual(await post(['a:1']), ['b:1 missed', 'a:1'])
+})
+
+test('a search fails on a silent peer', async () => {
+  const run = setUp(['a:1'], [refused('INCOMPLETE')], undefined, new Set(['b:1']))
+  assert.deepEqual(await run('GET'), ['a:1 for all', 'b:1 failed', 'a:1'])
 })
 
 test('one node empties a partitioned topic for all, and any other only for itself', async () => {

@@ -65,7 +65,9 @@ export class ClusterAccess {
       }
     }
     const needsNodes = known !== undefined && this.#hasOneAddress && (needsEachNode || !isPerNode)
-    const direct = needsNodes ? await this.#toAdvertised(known.entries[0]!, topic) : undefined
+    const direct = needsNodes
+      ? await this.#toAdvertised(known.entries[0]!, topic, needsEachNode)
+      : undefined
     return work(direct ?? beginningWith(this.#transport, topic, discovered))
   }
 
@@ -120,19 +122,47 @@ export class ClusterAccess {
    * if the node is alone. If it cannot be reached at the address that it advertises, only the given
    * address is asked.
    */
-  async #toAdvertised(given: string, topic: string | undefined): Promise<Transport | undefined> {
+  async #toAdvertised(
+    given: string,
+    topic: string | undefined,
+    needsEachNode: boolean,
+  ): Promise<Transport | undefined> {
     const info = await this.#infoOf(given)
     if (!info?.peers?.length) return undefined
     const own = hostPort(info.broadcast_address, info.http_port)
     const servers = { lookupds: [], nsqds: [...new Set([own, ...info.peers])] }
     const direct = {
       ...this.#transport,
-      discover: (one?: string) => discover(this.#api, servers, one),
+      discover: async (one?: string): Promise<Discovered> => {
+        const found = await discover(this.#api, servers, one)
+        return needsEachNode ? withMissedPeers(found, own) : found
+      },
     }
     const discovered = await direct.discover(topic)
     return discovered.fleet?.replicated.includes(own)
       ? beginningWith(direct, topic, discovered)
       : withoutOwnAddresses(this.#transport, own)
+  }
+}
+
+/**
+ * A node lists a peer for some seconds after that has stopped. Such a peer counts as missed, as it
+ * does once it is no longer listed. Otherwise a change that the catalog brings to absent nodes would
+ * fail because of an address that the caller never gave.
+ */
+function withMissedPeers(discovered: Discovered, own: string): Discovered {
+  const { failed, missed = [] } = discovered
+  const peers = failed.filter(({ node, code }) => node !== own && code === 'UNREACHABLE')
+  return {
+    ...discovered,
+    failed: failed.filter((one) => !peers.includes(one)),
+    missed: [
+      ...missed,
+      ...peers.map((one) => ({
+        ...one,
+        message: `its messages were not reached (${one.message})`,
+      })),
+    ],
   }
 }
 
