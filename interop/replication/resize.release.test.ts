@@ -32,6 +32,8 @@ test('the partition count changes under load', async (t) => {
   const random = new Random(SEED)
   const acked = Array.from({ length: KEYS }, () => 0)
   const finished = Array.from({ length: KEYS }, (): number[] => [])
+  const ids = new Set<string>()
+  const bodies = new Set<string>()
   const total = () => acked.reduce((sum, count) => sum + count)
   const run = { isOver: false, repeats: 0, longestMs: 0 }
 
@@ -80,6 +82,8 @@ test('the partition count changes under load', async (t) => {
     t.after(() => client.close())
     client.onMessage = ({ id, text }) => {
       const { key, number } = JSON.parse(text) as { key: number; number: number }
+      ids.add(id)
+      bodies.add(text)
       setTimeout(() => {
         finished[key]!.push(number)
         client.command(`FIN ${id}`)
@@ -94,10 +98,14 @@ test('the partition count changes under load', async (t) => {
   run.isOver = true
   await producers
   await until('all are finished', () => finished.flat().length >= total(), WAIT)
-  assert.deepEqual(
-    finished,
-    acked.map((count) => Array.from({ length: count }, (_, i) => i)),
-  )
+  // The logs show whether a failover explains a repeated delivery.
+  await cluster.withLogs(async () => {
+    assert.equal(ids.size, bodies.size, 'a message was stored twice')
+    assert.deepEqual(
+      finished,
+      acked.map((count) => Array.from({ length: count }, (_, i) => i)),
+    )
+  })
   assert.match((await tsq('topic show invoices')).stdout, /^ *11 +127\.0\.0\.1:\d+ +0 /m)
   t.diagnostic(
     `${total()} messages, ${run.repeats} repeats, longest publish ${Math.round(run.longestMs)} ms`,
