@@ -99,7 +99,8 @@ test('an operation that needs each node uses a load balancer only to find them',
 })
 
 test('a silent node has failed if the caller named it, and is missed if only its peer did', async () => {
-  const post = (nsqds: string[]) => setUp(nsqds, [], undefined, new Set(['b:1']), true)('POST')
+  const silent = new Set(['b:1'])
+  const post = (nsqds: string[]) => setUp(nsqds, [], undefined, silent, true)('POST')
   assert.deepEqual(await post(NODES), ['b:1 failed', 'a:1'])
   assert.deepEqual(await post(['a:1']), ['b:1 missed', 'a:1'])
 })
