@@ -76,6 +76,7 @@ export class Turn {
    */
   isAlone = false
   #topics: Committer[] = []
+  #fetched: Dispatchable[] = []
   #channels: Dispatchable[] = []
   #sessions: Flusher[] = []
   readonly #readers: Reader[] = []
@@ -107,6 +108,16 @@ export class Turn {
   addChannel(channel: Dispatchable): void {
     channel.isDirty = true
     this.#channels.push(channel)
+    this.#wake()
+  }
+
+  /**
+   * Schedules the delivery of messages that another node has sent. It runs ahead of all channels,
+   * so that they see the consumers' room as it is afterwards, and can fetch again in the same turn.
+   */
+  addFetched(fetched: Dispatchable): void {
+    fetched.isDirty = true
+    this.#fetched.push(fetched)
     this.#wake()
   }
 
@@ -182,6 +193,11 @@ export class Turn {
       for (const topic of topics) this.#attempt(commit, topic)
     }
     this.isAlone = false
+    const fetched = this.#fetched
+    if (fetched.length > 0) {
+      this.#fetched = []
+      for (const one of fetched) this.#attempt(dispatch, one)
+    }
     const channels = this.#channels
     if (channels.length > 0) {
       this.#channels = []

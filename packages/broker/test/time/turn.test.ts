@@ -21,6 +21,17 @@ test('a turn commits, dispatches and flushes, each once, regardless of the order
   assert.ok(!clock.step(), 'everything ran in one turn')
 })
 
+test('fetched messages are delivered after the commit, and ahead of a channel that was due before', () => {
+  const done: string[] = []
+  const clock = new ManualClock()
+  const turn = new Turn(clock)
+  turn.addChannel({ isDirty: false, dispatch: () => done.push('channel') })
+  turn.addFetched({ isDirty: false, dispatch: () => done.push('fetched') })
+  turn.addTopic({ commit: () => done.push('commit') })
+  clock.step()
+  assert.deepEqual(done, ['commit', 'fetched', 'channel'])
+})
+
 test('work triggered by a commit runs in the same turn, and later work in the next', () => {
   const done: string[] = []
   const clock = new ManualClock()

@@ -116,7 +116,6 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
   }
 
   onMessages(messages: Messages, frames: Buffer): void {
-    // Ahead of the offer, so that this fetch has ended when the turn sends the next one.
     this.#subscriptions.get(messages.consumer)?.receive(messages, frames)
     this.onOffer(messages.next)
     this.#hasHeld = messages.hasHeld === true

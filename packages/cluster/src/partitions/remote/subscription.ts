@@ -92,7 +92,7 @@ export class Subscription implements AlarmTarget {
   receive(messages: Messages, frames: Buffer): void {
     if (this.#open === undefined || messages.fetch !== this.#lastFetch) return
     this.#open.response ??= { messages, frames }
-    if (!this.isDirty) this.#host.broker.turn.addChannel(this)
+    if (!this.isDirty) this.#host.broker.turn.addFetched(this)
   }
 
   /** Passes on as many of the fetched messages as the consumer may still get. */

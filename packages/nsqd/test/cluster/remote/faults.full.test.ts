@@ -150,12 +150,12 @@ test('a relay that stalls between receiving a message and sending it does not de
   const remote = consumerOn(relay)
   await untilFetched()
   const { turn } = relay.broker
-  const addChannel = turn.addChannel.bind(turn)
-  const stall: typeof addChannel = (channel) => {
+  const addFetched = turn.addFetched.bind(turn)
+  const stall: typeof addFetched = (fetched) => {
     relay.clock.pauseFor(1_800)
-    addChannel(channel)
+    addFetched(fetched)
   }
-  t.mock.method(turn, 'addChannel', stall, { times: 1 })
+  t.mock.method(turn, 'addFetched', stall, { times: 1 })
   const local = consumerOn(leader, { finishes: true })
   await pass(2_500)
   assert.deepEqual([remote.seen(), local.seen()], [[], ['1/1', '2/1']])
