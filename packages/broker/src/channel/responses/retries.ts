@@ -291,8 +291,9 @@ export class Retries<C extends RetryingLog> {
   }
 
   /**
-   * Does the same for the messages that wait already, before `message_retries` lifts the window's
-   * cap. Returns whether there were any.
+   * Takes one attempt back from each waiting message that has reached the window's limit, so that
+   * its next delivery repeats the last attempt. Call it before `message_retries` lifts that limit.
+   * Returns whether there were any.
    */
   repeatLastAttempts(): boolean {
     const window = this.#window
