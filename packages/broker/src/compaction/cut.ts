@@ -63,6 +63,7 @@ export function findCut(
     if (liveBytes > roomBytes || offset === 0) break
     if (batchOffset === undefined) betweenBatches = cut
     else if (!mayShorten || !canShorten(batchOffset)) continue
+    else if (betweenBatches && !fitsAfter(segment, betweenBatches, cut, roomBytes)) continue
     const gain = gainOf(segment, cut)
     // A cut may copy at most three times as much as it frees, like an urgent rewrite.
     if (gain <= bestGain || 3 * gain < blocksOf(liveBytes)) continue
@@ -111,6 +112,14 @@ export function findCutViaEnd(segment: SegmentCuts, roomBytes: number): Cut | un
     if (gainOf(segment, cut) > (best === undefined ? 0 : gainOf(segment, best))) best = cut
   }
   return best
+}
+
+/**
+ * Whether a cut still has room once the cut that must precede it is made. The copies of that first
+ * cut get a file of their own, which may take a block more than the cut frees.
+ */
+function fitsAfter(segment: SegmentCuts, first: Cut, cut: Cut, roomBytes: number): boolean {
+  return cut.liveBytes - first.liveBytes <= roomBytes + gainOf(segment, first) * BLOCK_BYTES
 }
 
 /** How many blocks a cut frees, less those that the copies take. */

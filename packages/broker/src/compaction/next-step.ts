@@ -2,7 +2,7 @@
 
 import { type Cut, findCut, findCutInPlace, findCutViaEnd, type SegmentCuts } from './cut.ts'
 
-/** With more room than this, moving messages in place gains nothing that a split could not. */
+/** With more room than this, moving messages in their file gains nothing that a split could not. */
 const NO_ROOM_BYTES = 32 * 1024
 
 export const CUTTING_STEPS = ['truncate', 'split', 'move in place', 'move via end'] as const
@@ -36,8 +36,17 @@ export function nextStep(situation: Situation): Step | undefined {
   const cut = findCut(segment, mayMove && !lacksFile ? roomBytes : 0, mayOverwrite)
   if (cut !== undefined) return { name: cut.liveBytes === 0 ? 'truncate' : 'split', cut }
   if (!mayOverwrite) return undefined
-  const viaEnd = lacksFile ? findCutViaEnd(segment, roomBytes) : undefined
-  if (viaEnd !== undefined) return { name: 'move via end', cut: viaEnd }
-  const inPlace = lacksFile || roomBytes < NO_ROOM_BYTES ? findCutInPlace(segment) : undefined
-  return inPlace && { name: 'move in place', cut: inPlace }
+  if (lacksFile) return moveViaEnd(segment, roomBytes) ?? moveInPlace(segment)
+  if (roomBytes >= NO_ROOM_BYTES) return undefined
+  return moveInPlace(segment) ?? moveViaEnd(segment, roomBytes)
+}
+
+function moveInPlace(segment: SegmentCuts): Step | undefined {
+  const cut = findCutInPlace(segment)
+  return cut && { name: 'move in place', cut }
+}
+
+function moveViaEnd(segment: SegmentCuts, roomBytes: number): Step | undefined {
+  const cut = findCutViaEnd(segment, roomBytes)
+  return cut && { name: 'move via end', cut }
 }

@@ -1,6 +1,7 @@
 // Moves the live messages after a cut within their file, for a disk that creates no file but still
-// appends, as a full XFS volume does. A scan skips damage, and ignores every batch that follows one
-// with a higher sequence number. So in each phase it finds every live message once:
+// appends, as a full XFS volume does, or that has too few blocks for a split. A scan skips damage,
+// and ignores every batch that follows one with a higher sequence number. So in each phase it finds
+// every live message once:
 //
 //   1. append copies of the messages, and sync            the originals hide the copies
 //   2. invalidate the batches after the cut, last first   each uncovers the copies of its messages
