@@ -32,6 +32,16 @@ test("a job counts once towards RDY as soon as its shard has come to the worker'
   assert.equal(totalInFlight(subscriber!), 1)
 })
 
+test("a job still counts towards RDY when its shard has left the worker's node", async () => {
+  const { cluster, leader, other, worker, pass } = await withRunningJob('leader')
+  // A renewal would also make the node count it.
+  worker.isDeaf = true
+  await pass(200)
+  await moveTo(cluster, other)
+  const [subscriber] = leader.broker.find(TOPIC)!.channels.get(CHANNEL)!.subscribers
+  assert.equal(totalInFlight(subscriber!), 1)
+})
+
 test('a job counts towards the RDY of a connection that reclaims it during a handover to its node', async () => {
   const { cluster, leader, relay, worker, at, seen, publish, pass } = await withRunningJob('leader')
   await publish([1])
