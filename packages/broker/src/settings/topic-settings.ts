@@ -173,6 +173,12 @@ export class TopicSettings {
     return layers
   }
 
+  /** Whether the topic has no layer but the defaults. `/stats` asks about every topic, and most are like this. */
+  get #isEmpty(): boolean {
+    const hasOwn = this.#topic !== NOTHING || this.#channels.size > 0
+    return !hasOwn && this.#layers.length === 0 && !this.isDamaged
+  }
+
   #ownOf(channel: string | undefined): SettingOverrides {
     return channel === undefined ? this.#topic : (this.#channels.get(channel) ?? NOTHING)
   }
@@ -193,6 +199,7 @@ export class TopicSettings {
 
   /** Whether any rule or override names a setting, so that it may apply to some channel. */
   mentions(name: string): boolean {
+    if (this.#isEmpty) return false
     const overrides = [
       ...this.#layers.map((layer) => layer.overrides),
       this.#topic,
@@ -211,6 +218,7 @@ export class TopicSettings {
    * set.
    */
   get fingerprint(): string | undefined {
+    if (this.#isEmpty) return undefined
     const rows = this.#rows()
     return rows.length === 0 ? undefined : hashOf(rows.map(String).toSorted().join('\n'))
   }

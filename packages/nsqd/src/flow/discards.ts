@@ -65,7 +65,9 @@ export class Discards {
   }
 
   #recent(owner: Channel | Topic, channel: string, nowMs: number): DiscardSnapshot[] {
-    return [...(this.#runs.get(owner) ?? [])]
+    const runs = this.#runs.get(owner)
+    if (runs === undefined) return []
+    return [...runs]
       .filter(([reason, run]) => reason === 'lost' || run.isRecent(nowMs))
       .map(([reason, run]) => ({ channel, reason, ...run.snapshot(nowMs) }))
   }

@@ -67,6 +67,7 @@ export class Stalls {
       // A client that backs off tries only a few messages, while the others wait.
       add(channel.name, { ...streak, count: Math.max(streak.count, channel.stats().depth) })
     }
+    if (found.size === 0) return []
     return Array.from(found.values(), (stall) => ({
       ...stall,
       ...(stall.reason === 'rate' && {

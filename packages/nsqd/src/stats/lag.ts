@@ -69,11 +69,14 @@ export class Lags {
     }
     meter.trend.add(this.#clock.now(), unfinished)
     const { perSecond } = meter.trend
-    const lag = { perSecond, drainMs: drainMs(depth, perSecond) }
-    if (depth === 0) return { ...lag, oldestMs: 0 }
-    const publishedMs = oldest === undefined ? undefined : this.#publishedMs(meter, log, oldest)
-    if (publishedMs === undefined) return { ...lag, oldestMs: undefined }
-    return { ...lag, oldestMs: Math.max(0, Math.round(this.#clock.wallMs() - publishedMs)) }
+    const oldestMs = depth === 0 ? 0 : this.#ageMs(meter, log, oldest)
+    return { perSecond, drainMs: drainMs(depth, perSecond), oldestMs }
+  }
+
+  #ageMs(meter: Meter, log: TopicLog, sequence: number | undefined): number | undefined {
+    const publishedMs = sequence === undefined ? undefined : this.#publishedMs(meter, log, sequence)
+    if (publishedMs === undefined) return undefined
+    return Math.max(0, Math.round(this.#clock.wallMs() - publishedMs))
   }
 
   /**

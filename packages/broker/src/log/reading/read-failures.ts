@@ -71,6 +71,7 @@ export class ReadFailures {
   }
 
   get unreadable(): UnreadableSegment[] {
+    if (this.#failures.size === 0) return []
     return Array.from(this.#failures, ([{ file }, { error }]) => ({ file, error: error.message }))
   }
 
