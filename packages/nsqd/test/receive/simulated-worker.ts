@@ -141,6 +141,7 @@ export class HttpWorker {
         onViolation(`${path} got ${reply.status} ${reply.message}: ${reply.detail}`)
       const hasMessages = reply.messages.length > 0
       if (!isOpen && hasMessages) onViolation('messages were sent to a closed connection')
+      if (!isOpen) return
       if (reply.status !== 200) end()
       else if (isFaulty()) {
         reply.onUnsent?.()

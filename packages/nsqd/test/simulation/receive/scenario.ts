@@ -85,6 +85,8 @@ class Stage {
     const { consumers } = this.server!
     this.server = undefined
     if (isKilled) {
+      // The ledger learns of a response in the callback of a promise, which must precede the kill.
+      await this.#time.pass(0)
       for (const job of world.ledger.disturb(({ lease }) => lease !== undefined))
         job.lease = undefined
       world.ledger.revoked.clear()
