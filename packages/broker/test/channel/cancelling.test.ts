@@ -8,7 +8,7 @@ import { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import { bodiesOf, drain, ManualBroker } from '../support/manual-broker.ts'
 import { bodies } from '../support/consumer.ts'
 import { FaultyFiles, noSpace } from '../support/faulty-files.ts'
-import { MemoryBroker, withChannels } from '../support/memory-broker.ts'
+import { MemoryBroker, withChannels, withSettings } from '../support/memory-broker.ts'
 
 const NO_CHANNELS: Cancelled = { cancelled: [], late: [] }
 
@@ -35,6 +35,19 @@ test('a cancelled deferred message is not delivered in any channel, even after a
     assert.deepEqual(bodiesOf(drain(one, 't', 'c')), ['m'])
     assert.equal(one.channel('t', 'other').stats().deferredCount, 0)
   }
+})
+
+test('a crash during a cancellation may free the id and keep the message, until it is repeated', async () => {
+  const broker = withSettings({ dedupe_by: 'body' })
+  broker.channel('t', 'c')
+  const id = publishOne(broker, 'm')
+  void cancelMessage(broker.t, id)
+  broker.run()
+  const next = broker.afterKill()
+  next.pub('m')
+  assert.deepEqual(bodiesOf(drain(next.afterKill(), 't', 'c')), ['m', 'm'])
+  assert.deepEqual(await cancel(next, id), { cancelled: ['c'], late: [] })
+  assert.deepEqual(bodiesOf(drain(next, 't', 'c')), ['m'])
 })
 
 test('the result lists the channels that have the message in flight or settled', async () => {

@@ -25,6 +25,7 @@ export class Cancellation {
   constructor(model: Model, topicModel: TopicModel, message: Message) {
     this.#model = model
     this.#message = message
+    message.mayBeCancelled = true
     const isHeldBack = topicModel.unreleased.delete(message)
     if (isHeldBack) {
       // Channels created later do not get it, unless a crash undoes the cancellation.

@@ -30,6 +30,8 @@ export interface Message {
   mayBeLost: boolean
   /** Two nodes may deliver it: one that was cut off, and the one that adopted its replica stream. */
   isContested: boolean
+  /** An operator has asked to cancel it, which may have freed its publish id. */
+  mayBeCancelled: boolean
   id: string | undefined
 }
 
@@ -71,6 +73,7 @@ export function makeMessage(
     ackedMs: 0,
     mayBeLost: false,
     isContested: false,
+    mayBeCancelled: false,
     id: undefined,
   }
 }

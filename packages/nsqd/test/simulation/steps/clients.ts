@@ -55,6 +55,7 @@ export const CLIENT_OPERATIONS: Operations = {
       )
       if (stored.length === 0) return undefined
       const message = random.pick(stored)
+      if (message.mayBeCancelled) return undefined
       client.publish([message])
       return `publishes ${message.name} again`
     }),
