@@ -62,8 +62,14 @@ async function deploy({ workers, random }: Stage): Promise<void> {
   random.pick(workers).deploy()
 }
 
-async function shortBlock({ servers, loop, random }: Stage): Promise<void> {
-  loop.pause(random.between(500, servers.periodMs - 5_000))
+async function shortBlock({ servers, jobs, loop, random }: Stage): Promise<void> {
+  const blockMs = random.between(500, servers.periodMs - 5_000)
+  for (const { job, message } of jobs.active) {
+    const leftMs = message.receivedAtMs + servers.maxRunMs - loop.now()
+    // A worker is silent after half a period, and its last renewal may be a quarter of one old.
+    if (leftMs > servers.periodMs / 4 && leftMs < blockMs + TICKS_MS) job.mayBeInterrupted = true
+  }
+  loop.pause(blockMs)
   await loop.sleep(1)
 }
 

@@ -19,6 +19,8 @@ export interface Job {
   readonly first: 'succeed' | 'fail' | 'postpone' | 'hang'
   starts: number
   failures: number
+  /** Whether its worker may have been silent at `max_run_time`, so that the run uses no attempt. */
+  mayBeInterrupted: boolean
   hasSucceeded: boolean
 }
 
@@ -64,6 +66,7 @@ export class Jobs {
         ]),
         starts: 0,
         failures: 0,
+        mayBeInterrupted: false,
         hasSucceeded: false,
       })
     }
@@ -132,7 +135,8 @@ export class Jobs {
     if (this.isExact) {
       history.check(!job.hasSucceeded && others.length === 0, 'a job runs once', `${job.n}`)
       history.check(
-        message.attempts === job.failures + 1,
+        message.attempts === job.failures + 1 ||
+          (job.mayBeInterrupted && message.attempts === job.failures),
         'only a failure uses an attempt',
         `${job.n} has attempt ${message.attempts} after ${job.failures} failures`,
       )
