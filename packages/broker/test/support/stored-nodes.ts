@@ -5,7 +5,8 @@
 // - Each block written since the last sync of its file may or may not be on the device, regardless of its offset. A
 //   missing block reads as it was at that sync, or as zeros if it is new. The file has one of the lengths that it has had
 //   since the sync. That holds for a file that has replaced another too, so it may be empty or zero-filled.
-// - What a failed sync should have written never reaches the device, unless it is written again.
+// - What a failed sync should have written never reaches the device, unless it is written again. Bytes that were
+//   on the device already stay there.
 
 import assert from 'node:assert/strict'
 
@@ -109,12 +110,14 @@ export class StoredFile {
 
   /** A sync has failed, after which Linux marks the pages as clean. */
   dropUnsynced(): void {
-    this.#dropped.add(this.#unchangedBytes, this.#length)
+    let from = this.#unchangedBytes
+    while (from < this.#length && this.#bytes[from] === this.#synced[from]) from += 1
+    this.#dropped.add(from, this.#length)
   }
 
   /** Starts a sync. The returned function must run when it completes. */
   sync(): () => void {
-    const { content } = this
+    const content = this.#withoutDropped(this.content)
     const sync = { changedFrom: content.length, isTruncated: false }
     this.#syncs.push(sync)
     return () => {
@@ -122,7 +125,7 @@ export class StoredFile {
       // A later sync has overtaken it.
       if (at === -1) return
       this.#syncs.splice(0, at + 1)
-      this.#synced = content
+      this.#synced = this.#withoutDropped(content)
       this.#unchangedBytes = sync.changedFrom
       if (sync.isTruncated) return
       this.#lengths = this.#lengths.filter((length) => length > content.length)
@@ -131,6 +134,10 @@ export class StoredFile {
 
   afterPowerCut(cut: PowerCut | Fate): Buffer {
     const content = typeof cut === 'string' ? this.#contentBy(cut) : this.#randomContent(cut)
+    return this.#withoutDropped(content)
+  }
+
+  #withoutDropped(content: Buffer): Buffer {
     if (this.#dropped.nextFrom(0) === Infinity) return content
     const damaged = Buffer.from(content)
     for (const [from, to] of this.#dropped.ranges()) damaged.subarray(from, to).fill(0)
