@@ -91,7 +91,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   simulation(
     'does not sync what a killed process wrote',
     'log/topic-log',
-    'this.#writer?.syncs.syncRecovered();',
+    'this.#writer?.syncRecovered();',
     ';',
   ),
   simulation(

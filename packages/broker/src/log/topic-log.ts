@@ -115,8 +115,7 @@ export class TopicLog extends ReadableLog {
     // end, and the skipped numbers would count as lost messages.
     if (this.refused?.endSequence === known) this.refused.add(known, next)
     this.#jumpTo(next)
-    if (uncleanStops > 0 && this.context.options.ackAfter !== 'fsync')
-      this.#writer?.syncs.syncRecovered()
+    if (uncleanStops > 0) this.#writer?.syncRecovered()
   }
 
   /** Continues at another sequence number. Everything between becomes a hole. */

@@ -240,6 +240,18 @@ export class LogWriter {
     this.syncs.due()
   }
 
+  /**
+   * Syncs the messages that a previous process may have acknowledged without a sync. A sync does
+   * nothing for those of a doubtful segment, so they are written again: that process may have ended
+   * before the disk recovered.
+   */
+  syncRecovered(): void {
+    if (this.#ackAfter === 'fsync') return
+    this.syncs.syncRecovered()
+    for (const { isDoubtful, firstSequence, endSequence } of this.#segments.list)
+      if (isDoubtful) this.onUnsynced(firstSequence, endSequence)
+  }
+
   #startTimer(): void {
     if (this.#stopTimer !== undefined || this.#isStopped) return
     const { clock, options } = this.#context
