@@ -43,6 +43,13 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
     RARE,
   ),
   mutant(
+    'calls a message timed out while its lease holds',
+    'message',
+    'this.heldLease?.expiryMs(nowMs)',
+    'undefined',
+    RARE,
+  ),
+  mutant(
     'forgets why it has given a message back',
     HOLDER,
     'message.watcher.signal.reason',

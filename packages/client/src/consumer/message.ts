@@ -35,6 +35,8 @@ export interface HeldLease extends WatchedSource {
   respond(command: Buffer | undefined): void
   /** The error for a lease that has run out of time, if a blocked event loop is the cause. */
   blockError(): Error | undefined
+  /** When it expires unless it is renewed. After a disconnection, that counts from the close. */
+  expiryMs(nowMs: number): number
 }
 
 /** The connection that a message came from. */
@@ -414,10 +416,11 @@ export class Message<Data = unknown> {
    */
   timeUntilTimeoutMs(hard = false): number | undefined {
     if (this.hasResponded) return undefined
+    const nowMs = performance.now()
     const limit = hard
       ? this.receivedAtMs + this.timingSource.maxMsgTimeoutMs
-      : this.touchedAtMs + this.timingSource.msgTimeoutMs
-    const leftMs = limit - performance.now()
+      : (this.heldLease?.expiryMs(nowMs) ?? this.touchedAtMs + this.timingSource.msgTimeoutMs)
+    const leftMs = limit - nowMs
     return leftMs > 0 ? leftMs : undefined
   }
 

@@ -435,7 +435,11 @@ export class Holder implements LeaseOwner {
   }
 
   /** When a lease ends unless it is renewed, or reaches `max_run_time`. */
-  #endOf({ home, message }: Lease, nowMs: number): number {
+  #endOf(lease: Lease, nowMs: number): number {
+    return Math.min(this.expiryOf(lease, nowMs), lease.message.receivedAtMs + lease.home.maxRunMs)
+  }
+
+  expiryOf({ home, message }: Lease, nowMs: number): number {
     const { leaseMs, renewal } = home
     let endMs = message.touchedAtMs + leaseMs
     if (!home.isOpen && !home.isSilent) {
@@ -447,7 +451,7 @@ export class Holder implements LeaseOwner {
     // After a blocked event loop, the reply to a renewal that was in time may be waiting to be read.
     if (renewal !== undefined && renewal.sentAtMs < endMs && this.#time.blockedMs(nowMs) > 0)
       endMs = Math.max(endMs, renewal.sentAtMs + leaseMs)
-    return Math.min(endMs, message.receivedAtMs + home.maxRunMs)
+    return endMs
   }
 
   #checkTime(lease: Lease, nowMs: number): void {

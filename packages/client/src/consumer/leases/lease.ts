@@ -13,6 +13,8 @@ export interface LeaseOwner {
   respond(lease: Lease, command: Buffer | undefined): void
   /** The error for a lease that has run out of time, if a blocked event loop is the cause. */
   blockError(lease: Lease): Error | undefined
+  /** When the lease expires unless it is renewed, whatever `max_run_time` is. */
+  expiryOf(lease: Lease, nowMs: number): number
 }
 
 export class Lease implements HeldLease {
@@ -116,6 +118,10 @@ export class Lease implements HeldLease {
 
   blockError(): Error | undefined {
     return this.blocked ?? this.owner.blockError(this)
+  }
+
+  expiryMs(nowMs: number): number {
+    return this.owner.expiryOf(this, nowMs)
   }
 
   // --- what a plain message learns from its connection

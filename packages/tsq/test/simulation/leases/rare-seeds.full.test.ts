@@ -13,3 +13,6 @@ void test("a job that waits for a handler is returned before that uses up the ch
 
 void test('a message that is given back after its abort is stale for its task', () =>
   simulateSeeds(9_109_128, 1, 'leases'))
+
+void test('a message has not timed out while its lease outlasts a disconnection', () =>
+  simulateSeeds(7_365_996, 1, 'leases'))
