@@ -156,7 +156,7 @@ export class HttpWorker {
       }
     }
     time.after(random.pick(LATENCIES_MS), () => {
-      const call = isFaulty() ? undefined : choose()?.post(path, fields)
+      const call = isFaulty() ? undefined : choose()?.post(path, fields, end)
       if (call === undefined) return end()
       hangUp = () => call.hangUp()
       call.response.then(respond, (error: Error) => onViolation(error.stack!))

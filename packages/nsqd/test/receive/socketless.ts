@@ -39,6 +39,8 @@ export interface Call {
 export class Socketless {
   readonly consumers: HttpConsumers
   readonly #routes: readonly Route[]
+  /** The listeners of the requests that have no response yet. */
+  readonly #open = new Set<() => void>()
 
   constructor(broker: Broker, host: Partial<ReceiveHost> = {}) {
     let lastId = FIRST_ID
@@ -54,7 +56,13 @@ export class Socketless {
     this.#routes = consumerRoutes(this.consumers)
   }
 
-  post(path: string, fields: object): Call {
+  /** Closes the connections of the unanswered requests, as the exit of a process does. */
+  closeConnections(): void {
+    for (const onClosed of this.#open) onClosed()
+    this.#open.clear()
+  }
+
+  post(path: string, fields: object, onClosed = (): void => {}): Call {
     const socket = Object.assign(new EventEmitter(), {
       remoteAddress: '10.0.0.1',
       remotePort: 1,
@@ -62,8 +70,12 @@ export class Socketless {
     })
     const raw = { method: 'POST', url: path, headers: {}, socket } as unknown as IncomingMessage
     const request = new HttpRequest(raw, {}, Buffer.from(JSON.stringify(fields)))
+    const response = this.#handle(path, request)
+    const forget = (): void => void this.#open.delete(onClosed)
+    this.#open.add(onClosed)
+    response.then(forget, forget)
     return {
-      response: this.#handle(path, request),
+      response,
       hangUp: () => {
         socket.readableEnded = true
         socket.emit('end')

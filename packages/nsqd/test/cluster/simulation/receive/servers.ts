@@ -12,7 +12,7 @@ export function serverOf(node: SimulatedNode): Socketless {
   const stop = node.stop.bind(node)
   node.stop = (): Promise<void> => {
     server.consumers.close()
-    return stop()
+    return stop().then(() => server.closeConnections())
   }
   if (node.isStopping) server.consumers.close()
   servers.set(node, server)
