@@ -190,17 +190,20 @@ describe('the end of a lease', () => {
     assert.deepEqual(causes(broker), ['timed out: the handler ran longer than max_run_time'])
   })
 
-  test('a worker that has fallen silent by max_run_time uses no attempt', () => {
-    const [broker, worker, a] = leasing({ max_attempts: 1, max_run_time: '100s' }, 'a')
-    const silentMs = 0.75 * PERIOD_MS
-    for (let i = 0; i < 10; i++) {
-      broker.pass((100_000 - silentMs) / 10)
-      assert.deepEqual(worker.renew(a!), ['done'])
+  test('a worker that is silent or disconnected at max_run_time uses no attempt', () => {
+    for (const isConnected of [true, false]) {
+      const [broker, worker, a] = leasing({ max_attempts: 1, max_run_time: '100s' }, 'a')
+      const awayMs = isConnected ? 0.75 * PERIOD_MS : GRACE_MS / 2
+      for (let i = 0; i < 10; i++) {
+        broker.pass((100_000 - awayMs) / 10)
+        assert.deepEqual(worker.renew(a!), ['done'])
+      }
+      if (isConnected) worker.setReady(0)
+      else worker.leave()
+      const other = new Worker(broker.c, holderOf(2))
+      broker.pass(awayMs + LATE_MS)
+      assert.deepEqual(other.takeRuns(), ['a#1'])
     }
-    worker.setReady(0)
-    const other = new Worker(broker.c, holderOf(2))
-    broker.pass(silentMs + LATE_MS)
-    assert.deepEqual(other.takeRuns(), ['a#1'])
   })
 
   test('the dead letter names a blocked event loop, also if heartbeats were missed first', () => {

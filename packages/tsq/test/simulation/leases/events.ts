@@ -23,7 +23,8 @@ async function nearStart({ jobs, loop, random }: Stage): Promise<void> {
   await loop.sleep(random.pick([0, 10, 60, 100, 2_010]))
 }
 
-function cut({ servers, workers, random }: Stage): void {
+function cut({ servers, jobs, workers, random }: Stage): void {
+  jobs.mayLoseContact(0, CALM_MS)
   for (const connection of servers.connectionsOn(random.pick(workers).route))
     if (random.chance(0.7)) connection.cut()
 }
@@ -64,18 +65,17 @@ async function deploy({ workers, random }: Stage): Promise<void> {
 
 async function shortBlock({ servers, jobs, loop, random }: Stage): Promise<void> {
   const blockMs = random.between(500, servers.periodMs - 5_000)
-  for (const { job, message } of jobs.active) {
-    const leftMs = message.receivedAtMs + servers.maxRunMs - loop.now()
-    // A worker is silent after half a period, and its last renewal may be a quarter of one old.
-    if (leftMs > servers.periodMs / 4 && leftMs < blockMs + TICKS_MS) job.mayBeInterrupted = true
-  }
+  // A worker is silent after half a period, and its last renewal may be a quarter of one old.
+  jobs.mayLoseContact(servers.periodMs / 4, blockMs + TICKS_MS)
   loop.pause(blockMs)
   await loop.sleep(1)
 }
 
 /** A firewall forgets a connection. */
 async function silentConnection(stage: Stage): Promise<void> {
-  const { servers, workers, loop, random } = stage
+  const { servers, jobs, workers, loop, random } = stage
+  // The worker reconnects once its next renewal has gone unanswered for half a period.
+  jobs.mayLoseContact(servers.periodMs / 4, servers.periodMs)
   const { route } = random.pick(workers)
   for (const connection of servers.connectionsOn(route)) connection.silence()
   // An idle consumer notices only at its read timeout.

@@ -19,7 +19,7 @@ export interface Job {
   readonly first: 'succeed' | 'fail' | 'postpone' | 'hang'
   starts: number
   failures: number
-  /** Whether its worker may have been silent at `max_run_time`, so that the run uses no attempt. */
+  /** Whether its worker may have been silent or disconnected at `max_run_time`. */
   mayBeInterrupted: boolean
   hasSucceeded: boolean
 }
@@ -77,6 +77,22 @@ export class Jobs {
     return [...this.running].filter(({ message }) => !message.hasResponded)
   }
 
+  /**
+   * nsqd may not hear from a worker between these times from now. It takes a run that reaches
+   * `max_run_time` meanwhile for interrupted, so the job returns without an attempt or a backoff.
+   */
+  mayLoseContact(fromMs: number, toMs: number): void {
+    for (const run of this.active) {
+      const leftMs = this.#leftMs(run)
+      if (leftMs > fromMs && leftMs < toMs) run.job.mayBeInterrupted = true
+    }
+  }
+
+  /** The time until `max_run_time`. nsqd counts from the delivery, so its limit comes a little earlier. */
+  #leftMs({ message }: Run): number {
+    return message.receivedAtMs + this.#servers.maxRunMs - this.#process.loop.now()
+  }
+
   onHandlerError(error: Error, message: Message): void {
     this.#runs.get(message)!.errors.push(error.message)
   }
@@ -115,7 +131,7 @@ export class Jobs {
     const { loop, history, random } = this.#process
     const { job, message, errors } = run
     job.failures++
-    await loop.sleep(message.receivedAtMs + this.#servers.maxRunMs - loop.now())
+    await loop.sleep(this.#leftMs(run))
     await loop.sleep(TICKS_MS)
     const hasFailed = errors.length === 1 && /max_run_time|blocked/.test(errors[0]!)
     history.check(hasFailed, 'a run fails once at max_run_time', `${job.n}: ${errors.join()}`)
@@ -133,7 +149,10 @@ export class Jobs {
     history.check(before?.hasSucceeded !== false, 'a key keeps its order', `${job.n}`)
     const others = this.active.filter((run) => run.job.key === job.key)
     if (this.isExact) {
-      history.check(!job.hasSucceeded && others.length === 0, 'a job runs once', `${job.n}`)
+      const isAlone = others.every(
+        (run) => run.job.mayBeInterrupted && this.#leftMs(run) < TICKS_MS,
+      )
+      history.check(!job.hasSucceeded && isAlone, 'a job runs once', `${job.n}`)
       history.check(
         message.attempts === job.failures + 1 ||
           (job.mayBeInterrupted && message.attempts === job.failures),
