@@ -22,7 +22,7 @@ function setUp(
   responses: (Json | Error)[] = [],
   features = ['cluster'],
   silent = new Set<string>(),
-  needsEachNode: NonNullable<Reach['needsEachNode']> = false,
+  needsEachNode?: Reach['needsEachNode'],
   partitions: object[] = [],
 ) {
   const info = { broadcast_address: 'a', http_port: 1, peers: ['b:1'], features }
@@ -50,7 +50,7 @@ function setUp(
   return async (...methods: ('GET' | 'POST')[]): Promise<string[]> => {
     sent.length = 0
     await access.run(
-      { topic: 't', isPerNode: needsEachNode !== false, needsEachNode },
+      { topic: 't', isPerNode: needsEachNode !== undefined, needsEachNode },
       async (chosen) => {
         const { addresses, failed, missed = [] } = await chosen.discover('t')
         sent.push(...failed.map(({ node }) => `${node} failed`))
@@ -95,12 +95,20 @@ test('a node that has made an answer incomplete is not asked for the next', asyn
 })
 
 test('an operation that needs each node uses a load balancer only to find them', async () => {
-  assert.deepEqual(await setUp(['lb:1'], [], undefined, undefined, true)('POST'), NODES)
+  assert.deepEqual(await setUp(['lb:1'], [], undefined, undefined, 'if reachable')('POST'), NODES)
+})
+
+test('without the addresses of the nodes, one acts for all only if the catalog takes the change', async () => {
+  const silent = new Set(NODES)
+  const post = (when: Reach['needsEachNode']) =>
+    setUp(['lb:1'], [], undefined, silent, when)('POST')
+  assert.deepEqual(await post('if reachable'), ['lb:1 for all'])
+  assert.deepEqual(await post('unless partitioned'), ['lb:1'])
 })
 
 test('a silent node has failed if the caller named it, and is missed if only its peer did', async () => {
   const silent = new Set(['b:1'])
-  const post = (nsqds: string[]) => setUp(nsqds, [], undefined, silent, true)('POST')
+  const post = (nsqds: string[]) => setUp(nsqds, [], undefined, silent, 'if reachable')('POST')
   assert.deepEqual(await post(NODES), ['b:1 failed', 'a:1'])
   assert.deepEqual(await post(['a:1']), ['b:1 missed', 'a:1'])
 })

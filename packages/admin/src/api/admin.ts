@@ -25,7 +25,7 @@ import { declare } from './operations/declare.ts'
 import { drainNode } from './operations/drain.ts'
 import { forgetNode } from './operations/forget.ts'
 import { channelKeys } from './operations/keys.ts'
-import { discard, setPaused } from './operations/lifecycle.ts'
+import { createTopic, discard, setPaused } from './operations/lifecycle.ts'
 import { countMessages } from './operations/count-messages.ts'
 import { listMessages } from './operations/list-messages.ts'
 import { cancel, findMessage, listDeadLetters, settleDeadLetters } from './operations/messages.ts'
@@ -175,11 +175,8 @@ export class Admin implements Disposable {
       'repeat',
       { topic },
       [],
-      async (op) =>
-        op.result(
-          await op.postAll(await op.allNodes(), '/topic/create', { topic, ...op.scope('topic') }),
-        ),
-      this.#onEachNode(topic),
+      (op) => createTopic(op, topic),
+      this.#onEachNode(topic, 'if reachable'),
     )
   }
 
@@ -237,7 +234,7 @@ export class Admin implements Disposable {
       { topic, channel, options },
       ['from', 'dryRun'],
       (op) => createChannel(op, topic, channel, options),
-      this.#onEachNode(topic),
+      this.#onEachNode(topic, options?.from === undefined ? 'if reachable' : 'unless partitioned'),
     )
   }
 
@@ -321,7 +318,7 @@ export class Admin implements Disposable {
       { topic, channel, position, options },
       ['keepUnread', 'dryRun'],
       (op) => seek(op, topic, channel, position, options),
-      this.#onEachNode(topic),
+      this.#onEachNode(topic, 'unless partitioned'),
     )
   }
 
@@ -340,7 +337,7 @@ export class Admin implements Disposable {
         checkArguments({ channel: destination })
         return copyChannel(op, topic, source, destination, options)
       },
-      this.#onEachNode(topic),
+      this.#onEachNode(topic, 'unless partitioned'),
     )
   }
 
@@ -385,7 +382,7 @@ export class Admin implements Disposable {
       { topic, settings, options },
       ['maxPauseMs'],
       (op) => changeSettings(op, settings, topic, undefined, options),
-      this.#onEachNode(topic),
+      this.#onEachNode(topic, 'if reachable'),
     )
   }
 
@@ -400,7 +397,7 @@ export class Admin implements Disposable {
       { topic, channel, settings },
       [],
       (op) => changeSettings(op, settings, topic, channel),
-      this.#onEachNode(topic),
+      this.#onEachNode(topic, 'if reachable'),
     )
   }
 
@@ -712,8 +709,11 @@ export class Admin implements Disposable {
     return this.#isWholeCluster || searchesPeers ? { topic, isPerNode: false } : undefined
   }
 
-  /** For an operation that coordinates the nodes itself, and so needs their own addresses. */
-  #onEachNode(topic: string, needsEachNode: Reach['needsEachNode'] = true): Reach | undefined {
+  /** For an operation that coordinates the nodes itself, unless the topic is partitioned. */
+  #onEachNode(
+    topic: string,
+    needsEachNode: NonNullable<Reach['needsEachNode']>,
+  ): Reach | undefined {
     return this.#isWholeCluster ? { topic, isPerNode: true, needsEachNode } : undefined
   }
 

@@ -33,10 +33,17 @@ export async function discover(
   const registering = new Set(
     nodes.filter(({ topics }) => topics?.some((one) => one.topic === topic)).map(httpAddressOf),
   )
-  const failed = survey.failed.filter(
-    ({ node, kind }) =>
-      kind === 'nsqlookupd' || topic === undefined || !hasLookupds || registering.has(node),
+  // The nodes of a replicated topic report which of them are missing, so one nsqlookupd is enough.
+  const copies = valuesOf(answers).flatMap(({ found }) => found ?? [])
+  const isReplicated = copies.length > 0 && copies.every((one) => one.replicated === true)
+  const failed = survey.failed.filter(({ node, kind }) =>
+    kind === 'nsqlookupd'
+      ? !isReplicated
+      : topic === undefined || !hasLookupds || registering.has(node),
   )
+  for (const { node, kind, message } of isReplicated ? survey.failed : []) {
+    if (kind === 'nsqlookupd') warnings.push(`skipped nsqlookupd ${node}: ${message}`)
+  }
   const missed = missedNodes(answers.map(({ value }) => value.replication)).filter(
     ({ node }) => !failed.some((one) => one.node === node),
   )

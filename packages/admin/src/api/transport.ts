@@ -36,8 +36,11 @@ export interface Reach {
   readonly topic: string | undefined
   /** Whether its result has each node's share. The nodes are then asked one by one if their addresses are known. */
   readonly isPerNode: boolean
-  /** Set if no node can act for the others. A single address then serves to find them. */
-  readonly needsEachNode?: boolean | 'unless partitioned'
+  /**
+   * Set if each node is to be asked about a topic without partitions. A single address then serves to
+   * find them. With `if reachable`, its node acts for the others if their addresses cannot be reached.
+   */
+  readonly needsEachNode?: 'unless partitioned' | 'if reachable' | undefined
 }
 
 /** How Admin finds and reaches servers. */

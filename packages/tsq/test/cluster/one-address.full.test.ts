@@ -54,6 +54,15 @@ test('Admin reaches a replicated cluster through one node, and a find is one req
     await admin.pauseSchedule('s'),
     await admin.schedule('s'),
     await admin.deleteSchedule('s'),
+    await admin.createChannel('t', 'other'),
+    await admin.createChannel('t', 'replay', { from: 'beginning' }),
+    await admin.seek('t', 'other', 'beginning'),
+    await admin.copyChannel('t', 'c', 'copy'),
+    await admin.setTopicSettings('t', { retain_for: '1d' }),
+    await admin.setChannelSettings('t', 'other', { max_attempts: 3 }),
+    await admin.createTopic('new'),
+    await admin.createChannel('newer', 'c'),
+    await admin.setTopicSettings('newest', { partitions: 2 }),
     await admin.deleteTopic('t'),
   ])
     assert.deepEqual(warnings, [])

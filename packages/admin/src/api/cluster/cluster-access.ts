@@ -41,7 +41,7 @@ export class ClusterAccess {
   }
 
   async run<R>(
-    { topic, isPerNode, needsEachNode: when = false }: Reach,
+    { topic, isPerNode, needsEachNode }: Reach,
     work: (transport: Transport) => Promise<R>,
   ): Promise<R> {
     if (isPerNode && !this.#hasOneAddress) return work(this.#transport)
@@ -51,11 +51,9 @@ export class ClusterAccess {
     else if (performance.now() - this.#learnedMs > REFRESH_MS)
       this.#learn(topic).catch(() => undefined)
     const known = this.#known
-    const needsEachNode =
-      when === 'unless partitioned'
-        ? known !== undefined && !(await this.#isPartitioned(known, topic))
-        : when
-    if (!needsEachNode && known?.info.features.includes('cluster') === true) {
+    if (known !== undefined && needsEachNode !== undefined)
+      return this.#change(known, { topic, isPerNode, needsEachNode }, work, discovered)
+    if (known?.info.features.includes('cluster') === true) {
       try {
         return await work(this.#asOneNode(known))
       } catch (error) {
@@ -64,11 +62,34 @@ export class ClusterAccess {
         discovered = this.#hasOneAddress ? undefined : await this.#learn(topic)
       }
     }
-    const needsNodes = known !== undefined && this.#hasOneAddress && (needsEachNode || !isPerNode)
+    const needsNodes = known !== undefined && this.#hasOneAddress && !isPerNode
     const direct = needsNodes
-      ? await this.#toAdvertised(known.entries[0]!, topic, needsEachNode)
+      ? await this.#toAdvertised(known.entries[0]!, topic, false)
       : undefined
-    return work(direct ?? beginningWith(this.#transport, topic, discovered))
+    return work(direct?.transport ?? beginningWith(this.#transport, topic, discovered))
+  }
+
+  /** Runs an operation with `needsEachNode` through the one given address. */
+  async #change<R>(
+    known: KnownCluster,
+    { topic, needsEachNode }: Reach,
+    work: (transport: Transport) => Promise<R>,
+    discovered: Discovered | undefined,
+  ): Promise<R> {
+    const given = known.entries[0]!
+    const isPartitioned = await this.#isPartitioned(known, topic)
+    let direct = isPartitioned ? undefined : await this.#toAdvertised(given, topic, true)
+    const actsForAll =
+      isPartitioned || (needsEachNode === 'if reachable' && direct?.isReachable === false)
+    if (actsForAll && known.info.features.includes('cluster')) {
+      try {
+        return await work(this.#asOneNode(known))
+      } catch (error) {
+        if (!(error instanceof Declined)) throw error
+      }
+    }
+    if (isPartitioned) direct = await this.#toAdvertised(given, topic, true)
+    return work(direct?.transport ?? beginningWith(this.#transport, topic, discovered))
   }
 
   async #learn(topic: string | undefined): Promise<Discovered> {
@@ -126,7 +147,7 @@ export class ClusterAccess {
     given: string,
     topic: string | undefined,
     needsEachNode: boolean,
-  ): Promise<Transport | undefined> {
+  ): Promise<{ readonly transport: Transport; readonly isReachable: boolean } | undefined> {
     const info = await this.#infoOf(given)
     if (!info?.peers?.length) return undefined
     const own = hostPort(info.broadcast_address, info.http_port)
@@ -140,8 +161,8 @@ export class ClusterAccess {
     }
     const discovered = await direct.discover(topic)
     return discovered.fleet?.replicated.includes(own)
-      ? beginningWith(direct, topic, discovered)
-      : withoutOwnAddresses(this.#transport, own)
+      ? { transport: beginningWith(direct, topic, discovered), isReachable: true }
+      : { transport: withoutOwnAddresses(this.#transport, own), isReachable: false }
   }
 }
 

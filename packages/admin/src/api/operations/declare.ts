@@ -6,6 +6,7 @@ import type { Declaration, Declared } from '../job-types.ts'
 import type { OnNode, Operation } from '../operation.ts'
 import { statsParams } from '../transport.ts'
 import type { TotalResult } from '../types.ts'
+import { excuseAbsent } from './absent-nodes.ts'
 import { nodesForSchedules } from './schedules.ts'
 import { portableSettings } from './settings.ts'
 
@@ -50,6 +51,7 @@ export async function declare(
     return declaredOf(declared)
   })
   await divideRate(operation, { topic, channel }, nodes)
+  if (nodes.length > 0 && nodes.every(isInCatalog)) excuseAbsent(operation)
   const lowest = (name: keyof Declared['limits']): number =>
     Math.min(...nodes.map(({ limits }) => limits[name]))
   return {
@@ -64,6 +66,10 @@ export async function declare(
   }
 }
 
+function isInCatalog({ incarnation }: { readonly incarnation?: string | undefined }): boolean {
+  return incarnation?.startsWith('catalog.') === true
+}
+
 /** Nodes that do not replicate cannot count a rate together, so each is told how many they are. */
 async function divideRate(
   operation: Operation,
@@ -74,7 +80,7 @@ async function divideRate(
   const seesAll = operation.transport.lookupds.length > 0 && operation.failed.length === 0
   const counts = new Map<string, number>()
   for (const { node, settings, incarnation } of nodes) {
-    const isReplicated = incarnation?.startsWith('catalog.') === true
+    const isReplicated = isInCatalog({ incarnation })
     const count = isReplicated ? 1 : nodes.length + down
     const known = Number(settings['rate_nodes'])
     const isOutdated = count > known || (count < known && (seesAll || isReplicated))

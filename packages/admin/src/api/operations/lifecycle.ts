@@ -1,4 +1,4 @@
-// Pausing, emptying and deleting. These need only NSQ's routes, so they work on every nsqd.
+// Creating, pausing, emptying and deleting. These need only NSQ's routes, so they work on every nsqd.
 
 import { countWarnings } from '../../stats/partitions.ts'
 import { readAs } from '../../responses/fields.ts'
@@ -7,15 +7,24 @@ import { CHANNELS, TOPICS, UNREGISTERED } from '../../responses/nodes.ts'
 import { SCHEDULES } from '../../responses/schedules.ts'
 import { SETTINGS_COPY_STATE } from '../../responses/settings.ts'
 import { statsIn } from '../../responses/stats/index.ts'
+import type { Json } from '../../shapes.ts'
 import { Declined } from '../cluster/cluster-transport.ts'
 import { Operation, refusal, sum } from '../operation.ts'
 import { describeFailures, type Params, statsParams, targetParams } from '../transport.ts'
 import type { AdminResult, DiscardResult, DryRunOptions, PartitionSummary } from '../types.ts'
+import { excuseAbsent, excuseIfInCatalog, usesCatalog } from './absent-nodes.ts'
 import { describeHoldings, type Holdings, holdingsOf } from './holdings.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
 import { spreadSettings } from './spread-settings.ts'
 import { topicsIn, unfinished } from './stats.ts'
 import { countRecords } from './records.ts'
+
+export async function createTopic(operation: Operation, topic: string): Promise<AdminResult> {
+  const params = { topic, ...operation.scope('topic') }
+  const nodes = await operation.postAll(await operation.allNodes(), '/topic/create', params)
+  await excuseIfInCatalog(operation, nodes, topic)
+  return operation.result(nodes)
+}
 
 export async function setPaused(
   operation: Operation,
@@ -29,6 +38,7 @@ export async function setPaused(
     ...operation.scope(verb),
   })
   operation.expectTarget(nodes, topic, channel)
+  await excuseIfInCatalog(operation, nodes, topic, channel)
   if (verb === 'pause' && nodes.length > 0)
     await warnIfNotFollowed(operation, nodes[0]!.node, topic)
   return operation.result(nodes)
@@ -60,14 +70,14 @@ export async function discard(
   const { transport } = operation
   const addresses = await operation.discover(topic)
   const partitions: PartitionSummary[] = []
-  const protectors: (string | undefined)[] = []
+  const allStats: Json[] = []
   const holdings = new Map<string, Holdings>()
   let consumers = 0
   let nodes = await operation.each(addresses, async (node) => {
     const params = statsParams(topic, channel)
     const stats = await transport.request(node, { method: 'GET', path: '/stats', params })
     const topics = topicsIn(stats)
-    protectors.push(protectorIn(stats, channel))
+    allStats.push(stats)
     const channels = topics.flatMap((one) => one.channels)
     consumers += sum(channels, 'consumers')
     partitions.push(...topics.flatMap((one) => one.partitions ?? []))
@@ -83,7 +93,7 @@ export async function discard(
     if (channels.length > 0) return { messages: unfinished(channels) }
     throw refusal(node, 'CHANNEL_NOT_FOUND', `CHANNEL_NOT_FOUND on ${node}`)
   })
-  refuseIfProtected(protectors)
+  refuseIfProtected(allStats.map((stats) => protectorIn(stats, channel)))
   if (
     nodes.length === 0 &&
     !(
@@ -98,7 +108,8 @@ export async function discard(
     operation.expectTarget(addresses, topic)
     operation.expectTarget(nodes, topic, channel)
   }
-  if (verb === 'empty' && partitions.length === 0) operation.requireAllNodes()
+  const isOnEachNode = verb === 'empty' && partitions.length === 0
+  if (isOnEachNode) operation.requireAllNodes()
   operation.warnings.push(...countWarnings(partitions))
   if (verb === 'delete' && channel === undefined) await warnOfSchedules(operation, topic)
   if (verb === 'delete' && consumers > 0) {
@@ -141,6 +152,8 @@ export async function discard(
       await spreadSettings(operation, { topic, having: addresses, changed, creates: false })
     }
   }
+  if (nodes.length > 0 && !isOnEachNode && usesCatalog(operation, allStats, channel))
+    excuseAbsent(operation)
   const alsoDiscarded = describeHoldings(nodes.flatMap(({ node }) => holdings.get(node) ?? []))
   return {
     ...operation.result(nodes),

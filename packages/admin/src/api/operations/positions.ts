@@ -16,6 +16,7 @@ import type {
   SeekOptions,
   TotalResult,
 } from '../types.ts'
+import { excuseAbsent, excuseIfInCatalog, usesCatalog } from './absent-nodes.ts'
 import { copySettings, settingsToCopy, splitAtMove, undoSettings } from './copy-settings.ts'
 import { refuseAmbiguous } from './messages.ts'
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
@@ -64,6 +65,7 @@ export async function createChannel(
   if (!dryRun) await recordChannel(operation, states, nodes, topic, channel)
   operation.expectTarget(nodes, topic, sourceOf(position))
   if (!dryRun) await listIfHidden(operation, topic, addresses)
+  excuseIfPartitioned(operation, states, nodes, channel)
   return total(operation, nodes)
 }
 
@@ -106,6 +108,8 @@ async function ensureChannel(
     const existing = before?.channels.filter(({ name }) => name === channel) ?? []
     return { ...EMPTY, messages: (before?.depth ?? 0) + unfinished(existing) }
   })
+  operation.expectTarget(nodes, topic)
+  await excuseIfInCatalog(operation, nodes, topic, channel)
   return total(operation, nodes)
 }
 
@@ -139,6 +143,7 @@ export async function seek(
   )
   const source = sourceOf(to)
   operation.expectTarget(nodes, topic, source === undefined ? channel : `${channel} and ${source}`)
+  excuseIfPartitioned(operation, states, nodes, channel)
   return total(operation, nodes)
 }
 
@@ -162,6 +167,7 @@ export async function copyChannel(
       `${exists}; a copy would replace its backlog of ${backlog}`,
     )
   }
+  const failedAtStart = operation.failed.length
   const settings = await settingsToCopy(operation, states, topic, source, channel)
   const [before, after] = splitAtMove(dryRun ? [] : settings, (node) => backlogs.has(node))
   // Its consumers would otherwise get the first messages without the settings, for example out of order.
@@ -182,7 +188,22 @@ export async function copyChannel(
   const remaining = after.filter(({ node }) => nodes.some((one) => one.node === node))
   await copySettings(operation, remaining, topic, channel)
   operation.expectTarget(nodes, topic, source)
+  // If a node has failed during the copy, a setting may not have been copied.
+  if (operation.failed.length === failedAtStart)
+    excuseIfPartitioned(operation, states, nodes, channel)
   return total(operation, nodes)
+}
+
+/** Any one node moves a channel in all partitions. */
+function excuseIfPartitioned(
+  operation: Operation,
+  states: readonly NodeState[],
+  moved: readonly OnNode<object>[],
+  channel: string,
+): void {
+  if (moved.length === 0 || states.some(({ partitions }) => partitions.length === 0)) return
+  const stats = states.map((state) => state.stats)
+  if (usesCatalog(operation, stats, channel)) excuseAbsent(operation)
 }
 
 /** Refuses a position that is the id of different messages on different nodes. The move itself reports other failures. */

@@ -14,6 +14,7 @@ import type {
   SettingsResult,
   TopicSettingsOptions,
 } from '../types.ts'
+import { excuseIfInCatalog } from './absent-nodes.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
 
 const PATH = '/topic/settings'
@@ -71,6 +72,7 @@ export async function changeSettings(
   // A listed node that gets the channel later would run it without these settings.
   const absent = operation.absent.splice(0)
   operation.failed.push(...absent.filter(({ node }) => copies?.includes(node) !== true))
+  await excuseIfInCatalog(operation, nodes, topic, channel)
   const newlyListed = isNew ? changed : listed
   return {
     ...operation.result(nodes),
