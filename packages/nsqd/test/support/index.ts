@@ -7,6 +7,7 @@ export { ACTIONS as CLUSTER_ACTIONS } from '../cluster/simulation/actions/index.
 export { TOPIC as CLUSTER_TOPIC } from '../cluster/simulation/clients.ts'
 export { SimulatedCluster } from '../cluster/simulation/cluster.ts'
 export { SimulatedApi } from './simulated-api.ts'
+export { SimulatedMachine } from './simulated-machine.ts'
 export { ENDPOINTS } from '../../src/http/spec/endpoints.ts'
 export { parseDefinition as parseSchedule } from '../../src/schedules/definition.ts'
 export { ScheduleError } from '../../src/schedules/error.ts'

@@ -1,4 +1,4 @@
-// nsqd's whole HTTP API, for a node of the simulated cluster.
+// nsqd's whole HTTP API, for a simulated node.
 
 import { Socket } from 'node:net'
 
@@ -14,6 +14,7 @@ import {
 
 import { Drain } from '../../src/drain.ts'
 import { withClusterScope } from '../../src/http/cluster/cluster-routes.ts'
+import type { HttpHost } from '../../src/http/host.ts'
 import { awaitReplication } from '../../src/http/middleware/await-replication.ts'
 import { nsqdRoutes } from '../../src/http/routes.ts'
 import { nsqdOptions, nsqdRules } from '../../src/options/options.ts'
@@ -24,14 +25,20 @@ import type { SimulatedNode } from '../cluster/simulation/node.ts'
 /** Above the ids of the node's TCP sessions. */
 const FIRST_SUBSCRIBER_ID = 1_000_000
 
+type ServedNode = Pick<SimulatedNode, 'broker' | 'flow' | 'name' | 'notes' | 'schedules' | 'stop'> &
+  Pick<HttpHost, 'replication'>
+
+/** What a node has only if clients find it on a simulated network. */
+type Networking = Partial<HttpHost> & { readonly sessions?: SimulatedNode['sessions'] }
+
 export class SimulatedApi {
-  readonly #node: SimulatedNode
+  readonly #node: ServedNode
   readonly #consumers: HttpConsumers
   readonly #routes: Route[]
   #stopping: Promise<void> | undefined
 
   /** The node stops at the end of a drain, as nsqd does. */
-  constructor(node: SimulatedNode) {
+  constructor(node: ServedNode, { sessions, ...networking }: Networking = {}) {
     const { broker, replication, flow, name } = node
     const note = (text: string): void => void node.notes.push(text)
     const logger: Logger = { ...silentLogger(), info: note, warn: note, error: note }
@@ -83,7 +90,7 @@ export class SimulatedApi {
         disk: { fullInMs: () => undefined },
         topics: broker.list(),
         percentiles: [],
-        sessions: [],
+        sessions: sessions ?? [],
       }),
       drain: () => drain.begin(),
       get isDraining() {
@@ -95,10 +102,12 @@ export class SimulatedApi {
       get leftBehind() {
         return drain.leftBehind
       },
+      ...networking,
     }
     this.#node = node
     this.#consumers = httpConsumers
-    const routes = awaitReplication(nsqdRoutes(host as never), replication)
+    const local = nsqdRoutes(host as never)
+    const routes = replication === undefined ? local : awaitReplication(local, replication)
     this.#routes = withClusterScope(routes, host as never)
   }
 

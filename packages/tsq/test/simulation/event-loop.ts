@@ -1,6 +1,6 @@
 // Simulated time for the client's process and its servers. The client uses it through the global timers.
 
-import { setImmediate as drainMicrotasks } from 'node:timers/promises'
+import timers from 'node:timers/promises'
 
 import { Timeline } from '@tsq/testing/simulation'
 
@@ -8,6 +8,8 @@ import { Timeline } from '@tsq/testing/simulation'
 type Kind = 'server' | 'timer' | 'input'
 
 const START_WALL_MS = 1_800_000_000_000
+/** The real function, even while a simulation replaces the module's. */
+const drainMicrotasks = timers.setImmediate
 
 /** Replaces a property, and adds the function that restores it to `cleanup`. */
 export function replace(

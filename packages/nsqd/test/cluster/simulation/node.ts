@@ -51,6 +51,8 @@ const LIMITS = {
 export type Flags = Partial<NsqdOptions> & {
   /** Whether it ignores the cluster's time, as a node does that has heard no other yet. */
   readonly usesSystemClock?: boolean
+  /** The HTTP address that it announces, for tests whose clients dial it. */
+  readonly address?: string
 }
 
 /** An nsqd without ports, from its start to its death. */
@@ -78,7 +80,7 @@ export class SimulatedNode {
   isStopping = false
   /** Whether it was killed, or has lost a shard without handing it over. */
   hasFailed = false
-  readonly #sessions: Sessions
+  readonly sessions: Sessions
   readonly #schedulesEnd = new AbortController()
 
   /** @param onDefect called for log lines that must never occur. */
@@ -112,7 +114,7 @@ export class SimulatedNode {
     const logger = new RecordingLogger(output, this.warnings)
     const options = { ...OPTIONS, ...flags, nodeId }
     // A machine keeps its address through restarts, and with it its record of failures.
-    const http = nats.machines === undefined ? name : `node${nodeId}:4151`
+    const http = flags.address ?? (nats.machines === undefined ? name : `node${nodeId}:4151`)
     const identity = { node: name, tcp: name, http, version: 'test' }
     const ownRandom = new Random(random.below(2 ** 30))
     this.nodeId = nodeId
@@ -149,7 +151,7 @@ export class SimulatedNode {
     )
     this.broker = broker
     this.flow = new FlowMonitor(broker)
-    this.#sessions = new Sessions({
+    this.sessions = new Sessions({
       refusals: this.flow.refusals,
       options,
       logger,
@@ -194,7 +196,7 @@ export class SimulatedNode {
 
   accept(transport: Transport): void {
     this.connections.add(transport)
-    this.#sessions.open(transport)
+    this.sessions.open(transport)
   }
 
   kill(): void {
@@ -225,7 +227,7 @@ export class SimulatedNode {
     this.flow.close()
     this.isListening = false
     this.replication.beginStop()
-    await this.#sessions.close()
+    await this.sessions.close()
     await this.broker.close()
     await this.replication.stop(false)
     this.#exit()

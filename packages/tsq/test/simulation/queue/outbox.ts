@@ -5,26 +5,16 @@ import { Producer } from '@tsq/client'
 import type { EmbeddedBroker } from '@tsq/queue'
 
 import type { SimulatedProcess } from '../process.ts'
+import { MemoryTable } from './memory-table.ts'
 import { QUEUE } from './server.ts'
-
-interface Row {
-  readonly seq: string
-  readonly id: string
-  readonly body: string
-  readonly headers: Record<string, string>
-  readonly due: number
-}
-
-const COLUMNS = 7
 
 export class Outbox {
   readonly #process: SimulatedProcess
   readonly #producer: Producer
-  readonly #rows: Row[] = []
+  readonly #table = new MemoryTable()
   readonly #lagMs: number
   readonly #relaying: Promise<void>
   #isClosed = false
-  #lastSeq = 0
 
   constructor(process: SimulatedProcess, nsqd: EmbeddedBroker) {
     this.#process = process
@@ -35,57 +25,16 @@ export class Outbox {
   }
 
   get isEmpty(): boolean {
-    return this.#rows.length === 0
+    return this.#table.rows.length === 0
   }
 
   /** Serves as the pool and as a transaction, in which each statement commits by itself. */
   async query(text: string, values: unknown[]): Promise<unknown> {
     const { loop, random } = this.#process
     await loop.sleep(random.between(1, 10))
-    const result = this.#execute(text, values)
+    const result = this.#table.execute(text, values)
     await loop.sleep(random.between(1, 10))
     return result
-  }
-
-  #execute(text: string, values: unknown[]): unknown {
-    if (text.startsWith('SELECT')) return this.#select(values)
-    if (!text.includes('RETURNING')) return this.#insert(values)
-    // A replacement, on the condition that the row that was read still decides.
-    const [id, seq] = values.slice(-2)
-    const last = this.#rows.findLast(
-      (row) => row.id === id && (row.seq === seq || !('##once' in row.headers)),
-    )
-    if (last?.seq !== seq) return []
-    this.#insert(values.slice(0, -3))
-    return [{ id }]
-  }
-
-  #insert(values: unknown[]): void {
-    for (let at = 0; at < values.length; at += COLUMNS) {
-      const [, body, , , id, headers, delayMs] = values.slice(at) as string[]
-      const due = Date.now() + Number(delayMs)
-      this.#rows.push({
-        seq: String(++this.#lastSeq),
-        id: id!,
-        body: body!,
-        headers: JSON.parse(headers!),
-        due,
-      })
-    }
-  }
-
-  #select(values: unknown[]): object[] {
-    const ids = JSON.parse(values[1] as string) as string[]
-    return this.#rows
-      .filter(({ id }) => ids.includes(id))
-      .map(({ headers, ...row }) => ({
-        ...row,
-        key: null,
-        delay: row.due - Date.now(),
-        headers: JSON.stringify(headers),
-        cancels: '##cancel' in headers,
-        replaces: '##replace' in headers,
-      }))
   }
 
   async #relay(): Promise<void> {
@@ -93,11 +42,11 @@ export class Outbox {
     while (!this.#isClosed) {
       await loop.sleep(random.between(10, this.#lagMs))
       try {
-        for (const { id, body, headers, due } of this.#rows.slice()) {
+        for (const { id, body, headers, due } of this.#table.rows.slice()) {
           const delayMs = Math.max(due - Date.now(), 0)
           await this.#producer.publish(QUEUE, body, { id, headers, delayMs })
           await loop.sleep(random.between(1, 30))
-          this.#rows.shift()
+          this.#table.rows.shift()
         }
       } catch {
         // The row is published again in the next pass.

@@ -1,0 +1,61 @@
+// Reduces results to what must be equal everywhere. Message ids, times and the names of nodes are not.
+
+import { AdminError } from '@tsq/admin/api'
+import type { FoundJob } from '@tsq/queue'
+
+import type { Data } from './script.ts'
+
+/** A message or job, as it was found, listed or delivered. */
+export interface Seen {
+  readonly id?: string | undefined
+  readonly data?: Data | undefined
+  readonly state?: string | undefined
+  readonly attempts?: number | undefined
+  readonly outcome?: string | undefined
+  readonly error?: string | undefined
+  readonly hasRecord?: boolean | undefined
+  readonly channel?: string | undefined
+}
+
+export interface Answer {
+  readonly value?: unknown
+  readonly found?: readonly Seen[]
+  readonly listed?: readonly Seen[]
+  readonly delivered?: readonly Seen[]
+  /** The code with which the call has failed. */
+  readonly failure?: string
+  /** The failure's message, which is printed but not compared. */
+  readonly text?: string
+}
+
+/** A schedule's job goes by its message id. */
+export function publishIdOf(id: string | undefined): string | undefined {
+  return /^[0-9a-f]{16}$/.test(id ?? '') ? undefined : id
+}
+
+export function seenOf(job: FoundJob<Data>): Seen {
+  const { id, data, state, attempts, outcome, error, finished } = job
+  const hasRecord = finished !== undefined
+  return { id: publishIdOf(id), data, state, attempts, outcome, error, hasRecord }
+}
+
+export function failureOf(error: unknown): Answer {
+  return { failure: codeOf(error), text: (error as Error).message }
+}
+
+/** The code of the server, if there is one, since `Admin` and a pool wrap it in different ways. */
+function codeOf(error: unknown): string {
+  if (error instanceof AdminError && error.code === 'INCOMPLETE') {
+    const codes = new Set(error.result?.failed.map(({ code }) => code))
+    if (codes.size > 0) return [...codes].toSorted().join()
+  }
+  const { serverCode, code, name } = error as Record<string, string | undefined>
+  return serverCode ?? code ?? name!
+}
+
+const UNKNOWN = /UNREACHABLE|INCOMPLETE|ERR_QUEUE_TIMEOUT/
+
+/** Whether the answer says that some node was not heard. */
+export function cannotTell({ failure = '' }: Answer): boolean {
+  return UNKNOWN.test(failure)
+}

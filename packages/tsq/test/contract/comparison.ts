@@ -1,0 +1,39 @@
+// Compares a setup's answers with those of the oracle.
+
+import type { Answer } from './answers.ts'
+import { type Difference, DIFFERENCES } from './differences.ts'
+import type { Script } from './script.ts'
+import type { Traits } from './setup.ts'
+
+export class Comparison {
+  /** What both the oracle and the setup play. */
+  readonly script: Script
+  readonly #intended: readonly Difference[]
+
+  constructor(script: Script, setup: Traits, table = Object.values(DIFFERENCES)) {
+    this.#intended = table.filter((one) => one.appliesTo(setup))
+    this.script = this.#intended.reduce((rest, one) => one.avoid?.(rest, setup) ?? rest, script)
+  }
+
+  isSame(expected: Answer, actual: Answer): boolean {
+    return this.#textOf(expected) === this.#textOf(actual)
+  }
+
+  /** Lists the script up to a step, with the oracle's answers and then the one that differs. */
+  describe(at: number, expected: readonly Answer[], actual: Answer): string {
+    const { steps, ...options } = this.script
+    const lines = steps
+      .slice(0, at + 1)
+      .map(({ call, ...args }, i) => `  ${call} ${brief(args)} -> ${brief(expected[i])}`)
+    return [`  ${brief(options)}`, ...lines, `  but got ${brief(actual)}`].join('\n')
+  }
+
+  #textOf({ text: _text, ...answer }: Answer): string {
+    const mask = (rest: Answer, one: Difference): Answer => one.mask?.(rest, this.script) ?? rest
+    return JSON.stringify(this.#intended.reduce(mask, answer))
+  }
+}
+
+function brief(value: unknown): string {
+  return JSON.stringify(value).replaceAll('"', '')
+}

@@ -1,0 +1,130 @@
+// The intended differences between one undisturbed node and the other setups. The manual has the same
+// table, and a test compares the two. Nothing else may excuse a difference.
+
+import type { Answer, Seen } from './answers.ts'
+import {
+  type Data,
+  isDelivery,
+  messagesOf,
+  type NewMessage,
+  type Script,
+  type Step,
+} from './script.ts'
+import type { Traits } from './setup.ts'
+
+export interface Difference {
+  /** The cells of its row in the manual. */
+  readonly where: string
+  readonly what: string
+  appliesTo(setup: Traits): boolean
+  /** Changes a script so that it does not meet the difference. The oracle plays the same script. */
+  avoid?(script: Script, setup: Traits): Script
+  /** Removes what may differ from an answer, of the setup and of the oracle. */
+  mask?(answer: Answer, script: Script): Answer
+}
+
+const LIMITS = ['max_depth', 'max_dead']
+const hasSeveralNodes = ({ layout }: Traits): boolean => layout !== 'one node'
+const isUnpartitioned = ({ layout }: Traits): boolean =>
+  layout === 'replicated' || layout === 'independent'
+
+export const DIFFERENCES: Readonly<Record<string, Difference>> = {
+  order: {
+    where: 'Several nodes',
+    what: 'Messages keep their order only within a key of `order_by`',
+    appliesTo: hasSeveralNodes,
+    mask: ({ listed, delivered, ...rest }, script) => ({
+      ...rest,
+      ...(listed && { listed: sorted(listed, script) }),
+      ...(delivered && { delivered: sorted(delivered, script) }),
+    }),
+  },
+  limits: {
+    where: 'Several nodes',
+    what: 'A limit such as `max_depth` or `max_dead` counts for each partition, or else for each node',
+    appliesTo: hasSeveralNodes,
+    avoid: (script, { layout }) => {
+      if (!('max_depth' in script.settings)) return script
+      if (layout !== 'partitioned') return withoutSettings(script, LIMITS)
+      const keys = new Set(script.steps.flatMap(messagesOf).map(({ data }) => data.key))
+      return script.orderBy !== undefined && keys.size === 1 ? script : { ...script, partitions: 1 }
+    },
+  },
+  fixedSettings: {
+    where: 'Partitions',
+    what: 'A change of `order_by`, `dedupe_by` or `dedupe_count` is refused',
+    appliesTo: ({ layout }) => layout === 'partitioned',
+    avoid: (script) => withoutSettings(script, ['dedupe_count']),
+  },
+  perNode: {
+    where: 'Several nodes without partitions',
+    what: 'Ids and order hold on each node only',
+    appliesTo: isUnpartitioned,
+    avoid: (script) => {
+      const isBound = ({ id }: NewMessage): boolean =>
+        script.orderBy !== undefined || !id.startsWith('only-')
+      const orderBy = script.orderBy && 'key'
+      return withAllNodesUp(withOneKeyPerId({ ...script, orderBy }), (step) =>
+        messagesOf(step).some(isBound),
+      )
+    },
+  },
+  stoppedNode: {
+    where: 'Several nodes without partitions',
+    what: 'The messages of a node that is down wait for it',
+    appliesTo: isUnpartitioned,
+    avoid: (script) => withAllNodesUp(script, isDelivery),
+  },
+  memory: {
+    where: 'After a restart or a failover',
+    what: 'Without `keep_finished`, the outcome of a finished job is `unknown`',
+    appliesTo: ({ hasFaults }) => hasFaults,
+    mask: ({ found, listed, ...rest }) => ({
+      ...rest,
+      ...(found && { found: found.map(withoutMemory) }),
+      ...(listed && { listed: listed.map(withoutMemory) }),
+    }),
+  },
+}
+
+/** The sort is stable, so with `order_by` it keeps the order within each key. */
+function sorted(messages: readonly Seen[], { orderBy }: Script): Seen[] {
+  const rank = (seen: Seen): string => (orderBy ? seen.data!.key : JSON.stringify(seen))
+  return messages.toSorted((a, b) => rank(a).localeCompare(rank(b)))
+}
+
+/** Gives every use of an id the key of its first use. */
+function withOneKeyPerId(script: Script): Script {
+  const keys = new Map<string, string>()
+  const keyOf = (id: string, key: string): string => keys.get(id) ?? keys.set(id, key).get(id)!
+  const rekeyed = <T extends { id: string; data?: Data | undefined }>(one: T): T =>
+    one.data ? { ...one, data: { ...one.data, key: keyOf(one.id, one.data.key) } } : one
+  const steps = script.steps.map((step): Step => {
+    if ('message' in step) return { ...step, message: rekeyed(step.message) }
+    if ('messages' in step) return { ...step, messages: step.messages.map(rekeyed) }
+    if (step.call === 'cancelInTransaction') return { ...step, key: keyOf(step.id, step.key) }
+    return step.call === 'update' ? rekeyed(step) : step
+  })
+  return { ...script, steps }
+}
+
+function withoutMemory(seen: Seen): Seen {
+  if (seen.state === 'dead') return seen
+  const isForgotten = seen.state === 'finished' && seen.hasRecord === false
+  return { ...seen, error: undefined, ...(isForgotten && { outcome: undefined, data: undefined }) }
+}
+
+function withoutSettings(script: Script, names: readonly string[]): Script {
+  const kept = Object.entries(script.settings).filter(([name]) => !names.includes(name))
+  const steps = script.steps.filter(
+    (step) => step.call !== 'set' || !names.some((name) => name in step.settings),
+  )
+  return { ...script, settings: Object.fromEntries(kept), steps }
+}
+
+function withAllNodesUp(script: Script, needsAll: (step: Step) => boolean): Script {
+  const steps = script.steps.flatMap((step): Step[] =>
+    needsAll(step) ? [{ call: 'nodeUp' }, step] : [step],
+  )
+  return { ...script, steps }
+}

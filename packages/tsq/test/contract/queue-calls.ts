@@ -1,0 +1,167 @@
+// Makes a script's calls of `Queue`.
+
+import { type AddOptions, type Job, Queue, type QueueWorker } from '@tsq/queue'
+
+import { type Answer, publishIdOf, type Seen, seenOf } from './answers.ts'
+import type { Data, NewMessage, QueueCall, Script, Step } from './script.ts'
+import type { Setup } from './setup.ts'
+
+export const DELAY_MS = 5 * 3_600_000
+/** More than a script has messages, even if it is divided among the nodes. */
+export const CONCURRENCY = 150
+
+interface RunningJobs {
+  readonly worker: QueueWorker
+  end(): void
+}
+
+export class QueueCalls {
+  readonly #setup: Setup
+  readonly #script: Script
+  /** Each declaration starts another instance, as a deploy does. The latest makes the calls. */
+  readonly #instances: Queue<Data>[] = []
+  #running: RunningJobs[] = []
+
+  constructor(setup: Setup, script: Script) {
+    this.#setup = setup
+    this.#script = script
+  }
+
+  /** Resolves with undefined for a step of another kind. */
+  async make(step: Step): Promise<Answer | undefined> {
+    const queue = this.#instances.at(-1)!
+    const transaction = this.#setup.outbox
+    const call = step as QueueCall
+    switch (call.call) {
+      case 'declare':
+        return this.#declare(call.attempts, call.version)
+      case 'add':
+        return { value: await queue.add(call.message.data, this.#optionsOf(call.message)) }
+      case 'addBulk': {
+        const jobs = call.messages.map((one) => ({ ...this.#optionsOf(one), data: one.data }))
+        return { value: await queue.addBulk(jobs) }
+      }
+      case 'addInTransaction': {
+        const options = { ...this.#optionsOf(call.message), transaction }
+        return { value: await queue.add(call.message.data, options) }
+      }
+      case 'cancelInTransaction':
+        return { value: await queue.cancel(call.id, { transaction, key: this.#keyOf(call) }) }
+      case 'relay':
+        return (await this.#setup.relay()) === 0 ? {} : { failure: 'INCOMPLETE' }
+      case 'find': {
+        const job = await queue.find(call.id)
+        return { found: job === undefined ? [] : [seenOf(job)] }
+      }
+      case 'update': {
+        const { id, data, isDelayed } = call
+        const changes = data === undefined ? { delay: isDelayed ? DELAY_MS : 0 } : { data }
+        return { value: await queue.update(id, changes) }
+      }
+      case 'cancel':
+      case 'promote':
+      case 'retry':
+      case 'drop':
+      case 'rerun':
+        return { value: await queue[call.call](call.id) }
+      case 'counts':
+      case 'pause':
+      case 'resume':
+      case 'isPaused':
+        return { value: await queue[call.call]() }
+      case 'hold':
+      case 'endHold':
+        await queue.hold(call.call === 'hold' ? DELAY_MS : null)
+        return {}
+      case 'list':
+        return listAllPages(queue, call)
+      case 'work':
+      case 'startJobs':
+        return this.#work(queue, call.call === 'startJobs')
+      case 'endJobs':
+        return this.#endJobs()
+      default:
+        return undefined
+    }
+  }
+
+  async #declare(attempts: number, version: number): Promise<Answer> {
+    const { topic, queue: connection, outbox: db, layout } = this.#setup
+    const { orderBy, settings, partitions } = this.#script
+    const { retry, fair_by: fairBy, keep_finished: keepFinished, ...others } = { ...settings }
+    if (layout === 'replicated') others['partitions'] = 0
+    if (layout === 'partitioned' && partitions !== undefined) others['partitions'] = partitions
+    const queue = new Queue<Data>(topic, {
+      ...({ retry, fairBy, keepFinished } as object),
+      connection,
+      attempts,
+      version,
+      orderBy,
+      settings: others,
+      outbox: { db },
+    })
+    this.#instances.push(queue.on('error', trace).on('warning', trace).on('failed', trace))
+    await queue.ready()
+    return {}
+  }
+
+  #keyOf({ key }: { readonly key: string }): string | undefined {
+    return this.#script.orderBy === 'key' ? key : undefined
+  }
+
+  #optionsOf({ id, data, isDelayed, replace, reuseId }: NewMessage): AddOptions {
+    return { id, key: this.#keyOf(data), delay: isDelayed ? DELAY_MS : undefined, replace, reuseId }
+  }
+
+  async #work(queue: Queue<Data>, keepsRunning: boolean): Promise<Answer> {
+    const delivered: Seen[] = []
+    let end!: () => void
+    const ended = new Promise<void>((resolve) => (end = resolve))
+    const handler = async ({ id, data, attempts, deadLetter }: Job<Data>): Promise<void> => {
+      delivered.push({ id: publishIdOf(id), data, attempts })
+      if (keepsRunning) await ended
+      if (data.does === 'throw') throw new Error('failed')
+      if (data.does === 'reject') deadLetter('rejected')
+    }
+    const worker = queue.work(handler, { concurrency: CONCURRENCY })
+    await this.#setup.quiet(() => delivered.length)
+    if (keepsRunning) {
+      worker.pause()
+      this.#running.push({ worker, end })
+    } else await worker.close()
+    return { delivered }
+  }
+
+  async #endJobs(): Promise<Answer> {
+    for (const running of this.#running.splice(0)) {
+      running.end()
+      await running.worker.close()
+    }
+    return {}
+  }
+
+  async close(): Promise<void> {
+    await this.#endJobs()
+    await Promise.all(this.#instances.map((queue) => queue.close()))
+  }
+}
+
+async function listAllPages(
+  queue: Queue<Data>,
+  { state, limit, key }: Extract<QueueCall, { call: 'list' }>,
+): Promise<Answer> {
+  const where = key === undefined ? undefined : (`json:/key=${key}` as const)
+  const listed: Seen[] = []
+  let after: string | undefined
+  do {
+    const page = await queue.list({ state, limit, where, after })
+    if (!page.complete) return { failure: 'INCOMPLETE', text: page.warnings.join('; ') }
+    listed.push(...page.jobs.map(seenOf))
+    after = page.next
+  } while (after !== undefined)
+  return { listed }
+}
+
+export function trace(what: unknown): void {
+  if (process.env['TSQ_TRACE'] === '1') console.log(Math.round(performance.now()), String(what))
+}

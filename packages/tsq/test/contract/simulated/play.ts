@@ -1,0 +1,73 @@
+// Plays a script on the oracle and on another simulated setup, and finds the first difference.
+
+import { type Answer, cannotTell } from '../answers.ts'
+import { Application } from '../application.ts'
+import { Comparison } from '../comparison.ts'
+import type { Difference } from '../differences.ts'
+import { isDelivery, type Script, type Step } from '../script.ts'
+import { Process } from './process.ts'
+import { type Kind, ORACLE, SimulatedSetup } from './setups.ts'
+
+/** More than the clocks of two simulated nodes differ. */
+const STEP_MS = 450
+/** A crash may repeat what a consumer has finished since the last checkpoint. */
+const CHECKPOINT_MS = 2_000
+
+export interface Mismatch {
+  readonly call: Step['call']
+  readonly report: string
+}
+
+type Player<T> = (take: (step: Step) => Promise<Answer>, setup: SimulatedSetup) => Promise<T>
+
+function play<T>(script: Script, kind: Kind, player: Player<T>): Promise<T> {
+  const process = new Process(script.seed)
+  return process.run(async () => {
+    await using setup = await SimulatedSetup.start(process, kind)
+    await using application = new Application(setup, script)
+    const take = async (step: Step): Promise<Answer> => {
+      if (step.call !== 'nodeDown') await process.loop.sleep(STEP_MS)
+      const answer = await application.take(step)
+      if (isDelivery(step)) await process.loop.sleep(CHECKPOINT_MS)
+      return answer
+    }
+    return await player(take, setup)
+  })
+}
+
+let lastOracle: { readonly script: string; readonly answers: Answer[] } | undefined
+
+/** The answers of one undisturbed node. */
+export async function askOracle(script: Script): Promise<Answer[]> {
+  if (lastOracle?.script === JSON.stringify(script)) return lastOracle.answers
+  const answers: Answer[] = []
+  await play(script, ORACLE, async (take) => {
+    for (const step of script.steps) answers.push(await take(step))
+  })
+  lastOracle = { script: JSON.stringify(script), answers }
+  return answers
+}
+
+export async function findMismatch(
+  original: Script,
+  kind: Kind,
+  table?: Difference[],
+): Promise<Mismatch | undefined> {
+  const comparison = new Comparison(original, kind, table)
+  const { script } = comparison
+  const expected = await askOracle(script)
+  const mayBeUnsure = kind.layout === 'replicated' || kind.layout === 'independent'
+  return play(script, kind, async (take, setup) => {
+    for (const [at, step] of script.steps.entries()) {
+      let answer = await take(step)
+      if (mayBeUnsure && setup.isNodeDown && cannotTell(answer)) {
+        await take({ call: 'nodeUp' })
+        answer = await take(step)
+        if (!/^(find|list|count|isPaused|pause|resume|unpause|set|relay)/.test(step.call)) continue
+      }
+      if (!comparison.isSame(expected[at]!, answer))
+        return { call: step.call, report: comparison.describe(at, expected, answer) }
+    }
+    return undefined
+  })
+}
