@@ -56,6 +56,19 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
     'undefined',
     RARE,
   ),
+  {
+    name: 'holder: nsqd drops a blocked worker before its leases expire',
+    file: 'nsqd/dist/src/session/heartbeat.js',
+    text: '2 * interval + leasePeriodMs',
+    replacement: '2 * interval',
+    caughtBy: SIMULATION,
+  },
+  mutant(
+    'an idle plain connection sends nothing before its handler blocks',
+    'subscription',
+    'this.#connection.keepAlive()',
+    'void 0',
+  ),
   mutant('never renews', HOLDER, 'leases.length > 0 ||', ''),
   mutant('ignores that a lease is lost', HOLDER, "why === 'elsewhere' || lease?", 'true || lease?'),
   mutant(

@@ -82,6 +82,8 @@ interface FrameWaiter {
   reject(error: Error): void
 }
 
+/** A connection that has sent nothing for this long counts as idle. */
+const IDLE_MS = 2_000
 const NOP = encodeNop()
 const O = 0x4f
 const K = 0x4b
@@ -194,6 +196,16 @@ export class Connection implements TransportSink {
   /** Calls the handler's `onPause` if a pause has ended that no timer has detected yet. */
   checkForPause(): void {
     this.#watchdog?.checkForPause()
+  }
+
+  /**
+   * Sends a NOP at once if the connection is idle. nsqd drops a client two heartbeat intervals after
+   * its last command, and an idle client's last command may already be one interval old.
+   */
+  keepAlive(): void {
+    if ((this.#watchdog?.idleMs ?? 0) < IDLE_MS) return
+    this.commandBuffer.bytes(NOP)
+    this.commandBuffer.flush()
   }
 
   /** How long an nsqd that sends fast heartbeats has been silent; undefined for any other. */

@@ -74,6 +74,11 @@ export class Watchdog {
     return this.hasRead ? 0 : this.#silentMs
   }
 
+  /** How long nothing had been written at the last tick. */
+  get idleMs(): number {
+    return this.#idleMs
+  }
+
   /** Reports a pause that no tick has detected yet. */
   checkForPause(): void {
     this.#ticker.check()

@@ -419,6 +419,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     if (buffer !== this.#lastRead) {
       this.#lastRead = buffer
       this.#lastReadAtMs = performance.now()
+      // The handler may block the event loop. nsqd allows for that by itself only with leases.
+      if (this.link === undefined) this.#connection.keepAlive()
       // Asking also reports a pause that no timer has detected yet.
       if (this.link !== undefined && !this.#connection.followsPause) this.link.pausedMs = 0
     }

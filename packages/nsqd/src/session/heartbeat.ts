@@ -6,6 +6,8 @@ export interface HeartbeatPeer {
   readonly lastCommandMs: number
   /** Since when the peer has not read any of the bytes waiting for it; undefined while none wait. */
   readonly stuckSinceMs: number | undefined
+  /** How long the leases that the peer holds last without a renewal; 0 if it holds none. */
+  readonly leasePeriodMs: number
   sendHeartbeat(): void
   dropSilent(why: string): void
 }
@@ -13,6 +15,10 @@ export interface HeartbeatPeer {
 /**
  * Sends a heartbeat at every interval. Drops a peer that has sent nothing for two intervals, or read nothing for one. Time in which
  * nsqd itself was not running does not count.
+ *
+ * A peer that holds leases gets one more lease period for both limits. Its handler may block for
+ * that long from a delivery, which can come just before either limit. Dropping the peer would
+ * shorten its leases to the grace, while waiting delays no job, since leases expire by themselves.
  */
 export class Heartbeat {
   readonly #clock: Pick<Clock, 'now' | 'after'>
@@ -49,10 +55,11 @@ export class Heartbeat {
     const now = this.#clock.now()
     const interval = this.#intervalMs
     if (now - dueMs > interval / 2) this.#stallEndedMs = now
-    const { lastCommandMs, stuckSinceMs } = this.#peer
+    const { lastCommandMs, stuckSinceMs, leasePeriodMs } = this.#peer
     const isStuck =
-      stuckSinceMs !== undefined && now - Math.max(stuckSinceMs, this.#stallEndedMs) >= interval
-    const deadlineMs = Math.max(lastCommandMs, this.#stallEndedMs) + 2 * interval
+      stuckSinceMs !== undefined &&
+      now - Math.max(stuckSinceMs, this.#stallEndedMs) >= interval + leasePeriodMs
+    const deadlineMs = Math.max(lastCommandMs, this.#stallEndedMs) + 2 * interval + leasePeriodMs
     if (isStuck || now >= deadlineMs) {
       this.#peer.dropSilent(isStuck ? 'stopped reading' : 'missed two heartbeats')
       return

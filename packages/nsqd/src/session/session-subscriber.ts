@@ -114,6 +114,10 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
     return this.#connection.identity.takesHeaders
   }
 
+  get holdsLeases(): boolean {
+    return this.holder !== undefined && totalInFlight(this) > 0
+  }
+
   /** The subscribed channel; undefined before SUB and after {@link leave}. */
   get channel(): ConsumerChannel | undefined {
     return this.#channel

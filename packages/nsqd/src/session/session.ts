@@ -567,6 +567,10 @@ export class Session
     return this.#reader.isPaused ? this.#host.clock.now() : this.#reader.lastCommandMs
   }
 
+  get leasePeriodMs(): number {
+    return this.subscriber.holdsLeases ? this.identity.msgTimeoutMs : 0
+  }
+
   sendHeartbeat(): void {
     // During an upgrade the client expects only responses.
     const isOpen = this.#phase === 'open' || this.#phase === 'subscribing'

@@ -21,6 +21,7 @@ class StallingClock extends ManualClock {
 class Peer implements HeartbeatPeer {
   lastCommandMs = 0
   stuckSinceMs: number | undefined
+  leasePeriodMs = 0
   beats = 0
   dropped: string | undefined
 
@@ -57,6 +58,30 @@ test('a peer that reads nothing for an interval is dropped', () => {
   peer.lastCommandMs = clock.now()
   clock.advance(1_000)
   assert.equal(peer.dropped, 'stopped reading')
+})
+
+for (const [why, stuckSinceMs, limitMs] of [
+  ['missed two heartbeats', undefined, 7_000],
+  ['stopped reading', 0, 6_000],
+] as const) {
+  test(`a peer that has ${why} is kept for one more period if it holds leases`, () => {
+    const { clock, peer } = setUp()
+    peer.stuckSinceMs = stuckSinceMs
+    peer.leasePeriodMs = 5_000
+    clock.advance(limitMs - 1)
+    assert.equal(peer.dropped, undefined)
+    clock.advance(1)
+    assert.equal(peer.dropped, why)
+  })
+}
+
+test('a silent peer is dropped at the first heartbeat after its leases have ended', () => {
+  const { clock, peer } = setUp()
+  peer.leasePeriodMs = 60_000
+  clock.advance(5_500)
+  peer.leasePeriodMs = 0
+  clock.advance(500)
+  assert.equal(peer.dropped, 'missed two heartbeats')
 })
 
 test('time in which the process was stalled does not count against a peer', () => {

@@ -5,6 +5,7 @@ import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import { runGuaranteeScenario } from './attempts/guarantees.ts'
 import { runAttemptsScenario } from './attempts/scenario.ts'
+import { runBlockScenario } from './leases/blocks.ts'
 import { runLeaseScenario } from './leases/scenario.ts'
 import { runLongJobsScenario } from './partitioned/long-jobs.ts'
 import { runPartitionedScenario } from './partitioned/scenario.ts'
@@ -17,6 +18,7 @@ const KINDS: Record<string, (seed: number) => Promise<Outcome>> = {
   'long-jobs': runLongJobsScenario,
   attempts: runAttemptsScenario,
   guarantees: runGuaranteeScenario,
+  blocks: runBlockScenario,
   queue: runQueueScenario,
   // The ordinary scenario has batches, loops and every way to close.
   leases: (seed) => (seed % 4 === 0 ? runScenario(seed, true) : runLeaseScenario(seed)),
