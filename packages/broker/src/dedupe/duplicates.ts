@@ -10,12 +10,16 @@ import { ValueFinder } from '../json/value-finder.ts'
 import { isRerun } from '../base/repeats.ts'
 import { WarningThreshold } from '../base/warning-threshold.ts'
 import { CANCEL, cancelledBy, directiveIn } from './directives.ts'
+import { KeyedIds } from './keyed-ids.ts'
 import { MAX_STAGED, PublishedIds } from './published-ids.ts'
 
 /** Size of a message's length in an MPUB. */
 const SIZE_BYTES = 4
 
-export type DedupeSettings = Pick<TopicValues, 'dedupeBy' | 'dedupeForMs' | 'dedupeCount'> & {
+export type DedupeSettings = Pick<
+  TopicValues,
+  'dedupeBy' | 'dedupeForMs' | 'dedupeCount' | 'dedupeWithin'
+> & {
   readonly trackIds?: boolean | undefined
 }
 
@@ -29,9 +33,12 @@ export class Duplicates {
   readonly #clock: Clock
   readonly #random: () => number
   readonly #id: ValueFinder
+  readonly #isPartition: boolean
   #settings: DedupeSettings
   /** The ids in the deduplication window. Created for the first id, since many topics are idle. */
   #ids: PublishedIds | undefined
+  /** In a partition with `dedupeWithin`, these decide what is a duplicate. Lookups by id still need `#ids`. */
+  #keyed: KeyedIds | undefined
   /**
    * The pairs of an id and its directive's token that are in the deduplication window. Created for
    * the first pair.
@@ -47,7 +54,9 @@ export class Duplicates {
   /** For each staged message of a batch, the position of its id among the staged ids; -1 if it has none. */
   readonly #positions = new Int8Array(MAX_STAGED)
 
-  constructor(settings: DedupeSettings, clock: Clock, random: () => number) {
+  /** @param isPartition whether `dedupeWithin` applies. A partition never uses {@link publishNew}. */
+  constructor(settings: DedupeSettings, clock: Clock, random: () => number, isPartition = false) {
+    this.#isPartition = isPartition
     this.#settings = settings
     this.#clock = clock
     this.#random = random
@@ -58,7 +67,9 @@ export class Duplicates {
   change(settings: DedupeSettings): boolean {
     const { dedupeBy, dedupeCount } = this.#settings
     if (settings.dedupeBy !== dedupeBy || settings.dedupeCount !== dedupeCount) return false
+    if (settings.dedupeWithin !== this.#settings.dedupeWithin) this.#keyed = undefined
     this.#settings = settings
+    if (this.#keyed !== undefined) this.#keyed.pairs.lifetimeMs = settings.dedupeForMs
     if (this.#ids !== undefined) this.#ids.lifetimeMs = settings.dedupeForMs
     if (this.#tokens !== undefined) this.#tokens.lifetimeMs = settings.dedupeForMs
     return true
@@ -270,6 +281,7 @@ export class Duplicates {
   /** The messages `from`…`to` (exclusive) could not be stored, so they may be published again. */
   forget(from: number, to: number): void {
     this.#ids?.forget(from, to)
+    this.#keyed?.pairs.forget(from, to)
     this.#tokens?.forget(from, to)
   }
 
@@ -279,7 +291,12 @@ export class Duplicates {
     this.#hasId = id.find(source, headers, body, end)
     if (!this.#hasId) return 0
     this.#ids ??= this.#makeIds()
-    return this.#unlessReleased(this.#ids.find(id.value.bytes, id.value.start, id.value.end, nowMs))
+    const latest = this.#ids.find(id.value.bytes, id.value.start, id.value.end, nowMs)
+    const orderBy = this.#isPartition ? this.#settings.dedupeWithin : undefined
+    if (orderBy === undefined) return this.#unlessReleased(latest)
+    this.#keyed ??= new KeyedIds(orderBy, this.#makeIds(), Math.floor(this.#random() * 2 ** 32))
+    this.#keyed.read(id.value, source, headers, body, end)
+    return this.#unlessReleased(this.#keyed.find(latest, nowMs))
   }
 
   #makeIds(): PublishedIds {
@@ -288,6 +305,8 @@ export class Duplicates {
   }
 
   #add(sequence: number, nowMs: number): void {
-    if (this.#hasId) this.#ids!.add(sequence, nowMs)
+    if (!this.#hasId) return
+    this.#ids!.add(sequence, nowMs)
+    this.#keyed?.add(sequence, nowMs)
   }
 }

@@ -10,7 +10,7 @@ import { restoreBatch } from './restore-ids.ts'
 /** A larger step of the wall clock makes the ages of the ids wrong. */
 const MAX_CLOCK_STEP_MS = 1_000
 
-/** The deduplication window of a log that is not open yet. It follows the log, so that opening it reads only the rest. */
+/** The deduplication window of a partition that is not open yet. It follows the log, so that opening it reads only the rest. */
 export class PreparedIds {
   readonly duplicates: Duplicates
   /** The messages below have been added. */
@@ -21,21 +21,28 @@ export class PreparedIds {
   readonly #clockOffsetMs: number
 
   constructor(settings: DedupeSettings, clock: Clock, random: () => number) {
-    const { dedupeBy, dedupeCount, dedupeForMs, trackIds } = settings
-    this.#settings = { dedupeBy, dedupeCount, dedupeForMs, trackIds }
+    const { dedupeBy, dedupeCount, dedupeForMs, dedupeWithin, trackIds } = settings
+    this.#settings = { dedupeBy, dedupeCount, dedupeForMs, dedupeWithin, trackIds }
     this.#clock = clock
     this.#clockOffsetMs = clock.wallMs() - clock.now()
-    this.duplicates = new Duplicates(this.#settings, clock, random)
+    this.duplicates = new Duplicates(this.#settings, clock, random, true)
   }
 
   /** Whether reading the log now, with these settings, would give the same ids. */
-  isValidFor({ dedupeBy, dedupeCount, dedupeForMs, trackIds }: DedupeSettings): boolean {
+  isValidFor({
+    dedupeBy,
+    dedupeCount,
+    dedupeForMs,
+    dedupeWithin,
+    trackIds,
+  }: DedupeSettings): boolean {
     const own = this.#settings
     const stepMs = this.#clock.wallMs() - this.#clock.now() - this.#clockOffsetMs
     return (
       Math.abs(stepMs) <= MAX_CLOCK_STEP_MS &&
       Boolean(own.trackIds) === Boolean(trackIds) &&
       own.dedupeBy === dedupeBy &&
+      own.dedupeWithin === dedupeWithin &&
       own.dedupeCount === dedupeCount &&
       own.dedupeForMs === dedupeForMs
     )

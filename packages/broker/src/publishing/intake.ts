@@ -73,7 +73,9 @@ export class Intake extends Appender {
     const isKept = this.#duplicates?.change(values) === true
     if (!isKept)
       this.#duplicates =
-        values.dedupeBy === 'off' ? undefined : new Duplicates(values, clock, random)
+        values.dedupeBy === 'off'
+          ? undefined
+          : new Duplicates(values, clock, random, this.#host.kind === 'partition')
     if (!isKept || !values.trackIds) {
       this.tracked?.acked(Infinity)
       this.tracked = undefined

@@ -32,7 +32,7 @@ export const topicTable = {
     name: 'dedupe_by',
     words: ['off', 'id', 'body'],
     default: 'off',
-    doc: 'what identifies a message for deduplication; a duplicate is acknowledged but not stored. An id must be unique in the topic, not only within a key, and a repeat must have the same key',
+    doc: 'what identifies a message for deduplication; a duplicate is acknowledged but not stored. An id must be unique in the topic, not only within a key. Without track_ids, a repeat must have the same key',
   }),
   dedupeForMs: span({
     name: 'dedupe_for',
@@ -329,7 +329,10 @@ type Table = Readonly<Record<string, Setting<unknown>>>
 type ValuesOf<T extends Table> = { readonly [K in keyof T]: T[K]['default'] }
 
 /** The effective settings of a topic, parsed. */
-export type TopicValues = ValuesOf<typeof topicTable>
+export type TopicValues = ValuesOf<typeof topicTable> & {
+  /** The topic's `order_by`, if its partitions compare ids only within a key. */
+  readonly dedupeWithin?: string | undefined
+}
 /** The effective settings of a channel, parsed. */
 export type ChannelValues = ValuesOf<typeof channelTable> & {
   /** Set while the stored settings are unknown. */

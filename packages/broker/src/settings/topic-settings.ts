@@ -131,7 +131,10 @@ export class TopicSettings {
   // ---- Effective settings ---------------------------------------------------------------------------------------
 
   forTopic(): TopicValues {
-    return topicValues(merge(this.#layersOf(undefined)), this.#rules.limits)
+    const values = topicValues(merge(this.#layersOf(undefined)), this.#rules.limits)
+    if (values.partitions <= 1 || values.trackIds) return values
+    const orderBy = String(this.#topic['order_by'] ?? 'off')
+    return orderBy === 'off' ? values : { ...values, dedupeWithin: orderBy }
   }
 
   /** @param name undefined for what a new channel would have. */
