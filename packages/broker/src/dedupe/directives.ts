@@ -18,6 +18,8 @@ export const AFTER = new HeaderFinder('##after')
 export const EXPECTS = new HeaderFinder('##expects')
 /** A cancellation that stands for a job that was never published, so that it gets a record. */
 export const UNSENT = new HeaderFinder('##unsent')
+/** A cancellation of a message whose replacement is in another partition. */
+export const MOVED = new HeaderFinder('##moved')
 const TRUE = Buffer.from('true')
 
 /**

@@ -104,7 +104,11 @@ export class Duplicates {
   }
 
   /** The message that had the id of the last message checked and the same token, or 0. */
-  findToken(source: Buffer, token: HeaderFinder, nowMs = this.#clock.now()): number {
+  findToken(
+    source: Buffer,
+    token: Pick<HeaderFinder, 'start' | 'end'>,
+    nowMs = this.#clock.now(),
+  ): number {
     const { bytes, start, end } = this.#id.value
     const length = token.end - token.start + 1 + end - start
     if (length > this.#tokenKey.length) this.#tokenKey = Buffer.alloc(2 * length)
@@ -113,6 +117,12 @@ export class Duplicates {
     key[at++] = 0
     for (let i = start; i < end; i++) key[at++] = bytes[i]!
     return (this.#tokens ??= this.#makeIds()).find(key, 0, length, nowMs)
+  }
+
+  /** Like {@link findToken}, for an id in canonical form. */
+  findApplied(id: Buffer, token: Buffer): number {
+    this.#id.value.set(id, 0, id.length)
+    return this.findToken(token, { start: 0, end: token.length })
   }
 
   /** Records the token of the last {@link findToken}. */

@@ -14,7 +14,7 @@ import type { Steps } from '../base/steps.ts'
 import type { Moves, SuccessorLog } from '../storage/moves.ts'
 import type { PartState } from '../part/part-state.ts'
 import { ValueFinder } from '../json/value-finder.ts'
-import { cancelledBy, directiveIn, REPLACE, CANCELLATION_MARKER } from './directives.ts'
+import { cancelledBy, directiveIn, MOVED, REPLACE, CANCELLATION_MARKER } from './directives.ts'
 import { IdTable } from './id-table.ts'
 import { RunningIds } from './running-ids.ts'
 import { readAwaitedRuns, readSuperseded } from './superseded-id.ts'
@@ -222,7 +222,7 @@ export class PendingIds {
         const named = this.#restoreFrame(sequence, frames, at, hasHeaders, dueMs)
         const earlier = this.#dropped.get(named) ?? named
         if (earlier > 0 && this.#isPending(earlier)) superseded.push(earlier)
-        if (dueMs === CANCELLATION_MARKER) cancelled.add(earlier)
+        if (dueMs === CANCELLATION_MARKER && !MOVED.findInFrame(frames, at)) cancelled.add(earlier)
         if (earlier > 0 && this.#waiting.get(sequence)?.includes(earlier) !== true)
           this.#endLeases(earlier, sequence)
       }

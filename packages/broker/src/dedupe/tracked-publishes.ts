@@ -3,7 +3,17 @@
 import { HEADERS_LENGTH_BYTES, readSequence } from '@tsq/protocol'
 
 import { diskFailure, type ReplaceResult, TopicFull } from '../log/outcomes.ts'
-import { AFTER, CANCEL, directiveIn, EXPECTS, isSet, REPLACE, REUSE, UNSENT } from './directives.ts'
+import {
+  AFTER,
+  CANCEL,
+  directiveIn,
+  EXPECTS,
+  isSet,
+  MOVED,
+  REPLACE,
+  REUSE,
+  UNSENT,
+} from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
 import { type PendingIds, type Removal, REMOVALS } from './pending-ids.ts'
 import { NO_RUNS } from './running-ids.ts'
@@ -146,7 +156,7 @@ export class TrackedPublishes {
     if (earlier > 0) {
       this.result = 'replaced'
       log.forceWrite()
-      const how = cancels ? 'cancelled' : 'replaced'
+      const how = cancels && !isSet(MOVED, source, headers, body) ? 'cancelled' : 'replaced'
       this.#uncommitted.push({
         sequence,
         earlier,
@@ -160,6 +170,11 @@ export class TrackedPublishes {
     }
     if (!cancels) pending.table.set(sequence)
     return sequence
+  }
+
+  /** The message within `dedupe_for` that had this canonical id and this token, or 0. */
+  findApplied(id: Buffer, token: Buffer): number {
+    return this.#duplicates.findApplied(id, token)
   }
 
   #repeated(first: number): number {

@@ -35,7 +35,8 @@ export function resolvePublishId(topic: Topic, publishId: string): string[] {
   return search(({ intake }, id) => intake.findRecent(id))
 }
 
-function messageIdOf(part: TopicPart, sequence: number): string {
+/** @throws if a read fails. */
+export function messageIdOf(part: TopicPart, sequence: number): string {
   const frame = part.idPrefixes.length > 1 ? frameOf(part, sequence) : undefined
   if (frame === undefined) return part.intake.idOf(sequence)
   return frame.bytes.toString(
@@ -68,7 +69,8 @@ export function readContent(
   return undefined
 }
 
-function frameOf({ log }: TopicPart, sequence: number): FoundFrame | undefined {
+/** Undefined if the message is no longer stored. @throws if a read fails. */
+export function frameOf({ log }: TopicPart, sequence: number): FoundFrame | undefined {
   const found = new LogReader(log).find(sequence)
   if (found.kind === 'frame') return found
   if (found.error !== undefined) throw found.error
