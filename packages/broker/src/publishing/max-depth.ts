@@ -16,11 +16,20 @@ import { TopicFull } from '../log/outcomes.ts'
 
 /**
  * Checks that a channel would not be full if it began at `start`. A full channel would drop the
- * replayed messages, or make the topic refuse all publishes.
+ * replayed messages, or make the topic refuse all publishes. As for publishes, each partition has the
+ * whole limit.
  *
  * @throws {TopicFull}
  */
 export function checkRoomFrom(all: PartSet, channel: ChannelName, start: ResolvedPosition): void {
+  const { own, parts } = all
+  checkRoomIn({ own, parts: parts.filter(({ kind }) => kind !== 'partition') }, channel, start)
+  for (const part of parts) {
+    if (part.kind === 'partition') checkRoomIn({ own: part, parts: [part] }, channel, start)
+  }
+}
+
+function checkRoomIn(all: PartSet, channel: ChannelName, start: ResolvedPosition): void {
   const topic = all.own
   const { maxDepth } = topic.settings.forChannel(channel)
   if (isEphemeralName(channel) || topic.isEphemeral) return

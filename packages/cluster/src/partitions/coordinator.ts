@@ -6,6 +6,7 @@ import {
   type Position,
   PublishFailure,
   systemMsOf,
+  TopicFull,
   UseAnotherNode,
 } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
@@ -478,7 +479,8 @@ export class Coordinator implements RouterHost {
   ): Promise<void> | undefined {
     const entry = this.catalog.get(topic)!
     if ((channelIn(entry, channel)?.created ?? Infinity) <= entry.confirmed) return undefined
-    const key = `${topic}/${channel}`
+    // A consumer without a position must not be refused for that of another.
+    const key = `${topic}/${channel}/${place?.kind}`
     let creating = this.#creating.get(key)
     if (creating !== undefined) return creating
     const start = place && seekOf(this.#context.broker.find(topic)!, channel, place, false)
@@ -489,6 +491,7 @@ export class Coordinator implements RouterHost {
     creating = this.operations
       .change(topic, change)
       .catch((cause: unknown) => {
+        if (cause instanceof TopicFull) throw cause
         throw new PublishFailure('replication', (cause as Error).message, { cause })
       })
       .finally(() => this.#creating.delete(key))

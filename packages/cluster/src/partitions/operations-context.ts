@@ -9,7 +9,7 @@ import type { Shards } from './shards/shards.ts'
 
 /** What cluster-wide operations need of the node. */
 export interface OperationsContext {
-  readonly broker: Pick<Broker, 'topicRules'>
+  readonly broker: Pick<Broker, 'topicRules' | 'settingsOf'>
   readonly clock: Clock
   readonly random: () => number
   readonly logger: Logger

@@ -1,4 +1,4 @@
-import { isKeptTopic } from '@tsq/broker'
+import { isKeptTopic, TopicFull } from '@tsq/broker'
 import { isRecordTopic, type TopicName } from '@tsq/protocol'
 
 import * as json from '../json-codec.ts'
@@ -9,7 +9,14 @@ import {
   partition,
   type Partitioning,
 } from './catalog/changes.ts'
-import { allPartitions, PAUSE_MS, type TopicEntry } from './catalog/entry.ts'
+import {
+  allPartitions,
+  channelIn,
+  hasApplied,
+  type Operation,
+  PAUSE_MS,
+  type TopicEntry,
+} from './catalog/entry.ts'
 import { checkUnprotected } from './catalog/protection.ts'
 import { Deadline } from './deadline.ts'
 import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
@@ -50,7 +57,7 @@ export class Operations {
   /**
    * Resolves once the catalog and this node have the change, and the stream of every partition too.
    *
-   * @throws {ChangeRefused}, {ResizeFailed}, or another error if time ran out. The change may then still take effect.
+   * @throws {ChangeRefused}, {ResizeFailed}, {TopicFull}, or another error if time ran out. The change may then still take effect.
    */
   async change(name: TopicName, change: Change, options: ChangeOptions = {}): Promise<void> {
     const { requestId = this.#newRequestId(), maxPauseMs = PAUSE_MS.default } = options
@@ -66,6 +73,8 @@ export class Operations {
     }
     const limitMs = before === undefined && !isPartitioning ? WRITE_MS : quorumTimeoutMs
     const deadline = new Deadline(clock, limitMs, signal)
+    if (before !== undefined && this.#mayFill(name, change))
+      await this.#checkRoom(name, change, requestId, deadline)
     const write = async (): Promise<void> => {
       const plan = isPartitioning ? await this.#plan(name, values) : undefined
       await catalog.update(name, (entry) => {
@@ -88,6 +97,40 @@ export class Operations {
       deadline,
       allPartitions(before).map(({ shard }) => shard),
     )
+  }
+
+  /** Whether the change moves a channel that has a `max_depth`. */
+  #mayFill(name: TopicName, change: Change): boolean {
+    if (seekIn(change) === undefined) return false
+    const { maxDepth } = this.#context.broker.settingsOf(name).forChannel(change.channel)
+    return Math.min(maxDepth.messages, maxDepth.bytes) < Infinity
+  }
+
+  /**
+   * Asks the leader of every partition whether a seek fits. Once it is in the catalog, none can
+   * refuse it. A leader of 0.6.0 or earlier does not check.
+   *
+   * @throws {TopicFull}
+   */
+  async #checkRoom(
+    name: TopicName,
+    change: Change,
+    requestId: string,
+    deadline: Deadline,
+  ): Promise<void> {
+    const { catalog } = this.#context
+    const { layout, version } = catalog.get(name)!
+    const request = { topic: name, version, proposed: seekIn(change) }
+    const responses = await Promise.all(
+      allPartitions(layout).map(({ shard }) => deadline.retry(() => this.#sync(shard, request))),
+    )
+    const refusal = responses.find(({ length }) => length > 0)
+    if (refusal === undefined) return
+    // Another node may have made the change while it still fitted. This request then moves nothing.
+    await deadline.retry(() => catalog.refresh())
+    const entry = catalog.get(name)!
+    const exists = change.kind === 'create' && channelIn(entry, change.channel!) !== undefined
+    if (!exists && !hasApplied(entry, requestId)) throw new TopicFull(refusal.toString())
   }
 
   /** An older node would ignore such a setting, and may apply no further settings of the topic. */
@@ -154,12 +197,12 @@ export class Operations {
     throw new Error(`waiting for ${behind.map(({ node }) => node).join(', ')} to apply it`)
   }
 
-  async #sync(shard: number, request: SyncRequest): Promise<void> {
+  async #sync(shard: number, request: SyncRequest): Promise<Buffer> {
     const { peers, requests } = this.#context
     const leader = peers.leaderOf(shard)
     if (leader?.isServing !== true) throw new Error(`shard ${shard} has no leader`)
     try {
-      await requests.send(
+      return await requests.send(
         leader.node.id,
         'sync',
         shard,
@@ -170,6 +213,11 @@ export class Operations {
       throw new Error(`not confirmed by shard ${shard}: ${(cause as Error).message}`, { cause })
     }
   }
+}
+
+function seekIn(change: Change): Operation | undefined {
+  if (change.kind === 'create') return change.start
+  return change.kind === 'seek' ? change : undefined
 }
 
 /** @throws {ResizeFailed} if a concurrent request has set another partition count. */

@@ -6,8 +6,9 @@ import { statsIn } from '../../responses/stats/index.ts'
 import { readAs } from '../../responses/fields.ts'
 import { POSITION } from '../../responses/messages.ts'
 import type { Json } from '../../shapes.ts'
-import type { OnNode, Operation } from '../operation.ts'
+import { type OnNode, Operation } from '../operation.ts'
 import type { ChannelStart, PartitionSummary } from '../types.ts'
+import { isRefusal, takeRefusals } from './refusals.ts'
 
 /** Keeps the request line short. The messages of further ranges may be replayed twice. */
 const MAX_RANGES = 100
@@ -45,12 +46,18 @@ type Post = (node: string, params: Params, time?: string) => Promise<Json>
 /** Turns a response into the node's result. */
 type Parse = (json: Json, node: string) => ChannelStart
 
+/**
+ * Moves the channel on no node if one refuses the dry run.
+ *
+ * @param prepare runs between the dry run and the move.
+ */
 export async function moveOnNodes(
   operation: Operation,
   states: readonly OnNode<NodeState>[],
   dryRun: boolean,
   post: Post,
   parseStart: Parse,
+  prepare?: () => Promise<void>,
 ): Promise<OnNode<ChannelStart>[]> {
   const parse: Parse = (json, node) => {
     if (readAs(POSITION, json).unreadable !== undefined)
@@ -60,9 +67,42 @@ export async function moveOnNodes(
   const partitions = states.flatMap((state) => state.partitions)
   if (partitions.length > 0) {
     operation.warnings.push(...countWarnings(partitions))
-    return movePartitions(operation, addressesOf(states), dryRun, post, parse)
+    return movePartitions(operation, addressesOf(states), dryRun, post, parse, prepare)
   }
   operation.requireAllNodes()
+  const accepted = states.length > 1 ? await tryOnEach(operation, states, post, parse) : post
+  if (accepted === undefined) return []
+  await prepare?.()
+  return moveOnEach(operation, states, dryRun, accepted, parse)
+}
+
+/**
+ * Does a dry run without partitions. Returns how to send the move, or undefined if it is refused.
+ * Only one node knows a message id, so the others move to the time of that message.
+ */
+async function tryOnEach(
+  operation: Operation,
+  states: readonly OnNode<NodeState>[],
+  post: Post,
+  parse: Parse,
+): Promise<Post | undefined> {
+  const trial = new Operation(operation.transport, operation.isWholeCluster)
+  const counted = await moveOnEach(trial, states, true, post, parse)
+  const time = counted.find((one) => one.time !== null)?.time ?? undefined
+  const lacking = time === undefined ? [] : trial.takeFailed('MESSAGE_NOT_FOUND')
+  const resolved: Post = (node, params) =>
+    post(node, params, lacking.includes(node) ? time : undefined)
+  if (lacking.length > 0) await moveOnEach(trial, states, true, resolved, parse)
+  return takeRefusals(operation, trial) ? undefined : resolved
+}
+
+async function moveOnEach(
+  operation: Operation,
+  states: readonly OnNode<NodeState>[],
+  dryRun: boolean,
+  post: Post,
+  parse: Parse,
+): Promise<OnNode<ChannelStart>[]> {
   // Adopters go last, so that they can skip the ranges that the restarted owners are already replaying.
   const replayed: string[] = []
   const results: OnNode<ChannelStart>[] = []
@@ -91,6 +131,7 @@ async function movePartitions(
   dryRun: boolean,
   post: Post,
   parse: Parse,
+  prepare: (() => Promise<void>) | undefined,
 ): Promise<OnNode<ChannelStart>[]> {
   const count = (nodes: readonly string[], time?: string): Promise<OnNode<ChannelStart>[]> =>
     operation.each(nodes, async (node) => parse(await post(node, { dry_run: 'true' }, time), node))
@@ -98,12 +139,19 @@ async function movePartitions(
   // Only its leader knows a message id. The other partitions move to the time of that message.
   const time = counted[0]?.time
   const others = time ? await count(operation.takeFailed('MESSAGE_NOT_FOUND'), time) : []
-  if (dryRun) return [...counted, ...others].toSorted(byNode)
-  const done = addressesOf(
-    await operation.each(addressesOf(counted), (node) => post(node, operation.scope('move'))),
-  )
-  if (done.length === 0) return []
-  return [...counted.filter(({ node }) => done.includes(node)), ...others].toSorted(byNode)
+  if (operation.failed.some((one) => isRefusal(one) || one.code === 'CHANNEL_EXISTS')) return []
+  const all = [...counted, ...others].toSorted(byNode)
+  if (dryRun) return all
+  await prepare?.()
+  const move = new Operation(operation.transport, operation.isWholeCluster)
+  const done = await move.each(addressesOf(counted), (node) => post(node, operation.scope('move')))
+  if (done.length === 0) {
+    operation.failed.push(...move.failed)
+    return []
+  }
+  for (const { node, message } of move.failed)
+    operation.warnings.push(`all partitions were moved, although ${node} failed: ${message}`)
+  return all
 }
 
 function byNode(a: { node: string }, b: { node: string }): number {

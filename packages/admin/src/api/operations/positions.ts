@@ -53,7 +53,7 @@ export async function createChannel(
       return operation.post(node, '/channel/create', { topic, channel, from: time, ...params })
     }
     // Without the channel, this node's new messages would be missed too.
-    if (!dryRun) await operation.post(node, '/channel/create', { topic, channel })
+    if (!('dry_run' in params)) await operation.post(node, '/channel/create', { topic, channel })
     operation.warnings.push(
       `${node} does not support replay: there the channel starts with new messages`,
     )
@@ -170,8 +170,12 @@ export async function copyChannel(
   const failedAtStart = operation.failed.length
   const settings = await settingsToCopy(operation, states, topic, source, channel)
   const [before, after] = splitAtMove(dryRun ? [] : settings, (node) => backlogs.has(node))
+  let isPrepared = false
   // Its consumers would otherwise get the first messages without the settings, for example out of order.
-  await copySettings(operation, before, topic, channel)
+  const prepare = async (): Promise<void> => {
+    isPrepared = true
+    await copySettings(operation, before, topic, channel)
+  }
   const to = `channel:${source}`
   const nodes = await moveOnNodes(
     operation,
@@ -182,9 +186,10 @@ export async function copyChannel(
         ? operation.post(node, '/channel/seek', { topic, channel, to, ...params })
         : operation.post(node, '/channel/create', { topic, channel, from: to, ...params }),
     (json, node) => (backlogs.has(node) ? startIn(json) : createdIn(json, node, channel, to)),
+    prepare,
   )
   if (!dryRun) await recordChannel(operation, states, nodes, topic, channel)
-  await undoSettings(operation, before, nodes, topic, channel)
+  if (isPrepared) await undoSettings(operation, before, nodes, topic, channel)
   const remaining = after.filter(({ node }) => nodes.some((one) => one.node === node))
   await copySettings(operation, remaining, topic, channel)
   operation.expectTarget(nodes, topic, source)

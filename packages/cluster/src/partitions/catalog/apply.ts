@@ -2,9 +2,7 @@
 
 import {
   doAll,
-  type Position,
   type ResolvedPosition,
-  resolvePosition,
   SettingsError,
   type Topic,
   type TopicPart,
@@ -13,6 +11,7 @@ import {
 import type { ChannelName } from '@tsq/protocol'
 import { withoutOwnOrder } from './changes.ts'
 import { channelIn, type Operation, settingsOf, settingsSince, type TopicEntry } from './entry.ts'
+import { startOf } from './seek.ts'
 
 /** A topic with all its logs, or one log that is not part of a topic yet. */
 type Target = Topic | TopicPart
@@ -152,12 +151,6 @@ function applyOperation(target: Target, operation: Operation): void {
     owner.emptyChannel(channel)
     return
   }
-  const parts = 'own' in target ? target : { own: target, parts: [target] }
-  const find = (place: Position): ReturnType<typeof resolvePosition> =>
-    resolvePosition(parts, place)
-  const { place, publishedMs, keepsUnread } = operation
-  let start = doAll(find(place))
-  if (publishedMs !== undefined) start ??= doAll(find({ kind: 'time', ms: publishedMs }))
-  if (start === undefined) return
-  owner.seekChannel(channel, keepsUnread ? start.keepingUnread(channel.name) : start)
+  const start = startOf(target, operation)
+  if (start !== undefined) owner.seekChannel(channel, start)
 }

@@ -105,7 +105,7 @@ const LAYOUT = object<Layout>({
   deleteRequests: 'deleteRequests',
 })
 
-const OPERATION = object<Operation>({
+export const OPERATION = object<Operation>({
   kind: 'kind',
   channel: 'channel',
   place: ['place', object<Position>({ kind: 'kind', ms: 'ms', id: 'id', name: 'name' })],

@@ -1,7 +1,19 @@
-import { doAll, type Position, previewSeek, resolvePosition, type Topic } from '@tsq/broker'
+import {
+  checkRoomFrom,
+  doAll,
+  type Position,
+  previewSeek,
+  type ResolvedPosition,
+  resolvePosition,
+  type Topic,
+  TopicFull,
+  type TopicPart,
+} from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
 
 import type { Operation } from './entry.ts'
+
+type Seek = Extract<Operation, { kind: 'seek' }>
 
 /** A seek that every partition can apply. Undefined if the position names a channel or a message that this node does not have. @throws if that message cannot be read. */
 export function seekOf(
@@ -18,4 +30,28 @@ export function seekOf(
   const { time, unreadable } = previewSeek(topic, start)
   if (unreadable !== undefined) throw new Error(`cannot read message ${place.id} - ${unreadable}`)
   return time ? { ...seek, publishedMs: Date.parse(time) } : undefined
+}
+
+/** Where a seek puts its channel, in all logs of a topic or in one. Undefined if they lack the position. */
+export function startOf(
+  target: Topic | TopicPart,
+  { channel, place, publishedMs, keepsUnread }: Seek,
+): ResolvedPosition | undefined {
+  const parts = 'own' in target ? target : { own: target, parts: [target] }
+  let start = doAll(resolvePosition(parts, place))
+  if (publishedMs !== undefined)
+    start ??= doAll(resolvePosition(parts, { kind: 'time', ms: publishedMs }))
+  return keepsUnread ? start?.keepingUnread(channel) : start
+}
+
+/** Says so if the seek would fill the channel up to its `max_depth` in this partition. */
+export function refusalOfSeek(part: TopicPart, seek: Seek): string | undefined {
+  const start = startOf(part, seek)
+  try {
+    if (start !== undefined) checkRoomFrom({ own: part, parts: [part] }, seek.channel, start)
+    return undefined
+  } catch (error) {
+    if (error instanceof TopicFull) return error.message
+    throw error
+  }
 }

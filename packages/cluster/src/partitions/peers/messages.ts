@@ -4,6 +4,8 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
 import { HISTORY, type History } from '../../replication/term/history.ts'
+import { OPERATION } from '../catalog/entry-format.ts'
+import type { Operation } from '../catalog/entry.ts'
 
 const topicName = json.string as json.Codec<TopicName>
 const channelName = json.string as json.Codec<ChannelName>
@@ -12,11 +14,14 @@ const channelName = json.string as json.Codec<ChannelName>
 export interface SyncRequest {
   readonly topic: TopicName
   readonly version: number
+  /** A seek that is not in the catalog yet. The response to `sync` says why the partition refuses it, or is empty. */
+  readonly proposed?: Operation | undefined
 }
 
 export const SYNC_REQUEST = json.object<SyncRequest>({
   topic: ['topic', topicName],
   version: ['version', json.number],
+  proposed: ['proposed', json.optional(OPERATION)],
 })
 
 /** Asks the successor of a shard to read the records below `end` of the stream with this key. */

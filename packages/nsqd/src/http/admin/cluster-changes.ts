@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto'
 
-import type { Topic } from '@tsq/broker'
+import { type Topic, TopicFull } from '@tsq/broker'
 import { type Change, ChangeRefused, hasApplied, ResizeFailed, TopicProtected } from '@tsq/cluster'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName, parseTopicName } from '@tsq/protocol'
@@ -69,6 +69,7 @@ export function changeTopic(
           error.protector,
           change.kind === 'seek' ? 'seek' : 'all',
         )
+      if (error instanceof TopicFull) throw new HttpError(400, `CHANNEL_FULL ${message}`)
       if (error instanceof ChangeRefused) throw new HttpError(400, `INVALID_SETTING ${message}`)
       if (error instanceof ResizeFailed)
         throw new HttpError(409, 'PARTITIONS_UNCHANGED', {}, message)

@@ -1,0 +1,19 @@
+// Nodes share no transaction. So that a change which one refuses is not made on the others, all of
+// them are first asked with a dry run. See ADR 86.
+
+import type { Operation } from '../operation.ts'
+import type { NodeFailure } from '../types.ts'
+
+const REFUSALS = new Set(['CHANNEL_FULL', 'INVALID_SETTING', 'SETTINGS_DAMAGED'])
+
+/** Whether a node has rejected the change itself, as opposed to failing to make it. */
+export function isRefusal({ kind, code, isDenied }: NodeFailure): boolean {
+  return kind === 'nsqd' && (isDenied === true || REFUSALS.has(code))
+}
+
+/** Records the refusals of a dry run, and returns whether there were any. The change itself reports other failures. */
+export function takeRefusals(operation: Operation, dryRun: Operation): boolean {
+  const refusals = dryRun.failed.filter(isRefusal)
+  operation.failed.push(...refusals)
+  return refusals.length > 0
+}
