@@ -160,7 +160,8 @@ export class Queue<Input = unknown, Output = Input>
   /**
    * Starts a worker that calls `handler` for each job. It waits for nsqd without a time limit.
    *
-   * @param handler a function, or an object with one for each name. A job with another name fails.
+   * @param handler a function, or an object with one for each name. A job with another name is
+   *   passed on to other workers without using an attempt, and becomes a dead letter after a day.
    */
   work(
     handler: JobHandler<Output> | Readonly<Record<string, JobHandler<Output>>>,
