@@ -9,6 +9,9 @@ const LOG_INTERVAL_MS = 10_000
 /** How many names one line lists. */
 const MAX_NAMED = 20
 
+/** nsqd's exit code after a drain that may have left messages. Unlike 1 and 2, it calls for no restart. */
+export const EXIT_NOT_DRAINED = 3
+
 export interface DrainContext {
   readonly broker: Broker
   readonly logger: Logger
@@ -46,6 +49,8 @@ const HELD: Readonly<Record<string, (topic: Topic) => boolean>> = {
  */
 export class Drain {
   readonly drained: Promise<void>
+  /** After {@link close}: whether a drain had begun, and has left messages or could not reach them all. */
+  isIncomplete = false
   readonly #broker: Broker
   readonly #logger: Logger
   readonly #context: DrainContext
@@ -82,16 +87,21 @@ export class Drain {
     const { replication, hasUnusedStream } = this.#context
     const advice =
       replication === undefined ? 'start nsqd with its --replicate-to' : 'see "tsq status"'
-    const partitioned = this.#broker
-      .list()
-      .filter(({ router, settings }) => router === undefined && settings.isPartitioned)
-      .map(({ name }) => name)
+    const partitioned = this.#unroutedTopics
     const places: string[] = []
     if (partitioned.length > 0) places.push(`the partitions of ${named('topic', partitioned)}`)
     if (this.#broker.replicated.areClosed) places.push('the replicated topics, which are closed')
     if (hasUnusedStream === true)
       places.push('the replica stream, from which another node may deliver the backlog again')
     return places.map((place) => `${place}: ${advice}`)
+  }
+
+  /** The partitioned topics whose partitions this node cannot reach. */
+  get #unroutedTopics(): string[] {
+    return this.#broker
+      .list()
+      .filter(({ router, settings }) => router === undefined && settings.isPartitioned)
+      .map(({ name }) => name)
   }
 
   /** One phrase for each kind of state that stays in the data path. */
@@ -150,8 +160,12 @@ export class Drain {
 
   close(): void {
     this.#cancelPoll?.()
-    if (this.#broker.isDraining && this.left > 0)
-      this.#logger.warn(`DRAIN: interrupted, ${this.#describeBacklog()}`)
+    if (!this.#broker.isDraining) return
+    const isInterrupted = this.left > 0
+    if (isInterrupted) this.#logger.warn(`DRAIN: interrupted, ${this.#describeBacklog()}`)
+    // An unused replica stream does not count: it only has copies of this node's messages.
+    this.isIncomplete =
+      isInterrupted || this.#unroutedTopics.length > 0 || this.#broker.replicated.areClosed
   }
 }
 

@@ -24,7 +24,7 @@ import { checkAddresses, Listeners, routesOf } from './listeners.ts'
 import { pushStatistics } from './stats/push.ts'
 import { stayAlive, SystemClock } from './system/system-clock.ts'
 import { maxWaitingRequests, segmentLimit, shareDescriptors } from './system/descriptors.ts'
-import { Drain } from './drain.ts'
+import { Drain, EXIT_NOT_DRAINED } from './drain.ts'
 import { warnOfLostOptions } from './embedded/saved-options.ts'
 import { FlowMonitor } from './flow/monitor.ts'
 import { WarningsFile } from './flow/warnings-file.ts'
@@ -188,6 +188,11 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     const lost = this.broker.lostChanges
     if (lost.length === 0) return undefined
     return new Error(`could not save ${lost.join(', ')}: repair the disk, and repeat those changes`)
+  }
+
+  /** After {@link close}: the exit code of the process, unless there is a {@link closeFailure}. */
+  get exitCode(): number {
+    return this.#drain.isIncomplete ? EXIT_NOT_DRAINED : 0
   }
 
   async #shutDown(): Promise<void> {

@@ -90,37 +90,44 @@ describe('a drain', () => {
     await nsqd.drained
     await nsqd.close()
     assert.match(log.join('\n'), /WARNING: DRAIN: ended without reaching the partitions/)
+    assert.equal(nsqd.exitCode, 3)
     assert.doesNotMatch(log.join('\n'), /DRAIN: (complete|interrupted)/)
     assert.match((await checkDrained(dataPath)).findings[0]!.text, /is partitioned/)
   })
 
-  it('begins with SIGUSR1 and ends the process with code 0', async (t) => {
-    const dataPath = await temporaryFolder(t)
-    const flags = ['--tcp-address=127.0.0.1:0', '--http-address=127.0.0.1:0']
-    const child = spawn(
-      process.execPath,
-      ['--input-type=module', '-e', RUN, '--', ...flags, `--data-path=${dataPath}`],
-      { stdio: ['ignore', 'ignore', 'pipe'] },
-    )
-    t.after(() => child.kill('SIGKILL'))
-    const exited = once(child, 'exit')
-    const log: string[] = []
-    createInterface({ input: child.stderr }).on('line', (line) => log.push(line))
-    const addressOf = (kind: string): string | undefined =>
-      log.map((line) => new RegExp(`${kind}: listening on (\\S+)`).exec(line)?.[1]).find(Boolean)
-    await until('the start', () => addressOf('HTTP') !== undefined)
-    const client = await Client.open(addressOf('TCP')!)
-    await client.publish('t', 'last')
-    await client.subscribe('t', 'c', 1)
-    const [message] = await client.take(1)
-    child.kill('SIGUSR1')
-    await until('DRAIN', () =>
-      log.some((line) => line.includes('DRAIN: refusing publishes, 1 messages left')),
-    )
-    assert.equal(child.exitCode, null)
-    client.finish(message!)
-    const [code] = (await exited) as [number | null]
-    assert.equal(code, 0, log.join('\n'))
-    assert.ok(log.some((line) => line.includes('DRAIN: complete')))
-  })
+  for (const [ending, expected] of [
+    ['complete', 0],
+    ['interrupted', 3],
+  ] as const) {
+    it(`begins with SIGUSR1, and ends the process with code ${expected} if it is ${ending}`, async (t) => {
+      const dataPath = await temporaryFolder(t)
+      const flags = ['--tcp-address=127.0.0.1:0', '--http-address=127.0.0.1:0']
+      const child = spawn(
+        process.execPath,
+        ['--input-type=module', '-e', RUN, '--', ...flags, `--data-path=${dataPath}`],
+        { stdio: ['ignore', 'ignore', 'pipe'] },
+      )
+      t.after(() => child.kill('SIGKILL'))
+      const exited = once(child, 'exit')
+      const log: string[] = []
+      createInterface({ input: child.stderr }).on('line', (line) => log.push(line))
+      const addressOf = (kind: string): string | undefined =>
+        log.map((line) => new RegExp(`${kind}: listening on (\\S+)`).exec(line)?.[1]).find(Boolean)
+      await until('the start', () => addressOf('HTTP') !== undefined)
+      const client = await Client.open(addressOf('TCP')!)
+      await client.publish('t', 'last')
+      await client.subscribe('t', 'c', 1)
+      const [message] = await client.take(1)
+      child.kill('SIGUSR1')
+      await until('DRAIN', () =>
+        log.some((line) => line.includes('DRAIN: refusing publishes, 1 messages left')),
+      )
+      assert.equal(child.exitCode, null)
+      if (ending === 'complete') client.finish(message!)
+      else child.kill('SIGTERM')
+      const [code] = (await exited) as [number | null]
+      assert.equal(code, expected, log.join('\n'))
+      assert.ok(log.some((line) => line.includes(`DRAIN: ${ending}`)))
+    })
+  }
 })

@@ -14,7 +14,7 @@ import { StartupError } from './startup-error.ts'
 
 /** Passed to a daemon's `start`. */
 interface DaemonContext {
-  /** Stops the daemon as a signal would; exit code 0. */
+  /** Stops the daemon as a signal would. */
   readonly stop: () => void
   /** Aborted when the daemon is to stop. A start that waits for other services should end then. */
   readonly stopping: AbortSignal

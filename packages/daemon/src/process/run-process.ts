@@ -13,6 +13,8 @@ export interface Running {
   close(): Promise<void>
   /** Read after `close`: what it has failed to do. The exit code is then 1. */
   readonly closeFailure?: Error | undefined
+  /** Read after a `close` that has not failed. The default is 0. */
+  readonly exitCode?: number
 }
 
 /** Reports an abnormal exit: to the log in a daemon, to standard error in a tool. */
@@ -61,7 +63,7 @@ export function exitWithoutStart(
 
 /**
  * Runs the program and then exits: with code 0 after a graceful shutdown, 1 if it fails to start or close, 2 after a
- * crash.
+ * crash. A program may replace the 0 with its own {@link Running.exitCode}.
  *
  * @param start receives a function that stops the program as a signal would, and a signal that is aborted on shutdown.
  */
@@ -159,7 +161,7 @@ class Lifecycle<R extends Running> {
       this.#reporter.notClosed(error)
       this.exit(1)
     }
-    this.exit(0)
+    this.exit(running.exitCode ?? 0)
   }
 
   exit(code: number): never {
