@@ -35,7 +35,8 @@ class World {
           stopped: new Map(this.flaky === 'stopped' ? [['flaky', 0]] : []),
         }
       },
-      lookUp: async (node, _topic, id) => (this.#jobsOn(node).has(id) ? 'waiting' : 'none'),
+      lookUp: async (node, _topic, id) =>
+        this.#jobsOn(node).has(id) ? { cancelled: ['c'], late: [] } : undefined,
     },
     isUsable: () => true,
     producerFor: (node) => this.#producerFor(node),

@@ -6,6 +6,7 @@ import {
   type Admin,
   AdminError,
   type AdminResult,
+  lookUpMessage,
   type MessageInChannel,
   type MessageStatus,
   type PublishId,
@@ -80,16 +81,15 @@ export async function locate(
   id: string,
 ): Promise<Located | undefined> {
   const { channel, maxMessageBytes } = connector
-  const found = await byEitherId(id, (target) =>
-    admin.findMessage(topic, target, { channel, maxBytes: maxMessageBytes }),
-  )
+  const found = await byEitherId(id, async (target) => {
+    const lookup = await lookUpMessage(admin, topic, target, { channel, maxBytes: maxMessageBytes })
+    if (lookup.kind !== 'found') throw lookup.error
+    return lookup.result
+  })
   if (found === undefined) return undefined
   const [own] = found.channels
   // A job that is stored but in no channel waits in its topic, which may be paused.
   const state = own ? STATES[own.state] : found.stored ? 'waiting' : undefined
-  // Unless the job is pending, a node that did not respond may have a later job with this id.
-  const isPending = state !== undefined && state !== 'finished' && state !== 'dead'
-  if (!found.ok && !isPending) throw failureOf(found)
   if (state === undefined) return undefined
   // Several nodes may have had a job with this id, and only records tell which was the last.
   const isCompleted = found.channels.every(({ completed }) => completed)

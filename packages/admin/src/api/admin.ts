@@ -28,11 +28,11 @@ import { channelKeys } from './operations/keys.ts'
 import { createTopic, discard, setPaused } from './operations/lifecycle.ts'
 import { countMessages } from './operations/count-messages.ts'
 import { listMessages } from './operations/list-messages.ts'
-import { cancel, findMessage, listDeadLetters, settleDeadLetters } from './operations/messages.ts'
+import { listDeadLetters, settleDeadLetters } from './operations/dead-letters.ts'
 import { copyChannel, createChannel, seek } from './operations/positions.ts'
-import { promote } from './operations/promote.ts'
+import { cancel, findMessage, promote } from './operations/one-message.ts'
 import { rerun } from './operations/records.ts'
-import { cancelByPublishId, findByPublishId, replace } from './operations/publish-ids.ts'
+import { replace } from './operations/replace.ts'
 import {
   actOnSchedule,
   deleteSchedule,
@@ -417,10 +417,7 @@ export class Admin implements Disposable {
       'message',
       { topic, ...idArgument(id), options },
       ['channel', 'maxBytes'],
-      (op) =>
-        typeof id === 'string'
-          ? findMessage(op, topic, id, options)
-          : findByPublishId(op, topic, id.publishId, options),
+      (op) => findMessage(op, topic, id, options),
       this.#inTotal(topic, typeof id !== 'string'),
     )
   }
@@ -503,10 +500,7 @@ export class Admin implements Disposable {
       'message',
       { topic, ...idArgument(id), options },
       ['dryRun', 'node'],
-      (op) =>
-        typeof id === 'string'
-          ? cancel(op, topic, id, options)
-          : cancelByPublishId(op, topic, id.publishId, options),
+      (op) => cancel(op, topic, id, options),
       this.#inTotal(topic, typeof id !== 'string'),
     )
   }

@@ -58,6 +58,7 @@ export type {
 } from './types.ts'
 export { jobHeadersOf } from './job-headers.ts'
 
-// For `Queue` and the outbox relay. The `tsq` package does not export these.
+// For `Queue`, nsqadmin and the outbox relay. The `tsq` package does not export these.
+export { lookUpMessage } from './lookup.ts'
 export { TopicNodes } from './topic-nodes.ts'
 export type { StoppedNodes } from './topic-nodes.ts'

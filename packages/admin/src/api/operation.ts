@@ -65,14 +65,16 @@ export class Operation {
     return addresses.filter((address) => !hasFailed(address)).toSorted()
   }
 
-  /** Whether one node answers for all. */
-  get usesClusterRoutes(): boolean {
-    return this.transport.clusterGaps !== undefined
+  /** An operation for a step that does not depend on the nodes that have failed so far. It keeps the warnings. */
+  nextStep(): Operation {
+    const next = new Operation(this.transport, this.isWholeCluster)
+    next.warnings.push(...this.result([]).warnings)
+    return next
   }
 
   /** The node that has a message. Only one that answers for the cluster may name another. */
   holderOf(body: { readonly node?: unknown }, asked: string): string {
-    return (this.usesClusterRoutes && onNode.node.read(body.node, 'node')) || asked
+    return (this.transport.scope === 'cluster' && onNode.node.read(body.node, 'node')) || asked
   }
 
   /** Whether all these nodes, as `discover` found them, keep consumers of the topic away. */
@@ -206,7 +208,7 @@ export class Operation {
       absent: distinct(
         this.absent.filter(({ node, kind }) => kind !== 'nsqd' || !this.#unlisted.has(node)),
       ),
-      warnings: [...new Set([...this.warnings, ...missed, ...(this.transport.clusterGaps ?? [])])],
+      warnings: [...new Set([...this.warnings, ...missed, ...(this.transport.gaps ?? [])])],
     }
   }
 

@@ -9,7 +9,7 @@ import { departureAges } from './departed.ts'
 import { AdminError } from './error.ts'
 import { Operation } from './operation.ts'
 import type { Transport } from './transport.ts'
-import type { AdminOptions } from './types.ts'
+import type { AdminOptions, Cancellation } from './types.ts'
 
 /** The codes with which a node says that it has no message with an id. */
 const UNKNOWN_ID = new Set(['MESSAGE_NOT_FOUND', 'TOPIC_NOT_FOUND', 'INVALID_ARG_PUBLISH_ID'])
@@ -75,8 +75,8 @@ export class TopicNodes {
     return { running, stopped }
   }
 
-  /** What one node has under a publish id. The permission to publish is enough. Rejects if it cannot tell. */
-  async lookUp(node: string, topic: string, id: string): Promise<'waiting' | 'started' | 'none'> {
+  /** What a cancellation would do on one node; undefined if that does not know the id. Rejects if it cannot tell. */
+  async lookUp(node: string, topic: string, id: string): Promise<Cancellation | undefined> {
     const transport = await this.#connect()
     const params = { topic, publish_id: id, dry_run: 'true' }
     try {
@@ -85,10 +85,9 @@ export class TopicNodes {
         path: '/message/cancel',
         params,
       })
-      const { cancelled, late } = readAs(CANCELLED, json)
-      return cancelled.length === 0 && late.length > 0 ? 'started' : 'waiting'
+      return readAs(CANCELLED, json)
     } catch (error) {
-      if (error instanceof SourceError && UNKNOWN_ID.has(error.serverCode ?? '')) return 'none'
+      if (error instanceof SourceError && UNKNOWN_ID.has(error.serverCode ?? '')) return undefined
       throw error
     }
   }

@@ -48,11 +48,10 @@ export interface Transport {
   readonly lookupds: readonly string[]
   /** Whether an nsqlookupd that lacks a deleted name is listed in `absent`. NSQ's nsqadmin warns about it. */
   readonly reportsAbsentLookupds?: boolean
-  /**
-   * Set if one node answers for all, with `cluster=true`. It lists what those answers have lacked so
-   * far. That node itself checks that every log was searched.
-   */
-  readonly clusterGaps?: readonly string[]
+  /** Set if one node answers for all, with `cluster=true`. That node itself checks that every log was searched. */
+  readonly scope?: 'cluster'
+  /** What the answers of that node have lacked so far. */
+  readonly gaps?: readonly string[]
   /** The nsqds that have the topic, or all of them. */
   discover(topic?: string): Promise<Discovered>
   /** An empty response is `{}`. @throws {SourceError} */
@@ -85,4 +84,13 @@ export function statsParams(topic?: string, channel?: string): Params {
 
 export function targetParams(topic: string, channel: string | undefined): Params {
   return channel === undefined ? { topic } : { topic, channel }
+}
+
+/** Without those that are undefined. */
+export function given(params: Readonly<Record<string, string | number | undefined>>): Params {
+  return Object.fromEntries(
+    Object.entries(params).flatMap(([name, value]) =>
+      value === undefined ? [] : [[name, String(value)]],
+    ),
+  )
 }

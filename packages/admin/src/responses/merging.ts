@@ -9,36 +9,6 @@ import type { StatsSnapshot } from './stats/index.ts'
 type Records = TypeOf<typeof RECORDS>
 type KeyBacklog = TypeOf<typeof KEY_BACKLOG>
 
-interface Status {
-  readonly channels: readonly {
-    readonly state: string
-    readonly record?: { readonly finished: string } | undefined
-  }[]
-  readonly headers?: Readonly<Record<string, unknown>> | undefined
-}
-
-/** A message that no channel has yet waits in its topic. */
-export function isPending({ channels }: Pick<Status, 'channels'>): boolean {
-  return (
-    channels.length === 0 || channels.some(({ state }) => state !== 'finished' && state !== 'dead')
-  )
-}
-
-/**
- * Chooses among the messages that nodes know by one publish id: the pending ones, or else all, the
- * last to have ended first. Their order is kept unless each says when it ended.
- */
-export function currentStatuses<T extends Status>(all: readonly T[]): T[] {
-  if (all.some(isPending)) return all.filter(isPending)
-  if (all.some((one) => endOf(one) === 0)) return [...all]
-  return all.toSorted((a, b) => endOf(b) - endOf(a))
-}
-
-function endOf({ channels, headers }: Status): number {
-  const times = [headers?.['##dead_at'], ...channels.map(({ record }) => record?.finished)]
-  return Math.max(...times.map((time) => Date.parse(String(time)) || 0))
-}
-
 /** Undefined if no node keeps records. */
 export function totalRecords(
   responses: readonly { readonly records?: Records | undefined }[],

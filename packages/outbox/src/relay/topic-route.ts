@@ -3,7 +3,8 @@
 // A held row stays in the outbox and is left out of the batches, so other rows pass it. Rows with its
 // id are held too, and so are the later jobs with a held job's key.
 
-import type { TopicNodes } from '@tsq/admin/api'
+import type { Cancellation, TopicNodes } from '@tsq/admin/api'
+import { judge, type Reply, type Verdict, wasWaiting } from '@tsq/admin/search'
 import { ArgumentError, type ProducerPool, ServerError } from '@tsq/client'
 
 import type { Row } from '../sql/table.ts'
@@ -118,30 +119,23 @@ export class TopicRoute {
   }
 
   async #cancel(row: Row, send: Send, progress: Progress): Promise<boolean> {
-    const { states, missed } = await this.#lookUp(row, progress)
-    let hasCancelled = false
-    let hasFailed = false
-    for (const [node, state] of states) {
-      // Where the job has ended, the cancellation still frees its id.
-      if (state === 'none' || (await this.#sendTo(node, send))) {
-        progress.cleared.add(node)
-        hasCancelled ||= state === 'waiting'
-      } else {
-        missed.push(node)
-        hasFailed = true
-      }
+    const { replies, gaps } = await this.#locate(row, progress)
+    const failed: string[] = []
+    // Where the job has ended, the cancellation still frees its id.
+    for (const { node } of replies) {
+      if (await this.#sendTo(node, send)) progress.cleared.add(node)
+      else failed.push(node)
     }
+    const hasMetJob = failed.length > 0 || replies.some(({ body }) => wasWaiting(body))
     // The pool may have a node that was not surveyed.
-    if (!hasCancelled && !hasFailed && this.#progress.get(row.id) !== progress) await send()
-    return (hasCancelled && !hasFailed) || !this.#waitsFor(missed, row, progress)
+    if (!hasMetJob && this.#progress.get(row.id) !== progress) await send()
+    return !this.#waitsFor([...gaps, ...failed], row, progress)
   }
 
   async #replace(row: Row, send: Send, progress: Progress): Promise<boolean> {
-    const { states, missed } = await this.#lookUp(row, progress)
-    const nodeWith = (wanted: string): string | undefined =>
-      [...states].find(([, state]) => state === wanted)?.[0]
-    if (nodeWith('waiting') === undefined && this.#waitsFor(missed, row, progress)) return false
-    const node = nodeWith('waiting') ?? nodeWith('started')
+    const { replies, gaps } = await this.#locate(row, progress)
+    if (this.#waitsFor(gaps, row, progress)) return false
+    const node = replies[0]?.node
     if (node !== undefined) {
       if (await this.#sendTo(node, send)) return true
       if (this.#waitsFor([node], row, progress)) return false
@@ -150,25 +144,23 @@ export class TopicRoute {
     return true
   }
 
-  /** What the running nodes have under the row's id, and the nodes that could not be asked. */
-  #lookUp(
-    { id }: Row,
-    { cleared }: Progress,
-  ): Promise<{ states: Map<string, string>; missed: string[] }> {
+  /** Finds the nodes that know the row's id. Each gap is the address of a node that could not be asked. */
+  #locate(row: Row, { cleared }: Progress): Promise<Verdict<Cancellation>> {
     return this.#context.inTurn(async () => {
-      const all = [...this.#running.keys(), ...this.#stoppedAt.keys()]
-      const nodes = all.filter((node) => !cleared.has(node))
-      const states = new Map<string, string>()
-      const lookups = nodes
-        .filter((node) => this.#running.has(node))
-        .map((node) =>
-          this.#context.nodes.lookUp(node, this.#topic, id).then(
-            (state) => states.set(node, state),
-            (error: Error) => this.#onFailed(node, error),
-          ),
-        )
-      await Promise.all(lookups)
-      return { states, missed: nodes.filter((node) => !states.has(node)) }
+      const replies: Reply<Cancellation>[] = []
+      const gaps = [...this.#stoppedAt.keys()].filter((node) => !cleared.has(node))
+      const ask = async (node: string): Promise<void> => {
+        try {
+          const body = await this.#context.nodes.lookUp(node, this.#topic, row.id)
+          if (body !== undefined) replies.push({ node, body })
+          else if (cancels(row)) cleared.add(node)
+        } catch (error) {
+          gaps.push(node)
+          this.#onFailed(node, error as Error)
+        }
+      }
+      await Promise.all([...this.#running.keys()].filter((node) => !cleared.has(node)).map(ask))
+      return judge({ replies, gaps: () => Promise.resolve(gaps) }, wasWaiting)
     })
   }
 
@@ -194,14 +186,14 @@ export class TopicRoute {
     this.#context.warn(`cannot cancel or replace jobs of ${this.#topic} on ${node}: ${message}`)
   }
 
-  /** Holds a row for the nodes that it has missed, or warns that it goes on without them. */
-  #waitsFor(missed: readonly string[], row: Row, { sinceMs, isAwaited }: Progress): boolean {
-    if (missed.length === 0) return false
+  /** Holds a row for the nodes that it has not reached, or warns that it goes on without them. */
+  #waitsFor(gaps: readonly string[], row: Row, { sinceMs, isAwaited }: Progress): boolean {
+    if (gaps.length === 0) return false
     const { now, warn } = this.#context
     const delaysJob = !cancels(row) || isAwaited
-    const stoppedMs = Math.max(...missed.map((node) => this.#stoppedAt.get(node) ?? sinceMs))
+    const stoppedMs = Math.max(...gaps.map((node) => this.#stoppedAt.get(node) ?? sinceMs))
     const endMs = Math.min(sinceMs, stoppedMs) + (delaysJob ? JOB_WAIT_MS : CANCELLATION_WAIT_MS)
-    const nodes = missed.join(', ')
+    const nodes = gaps.join(', ')
     if (now() >= endMs || this.heldRows.length >= MAX_HELD_ROWS) {
       warn(
         `job ${JSON.stringify(row.id)} of ${row.topic} is ${cancels(row) ? 'cancelled' : 'replaced'} without ${nodes}; if that node has the job, it will still run`,
@@ -209,11 +201,11 @@ export class TopicRoute {
       return false
     }
     warn(
-      `cancellations and replacements of ${row.topic} wait in the outbox for ${nodes}, which may have their jobs; if it is gone for good, run "tsq forget ${missed[0]}" or remove it from the relay's addresses`,
+      `cancellations and replacements of ${row.topic} wait in the outbox for ${nodes}, which may have their jobs; if it is gone for good, run "tsq forget ${gaps[0]}" or remove it from the relay's addresses`,
     )
     this.#hold(row, delaysJob)
     // A survey may have ended during the lookup.
-    if (missed.some((node) => !this.#stoppedAt.has(node))) this.#retryAtMs = 0
+    if (gaps.some((node) => !this.#stoppedAt.has(node))) this.#retryAtMs = 0
     this.#retryAtMs = Math.min(this.#retryAtMs, endMs)
     return true
   }

@@ -27,7 +27,8 @@ export interface Entry {
 /** For one operation, shows a replicated cluster as a single node that has every topic. */
 export class ClusterTransport implements Transport {
   readonly lookupds = []
-  readonly clusterGaps: string[] = []
+  readonly scope = 'cluster'
+  readonly gaps: string[] = []
   readonly #transport: Transport
   readonly #entry: Entry
   #mayHaveChanged = false
@@ -63,7 +64,7 @@ export class ClusterTransport implements Transport {
     const { scope, missing = [] } = readAs(SCOPE, json)
     if (isRead && scope !== 'cluster' && !this.#mayHaveChanged) throw new Declined()
     this.#mayHaveChanged ||= !isRead
-    this.clusterGaps.push(...missing)
+    this.gaps.push(...missing)
     return json
   }
 

@@ -1,15 +1,17 @@
 // Counts a channel's messages by state.
 
-import { readAs } from '../../responses/fields.ts'
-import { COUNTS } from '../../responses/messages.ts'
+import { type Answers, count } from '../../search/index.ts'
+import type { Counts } from '../../search/members.ts'
 import { AdminError } from '../error.ts'
 import type { MessageCounts } from '../job-types.ts'
+import { HttpMembers } from '../members/http-members.ts'
+import { LeaderWatch } from '../members/leaders.ts'
+import { CHECKED_BY_NSQD } from '../members/topology.ts'
 import { incomplete, type Operation } from '../operation.ts'
-import type { AdminResult, TopicSummary } from '../types.ts'
-import { LeaderWatch } from './leaders.ts'
-import { listDeadLetters } from './messages.ts'
+import type { AdminResult } from '../types.ts'
+import { listDeadLetters } from './dead-letters.ts'
+import { recordCounts, recordsOn } from './records.ts'
 import { stats } from './stats.ts'
-import { countRecords, recordCounts } from './records.ts'
 
 /** @throws {AdminError} `UNREACHABLE` if the counts may miss a partition or have it twice. */
 export async function countMessages(
@@ -17,51 +19,63 @@ export async function countMessages(
   topic: string,
   channel: string,
 ): Promise<AdminResult & MessageCounts> {
-  if (operation.usesClusterRoutes) return countInCluster(operation, topic, channel)
-  const watch = new LeaderWatch()
-  const read = async (): Promise<{
-    total: TopicSummary | undefined
-    nodes: { node: string }[]
-  }> => {
-    const { nodes, topics } = await stats(operation, topic, channel)
-    const doubt = watch.doubt(
-      nodes.flatMap((node) => node.topics.flatMap(({ partitions = [] }) => partitions)),
-    )
-    if (doubt === undefined) return { total: topics[0], nodes: nodes.map(({ node }) => ({ node })) }
-    const message = `cannot count the messages of ${topic}/${channel}: ${doubt}`
+  const ask = operation.transport.scope === 'cluster' ? askCluster : askEachNode
+  const { kind, gaps, total } = await count(await ask(operation, topic, channel))
+  if (kind === 'unknown') {
+    const message = `cannot count the messages of ${topic}/${channel}: ${gaps.join('; ')}`
     throw new AdminError('UNREACHABLE', message, operation.result([]))
   }
-  const { total, nodes } = await read()
-  const dead = await listDeadLetters(operation, topic, channel, { limit: 1, maxBytes: 1 })
-  const addresses = dead.nodes.map(({ node }) => node)
-  const records = await countRecords(operation, addresses, topic, channel)
-  // Dead letters and records move with their partition, so its leader must still be the same.
-  if (total?.partitions !== undefined) await read()
-  else operation.requireAllNodes()
-  const { depth = 0, deferred = 0, inFlight = 0 } = total?.channels[0] ?? {}
-  return {
-    ...operation.result(nodes),
-    // The topic itself has messages while it is paused.
-    waiting: (total?.depth ?? 0) + depth,
-    deferred,
-    inFlight,
-    dead: dead.count,
-    ...records,
-  }
+  const { waiting, deferred, in_flight: inFlight, dead, records, nodes = [] } = total
+  const result = operation.result(nodes.map((node) => ({ node })))
+  return { ...result, waiting, deferred, inFlight, dead, ...recordCounts(records) }
 }
 
-async function countInCluster(
+async function askCluster(
   operation: Operation,
   topic: string,
   channel: string,
-): Promise<AdminResult & MessageCounts> {
-  const asked = await operation.topicNodes(topic)
-  const answers = await operation.read(asked, '/channel/counts', { topic, channel }, (json) =>
-    readAs(COUNTS, json),
-  )
-  operation.expectTarget(answers, topic, channel)
-  if (answers[0] === undefined) throw incomplete(operation.result([]))
-  const { waiting, deferred, in_flight: inFlight, dead, records, nodes = asked } = answers[0]
-  const result = operation.result(nodes.map((node) => ({ node })))
-  return { ...result, waiting, deferred, inFlight, dead, ...recordCounts(records) }
+): Promise<Answers<Counts>> {
+  const members = new HttpMembers(operation, await operation.topicNodes(topic), CHECKED_BY_NSQD)
+  const answers = await members.ask('GET /channel/counts', { topic, channel })
+  operation.expectTarget(answers.replies, topic, channel)
+  if (answers.replies.length === 0) throw incomplete(operation.result([]))
+  return answers
+}
+
+/**
+ * Builds each node's answer from the routes that earlier releases have too. A node that fails is not
+ * among the gaps: the result names it, and its counts are then lower bounds.
+ */
+async function askEachNode(
+  operation: Operation,
+  topic: string,
+  channel: string,
+): Promise<Answers<Counts>> {
+  const watch = new LeaderWatch()
+  const read = async () => {
+    const { nodes } = await stats(operation, topic, channel)
+    const partitions = nodes.flatMap(({ topics }) => topics[0]?.partitions ?? [])
+    return { nodes, isPartitioned: partitions.length > 0, gaps: watch.gapsIn(partitions) }
+  }
+  const { nodes, isPartitioned, gaps } = await read()
+  if (gaps.length > 0) return { replies: [], gaps: () => Promise.resolve(gaps) }
+  const dead = await listDeadLetters(operation, topic, channel, { limit: 1, maxBytes: 1 })
+  const addresses = dead.nodes.map(({ node }) => node)
+  const records = await recordsOn(operation, addresses, topic, channel)
+  if (!isPartitioned) operation.requireAllNodes()
+  const replies = nodes.map(({ node, topics: [own] }) => {
+    const { depth = 0, deferred = 0, inFlight = 0, paused = false } = own?.channels[0] ?? {}
+    const body = {
+      // The topic itself has messages while it is paused.
+      waiting: (own?.depth ?? 0) + depth,
+      deferred,
+      in_flight: inFlight,
+      dead: dead.nodes.find((one) => one.node === node)?.count ?? 0,
+      paused: paused || own?.paused === true,
+      records: records.find((one) => one.node === node)?.records,
+    }
+    return { node, body }
+  })
+  // Dead letters and records move with their partition, so its leader must still be the same.
+  return { replies, gaps: async () => (isPartitioned ? (await read()).gaps : []) }
 }

@@ -30,7 +30,9 @@ export async function declare(
   // With `cluster=true`, nsqd checks that itself.
   const { partitions, ...unpartitioned } = values.defaults ?? {}
   const defaults =
-    partitions && !operation.usesClusterRoutes && (await hasEarlierMessages(operation, able, topic))
+    partitions &&
+    operation.transport.scope !== 'cluster' &&
+    (await hasEarlierMessages(operation, able, topic))
       ? unpartitioned
       : values.defaults
   const features = holdForMs === undefined ? undefined : await operation.features(able)

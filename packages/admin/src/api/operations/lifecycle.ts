@@ -83,7 +83,7 @@ export async function discard(
     partitions.push(...topics.flatMap((one) => one.partitions ?? []))
     const [found] = statsIn(stats).topics ?? []
     // Discovery may still have a name that no node has.
-    if (verb === 'delete' && found === undefined && transport.clusterGaps !== undefined)
+    if (verb === 'delete' && found === undefined && transport.scope === 'cluster')
       throw new Declined()
     if (verb === 'delete' && found !== undefined)
       holdings.set(node, await holdingsOf(operation, node, found, channel))

@@ -8,10 +8,10 @@ import { recordedErrorIn, recordIn } from '../../responses/records.ts'
 import { ShapeError } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
 import type { ListedMessage, ListMessagesOptions, MessagePage } from '../job-types.ts'
+import { topologyOf } from '../members/topology.ts'
 import type { Operation } from '../operation.ts'
+import { given } from '../transport.ts'
 import type { AdminResult } from '../types.ts'
-import { given } from './messages.ts'
-import { searchOf } from './publish-ids.ts'
 
 const MAX_PAGE_BYTES = 16 * 1024 * 1024
 /** A message id begins with this many digits that name its log. */
@@ -73,17 +73,13 @@ export async function listMessages(
   operation.warnings.push(...whereWarnings(where))
   const cursor = new Cursor(options.after)
   const deadline = performance.now() + timeLimitMs
-  const search = await searchOf(operation, topic)
+  const { nodes: described, members } = await topologyOf(operation, topic)
   const scopeOf = (node: string): string =>
-    search.nodes.find((one) => one.node === node)?.peers === undefined
-      ? encodeURIComponent(node)
-      : ''
-  // Before and after, since a log may have moved in between.
-  const doubtBefore = await search.doubt()
+    described.find((one) => one.node === node)?.peers === undefined ? encodeURIComponent(node) : ''
   const isFinished = state === 'finished'
   let nodes = isFinished
-    ? await operation.supporting(search.addresses, 'keep_finished', 'finished records')
-    : await operation.supporting(search.addresses, 'manage_jobs', 'listing messages')
+    ? await operation.supporting(members.addresses, 'keep_finished', 'finished records')
+    : await operation.supporting(members.addresses, 'manage_jobs', 'listing messages')
   let keepsRecords = false
   const messages: ListedMessage[] = []
   let bytes = 0
@@ -133,10 +129,8 @@ export async function listMessages(
     `channel ${channel} keeps no records: set keep_finished, or keepFinished of its Queue`
   const timeout =
     hasMore && !isFull() && 'the search has reached its time limit; the next page continues it'
-  const gaps = [unrecorded, timeout, doubtBefore ?? (await search.doubt())].filter(
-    (text) => typeof text === 'string',
-  )
-  gaps.push(...(operation.transport.clusterGaps ?? []))
+  const gaps = [unrecorded, timeout].filter((text) => typeof text === 'string')
+  gaps.push(...(await members.coverage()), ...(operation.transport.gaps ?? []))
   operation.warnings.push(...gaps)
   return {
     ...operation.result(nodes.map((node) => ({ node }))),

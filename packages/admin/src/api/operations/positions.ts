@@ -18,10 +18,9 @@ import type {
 } from '../types.ts'
 import { excuseAbsent, excuseIfInCatalog, usesCatalog } from './absent-nodes.ts'
 import { copySettings, settingsToCopy, splitAtMove, undoSettings } from './copy-settings.ts'
-import { refuseAmbiguous } from './messages.ts'
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
-import { findByPublishId } from './publish-ids.ts'
+import { findMessage, refuseAmbiguous } from './one-message.ts'
 import { listIfHidden } from './spread-settings.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
 
@@ -75,7 +74,7 @@ async function positionOf(operation: Operation, topic: string, given: Position):
   if (!text.startsWith(PUBLISH_ID)) return text
   // A search of its own, since the nodes that lack the message are not absent from the move.
   const search = new Operation(operation.transport, operation.isWholeCluster)
-  const found = await findByPublishId(search, topic, text.slice(PUBLISH_ID.length), {})
+  const found = await findMessage(search, topic, { publishId: text.slice(PUBLISH_ID.length) }, {})
   if (!found.ok) throw incomplete(found)
   refuseAmbiguous(text, found.nodes)
   return found.id!

@@ -2,28 +2,34 @@
 
 import { readAs, type TypeOf } from '../../responses/fields.ts'
 import { totalRecords } from '../../responses/merging.ts'
-import { MESSAGE_ID, MESSAGE_PAGES } from '../../responses/messages.ts'
+import { MESSAGE_PAGES } from '../../responses/messages.ts'
 import { type RECORDS, RERUN } from '../../responses/records.ts'
-import { invalid } from '../arguments.ts'
+import { judge } from '../../search/index.ts'
 import type { MessageCounts, OnOneNode, Rerun } from '../job-types.ts'
-import { incomplete, type Operation } from '../operation.ts'
+import { incomplete, type OnNode, type Operation } from '../operation.ts'
 import type { TotalResult } from '../types.ts'
-import { findOn, onlyOne, unsearched } from './messages.ts'
+import { membersForId, onlyOne, requireFound } from './one-message.ts'
 
-/** Nodes that are too old to keep records are left out. */
 export async function countRecords(
   operation: Operation,
   nodes: readonly string[],
   topic: string,
   channel: string,
 ): Promise<Pick<MessageCounts, 'finished' | 'recordsSince'>> {
+  return recordCounts(totalRecords(await recordsOn(operation, nodes, topic, channel)))
+}
+
+/** Nodes that are too old to keep records are left out. */
+export async function recordsOn(
+  operation: Operation,
+  nodes: readonly string[],
+  topic: string,
+  channel: string,
+): Promise<OnNode<Pick<TypeOf<typeof MESSAGE_PAGES>, 'records'>>[]> {
   const features = await operation.features(nodes)
   const able = nodes.filter((node) => features.get(node)?.includes('keep_finished'))
   const params = { topic, channel, state: 'finished', limit: '1', max_bytes: '1' }
-  const pages = await operation.read(able, '/channel/messages', params, (json) =>
-    readAs(MESSAGE_PAGES, json),
-  )
-  return recordCounts(totalRecords(pages))
+  return operation.read(able, '/channel/messages', params, (json) => readAs(MESSAGE_PAGES, json))
 }
 
 export function recordCounts(
@@ -45,32 +51,28 @@ export async function rerun(
   id: string,
   { node: preferred }: OnOneNode,
 ): Promise<TotalResult<Rerun>> {
-  if (!MESSAGE_ID.test(id)) invalid('id must be 16 hexadecimal digits')
-  operation.absentCodes.add('MESSAGE_NOT_FOUND')
-  const all = await operation.topicNodes(topic)
-  const able = await operation.supporting(
-    all,
+  const members = await membersForId(
+    operation,
+    topic,
+    id,
     'keep_finished',
     'finished records',
     operation.absent,
   )
   const params = { topic, channel, id }
-  const known = await findOn(operation, able, params)
-  const having = known.filter(({ channels }) => channels[0]?.record !== undefined)
-  const nodes = await operation.each(
-    onlyOne(id, having, preferred).map(({ node }) => node),
-    async (node) => ({
-      result: readAs(RERUN, await operation.post(node, '/message/rerun', params)).result,
-    }),
+  const known = await members.ask('GET /message', params)
+  const having = known.replies.filter(({ body }) => body.channels[0]?.record !== undefined)
+  const replies = await operation.each(onlyOne(id, having, preferred), async (node) => ({
+    body: readAs(RERUN, await operation.post(node, '/message/rerun', params)),
+  }))
+  const verdict = await judge({ ...known, replies }, () => true)
+  requireFound(
+    operation,
+    id,
+    verdict,
+    `no nsqd has a record of message ${id} in channel ${channel}`,
   )
-  if (nodes[0] !== undefined)
-    return { ...operation.result(nodes), absent: [], result: nodes[0].result }
-  const unseen = await unsearched(operation, able, topic)
-  const elsewhere = unseen === undefined ? '' : `, but ${unseen}`
-  operation.expectSome(
-    nodes,
-    'MESSAGE_NOT_FOUND',
-    `no nsqd has a record of message ${id} in channel ${channel}${elsewhere}`,
-  )
-  throw incomplete(operation.result([]))
+  const nodes = replies.map(({ node, body }) => ({ node, result: body.result }))
+  if (nodes[0] === undefined) throw incomplete(operation.result([]))
+  return { ...operation.result(nodes), absent: [], result: nodes[0].result }
 }

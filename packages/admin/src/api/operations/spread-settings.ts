@@ -30,7 +30,7 @@ export async function spreadSettings(
 ): Promise<string[] | undefined> {
   if (!operation.isWholeCluster || isEphemeralName(topic)) return undefined
   // A node that answers for all has written the change to the catalog, or has said why not.
-  if (operation.transport.clusterGaps !== undefined) return undefined
+  if (operation.transport.scope === 'cluster') return undefined
   const step = new Operation(operation.transport, true)
   const able = async (nodes: readonly string[]): Promise<string[]> =>
     [...(await step.features(nodes))].flatMap(([node, list]) => (list.includes(COPIES) ? node : []))

@@ -1,7 +1,7 @@
 // Finds one job of a channel, and tells "it does not exist" from "not every node was searched".
 
 import { warningMessage } from '@tsq/admin'
-import { type Admin, AdminError, type PublishId } from '@tsq/admin/api'
+import { type Admin, lookUpMessage, type PublishId } from '@tsq/admin/api'
 
 import { notReached } from '../../actions/cluster-admin.ts'
 import type { FoundJob, JobAddress, JobDetail } from '../../queue-api.ts'
@@ -60,26 +60,19 @@ async function lookUp(
   { topic, channel }: JobAddress,
   id: string | PublishId,
 ): Promise<Lookup> {
-  try {
-    const { nodes, failed, warnings } = await admin.findMessage(topic, id, {
-      channel,
-      maxBytes: BODY_BYTES,
-    })
-    const jobs = nodes
-      .filter(({ stored, channels }) => stored || channels.length > 0)
-      .map((one) => jobDetailOf({ ...one, id: typeof id === 'string' ? id : one.id! }))
-    // A node that refuses the id has answered: no message can be found by it there.
-    const gaps = failed
-      .filter(({ code }) => code !== 'INVALID_ARG_PUBLISH_ID')
-      .map(({ message }) => message)
-    const absence = `topic ${topic} has no such message id, and other ids need dedupe_by=id`
-    return { jobs, gaps, warnings, ...(gaps.length < failed.length && { absence }) }
-  } catch (error) {
-    if (!(error instanceof AdminError) || error.code === 'INVALID_ARGUMENT') throw error
-    const { code, message } = error
-    // Of a topic whose nodes are all down, discovery may say that it does not exist.
-    return code === 'MESSAGE_NOT_FOUND'
-      ? { jobs: [], gaps: [], warnings: [], absence: message }
-      : { jobs: [], gaps: [message], warnings: [] }
-  }
+  const lookup = await lookUpMessage(admin, topic, id, { channel, maxBytes: BODY_BYTES })
+  if (lookup.kind === 'absent')
+    return { jobs: [], gaps: [], warnings: [], absence: lookup.error.message }
+  if (lookup.kind === 'unknown' && lookup.result === undefined)
+    return { jobs: [], gaps: [lookup.error.message], warnings: [] }
+  const { nodes, failed, warnings } = lookup.result!
+  const jobs = nodes
+    .filter(({ stored, channels }) => stored || channels.length > 0)
+    .map((one) => jobDetailOf({ ...one, id: typeof id === 'string' ? id : one.id! }))
+  // A node that refuses the id has answered: no message can be found by it there.
+  const gaps = failed
+    .filter(({ code }) => code !== 'INVALID_ARG_PUBLISH_ID')
+    .map(({ message }) => message)
+  const absence = `topic ${topic} has no such message id, and other ids need dedupe_by=id`
+  return { jobs, gaps, warnings, ...(gaps.length < failed.length && { absence }) }
 }

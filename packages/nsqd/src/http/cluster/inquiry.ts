@@ -154,9 +154,14 @@ export class Answers<T> {
     if (this.found.length > 0 && isEnough) return this
     if (!this.isComplete) throw this.incomplete()
     if (this.found.length > 0) return this
+    throw this.notFound()
+  }
+
+  /** The error for complete answers of which none is a success. */
+  notFound(): HttpError {
     // The detail says how far back a node's records go. The latest time holds for all nodes.
     const byDetail = this.#errors.toSorted((a, b) => ((a.detail ?? '') < (b.detail ?? '') ? 1 : -1))
-    throw byDetail.toSorted(
+    return byDetail.toSorted(
       (a, b) => NOT_FOUND.indexOf(a.message) - NOT_FOUND.indexOf(b.message),
     )[0]!
   }

@@ -3,6 +3,7 @@
 
 import { totalKeys, totalRecords } from '@tsq/admin/merging'
 import type { ResponseBody } from '@tsq/admin/responses'
+import * as calls from '@tsq/admin/search'
 import type { Peeked } from '@tsq/broker'
 import type { HttpReply } from '@tsq/daemon'
 
@@ -10,6 +11,7 @@ import { pagesReply } from '../jobs/list-route.ts'
 import { filterWarningsOf, paramsOf } from '../params.ts'
 import { messagesReply } from '../peek-routes.ts'
 import { type Found, type Inquiry, total } from './inquiry.ts'
+import { Search } from './search.ts'
 
 type Messages = Pick<Peeked, 'messages'>
 type Pages = Omit<ResponseBody<'MessagePages'>, 'logs'> & {
@@ -67,15 +69,8 @@ export async function listKeys(inquiry: Inquiry): Promise<ResponseBody<'Keys'>> 
 }
 
 export async function count(inquiry: Inquiry): Promise<ResponseBody<'Counts'>> {
-  const { found, bodies, marks } = (await inquiry.askAll<ResponseBody<'Counts'>>()).require()
-  return {
-    waiting: total(bodies, 'waiting'),
-    deferred: total(bodies, 'deferred'),
-    in_flight: total(bodies, 'in_flight'),
-    dead: total(bodies, 'dead'),
-    paused: bodies.some(({ paused }) => paused),
-    records: totalRecords(bodies),
-    nodes: found.map(({ node }) => node),
-    ...marks,
-  }
+  const search = new Search(inquiry)
+  const verdict = await calls.count(await search.ask('GET /channel/counts', search.params))
+  search.require(verdict)
+  return { ...verdict.total, ...search.marks }
 }

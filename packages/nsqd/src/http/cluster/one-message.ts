@@ -1,10 +1,9 @@
 // The routes for one message, with `cluster=true`. They succeed only with an answer that holds
 // whatever a missing part has.
 
-import { currentStatuses, isPending } from '@tsq/admin/merging'
 import type { ResponseBody } from '@tsq/admin/responses'
+import * as calls from '@tsq/admin/search'
 import { hostPort, HttpReply, JSON_TYPE } from '@tsq/daemon'
-import { homeOf } from '@tsq/protocol'
 
 import type { HttpHost } from '../host.ts'
 import { grantOf } from '../middleware/require-auth.ts'
@@ -13,60 +12,36 @@ import { withHeadersJson } from '../peek-routes.ts'
 import { incomplete, type Inquiry } from './inquiry.ts'
 import type { Member } from './members.ts'
 import type { WithRawHeaders } from './raw-headers.ts'
+import { Search } from './search.ts'
 
 type Status = WithRawHeaders<ResponseBody<'MessageStatus'>>
 
 const replacing = paramsOf('POST /message/replace')
 
 export async function find(inquiry: Inquiry): Promise<HttpReply> {
-  const { query } = inquiry.request
-  const answers = await inquiry.askAll<Status>()
-  // Once a message has ended, a later one in another log may have its publish id.
-  answers.require(query.has('id') || answers.bodies.some(isPending))
-  const current = currentStatuses(
-    answers.found.map(({ node, body }) => ({
-      status: { ...body, node },
-      channels: body.channels,
-      headers: JSON.parse(body.headers ?? '{}') as Record<string, unknown>,
-    })),
-  ).map(({ status }) => status)
+  const search = new Search(inquiry)
+  const verdict = await calls.find(search, search.params)
+  const { node, body } = search.require(verdict)
   // The members have answered without knowing the caller. A handler's error may quote the message.
   const mayRead = (channel: string): boolean =>
-    grantOf(inquiry.request)?.allows('subscribe', query.get('topic')!, channel) ?? true
-  const merged = {
-    ...current[0]!,
-    stored: current.some(({ stored }) => stored),
-    channels: current
-      .flatMap(({ channels }) => channels)
-      .map((one) => (mayRead(one.channel) ? one : { ...one, error: undefined })),
-    ...answers.marks,
-  }
+    grantOf(inquiry.request)?.allows('subscribe', search.params['topic']!, channel) ?? true
+  const channels = verdict.total.channels.map((one) =>
+    mayRead(one.channel) ? one : { ...one, error: undefined },
+  )
+  const merged = { ...verdict.total, channels, headers: body.headers, node, ...search.marks }
   return new HttpReply({ contentType: JSON_TYPE, body: withHeadersJson(merged) })
 }
 
 export async function cancel(inquiry: Inquiry): Promise<ResponseBody<'Cancelled'>> {
-  const answers = await inquiry.askAll<ResponseBody<'Cancelled'>>()
-  const holder = answers.found.find(({ body }) => wasWaiting(body))
-  const { found, bodies, marks } = answers.require(holder !== undefined)
-  return {
-    cancelled: bodies.flatMap(({ cancelled }) => cancelled),
-    late: bodies.flatMap(({ late }) => late),
-    node: (holder ?? found[0]!).node,
-    ...marks,
-  }
-}
-
-/** A message that no channel has yet, as in a paused topic, is in neither list. */
-function wasWaiting({ cancelled, late }: ResponseBody<'Cancelled'>): boolean {
-  return cancelled.length > 0 || late.length === 0
+  const search = new Search(inquiry)
+  const verdict = await calls.cancel(search, search.params)
+  return { ...verdict.total, node: search.require(verdict).node, ...search.marks }
 }
 
 export async function promote(inquiry: Inquiry): Promise<ResponseBody<'Promoted'>> {
-  const answers = await inquiry.askAll<ResponseBody<'Promoted'>>()
-  const holder = answers.found.find(({ body }) => body.promoted.length > 0)
-  const { found, bodies, marks } = answers.require(holder !== undefined)
-  const promoted = bodies.flatMap((one) => one.promoted)
-  return { promoted, node: (holder ?? found[0]!).node, ...marks }
+  const search = new Search(inquiry)
+  const verdict = await calls.promote(search, search.params)
+  return { ...verdict.total, node: search.require(verdict).node, ...search.marks }
 }
 
 /** Finds the record first. A node that has returned and its adopter may both have it. */
@@ -93,19 +68,18 @@ export async function replace(inquiry: Inquiry, host: HttpHost): Promise<Respons
   // Any node forwards the replacement to its partition, or refuses it for lack of `track_ids`.
   if (topic !== undefined && (topic.router !== undefined || topic.intake.tracked === undefined))
     return { ...(await send(members.self)), scope: 'cluster' }
-  const params = { ...inquiry.given('topic', 'publish_id'), dry_run: 'true' }
-  const known = await inquiry.askAll<ResponseBody<'Cancelled'>>({
-    route: 'POST /message/cancel',
-    params,
-  })
-  const pending = known.found.find(({ body }) => wasWaiting(body))
+  const search = new Search(inquiry)
+  const verdict = await calls.locate(
+    search,
+    replacing.topic(request),
+    replacing.publish_id(request),
+  )
   // A node that does not answer is not a reason to add the message to another.
-  if (pending === undefined && !known.isComplete) throw known.incomplete()
-  const member = (pending ?? known.found[0])?.member ?? (await homeFor(inquiry, key))
-  return { ...(await send(member)), ...known.marks }
+  const member =
+    verdict.kind === 'absent' ? await homeFor(inquiry, key) : search.require(verdict).member
+  return { ...(await send(member)), ...search.marks }
 }
 
-/** The node that a `ProducerPool` would choose, so that concurrent requests for an id meet there. */
 async function homeFor(inquiry: Inquiry, key: string): Promise<Member> {
   if (!inquiry.members.isReplicated) return inquiry.members.self
   const having = await inquiry.askAll({
@@ -118,14 +92,9 @@ async function homeFor(inquiry: Inquiry, key: string): Promise<Member> {
       return {
         member,
         address: hostPort(info.broadcast_address, info.tcp_port),
-        isOpen: info.draining !== true,
+        isDraining: info.draining === true,
       }
     }),
   )
-  return (
-    homeOf(
-      key,
-      all.filter(({ isOpen }) => isOpen),
-    ) ?? all[0]!
-  ).member
+  return calls.homeAmong(all, key).member
 }

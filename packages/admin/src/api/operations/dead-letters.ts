@@ -1,37 +1,28 @@
-// Dead letters and cancellation.
+// Lists, returns and drops dead letters.
 
 import { whereWarnings } from '@tsq/protocol/values'
 
 import { type Params, statsParams } from '../transport.ts'
 import { readAs, type TypeOf } from '../../responses/fields.ts'
 import {
-  CANCELLED,
   DEAD_LETTERS,
   DROPPED,
   MESSAGE_ID,
-  MESSAGE_STATUS,
   type MessageBody,
-  type MessageInChannelBody,
   messagesIn,
   RETURNED,
 } from '../../responses/messages.ts'
 import type { Json } from '../../shapes.ts'
 import { SourceError } from '../../http/upstream-error.ts'
-import { invalid } from '../arguments.ts'
-import { AdminError } from '../error.ts'
-import type { OnOneNode } from '../job-types.ts'
+import { partitionGaps } from '../members/topology.ts'
 import { type OnNode, type Operation, sum } from '../operation.ts'
-import { unseenPartitions } from './leaders.ts'
+import { refuseAmbiguous } from './one-message.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
 import type {
-  Cancellation,
   DeadLetter,
   DeadLetterFilter,
   DeadLetterList,
-  DryRunOptions,
   ListDeadLettersOptions,
-  MessageInChannel,
-  MessageStatus,
   SettledDeadLetters,
   SettleDeadLettersOptions,
   TotalResult,
@@ -42,163 +33,6 @@ const BATCH = 5_000
 /** A request also ends after this much, for the same reason. Older nodes ignore it. */
 const BATCH_BYTES = 64 * 1024 * 1024
 const MAX_LISTED = 100
-
-export async function cancel(
-  operation: Operation,
-  topic: string,
-  id: string,
-  { dryRun = false, node: preferred }: DryRunOptions & OnOneNode,
-): Promise<TotalResult<Cancellation>> {
-  operation.absentCodes.add('MESSAGE_NOT_FOUND')
-  const having = await operation.topicNodes(topic)
-  const able = dryRun
-    ? await operation.supporting(having, 'dry_run', 'a dry run of cancel')
-    : await operation.supporting(having, 'dead', 'cancelling messages', operation.absent)
-  const run = (addresses: readonly string[], params: Params): Promise<OnNode<Cancellation>[]> =>
-    cancelOn(operation, addresses, { topic, id, ...params })
-  const features = await operation.features(able)
-  const older = able.filter((node) => features.get(node)?.includes('dry_run') === false)
-  const current = able.filter((node) => features.get(node)?.includes('dry_run'))
-  const found = onlyOne(id, await run(current, { dry_run: 'true' }), preferred)
-  const nodes = dryRun
-    ? found
-    : await run([...found.map(({ node }) => node), ...older].toSorted(), {})
-  const unseen = nodes.length === 0 ? await unsearched(operation, able, topic) : undefined
-  const elsewhere = unseen === undefined ? '' : `, but ${unseen}`
-  operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no nsqd has message ${id}${elsewhere}`)
-  return {
-    ...operation.result(nodes),
-    cancelled: nodes.flatMap(({ cancelled }) => cancelled),
-    late: nodes.flatMap(({ late }) => late),
-  }
-}
-
-export function cancelOn(
-  operation: Operation,
-  nodes: readonly string[],
-  params: Params,
-): Promise<OnNode<Cancellation>[]> {
-  return operation.each(nodes, async (node) => {
-    const body = readAs(CANCELLED, await operation.post(node, '/message/cancel', params))
-    return { node: operation.holderOf(body, node), cancelled: body.cancelled, late: body.late }
-  })
-}
-
-export function findOn(
-  operation: Operation,
-  nodes: readonly string[],
-  params: Params,
-): Promise<OnNode<MessageStatus>[]> {
-  return operation.read(nodes, '/message', params, (json, node) => ({
-    node: operation.holderOf(json, node),
-    ...statusIn(json),
-  }))
-}
-
-export async function findMessage(
-  operation: Operation,
-  topic: string,
-  id: string,
-  { channel, maxBytes }: FindOptions,
-): Promise<TotalResult<MessageStatus>> {
-  if (!MESSAGE_ID.test(id)) invalid('id must be 16 hexadecimal digits')
-  operation.absentCodes.add('MESSAGE_NOT_FOUND')
-  const having = await operation.topicNodes(topic)
-  const able = await operation.supporting(
-    having,
-    maxBytes === undefined ? 'find_message' : 'jobs',
-    'finding a message',
-  )
-  const params = { topic, id, ...given({ channel, max_bytes: maxBytes }) }
-  const nodes = await findOn(operation, able, params)
-  const unseen = nodes.length === 0 ? await unsearched(operation, able, topic) : undefined
-  const reason =
-    unseen === undefined
-      ? `: ${channel === undefined ? '' : 'the channel does not exist, '}the id is of another topic, or nsqd has forgotten it`
-      : `, but ${unseen}`
-  operation.expectSome(
-    nodes,
-    'MESSAGE_NOT_FOUND',
-    `no nsqd knows message ${id}${reason}${recordsHint(operation)}`,
-  )
-  if (nodes.length > 1) operation.warnings.push(`${nodes.length} nodes know a message ${id}`)
-  return {
-    ...operation.result(nodes),
-    // Only one node has the message.
-    absent: [],
-    ...totalStatus(nodes),
-  }
-}
-
-/** For the end of an error: how far back the records go, on the nodes that did not find a message. */
-export function recordsHint({ absent }: Operation): string {
-  return absent
-    .map(({ node, message }) => {
-      const [text] = /the records of channel .*Z/.exec(message) ?? []
-      return text === undefined ? '' : `; on ${node} ${text}`
-    })
-    .join('')
-}
-
-export interface FindOptions {
-  readonly channel?: string | undefined
-  readonly maxBytes?: number | undefined
-}
-
-/** Without those that are undefined. */
-export function given(params: Readonly<Record<string, string | number | undefined>>): Params {
-  return Object.fromEntries(
-    Object.entries(params).flatMap(([name, value]) =>
-      value === undefined ? [] : [[name, String(value)]],
-    ),
-  )
-}
-
-function statusIn(json: Json): MessageStatus {
-  const {
-    id,
-    body_base64: body,
-    body_bytes: bodyBytes = 0,
-    headers,
-    published,
-    stored,
-    channels,
-  } = readAs(MESSAGE_STATUS, json)
-  return {
-    ...(id !== undefined && { id }),
-    ...(body !== undefined && { body: Buffer.from(body, 'base64'), bodyBytes }),
-    ...(headers !== undefined && { headers }),
-    ...(published !== undefined && { publishedMs: published }),
-    stored,
-    channels: channels.map(inChannel),
-  }
-}
-
-export function totalStatus(nodes: readonly OnNode<MessageStatus>[]): MessageStatus {
-  const { node: _, ...first } = nodes[0] ?? {}
-  return {
-    ...first,
-    stored: nodes.some(({ stored }) => stored),
-    channels: nodes.flatMap(({ channels }) => channels),
-  }
-}
-
-function inChannel(found: MessageInChannelBody): MessageInChannel {
-  const due = new Date(found.due || Number.NaN)
-  return {
-    channel: found.channel,
-    state: found.state,
-    ...(found.completed === true && { completed: true }),
-    ...(found.record !== undefined && { record: found.record }),
-    attempts: found.attempts,
-    ...(found.interruptions !== undefined && { interruptions: found.interruptions }),
-    ...(found.started !== undefined && { startedMs: found.started }),
-    due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
-    client: found.client || undefined,
-    why: found.why || undefined,
-    error: found.error || undefined,
-  }
-}
 
 export async function listDeadLetters(
   operation: Operation,
@@ -309,26 +143,6 @@ function publishIdsIn({ ids = [], publishId }: DeadLetterFilter): string[] {
   return ids.filter((id) => !MESSAGE_ID.test(id)).concat(publishId ?? [])
 }
 
-/** Nodes with the same `--node-id`, the default on one host, give the same ids to different messages. */
-export function refuseAmbiguous(id: string, found: readonly { readonly node: string }[]): void {
-  if (found.length < 2) return
-  const nodes = found.map(({ node }) => node).join(', ')
-  const advice = 'address one nsqd directly, and give each its own --node-id'
-  throw new AdminError('AMBIGUOUS_ID', `id ${id} matches a message on each of ${nodes}: ${advice}`)
-}
-
-/** Chooses among the nodes that have a message id. @throws {AdminError} `AMBIGUOUS_ID` */
-export function onlyOne<T>(
-  id: string,
-  found: OnNode<T>[],
-  preferred: string | undefined,
-): OnNode<T>[] {
-  const chosen = found.filter(({ node }) => node === preferred)
-  if (chosen.length > 0) return chosen
-  refuseAmbiguous(id, found)
-  return found
-}
-
 /** Divides the limit before anything changes, so that it holds even if a response is lost. */
 async function planShares(
   operation: Operation,
@@ -408,22 +222,8 @@ async function nodesOf(
   let able = await operation.supporting(chosen, 'dead', 'dead letters', operation.absent)
   if (publishIdsIn(filter).length > 0)
     able = await operation.supporting(able, 'manage_jobs', 'selecting dead letters by publish id')
-  const unseen = node === undefined ? await unseenPartitions(operation, able, topic) : undefined
-  if (unseen !== undefined) operation.warnings.push(unseen)
+  if (node === undefined) operation.warnings.push(...(await partitionGaps(operation, able, topic)))
   return able
-}
-
-/** Says where a message that was not found may still be. */
-export async function unsearched(
-  operation: Operation,
-  nodes: readonly string[],
-  topic: string,
-): Promise<string | undefined> {
-  const partitions = await unseenPartitions(operation, nodes, topic)
-  const reasons = operation.missed.map(
-    ({ node, message }) => `${node} was not searched: ${message}`,
-  )
-  return [...(partitions === undefined ? [] : [partitions]), ...reasons].join('; ') || undefined
 }
 
 /** Also warns about a filter that may not mean what it seems to. */

@@ -10,27 +10,15 @@ import type { PartitionSummary } from '../types.ts'
 const MOVED = 'a partition may not have been searched, because its leader has changed meanwhile'
 
 /**
- * Says which partitions none of these nodes leads, as during a failover, or that a restore has yet
- * to write some. Failures are left to the operation's own requests.
- */
-export function unseenPartitions(
-  operation: Operation,
-  nodes: readonly string[],
-  topic: string,
-): Promise<string | undefined> {
-  if (operation.usesClusterRoutes) return Promise.resolve(undefined)
-  return watchPartitions(operation, nodes, topic)()
-}
-
-/**
- * Returns a check like {@link unseenPartitions}, to be called before and after a search. It also
- * reports a partition that has moved since its first call.
+ * Returns a check to be called before and after a search. It says which partitions none of these
+ * nodes leads, as during a failover, that one has moved since its first call, or that a restore has
+ * yet to write some. Failures are left to the operation's own requests.
  */
 export function watchPartitions(
   { transport }: Operation,
   nodes: readonly string[],
   topic: string,
-): () => Promise<string | undefined> {
+): () => Promise<string[]> {
   const request = { method: 'GET', path: '/stats', params: statsParams(topic) } as const
   const watch = new LeaderWatch()
   return async () => {
@@ -39,8 +27,8 @@ export function watchPartitions(
     )
     const topics = reports.flatMap((report) => (report.status === 'fulfilled' ? report.value : []))
     if (topics.some(({ restoring }) => restoring === true))
-      return `the restore of topic ${topic} has not finished`
-    return watch.doubt(topics.flatMap(partitionSummaries))
+      return [`the restore of topic ${topic} has not finished`]
+    return watch.gapsIn(topics.flatMap(partitionSummaries))
   }
 }
 
@@ -52,16 +40,18 @@ export class LeaderWatch {
    *
    * @param reports the partitions as each of those nodes has reported them.
    */
-  doubt(reports: readonly PartitionSummary[]): string | undefined {
+  gapsIn(reports: readonly PartitionSummary[]): string[] {
     const all = mergePartitions(reports)
     // Only a partition's leader reports its depth.
     const unseen = all.filter(({ depth }) => depth === null).length
     if (unseen > 0)
-      return `${unseen} of ${all.length} partitions were not searched, because their leader is changing or was not asked`
+      return [
+        `${unseen} of ${all.length} partitions were not searched, because their leader is changing or was not asked`,
+      ]
     const led = reports.filter(({ depth }) => depth !== null)
     const leaders = new Set(led.map(({ partition, leader }) => `${partition} ${leader}`))
     const placement = [...leaders].toSorted().join()
     this.#first ??= placement
-    return leaders.size === all.length && placement === this.#first ? undefined : MOVED
+    return leaders.size === all.length && placement === this.#first ? [] : [MOVED]
   }
 }

@@ -1,0 +1,255 @@
+// Finds, cancels and promotes a message, by its message id or by the id that its publisher gave it.
+
+import { MESSAGE_ID, type MessageInChannelBody } from '../../responses/messages.ts'
+import * as search from '../../search/index.ts'
+import type { Status } from '../../search/members.ts'
+import { invalid } from '../arguments.ts'
+import { AdminError } from '../error.ts'
+import type { OnOneNode, Promotion, PublishId } from '../job-types.ts'
+import type { HttpMembers } from '../members/http-members.ts'
+import { membersAmong, topologyOf } from '../members/topology.ts'
+import type { Operation } from '../operation.ts'
+import { given, type Params } from '../transport.ts'
+import type {
+  AdminResult,
+  Cancellation,
+  DryRunOptions,
+  MessageInChannel,
+  MessageStatus,
+  TotalResult,
+} from '../types.ts'
+
+type Id = string | PublishId
+
+interface InChannel {
+  readonly channel?: string | undefined
+}
+
+export async function findMessage(
+  operation: Operation,
+  topic: string,
+  id: Id,
+  { channel, maxBytes }: InChannel & { readonly maxBytes?: number | undefined },
+): Promise<TotalResult<MessageStatus>> {
+  const feature = maxBytes === undefined ? 'find_message' : 'jobs'
+  const members =
+    typeof id === 'string'
+      ? await membersForId(operation, topic, id, feature, 'finding a message')
+      : (await topologyOf(operation, topic)).members
+  const verdict = await search.find(
+    members,
+    given({ ...paramsOf(topic, id), channel, max_bytes: maxBytes }),
+  )
+  const { replies, total } = verdict
+  if (replies.length > 1 && typeof id === 'string')
+    operation.warnings.push(`${replies.length} nodes know a message ${id}`)
+  else if (replies.length > 1 && search.isPending(total))
+    operation.warnings.push(`${replies.length} nodes have a message ${nameOf(id)}`)
+  const causes = `${channel === undefined ? '' : 'the channel does not exist, '}the id is of another topic, or nsqd has forgotten it`
+  requireFound(
+    operation,
+    id,
+    verdict,
+    `no nsqd knows message ${nameOf(id)}: ${causes}${recordsHint(operation)}`,
+  )
+  return { ...resultOf(operation, verdict, statusOf), ...statusOf(total) }
+}
+
+export async function cancel(
+  operation: Operation,
+  topic: string,
+  id: Id,
+  { dryRun = false, node }: DryRunOptions & OnOneNode,
+): Promise<TotalResult<Cancellation>> {
+  const members =
+    typeof id === 'string'
+      ? await membersToCancel(operation, topic, id, { dryRun, node })
+      : (await topologyOf(operation, topic)).members
+  const verdict = await search.cancel(members, {
+    ...paramsOf(topic, id),
+    ...(dryRun && { dry_run: 'true' }),
+  })
+  requireFound(operation, id, verdict)
+  return {
+    ...resultOf(operation, verdict, ({ cancelled, late }) => ({ cancelled, late })),
+    ...(typeof id === 'string' && { absent: operation.result([]).absent }),
+    ...verdict.total,
+  }
+}
+
+/** The one node that has a message id, and those that are too old for the dry run that would tell. */
+async function membersToCancel(
+  operation: Operation,
+  topic: string,
+  id: string,
+  { dryRun, node: preferred }: DryRunOptions & OnOneNode,
+): Promise<HttpMembers> {
+  const having = await operation.topicNodes(topic)
+  const able = dryRun
+    ? await operation.supporting(having, 'dry_run', 'a dry run of cancel')
+    : await operation.supporting(having, 'dead', 'cancelling messages', operation.absent)
+  const features = await operation.features(able)
+  const older = able.filter((node) => features.get(node)?.includes('dry_run') === false)
+  const current = able.filter((node) => features.get(node)?.includes('dry_run'))
+  const members = membersAmong(operation, able, topic)
+  const { replies } = await members
+    .only(current)
+    .ask('POST /message/cancel', { topic, id, dry_run: 'true' })
+  return members.only([...onlyOne(id, replies, preferred), ...older].toSorted())
+}
+
+export async function promote(
+  operation: Operation,
+  topic: string,
+  id: Id,
+  { channel, node: preferred }: InChannel & OnOneNode,
+): Promise<TotalResult<Promotion>> {
+  const params = given({ ...paramsOf(topic, id), channel })
+  const need = ['manage_jobs', 'promoting a message'] as const
+  let members: HttpMembers
+  if (typeof id === 'string') {
+    const all = await membersForId(operation, topic, id, ...need)
+    members = all.only(onlyOne(id, (await all.ask('GET /message', params)).replies, preferred))
+  } else {
+    const all = (await topologyOf(operation, topic)).members
+    members = all.only(await operation.supporting(all.addresses, ...need))
+  }
+  const verdict = await search.promote(members, params)
+  requireFound(operation, id, verdict)
+  return { ...resultOf(operation, verdict, ({ promoted }) => ({ promoted })), ...verdict.total }
+}
+
+/** The topic's nodes that have a feature. The last three parameters are those of `Operation.supporting`. */
+export async function membersForId(
+  operation: Operation,
+  topic: string,
+  id: string,
+  feature: string,
+  description: string,
+  lacking = operation.failed,
+): Promise<HttpMembers> {
+  if (!MESSAGE_ID.test(id)) invalid('id must be 16 hexadecimal digits')
+  const having = await operation.topicNodes(topic)
+  return membersAmong(
+    operation,
+    await operation.supporting(having, feature, description, lacking),
+    topic,
+  )
+}
+
+/**
+ * Throws the error for a verdict. If a node has failed, the result says so instead.
+ *
+ * @param absence the error's text if no node has this message id.
+ */
+export function requireFound(
+  operation: Operation,
+  id: Id,
+  { kind, replies, gaps }: search.Verdict<unknown>,
+  absence = `no nsqd has message ${nameOf(id)}`,
+): void {
+  if (replies.length > 0 || operation.failed.length > 0) return
+  if (kind === 'unknown' && typeof id !== 'string') throw cannotTell(operation, id, gaps)
+  const text = typeof id === 'string' ? absence : absenceOf(operation, id)
+  const elsewhere = kind === 'unknown' ? `, but ${gaps.join('; ')}` : ''
+  throw new AdminError('MESSAGE_NOT_FOUND', text + elsewhere, operation.result([]))
+}
+
+export function cannotTell(operation: Operation, id: Id, gaps: readonly string[]): AdminError {
+  const message = `cannot tell whether message ${nameOf(id)} exists: ${gaps.join('; ')}`
+  return new AdminError('UNREACHABLE', message, operation.result([]))
+}
+
+function absenceOf(operation: Operation, { publishId }: PublishId): string {
+  const hint = recordsHint(operation)
+  const reason =
+    hint !== ''
+      ? `it was never published, or has no record${hint}`
+      : 'it was cancelled or never published, or dedupe_for has passed (with track_ids, an id is kept while its message is pending)'
+  return `no nsqd knows message ${publishId}: ${reason}`
+}
+
+/** For the end of an error: how far back the records go, on the nodes that did not find a message. */
+function recordsHint({ absent }: Operation): string {
+  return absent
+    .map(({ node, message }) => {
+      const [text] = /the records of channel .*Z/.exec(message) ?? []
+      return text === undefined ? '' : `; on ${node} ${text}`
+    })
+    .join('')
+}
+
+/** Nodes with the same `--node-id`, the default on one host, give the same ids to different messages. */
+export function refuseAmbiguous(id: string, found: readonly { readonly node: string }[]): void {
+  if (found.length < 2) return
+  const nodes = found.map(({ node }) => node).join(', ')
+  const advice = 'address one nsqd directly, and give each its own --node-id'
+  throw new AdminError('AMBIGUOUS_ID', `id ${id} matches a message on each of ${nodes}: ${advice}`)
+}
+
+/** Chooses among the nodes that have a message id. @throws {AdminError} `AMBIGUOUS_ID` */
+export function onlyOne(
+  id: string,
+  found: readonly { readonly node: string }[],
+  preferred: string | undefined,
+): string[] {
+  const nodes = found.map(({ node }) => node)
+  if (preferred !== undefined && nodes.includes(preferred)) return [preferred]
+  refuseAmbiguous(id, found)
+  return nodes
+}
+
+/** Only one node has the message, so the result does not list the others as absent. */
+function resultOf<B, T>(
+  operation: Operation,
+  { replies }: search.Verdict<B>,
+  convert: (body: B) => T,
+): AdminResult<T> {
+  const nodes = replies.map(({ node, body }) => ({ node, ...convert(body) }))
+  return { ...operation.result(nodes), absent: [] }
+}
+
+function paramsOf(topic: string, id: Id): Params {
+  return typeof id === 'string' ? { topic, id } : { topic, publish_id: id.publishId }
+}
+
+function nameOf(id: Id): string {
+  return typeof id === 'string' ? id : id.publishId
+}
+
+function statusOf(status: Status): MessageStatus {
+  const {
+    id,
+    body_base64: body,
+    body_bytes: bodyBytes = 0,
+    headers,
+    published,
+    stored,
+    channels,
+  } = status
+  return {
+    ...(id !== undefined && { id }),
+    ...(body !== undefined && { body: Buffer.from(body, 'base64'), bodyBytes }),
+    ...(headers !== undefined && { headers }),
+    ...(published !== undefined && { publishedMs: published }),
+    stored,
+    channels: channels.map(inChannel),
+  }
+}
+
+function inChannel(found: MessageInChannelBody): MessageInChannel {
+  const due = new Date(found.due || Number.NaN)
+  return {
+    channel: found.channel,
+    state: found.state,
+    ...(found.completed === true && { completed: true }),
+    ...(found.record !== undefined && { record: found.record }),
+    attempts: found.attempts,
+    ...(found.interruptions !== undefined && { interruptions: found.interruptions }),
+    ...(found.started !== undefined && { startedMs: found.started }),
+    due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
+    client: found.client || undefined,
+    why: found.why || undefined,
+    error: found.error || undefined,
+  }
+}

@@ -1,0 +1,91 @@
+// The calls that must reach whichever node has a message. `params` are those of their route.
+//
+// A message id names one message for ever. A publish id is free again once its message has ended,
+// and the next message with it may be on another node. So an ended message decides nothing while a
+// part of the topic has not been searched.
+
+import { homeOf } from '@tsq/protocol'
+
+import { totalRecords } from '../responses/merging.ts'
+import type { Answers, Cancelled, Counts, Members, Params, Promoted, Status } from './members.ts'
+import { currentOf, isPending, wasWaiting } from './states.ts'
+import { judge, type Verdict } from './verdict.ts'
+
+/** A verdict, with its replies merged into the response that a single node would give. */
+type Merged<B> = Verdict<B> & { readonly total: B }
+
+export async function find(members: Members, params: Params): Promise<Merged<Status>> {
+  const answers = await members.ask('GET /message', params)
+  const verdict = await judge(answers, (body) => hasMessageId(params) || isPending(body))
+  const replies =
+    hasMessageId(params) && !members.hasUniqueIds ? verdict.replies : currentOf(verdict.replies)
+  const total = {
+    ...replies[0]?.body,
+    stored: replies.some(({ body }) => body.stored),
+    channels: replies.flatMap(({ body }) => body.channels),
+  }
+  return { ...verdict, replies, total }
+}
+
+export async function cancel(members: Members, params: Params): Promise<Merged<Cancelled>> {
+  const verdict = await judge(await members.ask('POST /message/cancel', params), wasWaiting)
+  const total = {
+    cancelled: verdict.replies.flatMap(({ body }) => body.cancelled),
+    late: verdict.replies.flatMap(({ body }) => body.late),
+  }
+  return { ...verdict, total }
+}
+
+export async function promote(members: Members, params: Params): Promise<Merged<Promoted>> {
+  const answers = await members.ask('POST /message/promote', params)
+  const verdict = await judge(answers, ({ promoted }) => promoted.length > 0)
+  return { ...verdict, total: { promoted: verdict.replies.flatMap(({ body }) => body.promoted) } }
+}
+
+/**
+ * Finds the node to which a replacement must go: that of the first reply, or {@link homeAmong} if the
+ * id is absent. Unlike {@link find}, this needs only the permission to publish.
+ */
+export function locate(
+  members: Members,
+  topic: string,
+  publishId: string,
+): Promise<Verdict<Cancelled>> {
+  return cancel(members, { topic, publish_id: publishId, dry_run: 'true' })
+}
+
+/**
+ * The node that a `ProducerPool` would choose, so that concurrent requests for an id meet there. If
+ * every node is draining, one is chosen all the same, and reports the refusal.
+ *
+ * @param nodes at least one, each with its TCP address.
+ */
+export function homeAmong<N extends { readonly address: string; readonly isDraining: boolean }>(
+  nodes: readonly N[],
+  key: string,
+): N {
+  const open = nodes.filter(({ isDraining }) => !isDraining)
+  return homeOf(key, open.length > 0 ? open : nodes)!
+}
+
+/** Adds up the answers to `GET /channel/counts`. No node's share decides a count. */
+export async function count(answers: Answers<Counts>): Promise<Merged<Counts>> {
+  const verdict = await judge(answers, () => false)
+  const bodies = verdict.replies.map(({ body }) => body)
+  const sum = (state: 'waiting' | 'deferred' | 'in_flight' | 'dead'): number =>
+    bodies.reduce((before, body) => before + body[state], 0)
+  const total = {
+    waiting: sum('waiting'),
+    deferred: sum('deferred'),
+    in_flight: sum('in_flight'),
+    dead: sum('dead'),
+    paused: bodies.some(({ paused }) => paused),
+    records: totalRecords(bodies),
+    nodes: verdict.replies.flatMap(({ node, body }) => body.nodes ?? node),
+  }
+  return { ...verdict, total }
+}
+
+function hasMessageId(params: Params): boolean {
+  return params['id'] !== undefined
+}

@@ -1,0 +1,7 @@
+// Decides which node has a message, and whether every node that may have it has answered. See ADR 83.
+
+export { cancel, count, find, homeAmong, locate, promote } from './calls.ts'
+export type { Answers, Bodies, Members, Params, Reply } from './members.ts'
+export { isPending, wasWaiting } from './states.ts'
+export { judge } from './verdict.ts'
+export type { Verdict } from './verdict.ts'

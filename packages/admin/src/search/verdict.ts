@@ -1,0 +1,26 @@
+import type { Answers, Reply } from './members.ts'
+
+export interface Verdict<B> {
+  /**
+   * - `found`: the replies hold, whatever any other node has.
+   * - `absent`: every part of the topic was searched, and there is no reply.
+   * - `unknown`: a part that was not searched may change the answer.
+   */
+  readonly kind: 'found' | 'absent' | 'unknown'
+  /** The one that decides the call comes first. If the kind is `unknown`, they may be outdated. */
+  readonly replies: readonly Reply<B>[]
+  /** Why the kind is `unknown`. Otherwise it is empty. */
+  readonly gaps: readonly string[]
+}
+
+/** @param isDecisive whether this one reply decides the call, even if other nodes have not answered. */
+export async function judge<B>(
+  answers: Answers<B>,
+  isDecisive: (body: B) => boolean,
+): Promise<Verdict<B>> {
+  const decisive = answers.replies.filter(({ body }) => isDecisive(body))
+  const replies = [...new Set([...decisive, ...answers.replies])]
+  const gaps = decisive.length > 0 ? [] : await answers.gaps()
+  if (gaps.length > 0) return { kind: 'unknown', replies, gaps }
+  return { kind: replies.length > 0 ? 'found' : 'absent', replies, gaps }
+}
