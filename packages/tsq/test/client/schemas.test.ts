@@ -85,6 +85,31 @@ test('asynchronous schemas keep the order of publishes, and close() waits for th
   assert.deepEqual(seen, [3, 4])
 })
 
+test('a plain publish waits for a value that is being validated, unless its topic is another', async () => {
+  await using fixture = await openFixture()
+  const { producer } = fixture
+  let accept!: (isValid: boolean) => void
+  const verdict = new Promise<boolean>((resolve) => (accept = resolve))
+  const batch = ['3', '4']
+  const all = Promise.all([
+    producer.publishJson({ topic: 'orders', schema: z.number().refine(() => verdict) }, 1),
+    producer.publish('orders', '2'),
+    producer.publishMany('orders', batch),
+    producer.publishForId('orders', '5'),
+    producer.publishDeferred('orders', '6', 0),
+  ])
+  batch.length = 0
+  await producer.publish('audit', 'passes')
+  accept(true)
+  await all
+  const seen: string[] = []
+  for await (const message of fixture.consumer({ maxInFlight: 10 })) {
+    message.finish()
+    if (seen.push(message.text()) === 6) break
+  }
+  assert.equal(seen.join(''), '123456')
+})
+
 test('a value is refused if its JSON is missing or would be invalid', async () => {
   await using fixture = await openFixture()
   const { producer } = fixture
