@@ -23,6 +23,9 @@ export const RESPONSE_LEASE = 'LEASE '
 /** Begins the response to RENEW. The rest is how long a lease can last in all, in ms. */
 export const RESPONSE_RENEWED = 'RENEWED '
 
+/** Begins the response frame that has the channel's `max_attempts` for the messages that follow. */
+export const RESPONSE_MAX_ATTEMPTS = 'MAX_ATTEMPTS '
+
 /** The response frame that precedes a message which may have crashed its earlier workers. */
 export const RESPONSE_SUSPECT = 'SUSPECT'
 

@@ -1,5 +1,6 @@
 // A queue's `max_attempts`, as this instance knows it. An operator or another instance may change
-// it at any time, so it is read again while handlers depend on it.
+// it at any time. nsqd then reports it before the next lease. For workers without leases, and for nsqd
+// up to 0.6.0, it is also read again while handlers depend on it.
 
 /** The setting is read at most this often. */
 const FRESH_MS = 1_000
@@ -25,7 +26,7 @@ export class AttemptLimit {
   }
 
   /** @param setting as nsqd has just reported it. */
-  update(setting: string | undefined): void {
+  update(setting: string | number | undefined): void {
     this.#value = Number(setting ?? this.#value)
     this.#readAtMs = this.#nowMs()
   }
@@ -39,8 +40,11 @@ export class AttemptLimit {
 
   async #readAgain(): Promise<void> {
     this.#isReading = true
+    const before = this.#value
     // The clients report an nsqd that is down. Until it is back, the last value is the best one.
-    this.update(await this.#read().catch(() => undefined))
+    const setting = await this.#read().catch(() => undefined)
+    // A change that nsqd has reported meanwhile may be newer than this response.
+    this.update(this.#value === before ? setting : undefined)
     this.#isReading = false
   }
 }

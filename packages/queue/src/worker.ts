@@ -86,6 +86,7 @@ export class Worker<Data> implements QueueWorker {
       consumer.observer = {
         onSettled: (message, isFinished) => this.#onSettled(message, isFinished),
         onLostJob: (message) => this.#onFailed(new Error(WORKER_LOST), message),
+        onMaxAttempts: (count) => connector.attemptLimit.update(count),
       }
       // A job that fails the schema is retried like any other failure, because during a deploy a
       // worker with a newer schema may accept it.

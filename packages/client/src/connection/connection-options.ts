@@ -133,6 +133,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
       lease_holder: options.holder.id,
       lease_connection: options.holder.connection,
       lease_suspects: true,
+      lease_max_attempts: true,
     }),
   }
 }

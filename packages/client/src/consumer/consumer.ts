@@ -79,6 +79,8 @@ export class Consumer<Data = unknown>
         onSettled(message: Message, isFinished: boolean): void
         /** nsqd has dead-lettered a message whose worker was lost. */
         onLostJob(message: Message): void
+        /** nsqd has reported the channel's `max_attempts` for the messages that follow. */
+        onMaxAttempts(count: number): void
       }
     | undefined
   readonly #options: ConsumerSettings
@@ -161,6 +163,7 @@ export class Consumer<Data = unknown>
         this.#shutdown?.onProgress()
       },
       onLostJob: (message) => this.observer?.onLostJob(message),
+      onMaxAttempts: (count) => this.observer?.onMaxAttempts(count),
       onDrained: () => this.#shutdown?.onProgress(),
       onDisconnected: () => {
         this.#deliveries.check()

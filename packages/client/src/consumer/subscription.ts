@@ -9,6 +9,7 @@ import {
   encodeSub,
   MESSAGE_HEADER_BYTES,
   RESPONSE_LEASE,
+  RESPONSE_MAX_ATTEMPTS,
   RESPONSE_RENEWED,
   RESPONSE_STOPPING,
   RESPONSE_SUSPECT,
@@ -74,6 +75,7 @@ export interface SubscriptionEvents {
   onSettled(message: Message, from: ReadyPeer, isFinished: boolean): void
   /** nsqd has dead-lettered a message whose worker was lost. */
   onLostJob(message: Message): void
+  onMaxAttempts(count: number): void
   onError(error: NsqError): void
   onWarning(text: string): void
   /** nsqd has confirmed CLS. */
@@ -462,6 +464,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     }
     if (text.startsWith(RESPONSE_LEASE) && TOKEN.test(value))
       this.#token = Buffer.from(value, 'latin1')
+    else if (text.startsWith(RESPONSE_MAX_ATTEMPTS) && Number(value) >= 0)
+      this.#events.onMaxAttempts(Number(value))
     else if (text === RESPONSE_STOPPING) link.isDown = true
     else if (text === RESPONSE_SUSPECT) this.#isSuspectNext = true
     else return text.startsWith(RESPONSE_DEAD) && this.#onLostJob(data)

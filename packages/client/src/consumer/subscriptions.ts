@@ -32,6 +32,7 @@ export interface SubscriptionsSettings {
   onMessage(message: Message): void
   onSettled(message: Message, isFinished: boolean): void
   onLostJob(message: Message): void
+  onMaxAttempts(count: number): void
   /** nsqd has confirmed CLS. */
   onDrained(): void
   onDisconnected(): void
@@ -239,6 +240,7 @@ export class Subscriptions {
         settings.onSettled(message, isFinished)
       },
       onLostJob: (message) => settings.onLostJob(message),
+      onMaxAttempts: (count) => settings.onMaxAttempts(count),
       onError: (error) => this.#reporter.error(error),
       onWarning: (text) => this.#reporter.warnOnce(text),
       onDrained: () => settings.onDrained(),

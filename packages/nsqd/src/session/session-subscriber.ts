@@ -26,6 +26,7 @@ import {
   FRAME_HEADER_BYTES,
   FRAME_SIZE_BYTES,
   RESPONSE_DEAD,
+  RESPONSE_MAX_ATTEMPTS,
   RESPONSE_RENEWED,
   RESPONSE_SUSPECT,
 } from '@tsq/protocol'
@@ -84,6 +85,8 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   #leases: ConnectionLeases | undefined
   /** The token that was sent last. */
   #token = -1
+  /** The `max_attempts` that was sent last. */
+  #maxAttempts = -1
   /** Whether it takes no messages until its peer sends something. */
   #isStalled = false
   /** Whether its peer has promised to renew every 2 s, and can fall silent while nsqd runs. */
@@ -193,9 +196,17 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   }
 
   leased(token: number): void {
+    if (this.#connection.identity.takesMaxAttempts) this.#announceMaxAttempts()
     if (token === this.#token) return
     this.#token = token
     this.#connection.send(encodeLeaseToken(token), undefined)
+  }
+
+  #announceMaxAttempts(): void {
+    const maxAttempts = this.#channel?.settings.maxAttempts ?? this.#maxAttempts
+    if (maxAttempts === this.#maxAttempts) return
+    this.#maxAttempts = maxAttempts
+    this.#connection.send(encodeResponse(RESPONSE_MAX_ATTEMPTS + maxAttempts), undefined)
   }
 
   announceSuspect(): void {

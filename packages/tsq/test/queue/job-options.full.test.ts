@@ -160,6 +160,21 @@ test("isLastAttempt follows an operator's change", async (t) => {
   assert.deepEqual(seen, [false, false, true])
 })
 
+test('isLastAttempt is right for the first job after each change', async (t) => {
+  const { broker, admin, open } = await setUp(t)
+  const queue = open({ attempts: 2 })
+  const seen: boolean[] = []
+  queue.work(({ isLastAttempt }) => seen.push(isLastAttempt))
+  await queue.ready()
+  await broker.advance(2_000)
+  for (const limit of [1, 3, 1, 0]) {
+    await admin.setChannelSettings('mail', 'workers', { max_attempts: limit })
+    await queue.add(limit)
+    await broker.advance(10)
+  }
+  assert.deepEqual(seen, [true, false, true, false])
+})
+
 test('each way for a run to end emits completed or failed at most once', async (t) => {
   const { broker, open, reports } = await setUp(t)
   const queue = open({ attempts: 1 }).on('completed', ({ id }) => reports.push(`${id} completed`))

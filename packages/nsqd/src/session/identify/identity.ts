@@ -48,6 +48,8 @@ export interface Identity {
   readonly declaredOnly: 'all' | 'jobs' | undefined
   /** Set if it gets its messages as leases. */
   readonly holder: LeaseHolder | undefined
+  /** Whether it is told its channel's `max_attempts` with its leases. */
+  readonly takesMaxAttempts: boolean
 }
 
 /** The identity of a client that has not sent IDENTIFY. */
@@ -68,6 +70,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     takesFastHeartbeats: false,
     declaredOnly: undefined,
     holder: undefined,
+    takesMaxAttempts: false,
   }
 }
 
@@ -128,6 +131,7 @@ export function negotiate(
       isNegotiating && options.replicateTo !== '' && fields.boolean('fast_heartbeats'),
     declaredOnly: isNegotiating ? fields.oneOf('declared_only', 'all', 'jobs') : undefined,
     holder: isNegotiating ? holderIn(fields, options) : undefined,
+    takesMaxAttempts: fields.boolean('lease_max_attempts'),
   }
   const wanted = {
     tls: fields.boolean('tls_v1'),
