@@ -153,7 +153,7 @@ test("the chart's users get publish_only, unless they are to manage a topic", wi
     'scrypt$16384$8$1$5B_V77RyDRKEZuxXHPUPeQ$7ESliWG3BugkC_6UJE1f2vg40_ZCfibFUw0SYRmKKUo'
   const subscribeTo = [{ topic: 'invoices', channels: ['shop'] }]
   const users = [
-    { name: 'shop', passwordHash, publishTo: ['orders\\..*'], subscribeTo },
+    { name: 'shop', passwordHash, publishTo: ['orders\\..*'], subscribeTo, queues: ['mail'] },
     { name: 'ui', passwordHash, manage: ['.*'] },
     { name: 'prometheus', passwordHash },
   ]
@@ -167,6 +167,7 @@ test("the chart's users get publish_only, unless they are to manage a topic", wi
     [
       { topic: 'orders\\..*', permissions: ['publish_only'] },
       { ...subscribeTo[0], permissions: ['subscribe'] },
+      { topic: 'mail', channels: ['.*'], permissions: ['declare', 'subscribe_only'] },
     ],
     [{ topic: '.*', channels: ['.*'], permissions: ['manage', 'subscribe'] }],
     [],

@@ -43,6 +43,7 @@ auth:
   #     passwordHash: scrypt$16384$8$1$...   # from "tsq hash-password"
   #     publishTo: [orders]
   #     subscribeTo: [{ topic: invoices, channels: [shop] }]
+  #     queues: [mail]   # for Queue, and the Python and Go libraries
   #     manage: []
   users: []
   # Instead: an existing Secret whose key users.toml has nsqd's [[users]]. Give applications permissions = ["publish_only"].

@@ -21,7 +21,6 @@ import { type DescriptorShares, lendableToHttp, segmentLimit } from './system/de
 import type { Refusals } from './flow/refusals.ts'
 import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
 import { awaitReplication } from './http/middleware/await-replication.ts'
-import { isForPublishers } from './http/jobs/message-ids.ts'
 import { requireAuth } from './http/middleware/require-auth.ts'
 import { withClusterScope } from './http/cluster/cluster-routes.ts'
 import type { HttpHost } from './http/host.ts'
@@ -171,7 +170,7 @@ export function routesOf(nsqd: HttpHost, { authenticator }: Access): Route[] {
   if (!needsSecret) return [...routes, ...lookups]
   const auth = new HttpAuth(authenticator)
   return [
-    ...requireAuth(routes, auth, nsqd.logger, (request) => isForPublishers(nsqd.broker, request)),
+    ...requireAuth(routes, auth, nsqd.logger, nsqd.broker),
     ...(guardsLookups ? requireAuth(lookups, auth) : lookups),
   ]
 }

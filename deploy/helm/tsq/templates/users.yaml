@@ -16,6 +16,9 @@ stringData:
       {{- range .subscribeTo }}
       { topic = {{ toJson .topic }}, channels = {{ toJson .channels }}, permissions = ["subscribe"] },
       {{- end }}
+      {{- range .queues }}
+      { topic = {{ toJson . }}, channels = [".*"], permissions = ["declare", "subscribe_only"] },
+      {{- end }}
       {{- range .manage }}
       { topic = {{ toJson . }}, channels = [".*"], permissions = ["manage", "subscribe"] },
       {{- end }}

@@ -71,7 +71,7 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
     }),
   ],
   'POST /message/cancel': [
-    row(MANAGERS, `${TOPIC}&id=$id`),
+    row([...MANAGERS, 'queue'], `${TOPIC}&id=$id`),
     again(PUBLISHERS, `${TOPIC}&publish_id=later&dry_run=true`),
   ],
   'POST /message/promote': [
@@ -126,13 +126,20 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
   ],
   'POST /channel/delete': [row(['subscribe'], MINE)],
   'POST /channel/empty': [row(['subscribe'], MINE)],
-  'POST /channel/pause': [row(['subscribe'], MINE)],
-  'POST /channel/unpause': [again(['subscribe'], MINE)],
+  'POST /channel/pause': [
+    row(['subscribe', 'queue'], MINE),
+    row(['other_channel'], `${TOPIC}&channel=other`),
+  ],
+  'POST /channel/unpause': [again(['subscribe', 'queue'], MINE)],
   'POST /channel/seek': [row(['subscribe'], `${MINE}&to=channel:other`)],
 
   'GET /dead/list': [row(CONSUMERS, MINE, { reveals: DEAD_LETTER })],
   'POST /dead/return': [again(CONSUMERS, MINE)],
-  'POST /dead/drop': [row(['subscribe'], MINE)],
+  'POST /dead/drop': [
+    row(['subscribe'], MINE),
+    row(['subscribe', 'queue'], `${MINE}&publish_id=dead`),
+    row(['subscribe'], `${MINE}&publish_id=`, { triesRefusalsOnly: true }),
+  ],
 
   'GET /schedules': [row(USERS)],
   'GET /schedule': [...onSchedule, row(USERS, 'name=$topic', { status: 400 })],

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { until } from '@tsq/testing'
+
 import { Queue } from '../../src/index.ts'
 import { PASSWORD, Stage } from './stage.ts'
 
@@ -15,6 +17,63 @@ test("cancel needs no further permission for an id that looks like one of nsqd's
   assert.equal(await queue.cancel(id), 'not_found')
   await queue.add(1, { id })
   assert.deepEqual([await queue.cancel(id), await queue.cancel(id)], ['cancelled', 'not_found'])
-  // A job that only nsqd's id names is not reported as missing.
-  await assert.rejects(queue.cancel(messageId), /UNAUTHORIZED|permission/)
+  // A job that only nsqd's id names is cancelled by that.
+  assert.equal(await queue.cancel(messageId), 'cancelled')
+})
+
+test('every method of Queue works', async (t) => {
+  const stage = await Stage.start(t)
+  const connection = { address: stage.nsqd.httpAddress, authSecret: `queue:${PASSWORD}` }
+  const schedules = { daily: { every: '1d', data: 'ok' } } as const
+  const options = {
+    connection,
+    channel: 'mine',
+    attempts: 1,
+    keepFinished: '1h',
+    schedules,
+  } as const
+  await using queue = new Queue<string>('t1', options)
+  const reaches = (id: string, state: string) =>
+    until(`${id} is ${state}`, async () => (await queue.find(id))?.state === state)
+  const methods = Object.entries(Object.getOwnPropertyDescriptors(Queue.prototype))
+    .filter(([name, { value }]) => name !== 'constructor' && typeof value === 'function')
+    .map(([name]) => [name, t.mock.method(queue, name as 'ready').mock] as const)
+
+  await queue.ready()
+  await queue.pause()
+  assert.equal(await queue.isPaused(), true)
+  await queue.hold('1h')
+  await queue.add('fails', { id: 'a', delay: '1h', priority: 1 })
+  await queue.addBulk([
+    { data: 'fails', id: 'b' },
+    { data: 'ok', id: 'c' },
+  ])
+  assert.equal(await queue.update('a', { data: 'ok' }), 'updated')
+  assert.equal(await queue.promote('a'), 'promoted')
+  assert.equal(await queue.cancel('c'), 'cancelled')
+  assert.equal((await queue.list()).jobs.length, 2)
+  await queue.hold(null)
+  await queue.resume()
+  queue.on('failed', () => undefined).work(({ data }) => assert.equal(data, 'ok'))
+  await reaches('b', 'dead')
+  assert.equal(await queue.retry('b'), 'retried')
+  await reaches('b', 'dead')
+  assert.equal(await queue.drop('b'), 'dropped')
+  await reaches('a', 'finished')
+  assert.equal(await queue.rerun('a'), 'added')
+  assert.equal((await queue.counts()).dead, 0)
+  assert.ok(await queue.recordsSince())
+  await queue.close()
+  const untried = methods.filter(([, mock]) => mock.callCount() === 0).map(([name]) => name)
+  assert.deepEqual(untried, [])
+})
+
+test('a channel that is not a queue cannot be paused', async (t) => {
+  const stage = await Stage.start(t)
+  const statuses: number[] = []
+  for (const path of ['/topic/create', '/channel/create', '/channel/pause']) {
+    const line = `POST ${path}?topic=t1&channel=mine`
+    statuses.push((await stage.request(`queue:${PASSWORD}`, line)).status)
+  }
+  assert.deepEqual(statuses, [200, 200, 403])
 })

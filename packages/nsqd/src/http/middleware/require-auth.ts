@@ -1,15 +1,18 @@
+import type { Broker } from '@tsq/broker'
 import type { HttpRequest, Logger, Route } from '@tsq/daemon'
 import { parseBoolean } from '@tsq/protocol'
 
 import type { Grant } from '../../auth/grant.ts'
 import type { HttpAuth } from '../../auth/http-auth.ts'
+import { isForPublishers } from '../jobs/message-ids.ts'
+import { runsQueue } from '../jobs/queue-permission.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 
 const MAX_WARNINGS = 100
 
 /**
  * The grants of the permitted requests to routes that need `manage` or `declare`, that check the
- * permission themselves, that admit a publisher, or that take any secret.
+ * permission themselves, that admit a publisher or a queue, or that take any secret.
  * Publishes are left out, since an entry costs time.
  */
 const grants = new WeakMap<HttpRequest['raw'], Grant>()
@@ -19,7 +22,7 @@ export function requireAuth(
   routes: readonly Route[],
   auth: HttpAuth,
   logger?: Logger,
-  isForPublishers?: (request: HttpRequest) => boolean,
+  broker?: Broker,
 ): Route[] {
   const warned = new Set<string>()
 
@@ -56,15 +59,21 @@ export function requireAuth(
 
   return routes.map((route) => {
     const usual = guarded(route)
-    if (endpointOf(route).isForPublishers !== true) return usual
+    const endpoint = endpointOf(route)
+    if (broker === undefined || !(endpoint.isForPublishers ?? endpoint.isForQueues)) return usual
+    const needsNoMore = (grant: Grant, request: HttpRequest): boolean => {
+      if (endpoint.isForQueues && runsQueue(broker, grant, route, request)) return true
+      const mayPublish = grant.allows('publish', request.query.get('topic') ?? '', '')
+      return endpoint.isForPublishers === true && mayPublish && isForPublishers(broker, request)
+    }
     return {
       ...route,
       guard: async (request) => {
-        let publisher: Grant | undefined
+        let admitted: Grant | undefined
         await auth.check(request, undefined, (grant) => {
-          if (grant.allows('publish', request.query.get('topic') ?? '', '')) publisher = grant
+          if (needsNoMore(grant, request)) admitted = grant
         })
-        if (publisher && isForPublishers?.(request) === true) grants.set(request.raw, publisher)
+        if (admitted) grants.set(request.raw, admitted)
         else await usual.guard!(request)
       },
     }

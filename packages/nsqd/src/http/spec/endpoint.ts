@@ -16,6 +16,8 @@ export interface Endpoint extends Declared {
   readonly isCheckedByHandler?: true
   /** Whether a request by `publish_id` to a topic with `track_ids` needs only the permission to publish. */
   readonly isForPublishers?: true
+  /** Whether a `Queue` needs it, so that `declare` with `subscribe_only` is enough for a topic with `track_ids`. */
+  readonly isForQueues?: true
   /** Whether it discards messages of a whole topic. nsqd logs a warning if only the permission `publish` allows that. */
   readonly discards?: true
   /** Which unlisted parameters are refused. NSQ ignores them all, so its routes refuse only selectors or a dry run. */

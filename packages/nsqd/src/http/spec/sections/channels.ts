@@ -5,6 +5,7 @@ import { duration, flag, textIfAny } from '../parameter.ts'
 import { dryRun, except, inCluster, position, requiredPosition } from '../parameters.ts'
 import {
   discarding,
+  FOR_QUEUES,
   NO_CHANNEL,
   onChannel,
   PROTECTED,
@@ -20,6 +21,13 @@ const positioning = {
     503: 'NOT_SAVED NOT_REPLICATED',
   },
 }
+
+const pausing = {
+  ...onChannel,
+  notes: `${FOR_QUEUES}.`,
+  isForQueues: true,
+  refuses: 'dry_run',
+} as const
 
 export const CHANNELS = {
   'POST /channel/create': {
@@ -86,13 +94,11 @@ export const CHANNELS = {
   },
   'POST /channel/pause': {
     summary: "Stop delivering a channel's messages",
-    ...onChannel,
-    refuses: 'dry_run',
+    ...pausing,
   },
   'POST /channel/unpause': {
     summary: "Resume delivering a channel's messages",
-    ...onChannel,
-    refuses: 'dry_run',
+    ...pausing,
   },
   'POST /channel/seek': {
     summary: 'Restart a channel at a position',

@@ -3,7 +3,7 @@
 import type { Section } from '../endpoint.ts'
 import { byteCount, count, matching } from '../parameter.ts'
 import { deadFilter, dryRun, listing, MESSAGE_ID, requestId, SETTLE_LIMIT } from '../parameters.ts'
-import { NO_CHANNEL, onChannel, PROTECTED, topicAndChannel } from './shared.ts'
+import { FOR_QUEUES, NO_CHANNEL, onChannel, PROTECTED, topicAndChannel } from './shared.ts'
 
 const settling = {
   ...onChannel,
@@ -48,6 +48,8 @@ export const DEAD_LETTERS = {
   'POST /dead/drop': {
     summary: 'Discard dead letters',
     ...settling,
+    isForQueues: true,
+    notes: `${FOR_QUEUES}, if the request has \`id\` or \`publish_id\`.`,
     returns: ['Dropped'],
     errors: { ...settling.errors, ...PROTECTED },
   },

@@ -5,6 +5,8 @@ import { channel, dryRun, inCluster, topicOfChannel } from '../parameters.ts'
 export const TEXT = 'text/plain'
 export const BYTES = 'application/octet-stream'
 export const NO_TOPIC = { 404: 'TOPIC_NOT_FOUND' }
+export const FOR_QUEUES =
+  'For a topic with `track_ids`, the permissions `declare` and `subscribe_only` together are enough'
 export const NO_CHANNEL = { 404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND' }
 export const NOT_REPLICATED = { 503: 'NOT_REPLICATED' }
 export const NOT_DURABLE = { 503: 'NOT_SAVED NOT_REPLICATED' }
