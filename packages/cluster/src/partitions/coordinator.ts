@@ -32,6 +32,8 @@ import type { Network } from './direct/network.ts'
 import { Forwarder } from './forwarding/forwarder.ts'
 import { Router, type RouterHost } from './forwarding/router.ts'
 import { SendWindow } from './forwarding/send-window.ts'
+import { IdLocks } from './ids/id-locks.ts'
+import { IdRequests } from './ids/id-requests.ts'
 import { Operations } from './operations.ts'
 import { Backlogs } from './peers/backlogs.ts'
 import { ClockDifferences } from './peers/clock-differences.ts'
@@ -78,6 +80,8 @@ export class Coordinator implements RouterHost {
   readonly backlogs: Backlogs
   readonly catalog: Catalog
   readonly departure: Departure
+  readonly idLocks: IdLocks
+  readonly idRequests: IdRequests
   readonly operations: Operations
   readonly pace: Pace | undefined
   readonly peers: Peers
@@ -158,6 +162,8 @@ export class Coordinator implements RouterHost {
       random,
       signal,
     }
+    this.idLocks = new IdLocks({ ...streams, ...shared })
+    this.idRequests = new IdRequests({ ...streams, ...shared })
     this.operations = new Operations({ ...streams, ...shared })
     this.#remote = new RemoteDelivery({
       ...shared,
@@ -237,6 +243,7 @@ export class Coordinator implements RouterHost {
       if (catalog > this.catalog.position) void this.#refresh()
       this.pace?.statusChanged()
       this.shards.statusChanged()
+      this.idRequests.statusChanged()
       this.#direct?.statusChanged()
       this.#remote.statusChanged(status)
       for (const forwarder of this.#forwarders.values()) forwarder.statusChanged()
@@ -325,6 +332,7 @@ export class Coordinator implements RouterHost {
       try {
         if (tick % IDLE_TICKS === 0) void this.#refresh()
         this.#trust.tick()
+        this.idLocks.tick()
         if (this.#hasShards) this.pace?.tick()
         if (this.#hasShards) this.#maintain()
         if (this.#hasShards) this.#remote.tick()
@@ -446,6 +454,10 @@ export class Coordinator implements RouterHost {
     return this.reachWatch.isCutOff ? new UseAnotherNode('replication', CUT_OFF) : undefined
   }
 
+  tracksIds(topic: TopicName): boolean {
+    return this.#context.broker.find(topic)?.intake.tracked !== undefined
+  }
+
   forwarderOf(shard: number): Forwarder {
     return this.#forwarderIn(this.#forwarders, shard)
   }
@@ -536,7 +548,9 @@ export class Coordinator implements RouterHost {
     if (clock.now() < graceEndMs) {
       await outlastHandlers(this.#context.broker, () => this.movedCount, graceEndMs)
     }
-    const flushed = Array.from(this.#forwarders.values(), (forwarder) => forwarder.flushed())
+    const flushed = [...this.#routers.values(), ...this.#forwarders.values()].map((one) =>
+      one.flushed(),
+    )
     await within(
       clock,
       Math.min(FLUSH_MS, leftMs),

@@ -52,7 +52,7 @@ export interface ForwarderContext {
  * The next batch leaves at once, because the leader holds its next record for the nodes that it has just responded to.
  */
 export class Forwarder implements ShardQueue {
-  readonly #shard: number
+  readonly shard: number
   readonly #context: ForwarderContext
   readonly #waiting: BatchQueue
   /** The batch of the last message that was added. */
@@ -63,7 +63,7 @@ export class Forwarder implements ShardQueue {
   #onLeaderChange: (() => void) | undefined
 
   constructor(shard: number, context: ForwarderContext) {
-    this.#shard = shard
+    this.shard = shard
     this.#context = context
     const batchBytes = Math.min(MAX_BATCH_BYTES, context.requests.fragmentBytes)
     this.#waiting = new BatchQueue(shard, batchBytes, context)
@@ -75,7 +75,7 @@ export class Forwarder implements ShardQueue {
     const { clock, peers } = this.#context
     const { term, sinceMs = Infinity, failure } = this.#unconfirmed ?? {}
     const ms = clock.now() - sinceMs
-    if (ms < STALLED_MS || term !== peers.leaderOf(this.#shard)?.term) return undefined
+    if (ms < STALLED_MS || term !== peers.leaderOf(this.shard)?.term) return undefined
     return { ms, reason: failure?.reason ?? 'its leader does not confirm publishes' }
   }
 
@@ -175,14 +175,14 @@ export class Forwarder implements ShardQueue {
   /** A batch must not hold a slot while it waits for a leader, or for probes that need one too. */
   #needsSlot({ writer, probes }: Batch): boolean {
     if (writer.length < LARGE_BATCH_BYTES || probes !== undefined) return false
-    return this.#context.peers.leaderOf(this.#shard)?.isServing === true
+    return this.#context.peers.leaderOf(this.shard)?.isServing === true
   }
 
   async #deliver({ writer, senders, numbers, offsets, sinceMs }: Batch): Promise<Buffer> {
     const { clock, peers, quorumTimeoutMs } = this.#context
     let reason = 'it has no leader'
     do {
-      const leader = peers.leaderOf(this.#shard)
+      const leader = peers.leaderOf(this.shard)
       if (leader?.isServing === true) {
         if (this.#unconfirmed?.term !== leader.term)
           this.#unconfirmed = { term: leader.term, sinceMs: clock.now() }
@@ -198,7 +198,7 @@ export class Forwarder implements ShardQueue {
       }
       await this.#pause(leader)
     } while (clock.now() - sinceMs < quorumTimeoutMs)
-    throw new Error(`not confirmed by shard ${this.#shard}: ${reason}`)
+    throw new Error(`not confirmed by shard ${this.shard}: ${reason}`)
   }
 
   /** Stops waiting once another node has taken over from a leader that is silent or stalled. */
@@ -208,10 +208,10 @@ export class Forwarder implements ShardQueue {
       const timeoutMs = quorumTimeoutMs + RESPONSE_MARGIN_MS
       let isAwaited = true
       requests
-        .send(node.id, 'publish', this.#shard, body, timeoutMs, () => isAwaited)
+        .send(node.id, 'publish', this.shard, body, timeoutMs, () => isAwaited)
         .then(resolve, reject)
       this.#onLeaderChange = (): void => {
-        const isReplaced = (peers.leaderOf(this.#shard)?.term ?? 0) > term
+        const isReplaced = (peers.leaderOf(this.shard)?.term ?? 0) > term
         if (!isReplaced || this.#mayRespond(node.id)) return
         isAwaited = false
         reject(new Error('its leader has changed'))
@@ -222,7 +222,7 @@ export class Forwarder implements ShardQueue {
   /** After a handover a former leader's response may be in flight. A stalled one has none to give. */
   #mayRespond(formerId: string): boolean {
     const former = this.#context.peers.all.find(({ id }) => id === formerId)
-    const led = former?.shards.find(({ shard }) => shard === this.#shard)
+    const led = former?.shards.find(({ shard }) => shard === this.shard)
     return former !== undefined && led?.isStalled !== true
   }
 
@@ -231,7 +231,7 @@ export class Forwarder implements ShardQueue {
     return new Promise((resolve) => {
       const cancel = clock.after(RESEND_MS, resolve)
       this.#onLeaderChange = (): void => {
-        const leader = peers.leaderOf(this.#shard)
+        const leader = peers.leaderOf(this.shard)
         if (leader?.isServing !== true || (tried?.isServing && leader.term === tried.term)) return
         cancel()
         resolve()

@@ -19,6 +19,7 @@ import {
 
 import { DUPLICATE, KIND, type MessageKind, WAS_PENDING } from './batch.ts'
 import type { Forwarder } from './forwarder.ts'
+import { IdQueue, type QueueOwner, type SharedIds, type WaitingPublish } from './id-queue.ts'
 import type { Sender } from './sender.ts'
 
 const SIZE_BYTES = 4
@@ -38,6 +39,9 @@ export interface Routes {
   readonly isClosed: boolean
   readonly refusal: PublishFailure | undefined
   readonly target: Buffer
+  /** Set while every partition is asked about the id of a publish. */
+  readonly sharedIds: SharedIds | undefined
+  forwarderOf(shard: number): Forwarder
   targetFor(channel: ChannelName, isReturn?: boolean): Buffer
   /** Undefined for a message with neither a key nor an id. */
   forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder | undefined
@@ -50,7 +54,7 @@ export interface Routes {
 let lastId = 0
 
 /** One connection's publishes to a partitioned topic. It numbers them itself, and has the methods of a log's `Intake`. */
-export class RoutedPublisher implements Publisher, Sender {
+export class RoutedPublisher implements Publisher, QueueOwner {
   readonly id = (lastId = (lastId + 1) >>> 0)
   readonly name: TopicName
   readonly intake = this
@@ -65,6 +69,7 @@ export class RoutedPublisher implements Publisher, Sender {
   #storedNumber = 1
   #failure: PublishFailure | undefined
   #waiter: AckWaiter | undefined
+  #idQueue: IdQueue | undefined
 
   constructor(routes: Routes) {
     this.name = routes.name
@@ -144,15 +149,46 @@ export class RoutedPublisher implements Publisher, Sender {
       forwarder = this.#routes.anyForwarder()
     }
     const number = this.endSequence
-    forwarder.add(this, number, target, kind, delayMs, source, start, end)
+    // A message for one channel is not deduplicated.
+    const shared = target === this.#routes.target ? this.#routes.sharedIds : undefined
+    const intent = shared?.intents.read(source, headers, body, end)
+    if (intent !== undefined || this.#idQueue?.isEmpty === false) {
+      const message = Buffer.from(source.subarray(start, end))
+      this.#idQueue ??= new IdQueue(this, shared!)
+      this.#idQueue.add({ number, target, kind, message, delayMs, shard: forwarder.shard, intent })
+    } else {
+      forwarder.add(this, number, target, kind, delayMs, source, start, end)
+      this.#probeFormer(forwarder, target, kind, delayMs, source, start, end)
+    }
     this.#results.push(PENDING)
     this.#idPrefixes.push(PENDING)
-    // A message for one channel is not deduplicated.
-    if (target !== this.#routes.target) return number
+    return number
+  }
+
+  release(sender: Sender, publish: WaitingPublish, probesFormer: boolean): void {
+    const { number, target, kind, message, delayMs, shard } = publish
+    const forwarder = this.#routes.forwarderOf(shard)
+    forwarder.add(sender, number, target, kind, delayMs, message, 0, message.length)
+    if (probesFormer)
+      this.#probeFormer(forwarder, target, kind, delayMs, message, 0, message.length)
+  }
+
+  /** Looks for the forwarder's last message in the partitions that had its key under earlier counts. */
+  #probeFormer(
+    forwarder: Forwarder,
+    target: Buffer,
+    kind: MessageKind,
+    delayMs: number,
+    source: Buffer,
+    start: number,
+    end: number,
+  ): void {
+    if (target !== this.#routes.target) return
+    const headers = kind === KIND.plain ? start : start + HEADERS_LENGTH_BYTES
+    const body = kind === KIND.plain ? start : headers + source.readUInt16BE(start)
     for (const prober of this.#routes.probersFor(source, headers, body, end)) {
       forwarder.probeLast(prober, target, PROBES[kind]!, delayMs, source, start, end)
     }
-    return number
   }
 
   /** Must be called in ascending order. The receipts of messages before `from` are forgotten. */

@@ -1,6 +1,7 @@
 // Hot: chooses the partition of every message.
 
 import {
+  IntentReader,
   Partitioner,
   type Position,
   type Publisher,
@@ -16,8 +17,10 @@ import {
   type TopicEntry,
   unfinishedRestore,
 } from '../catalog/entry.ts'
+import type { IdRequests } from '../ids/id-requests.ts'
 import { encodeTarget } from './batch.ts'
 import type { Forwarder } from './forwarder.ts'
+import type { SharedIds } from './id-queue.ts'
 import { RoutedPublisher, type Routes } from './routed-publisher.ts'
 
 /** How the topic was routed under an earlier count. */
@@ -27,6 +30,8 @@ interface FormerRouting {
 }
 
 export interface RouterHost {
+  readonly idRequests: IdRequests
+  tracksIds(topic: TopicName): boolean
   /** Why this node refuses all publishes; undefined while it does not. */
   refusal(): PublishFailure | undefined
   forwarderOf(shard: number): Forwarder
@@ -54,6 +59,8 @@ export class Router implements TopicRouter, Routes {
   /** The former routings whose ids may still be within `dedupe_for`. */
   #probed: readonly FormerRouting[]
   readonly #probers: Forwarder[] = []
+  /** Set if messages with one id can belong to different partitions, because they are routed by key. */
+  readonly #sharedIds: SharedIds | undefined
   #lastUnkeyed = 0
 
   constructor(entry: TopicEntry, layout: Layout, host: RouterHost) {
@@ -75,6 +82,31 @@ export class Router implements TopicRouter, Routes {
       count,
     }))
     this.#probed = this.#former
+    if (orderBy === 'off' || dedupeBy === 'off' || this.#shards.length === 1) return
+    this.#sharedIds = {
+      target: { topic: entry.name, generation },
+      shards: this.#shards,
+      intents: new IntentReader(String(dedupeBy)),
+      requests: host.idRequests,
+      running: new Set(),
+      waitingBytes: 0,
+    }
+  }
+
+  get sharedIds(): SharedIds | undefined {
+    const shared = this.#sharedIds
+    return shared?.requests.areSupported === true && this.#host.tracksIds(this.name)
+      ? shared
+      : undefined
+  }
+
+  /** Resolves once the publishes that wait for a check of their ids are stored or have failed. */
+  async flushed(): Promise<void> {
+    if (this.#sharedIds !== undefined) await Promise.all(this.#sharedIds.running)
+  }
+
+  forwarderOf(shard: number): Forwarder {
+    return this.#host.forwarderOf(shard)
   }
 
   get refusal(): PublishFailure | undefined {

@@ -92,6 +92,7 @@ export const FEATURES = [
   'keep_finished',
   'job_options',
   'routes',
+  'id_locks',
 ] as const
 
 export function knowsLeases({ features }: Status): boolean {

@@ -5,7 +5,7 @@
 //
 // A body that exceeds NATS's payload limit is sent in fragments through one slot (see retransmission.ts). The receiver acts on the last one.
 //
-// The first copy of a `publish`, `relay` or `ping` request takes the direct connection if there is
+// The first copy of a request in `DIRECT_METHODS` takes the direct connection if there is
 // one. Retransmissions always go through NATS.
 
 import type { Clock } from '@tsq/broker'
@@ -27,9 +27,18 @@ const METHOD = {
   permits: 10,
   route: 11,
   route_piece: 12,
+  lock_ids: 13,
+  unlock_ids: 14,
+  remove_moved: 15,
 } as const
 export type Method = keyof typeof METHOD
-const DIRECT_METHODS: ReadonlySet<number> = new Set([METHOD.publish, METHOD.relay, METHOD.ping])
+const DIRECT_METHODS: ReadonlySet<number> = new Set([
+  METHOD.publish,
+  METHOD.relay,
+  METHOD.ping,
+  METHOD.lock_ids,
+  METHOD.unlock_ids,
+])
 
 const VERSION = 2
 const SENDER_OFFSET = 4

@@ -342,8 +342,7 @@ export class ShardLeader implements Leadership {
 
   /** Appends a forwarded batch. @throws {NotDelivered} if nothing was appended. */
   async append(batch: Buffer): Promise<Buffer> {
-    this.#checkServing()
-    if (!this.#hasMandate) throw new NotDelivered('its leader has no quorum of NATS servers')
+    this.#checkMandate()
     this.#openBatches += 1
     this.#term.writer.countBatch()
     try {
@@ -351,6 +350,17 @@ export class ShardLeader implements Leadership {
     } finally {
       this.#openBatches -= 1
     }
+  }
+
+  /** A topic's log under the target's layout or a later one, if no other node can have changed it. @throws {NotDelivered} */
+  currentPart(target: Target): TopicPart | undefined {
+    this.#checkMandate()
+    return this.#partitionOf(target) ?? this.find(target.topic)
+  }
+
+  #checkMandate(): void {
+    this.#checkServing()
+    if (!this.#hasMandate) throw new NotDelivered('its leader has no quorum of NATS servers')
   }
 
   #checkServing(): void {

@@ -2,7 +2,7 @@ import type { ResponseBody } from '@tsq/admin/responses'
 import { cancelMessage, type Topic } from '@tsq/broker'
 import { HttpError, type Route } from '@tsq/daemon'
 
-import { messageIdsOf } from '../jobs/message-ids.ts'
+import { checkNotMoving, messageIdsOf } from '../jobs/message-ids.ts'
 import { type AdminHost, paramsOf, topicOf } from '../params.ts'
 import { saveErrorOf, withSaveTimeout } from './save-timeout.ts'
 
@@ -28,7 +28,9 @@ export function cancelRoutes(nsqd: AdminHost): Route[] {
         const [id, publishId] = [params.id(request), params.publish_id(request)]
         const key = JSON.stringify([topic.name, id, publishId])
         const earlier = isDryRun ? undefined : unsaved.get(key)
-        const work = cancelAll(topic, messageIdsOf(topic, id, publishId), isDryRun).then((own) =>
+        const ids = messageIdsOf(topic, id, publishId)
+        if (!isDryRun) checkNotMoving(nsqd, topic, ids)
+        const work = cancelAll(topic, ids, isDryRun).then((own) =>
           earlier === undefined || own?.cancelled.length ? own : earlier,
         )
         const failure = (): Error | undefined =>

@@ -1,6 +1,7 @@
 import { type Broker, resolvePublishId, type Topic } from '@tsq/broker'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 
+import type { AdminHost } from '../params.ts'
 import { missingArg } from '../spec/parameter.ts'
 
 /** The messages that a request names. @throws {HttpError} 400 */
@@ -20,6 +21,20 @@ export function messageIdsOf(
       `a message id has 16 hexadecimal digits, and topic ${topic.name} knows no other ids: set dedupe_by=id and track_ids=yes`,
     )
   return resolvePublishId(topic, publishId)
+}
+
+/**
+ * A change to a message would not reach a replacement that another partition is storing.
+ *
+ * @throws {HttpError} 503
+ */
+export function checkNotMoving(
+  { replication }: Pick<AdminHost, 'replication'>,
+  topic: Topic,
+  ids: readonly string[],
+): void {
+  if (ids.some((id) => replication?.coordinator?.idLocks.isMoving(topic.name, id)))
+    throw new HttpError(503, 'NOT_REPLICATED', {}, 'the message is being replaced; retry')
 }
 
 function refuse(detail: string): never {

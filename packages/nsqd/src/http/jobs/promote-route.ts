@@ -4,7 +4,7 @@ import { HttpError, type Route } from '@tsq/daemon'
 
 import { saveErrorOf, withSaveTimeout } from '../admin/save-timeout.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
-import { messageIdsOf } from './message-ids.ts'
+import { checkNotMoving, messageIdsOf } from './message-ids.ts'
 
 const params = paramsOf('POST /message/promote')
 
@@ -17,6 +17,7 @@ export function promoteRoute(host: AdminHost): Route {
       const topic = topicOf(host, params.topic(request))
       const only = params.channel(request)
       const ids = messageIdsOf(topic, params.id(request), params.publish_id(request))
+      checkNotMoving(host, topic, ids)
       if (only !== undefined) channelOf(topic, only)
       const work = Promise.all(ids.map((id) => promoteMessage(topic, id, only)))
       const outcomes = await withSaveTimeout(host, work, () =>

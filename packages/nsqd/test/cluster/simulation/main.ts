@@ -5,6 +5,7 @@
 // One tenth has HTTP consumers, likewise: `receives` and `receivesAndFaults`.
 // `rates` runs a channel with `rate_scope=cluster` and `hold_until`, and only when it is named.
 // The same holds for `clocks`, whose seeds take the rows of a wrong clock in turn, and `outages`, in which all machines stop.
+// It also holds for `ids`, which uses ids under changing keys, with faults for odd seeds.
 // TSQ_TRACE=1 prints the nodes' logs.
 
 import { longRunSeed, parseNumber } from '@tsq/testing'
@@ -12,6 +13,7 @@ import { longRunSeed, parseNumber } from '@tsq/testing'
 import { ACTIONS } from './actions/index.ts'
 import { ROWS as CLOCK_ROWS, runWrongClock } from './clocks/scenario.ts'
 import { runEarlierMessages } from './earlier/scenario.ts'
+import { runIds } from './ids/scenario.ts'
 import { runLeases } from './leases/scenario.ts'
 import { type Outage, OUTAGES, runOutage } from './outage/scenario.ts'
 import { runRates } from './rates/scenario.ts'
@@ -26,10 +28,10 @@ const LEASES = ['leases', 'leasesAndFaults']
 const RECEIVES = ['receives', 'receivesAndFaults']
 const isAlone =
   isRollback ||
-  [...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages'].includes(actions?.join() ?? '')
+  [...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids'].includes(actions?.join() ?? '')
 if (!isAlone && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
   console.error(
-    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages'].join(' ')}`,
+    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids'].join(' ')}`,
   )
   process.exit(2)
 }
@@ -45,6 +47,7 @@ async function run(seed: number): Promise<Outcome> {
       ...uncounted,
       violations: await runOutage(seed, inTurn(Object.keys(OUTAGES) as Outage[])),
     }
+  if (kind === 'ids') return { ...uncounted, violations: await runIds(seed, seed % 2 === 1) }
   if (kind === 'rates') return { ...(await runRates(seed)), judged: { refusals: 0, stalls: 0 } }
   if (kind !== undefined && LEASES.includes(kind))
     return { ...(await runLeases(seed, kind === 'leases')), judged: { refusals: 0, stalls: 0 } }

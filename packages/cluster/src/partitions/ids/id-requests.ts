@@ -1,0 +1,204 @@
+// How a publishing node asks the leaders of all partitions about ids. `id-locks.ts` answers.
+
+import { type Clock, PublishFailure } from '@tsq/broker'
+
+import * as json from '../../json-codec.ts'
+import { pause } from '../../replication/retry.ts'
+import type { Target } from '../peers/messages.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Method, Requests } from '../peers/requests.ts'
+import {
+  type FoundId,
+  LOCK_REQUEST,
+  LOCK_RESPONSE,
+  type LockRequest,
+  type LockResponse,
+  REMOVE_REQUEST,
+  type RemoveRequest,
+  UNLOCK_REQUEST,
+  type WantedId,
+} from './formats.ts'
+
+const RESPONSE_MS = 5_000
+/** The pauses before a shard that gave no answer, or an id that is locked, is asked for again. */
+const MISSING_RETRY_MS = 50
+const LOCKED_RETRY_MS = 5
+/** Adds go on without a shard that has given no answer for this long. An ordinary failover is over by then. */
+const OUTAGE_MS = 5_000
+/** Two failures that are further apart belong to different outages. */
+const OUTAGE_GAP_MS = 30_000
+
+export interface IdRequestsContext {
+  readonly clock: Clock
+  readonly peers: Peers
+  readonly requests: Requests
+  readonly quorumTimeoutMs: number
+  readonly random: () => number
+  readonly signal: AbortSignal
+}
+
+export interface Question extends WantedId {
+  /** Whether it fails rather than go on without a shard. */
+  readonly needsAllShards: boolean
+}
+
+/** The locks on the first ids of a list, and what the shards know of them. */
+export interface Locked {
+  /** At least 1. */
+  readonly count: number
+  readonly found: readonly FoundId[]
+  /** Whether every shard has answered. */
+  readonly isComplete: boolean
+  /** @param duplicates for each one, the shard that has its original. */
+  unlock(duplicates: readonly number[]): void
+}
+
+/** A name under which locks are asked for, and the nodes that may have some. */
+interface Attempt {
+  readonly name: string
+  readonly nodes: Set<string>
+}
+
+export class IdRequests {
+  /** False while a node runs 0.6.0 or earlier. Each partition then knows only its own ids. */
+  areSupported = true
+  readonly #context: IdRequestsContext
+  /** By shard, the first and the last failure since it has answered. */
+  readonly #outages = new Map<number, { readonly sinceMs: number; readonly lastMs: number }>()
+  #lastAttempt = 0
+
+  constructor(context: IdRequestsContext) {
+    this.#context = context
+  }
+
+  /** Must be called when a node has announced itself. */
+  statusChanged(): void {
+    this.areSupported = this.#context.peers.lacking('id_locks').length === 0
+  }
+
+  /** @throws {PublishFailure} if not even the first id is locked within the quorum timeout. */
+  async lock(target: Target, shards: readonly number[], all: readonly Question[]): Promise<Locked> {
+    const { clock, peers, quorumTimeoutMs, signal } = this.#context
+    const endMs = clock.now() + quorumTimeoutMs
+    const request = {
+      node: peers.self.id,
+      rank: clock.wallMs() + this.#context.random(),
+      target,
+      shards,
+    }
+    let attempt = this.#newAttempt()
+    // While it waits, a connection keeps no lock but that of its first id.
+    for (let ids = all; ; ids = all.slice(0, 1)) {
+      const responses = await this.#askAll({ ...request, name: attempt.name, ids }, attempt)
+      const missing = new Map(responses.flatMap((one) => one.missing))
+      const areLong = this.#noteOutages(shards, missing)
+      const blocked = ids.findIndex((one) => missing.size > 0 && (one.needsAllShards || !areLong))
+      const count = Math.min(
+        blocked < 0 ? ids.length : blocked,
+        ...responses.map((one) => one.locked),
+      )
+      if (count > 0) {
+        return {
+          count,
+          found: responses.flatMap(({ found }) => found),
+          isComplete: missing.size === 0,
+          unlock: this.#unlock.bind(this, attempt),
+        }
+      }
+      const isOver = clock.now() >= endMs
+      if (isOver || blocked === 0 || responses.some(({ mustYield }) => mustYield)) {
+        this.#unlock(attempt, [])
+        attempt = this.#newAttempt()
+      }
+      if (isOver) {
+        const reasons = Array.from(
+          missing,
+          ([shard, why]) => `shard ${shard} may have the id: ${why}`,
+        )
+        throw new PublishFailure('replication', reasons[0] ?? 'another publish has locked the id')
+      }
+      await pause(clock, blocked === 0 ? MISSING_RETRY_MS : LOCKED_RETRY_MS, signal)
+    }
+  }
+
+  /** Resolves once the removal is in the shard's stream. @throws {PublishFailure} after the quorum timeout. */
+  async remove(shard: number, request: RemoveRequest): Promise<void> {
+    const { clock, quorumTimeoutMs, signal } = this.#context
+    const endMs = clock.now() + quorumTimeoutMs
+    const body = json.toBytes(REMOVE_REQUEST, request)
+    for (;;) {
+      try {
+        await this.#send(this.#leaderOf(shard), 'remove_moved', shard, body)
+        return
+      } catch (cause) {
+        const text = `shard ${shard} may still have the earlier message: ${(cause as Error).message}`
+        if (clock.now() >= endMs) throw new PublishFailure('replication', text, { cause })
+      }
+      await pause(clock, MISSING_RETRY_MS, signal)
+    }
+  }
+
+  #newAttempt(): Attempt {
+    return { name: `${this.#context.peers.self.id}/${++this.#lastAttempt}`, nodes: new Set() }
+  }
+
+  /** Sends each node one request, for all the shards that it leads. */
+  #askAll(request: LockRequest, { nodes }: Attempt): Promise<LockResponse[]> {
+    const byNode = new Map<string | undefined, number[]>()
+    for (const shard of request.shards) {
+      const node = this.#leaderOf(shard)
+      byNode.set(node, [...(byNode.get(node) ?? []), shard])
+      if (node !== undefined) nodes.add(node)
+    }
+    const ask = async (node: string | undefined, shards: number[]): Promise<LockResponse> => {
+      try {
+        const body = json.toBytes(LOCK_REQUEST, { ...request, shards })
+        return json.parse(LOCK_RESPONSE, await this.#send(node, 'lock_ids', shards[0]!, body))
+      } catch (error) {
+        const missing = shards.map((shard) => [shard, (error as Error).message] as const)
+        return { locked: request.ids.length, mustYield: false, found: [], missing }
+      }
+    }
+    return Promise.all(Array.from(byNode, ([node, shards]) => ask(node, shards)))
+  }
+
+  /** Returns whether all the missing shards have been so for {@link OUTAGE_MS}. */
+  #noteOutages(shards: readonly number[], missing: ReadonlyMap<number, string>): boolean {
+    const lastMs = this.#context.clock.now()
+    let areLong = true
+    for (const shard of shards) {
+      const known = this.#outages.get(shard)
+      this.#outages.delete(shard)
+      if (!missing.has(shard)) continue
+      const sinceMs =
+        known !== undefined && lastMs - known.lastMs < OUTAGE_GAP_MS ? known.sinceMs : lastMs
+      this.#outages.set(shard, { sinceMs, lastMs })
+      areLong &&= lastMs - sinceMs >= OUTAGE_MS
+    }
+    return areLong
+  }
+
+  #unlock({ name, nodes }: Attempt, duplicates: readonly number[]): void {
+    const body = json.toBytes(UNLOCK_REQUEST, { name, duplicates })
+    for (const node of nodes) {
+      // If this fails, the locks expire.
+      this.#context.requests.send(node, 'unlock_ids', 0, body, RESPONSE_MS).catch(() => undefined)
+    }
+  }
+
+  #leaderOf(shard: number): string | undefined {
+    const leader = this.#context.peers.leaderOf(shard)
+    return leader?.isServing === true && leader.isStalled !== true ? leader.node.id : undefined
+  }
+
+  async #send(
+    node: string | undefined,
+    method: Method,
+    shard: number,
+    body: Buffer,
+  ): Promise<Buffer> {
+    if (node === undefined) throw new Error('it has no leader')
+    const stillLeads = (): boolean => this.#leaderOf(shard) === node
+    return this.#context.requests.send(node, method, shard, body, RESPONSE_MS, stillLeads)
+  }
+}
