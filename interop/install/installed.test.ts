@@ -56,7 +56,8 @@ const EXAMPLES: readonly Examples.Example[] = [
   { page: 'README.md', number: 2, isTyped: true, prints: /^mail to ann@example\.com\n$/ },
   { page: guide('build/jobs'), number: 1, prints: /^job \S{36}: mail to ann@example\.com\n$/ },
   { page: guide('build/jobs'), number: 2, isTyped: true, prints: /'delayed'.*\ncancelled\n$/s },
-  { page: guide('build/jobs'), number: 4, prints: /^[\da-f]{64}\n$/ },
+  { page: guide('build/jobs'), number: 3, isTyped: true, prints: /^$/ },
+  { page: guide('build/jobs'), number: 5, prints: /^[\da-f]{64}\n$/ },
   {
     page: guide('migrate/from-bullmq'),
     number: 1,

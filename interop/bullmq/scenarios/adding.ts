@@ -17,6 +17,18 @@ const KEEP_LAST: JobOptions = {
   tsq: { id: 'doc', replace: 'after' },
 }
 
+/** The guide's recipe for `keepLastIfActive`. */
+async function keepLast(side: Side, ...all: string[]): Promise<void> {
+  for (const data of all) {
+    await side.call({
+      bullmq: () => side.add(data, KEEP_LAST),
+      tsq: async ({ queue }) => {
+        if ((await queue.find('doc'))?.state !== 'waiting') await side.add(data, KEEP_LAST)
+      },
+    })
+  }
+}
+
 /** Adds a job while an equal one waits, while that runs, and after it has finished. */
 async function addRepeatedly(side: Side, options: JobOptions): Promise<string[]> {
   await side.addAll(['slow', 'while waiting'], options)
@@ -180,9 +192,11 @@ export const ADDING: readonly Scenario[] = [
     says: "`replace: 'after'`",
     async play(side) {
       await side.work({ concurrency: 2 })
-      await side.add('slow', KEEP_LAST)
+      await keepLast(side, 'slow')
       await side.started(1)
-      await side.addAll(['b', 'c'], KEEP_LAST)
+      await keepLast(side, 'b')
+      await side.pass()
+      await keepLast(side, 'c')
       const during = await side.started(1)
       side.release()
       await side.settle()
@@ -192,14 +206,30 @@ export const ADDING: readonly Scenario[] = [
   },
   {
     row: '`keepLastIfActive`',
-    says: 'also replaces a waiting job',
+    says: 'unless the job is waiting',
     async play(side) {
-      await side.addAll(['first', 'last'], KEEP_LAST)
+      await keepLast(side, 'first')
+      await side.add('other')
+      await keepLast(side, 'last')
+      await side.work()
+      await side.settle()
+      await keepLast(side, 'afterwards')
+      return side.settle()
+    },
+    both: ['first', 'other', 'afterwards'],
+  },
+  {
+    row: '`keepLastIfActive`',
+    says: 'also replaces a waiting job, which loses its place',
+    async play(side) {
+      await side.add('first', KEEP_LAST)
+      await side.add('other')
+      await side.add('last', KEEP_LAST)
       await side.work()
       return side.settle()
     },
-    bullmq: ['first'],
-    tsq: ['last'],
+    bullmq: ['first', 'other'],
+    tsq: ['other', 'last'],
   },
   {
     row: '`keepLastIfActive`',

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { until } from '@tsq/testing'
+
 import { NamedQueue } from '../../src/index.ts'
 import { collect, setUp } from './set-up.ts'
 
@@ -174,6 +176,32 @@ test('isLastAttempt is right for the first job after each change', async (t) => 
   }
   assert.deepEqual(seen, [true, false, true, false])
 })
+
+for (const orderBy of [undefined, 'key'] as const) {
+  test(`busy jobs that are replaced unless they wait take turns with a backlog, with orderBy ${orderBy}`, async (t) => {
+    const { broker, open } = await setUp(t)
+    const queue = open({ orderBy })
+    const runs: unknown[] = []
+    let endRun!: () => void
+    for (const key of ['a', 'b', 'c']) await queue.add('other', { key })
+    const worker = queue.work(({ data }) => {
+      runs.push(data)
+      return new Promise<void>((resolve) => (endRun = resolve))
+    })
+    for (let step = 1; step <= 20; step++) {
+      await until('the next run', () => runs.length === step)
+      for (const id of ['x', 'y']) {
+        if ((await queue.find(id))?.state !== 'waiting')
+          await queue.add(id, { id, key: id, replace: 'after' })
+      }
+      if (runs.at(-1) === 'other') await queue.add('other', { key: `${step}` })
+      await broker.advance(500, { waitMs: 0 })
+      if (step === 20) worker.pause()
+      endRun()
+    }
+    assert.deepEqual(new Set(runs.slice(-6)), new Set(['x', 'y', 'other']), runs.join())
+  })
+}
 
 test('each way for a run to end emits completed or failed at most once', async (t) => {
   const { broker, open, reports } = await setUp(t)
