@@ -1,5 +1,6 @@
 import { CappedSet, hostPort } from '@tsq/daemon'
 
+/** How long a node is listed in general. For its topics it is listed until it returns or is forgotten. */
 const KEPT_MS = 24 * 3_600_000
 /** The oldest are forgotten first. */
 export const MAX_DEPARTED = 100
@@ -31,7 +32,7 @@ interface Left {
 }
 
 /**
- * The nodes that have recently left discovery. Without replication nothing else remembers them, so
+ * The nodes that have left discovery. Without replication nothing else remembers them, so
  * a command could not say which nodes it has missed.
  */
 export class Departures {
@@ -52,7 +53,8 @@ export class Departures {
   ): void {
     if (about.httpPort <= 0 || about.broadcastAddress.length > MAX_HOST_LENGTH) return
     const node = httpAddressOf(about)
-    this.#left.delete(node)
+    // An entry under a former address would come back with this departure, and outlast `forget`.
+    for (const [former, left] of this.#left) if (isSameNode(about, left)) this.#left.delete(former)
     if (this.#retiring.delete(node)) return
     const namesakes = [
       ...concurrent.filter((one) => hasSameName(one, about)).map(httpAddressOf),
@@ -74,29 +76,36 @@ export class Departures {
   }
 
   /** The entry for a node that is still connected but has stopped responding, unless it was forgotten. */
-  ofSilent(about: NodeAddress, ageMs: number): Departure[] {
+  ofSilent(about: NodeAddress, ageMs: number, topic?: string): Departure[] {
     const node = httpAddressOf(about)
-    const isListed = about.httpPort > 0 && ageMs < KEPT_MS && !this.#retiring.has(node)
+    const isListed = about.httpPort > 0 && isKept(ageMs, topic) && !this.#retiring.has(node)
     return isListed ? [{ node, age_ms: Math.round(ageMs) }] : []
   }
 
   /**
-   * Those that are not among `present`. A container may return with its name but a new address.
+   * Those that are not among `present`.
    *
    * @param topic leaves out the nodes that are known not to have had it.
    */
   list(present: readonly NodeAddress[], nowMs: number, topic?: string): Departure[] {
-    const isBack = ({ about, namesakes }: Left): boolean =>
-      present.some(
-        (one) =>
-          httpAddressOf(one) === httpAddressOf(about) ||
-          (hasSameName(one, about) && !namesakes.includes(httpAddressOf(one))),
-      )
     return [...this.#left]
-      .filter(([, left]) => nowMs - left.atMs < KEPT_MS && !isBack(left))
+      .filter(([, left]) => isKept(nowMs - left.atMs, topic))
+      .filter(([, left]) => !present.some((one) => isSameNode(one, left)))
       .filter(([, { topics }]) => topic === undefined || topics?.includes(topic) !== false)
       .map(([node, { atMs }]) => ({ node, age_ms: Math.max(0, Math.round(nowMs - atMs)) }))
   }
+}
+
+function isKept(ageMs: number, topic: string | undefined): boolean {
+  return topic !== undefined || ageMs < KEPT_MS
+}
+
+/** A container may return with its name but a new address. */
+function isSameNode(node: NodeAddress, { about, namesakes }: Left): boolean {
+  const address = httpAddressOf(node)
+  return (
+    address === httpAddressOf(about) || (hasSameName(node, about) && !namesakes.includes(address))
+  )
 }
 
 function hasSameName(a: NodeAddress, b: NodeAddress): boolean {

@@ -36,3 +36,15 @@ void test('nodes that ran together with one host name do not stand in for each o
   assert.deepEqual(departures.list([first], 0), [{ node: 'y:2', age_ms: 0 }])
   assert.deepEqual(departures.list([first, at('image', 'z')], 0), [])
 })
+
+void test('a node is listed for its topics until it is forgotten, under its last address only', () => {
+  const departures = new Departures()
+  departures.add(at('a', 'old'), 0, [], ['mail'])
+  departures.add(at('a', 'new'), 0, [], ['mail'])
+  const ageMs = 400 * DAY_MS
+  assert.deepEqual(departures.list([], ageMs, 'mail'), [{ node: 'new:2', age_ms: ageMs }])
+  assert.deepEqual(departures.ofSilent(at('b'), ageMs, 'mail'), [{ node: 'b:2', age_ms: ageMs }])
+  assert.deepEqual(departures.list([], ageMs, 'sms'), [])
+  departures.forget('new:2', [])
+  assert.deepEqual(departures.list([], ageMs, 'mail'), [])
+})

@@ -77,7 +77,7 @@ export const UNREGISTERED = object({
 export const DEPARTED = object({
   departed: lenientList(
     object({ node: address('Its HTTP address.'), age_ms: integer('The time since it left.') }),
-    'Up to 100 nodes that have left in the last 24 hours, and have not returned.',
+    'Up to 100 nodes that have left and have not returned. Without `topic`, only those of the last 24 hours.',
   ),
 })
 

@@ -271,7 +271,9 @@ export class Registry {
     const silent = nodes
       .filter((node) => !this.isActive(node))
       .filter((node) => topic === undefined || this.#topicsOf(node).includes(topic))
-      .flatMap(({ identity, lastUpdate }) => this.#departures.ofSilent(identity, now - lastUpdate))
+      .flatMap(({ identity, lastUpdate }) =>
+        this.#departures.ofSilent(identity, now - lastUpdate, topic),
+      )
       .filter(({ node }) => !responding.has(node))
     const present = [...nodes.map(({ identity }) => identity), ...others]
     return [...this.#departures.list(present, now, topic), ...silent].slice(-MAX_DEPARTED)
