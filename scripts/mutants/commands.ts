@@ -29,8 +29,8 @@ export const COMMAND_MUTANTS: readonly Mutant[] = [
   repaired(
     'does not name a node that it has missed',
     'admin/dist/src/api/departed.js',
-    'if (ages.size === 0)',
-    'if (true)',
+    'ages.set(one.node, one.age_ms);',
+    ';',
   ),
   repaired(
     'names a node that it has retired',

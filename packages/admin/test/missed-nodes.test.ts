@@ -48,8 +48,8 @@ test('a message that is not found may be on that node', async (t) => {
   const admin = await adminWith(t)
   for (const verb of ['findMessage', 'cancel'] as const) {
     await assert.rejects(admin[verb]('orders', '0a40000000000001'), {
-      code: 'MESSAGE_NOT_FOUND',
-      message: /, but b:4151 was not searched: it is stopped/,
+      code: 'UNREACHABLE',
+      message: /^cannot tell whether .*b:4151 was not searched: it is stopped/,
     })
   }
 })
@@ -58,8 +58,8 @@ test('a message that is not found may be in the rest of an unfinished restore', 
   const admin = await adminWith(t, { restoring: true })
   for (const verb of ['findMessage', 'cancel'] as const) {
     await assert.rejects(admin[verb]('orders', '0a40000000000001'), {
-      code: 'MESSAGE_NOT_FOUND',
-      message: /, but the restore of topic orders has not finished/,
+      code: 'UNREACHABLE',
+      message: /^cannot tell whether .*the restore of topic orders has not finished/,
     })
   }
 })

@@ -446,6 +446,8 @@ export interface TailedMessage {
 
 /** `GET /api/message` */
 export interface FoundMessage {
+  /** Present if a node or partition was not searched, which may have the message or a later one with its id. */
+  readonly complete?: false
   readonly stored: boolean
   readonly channels: readonly {
     readonly channel: string

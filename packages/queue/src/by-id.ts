@@ -6,6 +6,7 @@ import {
   type Admin,
   AdminError,
   type AdminResult,
+  lacksOnlyDeparted,
   lookUpMessage,
   type MessageInChannel,
   type MessageStatus,
@@ -15,8 +16,7 @@ import { canRetryHelp } from '@tsq/daemon/error-codes'
 import type { JobWrite } from '@tsq/outbox'
 import { addedMsOf } from '@tsq/protocol'
 
-import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
-import { notReached } from './stopped-nodes.ts'
+import { failureOf, ignoreDeparted, type QueueConnector, Unsettled } from './connector.ts'
 import type { AddResult, CancelResult, FoundJob } from './types.ts'
 
 type StoredJob = FoundJob & { readonly state: Exclude<FoundJob['state'], 'outbox'> }
@@ -35,19 +35,6 @@ export const STATES = {
   dead: 'dead',
 } as const
 
-/** The states and results of a call that has met no pending job, and has changed nothing. */
-const ENDED: ReadonlySet<string> = new Set(['not_found', 'finished', 'finished_or_removed', 'dead'])
-
-/** Runs a call for one job. Unless it meets a pending job, a stopped node may have a later one. */
-export function onAnyNode<R extends string>(
-  connector: QueueConnector,
-  method: string,
-  id: string,
-  run: () => Promise<R>,
-): Promise<R> {
-  return connector.search(`${method} of job ${id}`, run, (result) => !ENDED.has(result))
-}
-
 /** Whether a cancellation or a replacement would still remove the job. */
 export function hasNotStarted(job: FoundJob | undefined): boolean {
   return job?.state === 'waiting' || job?.state === 'delayed'
@@ -58,11 +45,7 @@ export function findJob(
   topic: string,
   id: string,
 ): Promise<StoredJob | undefined> {
-  return connector.search(
-    `find of job ${id}`,
-    () => connector.request((admin) => find(admin, topic, connector, id)),
-    (job) => hasNotStarted(job) || job?.state === 'running',
-  )
+  return connector.request((admin) => find(admin, topic, connector, id))
 }
 
 export async function find(
@@ -181,20 +164,26 @@ export async function byEitherId<T>(
   id: string,
   send: (target: string | PublishId) => Promise<T>,
 ): Promise<T | undefined> {
+  let unknown: AdminError | undefined
   for (const target of [{ publishId: id }, ...(isMessageId(id) ? [id] : [])]) {
     try {
       return await send(target)
     } catch (error) {
-      if (!(error instanceof AdminError) || error.code !== 'MESSAGE_NOT_FOUND') throw error
+      // A stopped node does not matter if a running one has the job under its other id.
+      if (lacksOnlyDeparted(error)) unknown ??= error
+      else if (!(error instanceof AdminError) || error.code !== 'MESSAGE_NOT_FOUND') throw error
     }
   }
+  if (unknown !== undefined) throw unknown
   return undefined
 }
 
+/** @param isInOutbox whether the outbox has the cancellation too, so that the relay brings it to a stopped node. */
 export async function cancelJob(
   connector: QueueConnector,
   topic: string,
   id: string,
+  isInOutbox: boolean,
 ): Promise<CancelResult> {
   const { channel } = connector
   /** The attempts that have failed, but may have cancelled the job. */
@@ -202,7 +191,7 @@ export async function cancelJob(
   const note = (result: AdminResult | undefined): void => {
     if (result?.failed.some(mayHaveArrived)) doubtful.push(result)
   }
-  const outcome = await connector.request(async (admin): Promise<CancelResult> => {
+  const attempt = async (admin: Admin): Promise<CancelResult> => {
     const result = await byEitherId(id, async (target) => {
       // Cancelling by nsqd's id needs the permission `manage`, which a queue usually lacks. So that
       // is tried only for a message that exists.
@@ -222,7 +211,10 @@ export async function cancelJob(
     if (state !== 'waiting' && state !== 'delayed') return state
     // The job became cancellable between the two requests: its run failed, or it was just added.
     throw new Unsettled(`job ${id} is ${state}, but nsqd did not cancel it`)
-  })
+  }
+  const outcome = await connector.request(async (admin) =>
+    isInOutbox ? ((await attempt(admin).catch(ignoreDeparted)) ?? 'outbox') : attempt(admin),
+  )
   const last = doubtful.at(-1)
   // A cancelled job is unknown to nsqd, or counts as finished while another channel runs it.
   if (last === undefined || (outcome !== 'not_found' && outcome !== 'finished')) return outcome
@@ -249,40 +241,40 @@ export async function replaceJob(
     headers,
     token: randomUUID(),
     afterRun: headers?.['##after'] !== undefined,
-    checkDeparted: false,
   }
   // A replacement that meets no job adds one, so it cannot be repeated until a node returns.
-  const call = `replace of job ${id}`
-  const mustSearch = (await connector.departed()).size > 0
-  if (mustSearch) await connector.search(call, () => isReplaceable(connector, topic, id), Boolean)
-  const { result } = await connector.request(
+  if (await connector.hasStoppedNode()) await waitForHolder(connector, topic, id)
+  const { result, departed } = await connector.request(
     (admin) => admin.replace(topic, id, body!, options),
     delayMs,
   )
-  if (result === 'added' && !mustSearch) {
-    // The job is stored, so the call succeeds even if this check fails.
-    const stopped = await connector.departed().catch(() => undefined)
-    if (stopped?.size) connector.warn(notReached(call, stopped))
-  }
   // `duplicate` means that nsqd has seen the token, so an earlier attempt of this call succeeded.
   // `changed` needs the option `ifId`.
-  return { id, status: result === 'added' || result === 'running' ? result : 'replaced' }
+  const status = result === 'added' || result === 'running' ? result : 'replaced'
+  if (departed === undefined) return { id, status }
+  connector.warn(
+    `job ${id} is added, but may not have replaced an earlier one; ${departed.warning}`,
+  )
+  return { id, status, complete: false }
 }
 
-/** Whether the job waits on a running node. Unlike `find`, this needs no permission to subscribe. */
-function isReplaceable(
+/**
+ * Waits until it is known which node has the job, or a stopped one has stayed away for `timeoutMs`.
+ * Unlike `find`, this needs no permission to subscribe.
+ */
+async function waitForHolder(
   connector: QueueConnector,
   topic: string,
   publishId: string,
-): Promise<boolean> {
-  return connector.request(async (admin) => {
-    try {
-      return (await admin.cancel(topic, { publishId }, { dryRun: true })).cancelled.length > 0
-    } catch (error) {
-      if (error instanceof AdminError && error.code === 'MESSAGE_NOT_FOUND') return false
-      throw error
-    }
-  })
+): Promise<void> {
+  try {
+    await connector.request(async (admin) => {
+      const result = await admin.cancel(topic, { publishId }, { dryRun: true })
+      if (result.departed !== undefined) throw failureOf(result)
+    })
+  } catch (error) {
+    if (!(error instanceof AdminError) || error.code !== 'MESSAGE_NOT_FOUND') ignoreDeparted(error)
+  }
 }
 
 /** Parses a job's body. Returns undefined if it is not JSON, as another client's may not be. */

@@ -15,7 +15,7 @@ import {
   type AdminResult,
   type Declaration,
   type Declared,
-  type StoppedNodes,
+  lacksOnlyDeparted,
   TopicNodes,
   type TotalResult,
 } from '@tsq/admin/api'
@@ -34,7 +34,6 @@ import {
 } from './declaration-state.ts'
 import type { EmbeddedBroker } from './embedded-broker.ts'
 import { declarationOf, DEFAULT_CHANNEL } from './options.ts'
-import { type Search, searchAllNodes } from './stopped-nodes.ts'
 import type { QueueOptions } from './types.ts'
 
 const DEFAULT_ADDRESS = '127.0.0.1:4161'
@@ -211,6 +210,7 @@ export class QueueConnector {
       } catch (error) {
         const isUnsettled = error instanceof Unsettled
         if (!isUnsettled && !isTemporary(error)) throw error
+        if (this.#hasStayedAway(error)) throw error
         const pauseMs = backoffMs(BACKOFF, retries)
         if (performance.now() + pauseMs > endMs) throw isUnsettled ? this.#timedOut(error) : error
         if (!(await this.#pause(pauseMs))) throw isUnsettled ? this.closedError() : error
@@ -218,26 +218,24 @@ export class QueueConnector {
     }
   }
 
-  /** The nodes without replication that have left discovery with this queue, and may return. */
-  async departed(): Promise<StoppedNodes> {
+  /** Whether a node without replication is known to have left discovery with this queue. */
+  async hasStoppedNode(): Promise<boolean> {
     await this.ready()
-    const nodes = this.#nodes
     const isPartitioned = Number(this.#declared!.settings['partitions']) > 0
-    if (nodes === undefined || isPartitioned) return new Map()
-    return this.request(() => nodes.departed(this.#topic))
+    if (this.#nodes === undefined || isPartitioned) return false
+    // The request that follows reports a failure of discovery, if it depends on that.
+    return this.#nodes.departed(this.#topic).then(
+      ({ size }) => size > 0,
+      () => false,
+    )
   }
 
-  /** Runs a call whose result may depend on such a node. */
-  search<T>(call: string, run: Search<T>['run'], isFinal?: Search<T>['isFinal']): Promise<T> {
-    const host = {
-      timeoutMs: this.#timeoutMs,
-      departed: () => this.departed(),
-      sleep: async (ms: number) => {
-        if (!(await this.#pause(ms))) throw this.closedError()
-      },
-      warn: (text: string) => this.warn(text),
-    }
-    return searchAllNodes(host, { call, run, isFinal })
+  /** A stopped node gets `timeoutMs` from its departure, so that a lost one does not delay every call. */
+  #hasStayedAway(error: unknown): boolean {
+    return (
+      lacksOnlyDeparted(error) &&
+      error.result.failed.every(({ awayMs }) => awayMs! >= this.#timeoutMs)
+    )
   }
 
   warn(text: string): void {
@@ -249,11 +247,13 @@ export class QueueConnector {
    * is left out, so that it stops no job.
    *
    * @param declaration is called for each attempt.
+   * @param needsAll rejects instead of leaving a node out.
    */
-  amend(declaration: () => Declaration): Promise<TotalResult<Declared>> {
+  amend(declaration: () => Declaration, needsAll = false): Promise<TotalResult<Declared>> {
     return this.request(async (admin) => {
       const result = await admin.declare(this.#topic, this.channel, declaration())
-      if (!hasReachedAll(result)) throw failureOf(result)
+      const lacksNode = result.failed.some(({ kind }) => kind === 'nsqd')
+      if (!hasReachedAll(result) || (needsAll && lacksNode)) throw failureOf(result)
       return result
     })
   }
@@ -469,6 +469,12 @@ export function failureOf(result: AdminResult): AdminError {
 export function complete<R extends AdminResult>(result: R): R {
   if (!result.ok) throw failureOf(result)
   return result
+}
+
+/** An error handler for a request that can do without the nodes that have left discovery. */
+export function ignoreDeparted(error: unknown): undefined {
+  if (lacksOnlyDeparted(error)) return undefined
+  throw error
 }
 
 /** Whether it has succeeded on some node, and on every one that could be reached. */

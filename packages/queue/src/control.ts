@@ -1,6 +1,6 @@
 // What concerns a queue as a whole: its counts, pausing it, and holding it back.
 
-import type { Admin, AdminResult, ChannelSummary, TopicSummary } from '@tsq/admin/api'
+import { type Admin, type AdminResult, failingDeparted } from '@tsq/admin/api'
 
 import { complete, type QueueConnector } from './connector.ts'
 import type { JobCounts } from './types.ts'
@@ -9,10 +9,8 @@ import type { JobCounts } from './types.ts'
 const MAX_CORRECTED_HOLD_MS = 3_650 * 86_400_000
 
 export async function countJobs(connector: QueueConnector, topic: string): Promise<JobCounts> {
-  const { waiting, deferred, inFlight, dead, finished } = await askAll(
-    connector,
-    'counts',
-    (admin) => admin.countMessages(topic, connector.channel),
+  const { waiting, deferred, inFlight, dead, finished } = await askAll(connector, (admin) =>
+    admin.countMessages(topic, connector.channel),
   )
   return {
     waiting,
@@ -27,16 +25,19 @@ export async function recordsSince(
   connector: QueueConnector,
   topic: string,
 ): Promise<Date | undefined> {
-  const counts = await askAll(connector, 'recordsSince', (admin) =>
-    admin.countMessages(topic, connector.channel),
-  )
+  const counts = await askAll(connector, (admin) => admin.countMessages(topic, connector.channel))
   return counts.recordsSince === undefined ? undefined : new Date(counts.recordsSince)
 }
 
 export async function isPaused(connector: QueueConnector, topic: string): Promise<boolean> {
-  const read = async (): Promise<boolean> =>
-    (await statsOf(connector, topic)).some(({ paused }) => paused)
-  return connector.search('isPaused', read, (paused) => paused)
+  return connector.request(async (admin) => {
+    const result = await admin.stats({ topic, channel: connector.channel })
+    const [own] = result.topics
+    if (own?.paused === true || own?.channels[0]?.paused === true) return true
+    // A node that has not answered may be the only one with the pause.
+    complete(failingDeparted(result))
+    return false
+  })
 }
 
 export async function setPaused(
@@ -45,19 +46,19 @@ export async function setPaused(
   paused: boolean,
 ): Promise<void> {
   const method = paused ? 'pauseChannel' : 'unpauseChannel'
-  await askAll(connector, paused ? 'pause' : 'resume', (admin) =>
-    admin[method](topic, connector.channel),
-  )
+  await askAll(connector, (admin) => admin[method](topic, connector.channel))
 }
 
 /**
  * @param untilMs in Unix ms; null ends the hold.
  * @param isDuration whether that was computed from this process's clock, which may be wrong.
+ * @param needsAll whether to reject if a node with the queue is not reached.
  */
 export async function holdUntil(
   connector: QueueConnector,
   untilMs: number | null,
   isDuration: boolean,
+  needsAll: boolean,
 ): Promise<void> {
   const time = untilMs === null ? null : new Date(untilMs).toISOString()
   const { settings, warnings } = await connector.amend(() => {
@@ -67,7 +68,7 @@ export async function holdUntil(
       settings: { hold_until: time },
       holdForMs: isCorrected ? Math.max(leftMs, 0) : undefined,
     }
-  })
+  }, needsAll)
   const effective = settings['hold_until']!
   // Only nsqd 0.5.0 declines a hold. For the others, an earlier time means that their clock differs.
   const isDeclined = warnings.some((text) => text.includes(`hold_until=${time} is not applied`))
@@ -79,20 +80,7 @@ export async function holdUntil(
 /** Sends a request that every node with the queue must answer. */
 function askAll<R extends AdminResult>(
   connector: QueueConnector,
-  call: string,
   send: (admin: Admin) => Promise<R>,
 ): Promise<R> {
-  return connector.search(call, () =>
-    connector.request(async (admin) => complete(await send(admin))),
-  )
-}
-
-function statsOf(
-  connector: QueueConnector,
-  topic: string,
-): Promise<readonly [TopicSummary, ChannelSummary]> {
-  return connector.request(async (admin) => {
-    const result = complete(await admin.stats({ topic, channel: connector.channel }))
-    return [result.topics[0]!, result.topics[0]!.channels[0]!] as const
-  })
+  return connector.request(async (admin) => complete(await send(admin)))
 }

@@ -2,7 +2,7 @@
 
 import type { Message } from '@tsq/client'
 
-import { type QueueConnector, Unsettled } from './connector.ts'
+import { ignoreDeparted, type QueueConnector, Unsettled } from './connector.ts'
 import type { Job } from './types.ts'
 
 /**
@@ -39,7 +39,8 @@ export class EndedRuns {
   #ended(run: Message): Promise<void> {
     const { channel } = this.#connector
     return this.#connector.request(async (admin) => {
-      const [found] = (await admin.findMessage(this.#topic, run.id, { channel })).channels
+      const status = await admin.findMessage(this.#topic, run.id, { channel }).catch(ignoreDeparted)
+      const found = status?.channels[0]
       const isRunning = found?.state === 'in_flight' && found.attempts === run.attempts
       // A dead letter has its reason once it is stored. Until then its message keeps the id.
       const isDying = found?.state === 'dead' && found.why === undefined

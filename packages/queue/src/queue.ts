@@ -11,7 +11,7 @@ import { asError } from '@tsq/protocol'
 import { addJobs } from './adding.ts'
 import { holdMsOf } from './arguments/delay.ts'
 import { hasSchema, schemaFor, withSchemas } from './arguments/schemas.ts'
-import { cancelJob, dataOf, findJob, hasNotStarted, labelsOf, onAnyNode } from './by-id.ts'
+import { cancelJob, dataOf, findJob, hasNotStarted, labelsOf } from './by-id.ts'
 import { checkAddArguments } from './add-arguments.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
 import { countJobs, holdUntil, isPaused, recordsSince, setPaused } from './control.ts'
@@ -177,8 +177,9 @@ export class Queue<Input = unknown, Output = Input>
       options: { topic: this.name, schema, closeTimeoutMs, leases },
       concurrency,
       findHandler,
+      // A job must not wait for a stopped node. A job from that node will ask for a hold itself.
       hold: (delayMs) =>
-        this.#hold(Math.ceil(this.#connector.nowMs) + delayMs, true).catch((error: Error) =>
+        this.#hold(Math.ceil(this.#connector.nowMs) + delayMs, true, false).catch((error: Error) =>
           this.#onError(error),
         ),
       wantsCompleted: () => this.listenerCount('completed') > 0,
@@ -197,7 +198,8 @@ export class Queue<Input = unknown, Output = Input>
 
   /**
    * Looks up the latest job with an id. Resolves to undefined if it was never added, or has ended and
-   * has no record; see `keepFinished` and {@link recordsSince}. Rejects if nsqd cannot tell.
+   * has no record; see `keepFinished` and {@link recordsSince}. Rejects while a node that may have
+   * the job is away.
    */
   async find(id: string): Promise<FoundJob<Input> | undefined> {
     checkText('id', id)
@@ -221,16 +223,10 @@ export class Queue<Input = unknown, Output = Input>
     return hasNotStarted(job) ? undefined : job
   }
 
-  /** Runs a call for one job in nsqd, on whichever node has it. */
-  #onAnyNode<R extends string>(
-    method: string,
-    id: string,
-    run: (connector: QueueConnector, topic: string, id: string) => Promise<R>,
-  ): Promise<R> {
-    return onAnyNode(this.#connector, method, id, () => run(this.#connector, this.name, id))
-  }
-
-  /** Cancels a job in every channel, unless the job has started. Its id can then be used again. */
+  /**
+   * Cancels a job in every channel, unless the job has started. Its id can then be used again.
+   * Without `transaction`, it rejects while a node that may have the job is away.
+   */
   async cancel(id: string, options: CancelOptions = {}): Promise<CancelResult> {
     checkText('id', id)
     checkNames(options, ['transaction', 'key'])
@@ -252,9 +248,7 @@ export class Queue<Input = unknown, Output = Input>
         await this.#write(undefined, [{ action: 'cancel', id, key: row.key, body: row.body }])
       // nsqd may have an earlier job with this id. Cancel it now, or it could start before the
       // relay applies the row. The relay also takes care of a node that is stopped.
-      const result = await (isInOutbox
-        ? cancelJob(this.#connector, this.name, id)
-        : this.#onAnyNode('cancel', id, cancelJob))
+      const result = await cancelJob(this.#connector, this.name, id, isInOutbox)
       return isInOutbox && result !== 'running' ? 'outbox' : result
     })
   }
@@ -301,9 +295,7 @@ export class Queue<Input = unknown, Output = Input>
         return stateOf(await this.#despiteCancellation(id)) as UpdateResult
       if (result !== undefined) return result
       await this.#enable([changed])
-      return this.#onAnyNode('update', id, (connector, topic) =>
-        updateJob(connector, topic, update),
-      )
+      return updateJob(this.#connector, this.name, update)
     })
   }
 
@@ -318,7 +310,7 @@ export class Queue<Input = unknown, Output = Input>
       const result = this.#outbox && (await updateRow(this.#outbox, update))
       if (result === 'not_found')
         return stateOf(await this.#despiteCancellation(id)) as PromoteResult
-      return result ?? this.#onAnyNode('promote', id, promoteJob)
+      return result ?? promoteJob(this.#connector, this.name, id)
     })
   }
 
@@ -328,7 +320,7 @@ export class Queue<Input = unknown, Output = Input>
    */
   async retry(id: string): Promise<RetryResult> {
     checkText('id', id)
-    return this.#inOrder('request', [`id ${id}`], () => this.#onAnyNode('retry', id, retryJob))
+    return this.#inOrder('request', [`id ${id}`], () => retryJob(this.#connector, this.name, id))
   }
 
   /**
@@ -339,7 +331,7 @@ export class Queue<Input = unknown, Output = Input>
     checkText('id', id)
     return this.#inOrder('request', [`id ${id}`], async () => {
       const isInOutbox = (await this.#outbox?.read([id]))?.has(id) === true
-      return isInOutbox ? 'outbox' : this.#onAnyNode('rerun', id, rerunJob)
+      return isInOutbox ? 'outbox' : rerunJob(this.#connector, this.name, id)
     })
   }
 
@@ -349,7 +341,7 @@ export class Queue<Input = unknown, Output = Input>
    */
   async drop(id: string): Promise<DropResult> {
     checkText('id', id)
-    return this.#inOrder('request', [`id ${id}`], () => this.#onAnyNode('drop', id, dropJob))
+    return this.#inOrder('request', [`id ${id}`], () => dropJob(this.#connector, this.name, id))
   }
 
   /** Counts the jobs in each state. Waits for a failover, and rejects if a node stays unreachable. */
@@ -382,19 +374,19 @@ export class Queue<Input = unknown, Output = Input>
   /**
    * Starts no job, on any worker, for this long or until this time. An earlier hold that lasts
    * longer stays in effect, and `null` ends any hold but an operator's. The delay may be the text of
-   * a `Retry-After` header.
+   * a `Retry-After` header. Rejects if a node stays unreachable, though the others keep the hold.
    */
   async hold(delay: Duration | Date | null): Promise<void> {
     const { nowMs } = this.#connector
     const untilMs = delay === null ? null : Math.ceil(nowMs) + holdMsOf(delay, nowMs)
-    await this.#hold(untilMs, delay !== null && !(delay instanceof Date))
+    await this.#hold(untilMs, delay !== null && !(delay instanceof Date), true)
   }
 
-  async #hold(untilMs: number | null, isDuration: boolean): Promise<void> {
+  async #hold(untilMs: number | null, isDuration: boolean, needsAll: boolean): Promise<void> {
     // Holds may overlap, since the longest wins. Only an end must keep its place among them.
     const kind = untilMs === null ? 'request' : 'publish'
     const call = this.#inOrder(kind, ['hold'], () =>
-      holdUntil(this.#connector, untilMs, isDuration),
+      holdUntil(this.#connector, untilMs, isDuration, needsAll),
     )
     this.#holds.add(call)
     await call.finally(() => this.#holds.delete(call))

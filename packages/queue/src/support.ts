@@ -17,7 +17,6 @@ import {
 } from './by-id.ts'
 import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
 import { checkNames, refuse } from './options.ts'
-import { notReached } from './stopped-nodes.ts'
 import type { JobPage, ListOptions, OtherState, RerunResult } from './support-types.ts'
 import type { FoundJob } from './types.ts'
 
@@ -51,13 +50,10 @@ export async function listJobs(
     maxBytes: connector.maxMessageBytes,
   }
   return connector.request(async (admin) => {
-    const before = await connector.departed()
     const page = await admin.listMessages(topic, connector.channel, query)
     if (page.nodes.length === 0) throw failureOf(page)
     const failures = page.failed.map(({ node, message }) => `${node}: ${message}`)
-    const stopped = before.size > 0 ? before : await connector.departed()
-    if (stopped.size > 0 && page.departed === undefined) failures.push(notReached('list', stopped))
-    const complete = page.complete && stopped.size === 0
+    const { complete } = page
     const warnings = complete ? whereWarnings(options.where) : [...page.warnings, ...failures]
     return { jobs: page.messages.map(jobOf), next: page.next, complete, warnings }
   })

@@ -208,6 +208,11 @@ export interface AddResult {
    * job to replace has started). `outbox` means that the job is in the outbox, for the relay.
    */
   readonly status: 'added' | 'duplicate' | 'replaced' | 'running' | 'outbox'
+  /**
+   * Present if a replacement has added its job while a node without replication was stopped. That
+   * node may have an earlier job with the id, which then runs too.
+   */
+  readonly complete?: false
 }
 
 export interface CancelOptions {

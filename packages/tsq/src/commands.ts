@@ -76,7 +76,7 @@ export const commands: readonly CommandEntry[] = [
     row('tsq ok-to-stop', 'check or wait until a machine may be stopped', okToStop('okToStop')),
     row('tsq stat', 'watch the statistics of a channel', tools('stat')),
     row('tsq drain', 'retire an nsqd, and move its schedules to another', drain('drain')),
-    row('tsq forget', 'stop warning of an nsqd that is gone for good', drain('forget')),
+    row('tsq forget', 'stop waiting for an nsqd that is gone for good', drain('forget')),
     row('tsq topic', 'manage topics and their settings'),
     row('tsq topic list', 'list topics', topic('list')),
     row('tsq topic create', 'create a topic on every nsqd', topic('create')),

@@ -5,7 +5,7 @@ import {
   invalid,
   serversOf,
 } from './arguments.ts'
-import { namingDeparted, REPAIRS } from './departed.ts'
+import { type CallKind, namingDeparted } from './departed.ts'
 import { AdminError } from './error.ts'
 import type {
   Declaration,
@@ -28,7 +28,7 @@ import { channelKeys } from './operations/keys.ts'
 import { createTopic, discard, setPaused } from './operations/lifecycle.ts'
 import { countMessages } from './operations/count-messages.ts'
 import { listMessages } from './operations/list-messages.ts'
-import { listDeadLetters, settleDeadLetters } from './operations/dead-letters.ts'
+import { hasTakenAll, listDeadLetters, settleDeadLetters } from './operations/dead-letters.ts'
 import { copyChannel, createChannel, seek } from './operations/positions.ts'
 import { cancel, findMessage, promote } from './operations/one-message.ts'
 import { rerun } from './operations/records.ts'
@@ -140,7 +140,8 @@ export class Admin implements Disposable {
     return this.#run(
       { options },
       ['topic', 'channel'],
-      (op) => stats(op, options.topic, options.channel),
+      (op) =>
+        namingDeparted(op, 'lists', options.topic, () => stats(op, options.topic, options.channel)),
       this.#perNode(options?.topic),
     )
   }
@@ -154,7 +155,8 @@ export class Admin implements Disposable {
   listChannels(
     topic: string,
   ): Promise<TotalResult<{ readonly channels: readonly ChannelSummary[] }>> {
-    return this.#run(
+    return this.#runOnAll(
+      'lists',
       { topic },
       [],
       async (op) => {
@@ -172,7 +174,7 @@ export class Admin implements Disposable {
   /** Creates the topic on every nsqd that lacks it. */
   createTopic(topic: string): Promise<AdminResult> {
     return this.#runOnAll(
-      'repeat',
+      'provision',
       { topic },
       [],
       (op) => createTopic(op, topic),
@@ -230,7 +232,7 @@ export class Admin implements Disposable {
     options: CreateChannelOptions = {},
   ): Promise<TotalResult<ChannelStart>> {
     return this.#runOnAll(
-      'repeat',
+      options?.from === undefined ? 'provision' : 'alone',
       { topic, channel, options },
       ['from', 'dryRun'],
       (op) => createChannel(op, topic, channel, options),
@@ -247,11 +249,14 @@ export class Admin implements Disposable {
     channel: string,
     declaration: Declaration = {},
   ): Promise<TotalResult<Declared>> {
-    return this.#run(
+    return this.#runOnAll(
+      'repeat',
       { topic, channel, options: declaration },
       ['settings', 'defaults', 'schedules', 'version', 'appliedOn', 'holdForMs'],
       (op) => declare(op, topic, channel, declaration),
       this.#perNode(undefined),
+      // An application declares again when a node returns, but does not repeat a hold.
+      () => declaration.settings?.['hold_until'] === undefined,
     )
   }
 
@@ -342,15 +347,24 @@ export class Admin implements Disposable {
   }
 
   topicSettings(topic: string): Promise<AdminResult<EffectiveSettings>> {
-    return this.#run({ topic }, [], (op) => readSettings(op, topic), this.#perNode(topic))
+    return this.#runOnAll(
+      'repeat',
+      { topic },
+      [],
+      (op) => readSettings(op, topic),
+      this.#perNode(topic),
+      () => true,
+    )
   }
 
   channelSettings(topic: string, channel: string): Promise<AdminResult<EffectiveSettings>> {
-    return this.#run(
+    return this.#runOnAll(
+      'repeat',
       { topic, channel },
       [],
       (op) => readSettings(op, topic, channel),
       this.#perNode(topic),
+      () => true,
     )
   }
 
@@ -378,7 +392,7 @@ export class Admin implements Disposable {
     options: TopicSettingsOptions = {},
   ): Promise<SettingsResult> {
     return this.#runOnAll(
-      'repeat',
+      'provision',
       { topic, settings, options },
       ['maxPauseMs'],
       (op) => changeSettings(op, settings, topic, undefined, options),
@@ -393,7 +407,7 @@ export class Admin implements Disposable {
     settings: SettingsChange,
   ): Promise<SettingsResult> {
     return this.#runOnAll(
-      'repeat',
+      'provision',
       { topic, channel, settings },
       [],
       (op) => changeSettings(op, settings, topic, channel),
@@ -406,7 +420,7 @@ export class Admin implements Disposable {
    *
    * @param id as from `publishForId`, or `message.id`. Or `{ publishId }`, on a topic with `dedupe_by`.
    * @param options `channel` limits the search to that one, so that the permission for it is enough. `maxBytes` adds the body.
-   * @throws {AdminError} `MESSAGE_NOT_FOUND` if no nsqd knows the id.
+   * @throws {AdminError} `MESSAGE_NOT_FOUND` if no nsqd knows the id, or `UNREACHABLE` if one that may have it was not searched.
    */
   findMessage(
     topic: string,
@@ -446,7 +460,7 @@ export class Admin implements Disposable {
    */
   countMessages(topic: string, channel: string): Promise<AdminResult & MessageCounts> {
     return this.#runOnAll(
-      'lists',
+      'counts',
       { topic, channel },
       [],
       (op) => countMessages(op, topic, channel),
@@ -512,18 +526,15 @@ export class Admin implements Disposable {
     body: string | Uint8Array,
     options: ReplaceOptions = {},
   ): Promise<TotalResult<Replaced>> {
-    return this.#run(
+    return this.#runOnAll(
+      'replace',
       { topic, publishId, body, options },
       ['delayMs', 'key', 'ttlMs', 'headers', 'token', 'afterRun', 'ifId', 'checkDeparted'],
-      (op) =>
-        namingDeparted(
-          op,
-          REPAIRS.replace,
-          () => replace(op, topic, publishId, body, options),
-          ({ result }) => result !== 'added' || options.checkDeparted === false,
-        ),
+      (op) => replace(op, topic, publishId, body, options),
       // Only with a token can it be repeated at another node, if the first is draining or cut off.
       { topic, isPerNode: options?.token === undefined },
+      ({ result }) =>
+        (result !== 'added' && result !== 'changed') || options.checkDeparted === false,
     )
   }
 
@@ -533,11 +544,12 @@ export class Admin implements Disposable {
     options: ListDeadLettersOptions = {},
   ): Promise<TotalResult<DeadLetterList>> {
     return this.#runOnAll(
-      'lists',
+      'counts',
       { topic, channel, options },
       LIST_OPTIONS,
       (op) => listDeadLetters(op, topic, channel, options),
       this.#perNode(topic, options),
+      () => options.node !== undefined,
     )
   }
 
@@ -553,6 +565,7 @@ export class Admin implements Disposable {
       SETTLE_OPTIONS,
       (op) => settleDeadLetters(op, 'return', topic, channel, options),
       this.#perNode(topic, options),
+      (result) => hasTakenAll(result, options),
     )
   }
 
@@ -568,6 +581,7 @@ export class Admin implements Disposable {
       SETTLE_OPTIONS,
       (op) => settleDeadLetters(op, 'drop', topic, channel, options),
       this.#perNode(topic, options),
+      (result) => hasTakenAll(result, options),
     )
   }
 
@@ -657,7 +671,7 @@ export class Admin implements Disposable {
   }
 
   /**
-   * Tells discovery that a stopped nsqd will not return, so that results no longer warn of it. No
+   * Tells discovery that a stopped nsqd will not return, so that calls no longer fail or warn for it. No
    * data is deleted. `nodes` has the servers that knew it.
    *
    * @param node its HTTP address, as in the warning.
@@ -713,16 +727,18 @@ export class Admin implements Disposable {
 
   /** Like `#run`, for work that is incomplete while a node is stopped. */
   #runOnAll<R extends AdminResult>(
-    repair: keyof typeof REPAIRS,
+    kind: CallKind,
     given: Arguments,
     allowedOptions: readonly ArgumentName[],
     work: (operation: Operation) => Promise<R>,
     reach?: Reach,
+    isSettled?: (result: R) => boolean,
   ): Promise<R> {
     return this.#run(
       given,
       allowedOptions,
-      (op) => namingDeparted(op, REPAIRS[repair], () => work(op)),
+      (op) =>
+        namingDeparted(op, kind, given.topic as string | undefined, () => work(op), isSettled),
       reach,
     )
   }

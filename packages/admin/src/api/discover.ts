@@ -71,6 +71,7 @@ export async function discover(
     warnings,
     missed,
     hasReplication: replicated.length > 0,
+    isExempt: copies.some((one) => one.replicated === false),
     unlisted,
     fleet,
   }

@@ -59,6 +59,6 @@ export type {
 export { jobHeadersOf } from './job-headers.ts'
 
 // For `Queue`, nsqadmin and the outbox relay. The `tsq` package does not export these.
+export { failingDeparted, lacksOnlyDeparted } from './departed.ts'
 export { lookUpMessage } from './lookup.ts'
 export { TopicNodes } from './topic-nodes.ts'
-export type { StoppedNodes } from './topic-nodes.ts'

@@ -1,6 +1,12 @@
 import { randomUUID } from 'node:crypto'
 
-import { describeFailures, failureOf, type Params, type Transport } from './transport.ts'
+import {
+  describeFailures,
+  failureOf,
+  type Discovered,
+  type Params,
+  type Transport,
+} from './transport.ts'
 import { gather, type Gathered } from '../http/gather.ts'
 import { readAs } from '../responses/fields.ts'
 import { INFO } from '../responses/nodes.ts'
@@ -23,6 +29,10 @@ export class Operation {
 
   /** Whether `discover` has found a node with replication, whose peers know which nodes are missing. */
   hasReplication = false
+  /** What the first call of `discover` has found. */
+  discovered: Discovered | undefined
+  /** The nodes that may have the topic and were not asked, once `departed.ts` has looked for them. */
+  away: readonly NodeFailure[] | undefined
 
   readonly isWholeCluster: boolean
   readonly #id = randomUUID()
@@ -47,6 +57,8 @@ export class Operation {
 
   /** The nodes that have the topic, or all nodes. There may be none. */
   async discover(topic?: string): Promise<string[]> {
+    const discovered = await this.transport.discover(topic)
+    this.discovered ??= discovered
     const {
       addresses,
       failed,
@@ -54,7 +66,7 @@ export class Operation {
       missed = [],
       hasReplication = false,
       unlisted = [],
-    } = await this.transport.discover(topic)
+    } = discovered
     this.hasReplication ||= hasReplication
     for (const node of unlisted) this.#unlisted.add(node)
     this.failed.push(...failed)

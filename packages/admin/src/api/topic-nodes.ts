@@ -8,14 +8,14 @@ import { serversOf } from './arguments.ts'
 import { departureAges } from './departed.ts'
 import { AdminError } from './error.ts'
 import { Operation } from './operation.ts'
-import type { Transport } from './transport.ts'
+import { describeFailures, type Transport } from './transport.ts'
 import type { AdminOptions, Cancellation } from './types.ts'
 
 /** The codes with which a node says that it has no message with an id. */
 const UNKNOWN_ID = new Set(['MESSAGE_NOT_FOUND', 'TOPIC_NOT_FOUND', 'INVALID_ARG_PUBLISH_ID'])
 
 /** For the HTTP address of each node, how many milliseconds ago it has stopped. */
-export type StoppedNodes = ReadonlyMap<string, number>
+type StoppedNodes = ReadonlyMap<string, number>
 
 /** Both are empty in a cluster with replication. */
 export interface TopicSurvey {
@@ -23,12 +23,15 @@ export interface TopicSurvey {
   readonly running: ReadonlyMap<string, string>
   /** Includes those that are listed but fail to respond, with the age 0. */
   readonly stopped: StoppedNodes
+  /** Set if nodes are listed and none has ever answered, as when their HTTP ports are closed to this process. */
+  readonly lacksAccess?: boolean
 }
 
 export class TopicNodes {
   readonly #options: AdminOptions
   #transport: Promise<Transport> | undefined
   #hasReplication = false
+  #hasReachedNode = false
   #isClosed = false
 
   constructor(options: AdminOptions) {
@@ -38,11 +41,18 @@ export class TopicNodes {
   /**
    * The nodes that had the topic when they left discovery, unless they were retired, tombstoned or
    * forgotten. While there are none, this costs one request to each nsqlookupd.
+   *
+   * @throws {AdminError} if no nsqlookupd responds.
    */
   async departed(topic: string): Promise<StoppedNodes> {
     if (this.#hasReplication) return new Map()
     const transport = await this.#connect()
-    const ages = await departureAges(transport, transport.lookupds, topic)
+    const { ages, failed } = await departureAges(transport, transport.lookupds, topic)
+    if (failed.length > 0)
+      throw new AdminError(
+        'UNREACHABLE',
+        `failed to query any nsqlookupd: ${describeFailures(failed)}`,
+      )
     if (ages.size === 0) return ages
     const { addresses, hasReplication = false } = await transport.discover()
     this.#hasReplication = hasReplication
@@ -72,7 +82,9 @@ export class TopicNodes {
       const { hostname } = new URL(node.includes('://') ? node : `http://${node}`)
       if (info.features.includes('jobs')) running.set(node, `${hostname}:${info.tcp_port}`)
     }
-    return { running, stopped }
+    const fleet = operation.discovered!.fleet!
+    this.#hasReachedNode ||= fleet.asked.some((node) => !fleet.failed.includes(node))
+    return { running, stopped, lacksAccess: !this.#hasReachedNode && failed.length > 0 }
   }
 
   /** What a cancellation would do on one node; undefined if that does not know the id. Rejects if it cannot tell. */

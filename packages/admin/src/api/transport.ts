@@ -24,6 +24,8 @@ export interface Discovered {
   readonly missed?: readonly NodeFailure[]
   /** Whether any node runs with `--replicate-to`. */
   readonly hasReplication?: boolean
+  /** Whether such a node has the topic and does not replicate it. */
+  readonly isExempt?: boolean
   /** The nodes among `addresses` that only keep the topic's settings. */
   readonly unlisted?: readonly string[]
   /** All nodes that were asked, whatever their topics, and those of them that replicate or have failed. */

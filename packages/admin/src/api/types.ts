@@ -67,6 +67,8 @@ export interface NodeFailure {
   readonly isSilent?: boolean
   /** Set if no connection was made, so the request cannot have had an effect. */
   readonly isUnsent?: boolean
+  /** Set if it was not asked because discovery did not list it: how long ago it has left, or 0. */
+  readonly awayMs?: number
 }
 
 /** The outcome of an operation, node by node. Lists are sorted by address. */

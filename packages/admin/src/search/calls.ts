@@ -11,6 +11,9 @@ import type { Answers, Cancelled, Counts, Members, Params, Promoted, Status } fr
 import { currentOf, isPending, wasWaiting } from './states.ts'
 import { judge, type Verdict } from './verdict.ts'
 
+/** The parameters that name a message. */
+const TARGET = ['topic', 'channel', 'publish_id']
+
 /** A verdict, with its replies merged into the response that a single node would give. */
 type Merged<B> = Verdict<B> & { readonly total: B }
 
@@ -28,7 +31,8 @@ export async function find(members: Members, params: Params): Promise<Merged<Sta
 }
 
 export async function cancel(members: Members, params: Params): Promise<Merged<Cancelled>> {
-  const verdict = await judge(await members.ask('POST /message/cancel', params), wasWaiting)
+  const answers = await members.ask('POST /message/cancel', params)
+  const verdict = await judgeChange(members, params, answers, wasWaiting)
   const total = {
     cancelled: verdict.replies.flatMap(({ body }) => body.cancelled),
     late: verdict.replies.flatMap(({ body }) => body.late),
@@ -38,8 +42,28 @@ export async function cancel(members: Members, params: Params): Promise<Merged<C
 
 export async function promote(members: Members, params: Params): Promise<Merged<Promoted>> {
   const answers = await members.ask('POST /message/promote', params)
-  const verdict = await judge(answers, ({ promoted }) => promoted.length > 0)
+  const verdict = await judgeChange(members, params, answers, ({ promoted }) => promoted.length > 0)
   return { ...verdict, total: { promoted: verdict.replies.flatMap(({ body }) => body.promoted) } }
+}
+
+/**
+ * A node that has changed nothing does not say whether its message is running or has ended. If that
+ * decides the call, it is asked.
+ */
+async function judgeChange<B>(
+  members: Members,
+  params: Params,
+  answers: Answers<B>,
+  hasChanged: (body: B) => boolean,
+): Promise<Verdict<B>> {
+  const verdict = await judge(answers, (body) => hasMessageId(params) || hasChanged(body))
+  if (verdict.kind !== 'unknown' || verdict.replies.length === 0) return verdict
+  const names = Object.entries(params).filter(([name]) => TARGET.includes(name))
+  const nodes = verdict.replies.map(({ node }) => node)
+  const { replies } = await members.ask('GET /message', Object.fromEntries(names), nodes)
+  const pending = replies.filter(({ body }) => isPending(body)).map(({ node }) => node)
+  const current = verdict.replies.filter(({ node }) => pending.includes(node))
+  return current.length === 0 ? verdict : { kind: 'found', replies: current, gaps: [] }
 }
 
 /**

@@ -35,5 +35,10 @@ export interface Answers<B> {
 export interface Members {
   /** Whether replies with one message id are copies of one message. Nodes without replication may give out the same ids. */
   readonly hasUniqueIds: boolean
-  ask<R extends keyof Bodies>(route: R, params: Params): Promise<Answers<Bodies[R]>>
+  /** @param nodes those of earlier replies, if only they are to be asked. */
+  ask<R extends keyof Bodies>(
+    route: R,
+    params: Params,
+    nodes?: readonly string[],
+  ): Promise<Answers<Bodies[R]>>
 }

@@ -27,9 +27,10 @@ export function clusterAdmin(cluster: ClusterInfo, sampler: Sampler): Admin {
 export async function notReached(
   cluster: ClusterInfo,
   sampler: Sampler,
-  repair: 'repeat' | 'lists' | 'message',
-): Promise<string[]> {
-  return isReplicated(sampler) ? [] : departedWarnings(transportOf(cluster, sampler), repair)
+  repair: 'repeat' | 'lists',
+  topic?: string,
+): Promise<readonly string[]> {
+  return isReplicated(sampler) ? [] : departedWarnings(transportOf(cluster, sampler), repair, topic)
 }
 
 function isReplicated(sampler: Sampler): boolean {

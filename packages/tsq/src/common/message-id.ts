@@ -34,7 +34,7 @@ export async function byId<T>(
     return await send(id)
   } catch (error) {
     // A message id is in lower case, so one with capitals is an invalid argument.
-    if (!hasCode(error, 'MESSAGE_NOT_FOUND', 'INVALID_ARGUMENT')) throw error
+    if (!hasCode(error, 'MESSAGE_NOT_FOUND', 'INVALID_ARGUMENT', 'UNREACHABLE')) throw error
     // A topic or an nsqd may support no other ids, and the first error then describes it best.
     const found = await admin.findMessage(topic, own, { channel }).catch((second: unknown) => {
       throw second instanceof AdminError && second.code !== 'UNREACHABLE' ? error : second

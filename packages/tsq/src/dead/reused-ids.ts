@@ -22,17 +22,17 @@ export async function latestOfEachId(
     const count = nodes.reduce((sum, node) => sum + node.count, 0)
     if (count === 0 || (count === 1 && !(await isSuperseded(admin, topic, channel, publishId))))
       return undefined
-    const { ok, id, channels } = await admin
-      .findMessage(topic, { publishId }, { channel })
+    const { ok, id, channels, warnings } = await admin
+      .findMessage(topic, { publishId }, { channel, maxBytes: 1 })
       .catch((error: unknown) => {
         if (!isForgotten(error)) throw error
-        return { ok: true, id: undefined, channels: [] }
+        return { ok: true, id: undefined, channels: [], warnings: [] }
       })
     const advice = 'name them by the message ids that tsq dead list shows'
     if (!ok || id === undefined || channels[0]?.state !== 'dead') {
       const cause = ok
         ? 'a later message has that id'
-        : 'not every nsqd has said which is the latest'
+        : ['not every nsqd has said which is the latest', ...warnings].join('; ')
       throw new Error(
         `${publishId} has ${counted(count, 'dead letter')}, and ${cause}; to return some, ${advice}`,
       )
@@ -57,7 +57,7 @@ export async function latestOfEachId(
 }
 
 /**
- * Whether nsqd knows a later message than the dead one with this id. A topic that keeps no ids cannot
+ * Whether there may be a later message than the dead one with this id. A topic that keeps no ids cannot
  * be searched by them, and its dead letters must still be returned.
  */
 async function isSuperseded(
@@ -67,8 +67,8 @@ async function isSuperseded(
   publishId: string,
 ): Promise<boolean> {
   try {
-    const { channels } = await admin.findMessage(topic, { publishId }, { channel })
-    return channels.some(({ state }) => state !== 'dead')
+    const { channels, departed } = await admin.findMessage(topic, { publishId }, { channel })
+    return departed !== undefined || channels.some(({ state }) => state !== 'dead')
   } catch (error) {
     if (isForgotten(error)) return true
     if (error instanceof AdminError && error.code !== 'UNREACHABLE') return false

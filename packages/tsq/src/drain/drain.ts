@@ -34,7 +34,7 @@ export const forget = defineVerb({
   args: { node: argument('the HTTP address of the nsqd, as the warning "not reached" shows it') },
   examples: ['lost:4151'],
   notes: [
-    'Without NATS, commands warn for a day that they have not reached a node that has left discovery. This ends the warning. It deletes no data, and the node may still return.',
+    'Without NATS, calls and commands fail or warn while a node that has left discovery may have their messages. This ends that. It deletes no data, and the node may still return.',
     'A node that was retired with `tsq drain` is forgotten already.',
   ],
   run: (call) =>

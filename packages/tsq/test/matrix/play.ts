@@ -90,7 +90,9 @@ async function check(
     const found = await state.probe(world, state.topic)
     assert.ok(found === wanted, `found ${found}, not ${wanted}`)
   }
-  assert.ok(code === (cell.kind === 'refused' ? 1 : 0), `exit code ${code}`)
+  // Creating and configuring only warn of a node that is down.
+  const isIncomplete = cell.kind === 'repeat' && state.command!.includes(' pause ')
+  assert.ok(code === (cell.kind === 'refused' || isIncomplete ? 1 : 0), `exit code ${code}`)
   if ('output' in cell) {
     const wanted = new RegExp(lineOf(cell.output.source, state), cell.output.flags)
     assert.ok(wanted.test(text), `the output lacks ${wanted}`)

@@ -55,12 +55,20 @@ void test('a deletion repairs a name that only the other nsqlookupd has, and nam
   )
 })
 
+/** Runs a command that must fail for the first node, and returns its output. */
+async function failing(world: PlainWorld, line: string): Promise<string> {
+  const { code, text } = await world.run(line)
+  assert.equal(code, 1, `${line}: ${text}`)
+  assert.ok(text.includes(`tsq forget ${world.first.address}`), `${line}: ${text}`)
+  return text
+}
+
 void test('a deletion names the node that was down, and a repetition completes it', async (t) => {
   const world = await PlainWorld.start(t)
   await world.must('channel create t old')
   await world.stop(world.first)
-  assert.match(await world.must('channel empty t old'), /not reached: .* for it alone/)
-  assert.match(await world.must('channel delete t old'), /not reached: .* repeat the command;/)
+  assert.match(await failing(world, 'channel empty t old'), /not reached: .* for it alone/)
+  assert.match(await failing(world, 'channel delete t old'), /not reached: .* repeat the command;/)
   assert.match((await world.run('schedule show none')).text, /no schedule none; not reached/)
   await world.restart(world.first)
   assert.doesNotMatch(await world.must('channel delete t old'), /not reached/)
@@ -68,19 +76,36 @@ void test('a deletion names the node that was down, and a repetition completes i
   assert.deepEqual((await onLast(world)).channels, [])
 })
 
-void test('commands that look for messages name the node that is down', async (t) => {
+void test('commands that need the node that is down fail until it is forgotten', async (t) => {
   const world = await PlainWorld.start(t)
   await world.must('channel create t c')
+  await world.must('topic set t dedupe_by=id track_ids=yes')
   await world.stop(world.first)
-  const id = '0'.repeat(15) + '1'
-  for (const line of [
-    'dead list t c',
-    'list t c',
-    `find t ${id}`,
-    `cancel t ${id}`,
-    `promote t ${id}`,
-  ])
-    assert.ok((await world.run(line)).text.includes(`not reached: ${world.first.address}`), line)
+  for (const id of ['0'.repeat(15) + '1', 'job']) {
+    for (const verb of ['find', 'cancel', 'promote'])
+      assert.match(await failing(world, `${verb} t ${id}`), /cannot tell whether/)
+  }
+  const lines = [
+    'dead list % c',
+    'dead return % c',
+    'dead drop % c',
+    'list % c',
+    'channel pause % c',
+    'topic unpause %',
+    'topic empty %',
+    'channel seek % c end',
+  ]
+  // The node has never had this topic.
+  await world.must('channel create later c')
+  for (const line of lines) {
+    await failing(world, line.replace('%', 't'))
+    await world.must(line.replace('%', 'later'))
+  }
+  for (const line of ['channel create t c', 'topic set t max_attempts=3', 'channel list t'])
+    assert.match(await world.must(line), /not reached/)
+  await world.must(`forget ${world.first.address}`)
+  for (const line of lines) await world.must(line.replace('%', 't'))
+  assert.match((await world.run('find t job')).text, /no nsqd knows message job/)
 })
 
 void test("nsqadmin's API names the node that is down", async (t) => {
@@ -102,6 +127,10 @@ void test("nsqadmin's API names the node that is down", async (t) => {
     ['GET', 'dead?topic=t&channel=c'],
     ['GET', 'messages?topic=t&channel=c'],
     ['GET', `message?topic=t&id=${'0'.repeat(15)}1`],
+    ['GET', `job?topic=t&channel=c&id=${'0'.repeat(15)}1`],
+    ['GET', 'counts?topic=t&channel=c'],
+    ['GET', 'peek?topic=t&channel=unknown'],
+    ['POST', 'cancel', { topic: 't', id: '0'.repeat(16) }],
     ['POST', 'dead', { action: 'return', topic: 't', channel: 'c' }],
     ['DELETE', 'topics/t/c'],
   ]
@@ -109,7 +138,8 @@ void test("nsqadmin's API names the node that is down", async (t) => {
     const init = { method, body: body === undefined ? null : JSON.stringify(body) }
     const text = await (await fetch(`http://${web.httpAddress}/api/${target}`, init)).text()
     assert.ok(text.includes(`not reached: ${world.first.address}`), `${method} ${target}: ${text}`)
-    assert.doesNotMatch(text, /\d+ of \d+ failed/)
+    assert.equal(/\d+ of \d+ failed/.test(text), target === 'bulk', text)
+    if (/^(job|counts|messages?)\?/.test(target)) assert.match(text, /"complete":false/)
     const { results = [] } = JSON.parse(text) as { results?: { node: string }[] }
     assert.equal(new Set(results.map(({ node }) => node)).size, results.length, text)
   }
@@ -123,7 +153,7 @@ void test('a replacement names the node that is down, unless it has found the me
   const warning = new RegExp(`not reached: ${world.first.address}.*an earlier message`)
   assert.match(await world.must('replace t job first --delay=30m'), warning)
   assert.doesNotMatch(await world.must('replace t job second --delay=30m'), /not reached/)
-  assert.match(await world.must('channel copy t c copy'), /not reached/)
+  assert.match(await failing(world, 'channel copy t c copy'), /not reached/)
   using admin = new Admin({ lookupd: world.lookupds[0]!.httpAddress })
   const unchecked = await admin.replace('t', 'other', 'x', { checkDeparted: false })
   assert.deepEqual([unchecked.result, unchecked.warnings], ['added', []])

@@ -14,7 +14,7 @@ const LOCAL = {
   broadcastAddress: '127.0.0.1',
 }
 
-test('calls wait for a node that restarts, name one that stays away, and ignore a tombstoned one', async (t) => {
+test('calls wait for a node that restarts, reject for one that stays away, and ignore a tombstoned one', async (t) => {
   const lookupd = await Nsqlookupd.start(LOCAL)
   t.after(() => lookupd.close())
   const connection = lookupd.httpAddress
@@ -36,6 +36,15 @@ test('calls wait for a node that restarts, name one that stays away, and ignore 
     await direct.addBulk(ids.map((id) => ({ id, data: 'old', delay: '1h' })))
     if (nsqd === owner) await direct.pause()
   }
+  const post = (path: string, body: string) =>
+    fetch(`http://${other.httpAddress}${path}`, { method: 'POST', body })
+  const receive = async (): Promise<string> => {
+    const response = await post('/receive', '{"topic":"mail","channel":"workers","wait":"10s"}')
+    return ((await response.json()) as { messages: { token: string }[] }).messages[0]!.token
+  }
+  // The stopped node may have a later job with this id.
+  await post('/pub?topic=mail&id=ended', '1')
+  assert.ok((await post('/finish', JSON.stringify({ token: await receive() }))).ok)
   await untilListed(2)
   await owner.close()
   await untilListed(1)
@@ -47,7 +56,6 @@ test('calls wait for a node that restarts, name one that stays away, and ignore 
     patient.add('new', { id: 'replace', replace: true, delay: '1h' }).then(({ status }) => status),
     patient.promote('promote'),
     patient.update('update', { data: 'new' }),
-    patient.isPaused(),
   ])
   // Neither a job on a running node nor a queue that the stopped node never had waits for it.
   const replacement = await patient.add('new', { id: 'other', replace: true, delay: '1h' })
@@ -63,16 +71,35 @@ test('calls wait for a node that restarts, name one that stays away, and ignore 
   await using hasty = new Queue('mail', { connection, timeoutMs: 5_000 })
   hasty.on('warning', (text) => warnings.push(text))
   assert.equal((await hasty.list()).complete, false)
-  assert.equal(await hasty.find('find'), undefined)
-  assert.equal((await hasty.counts()).delayed, 1)
-  assert.equal((await hasty.add(1, { id: 'new', replace: true })).status, 'added')
+  const away = new RegExp(`tsq forget ${httpAddress}`)
+  const byId = ['find', 'cancel', 'promote', 'retry', 'rerun', 'drop'] as const
+  for (const id of ['find', 'ended', '0'.repeat(16)]) {
+    for (const call of byId) await assert.rejects(hasty[call](id), away, `${call} of ${id}`)
+    await assert.rejects(hasty.update(id, { data: 1 }), away)
+  }
+  for (const call of ['counts', 'recordsSince', 'isPaused', 'pause', 'resume'] as const) {
+    await assert.rejects(hasty[call](), away, call)
+  }
+  for (const delay of ['1h', null]) await assert.rejects(hasty.hold(delay), away)
+
+  // Adding goes on, and so does every call for a job that a running node has pending.
+  assert.deepEqual(await hasty.add(1, { id: 'plain' }), { id: 'plain', status: 'added' })
+  assert.equal(await hasty.promote('plain'), 'waiting')
+  await receive()
   assert.deepEqual(
-    warnings.map((text) => text.split(` has not reached ${httpAddress}`)[0]),
-    ['find of job find', 'counts', 'replace of job new'],
+    [await hasty.cancel('plain'), await hasty.cancel('other')],
+    ['running', 'cancelled'],
   )
+  const unnamed = await (await post('/pub?topic=mail&answer=id', '1')).text()
+  assert.equal(await hasty.cancel(/[0-9a-f]{16}/.exec(unnamed)![0]), 'cancelled')
+  const added = await hasty.add(1, { id: 'new', replace: true })
+  assert.deepEqual(added, { id: 'new', status: 'added', complete: false })
+  assert.match(warnings.join(), away)
+  const isPaused = patient.isPaused()
 
   owner = await Nsqd.start(options)
-  assert.deepEqual(await waiting, ['delayed', 'cancelled', 'replaced', 'promoted', 'updated', true])
+  assert.deepEqual(await waiting, ['delayed', 'cancelled', 'replaced', 'promoted', 'updated'])
+  assert.equal(await isPaused, true)
 
   await untilListed(2)
   await fetch(`http://${connection}/topic/tombstone?topic=mail&node=${httpAddress}`, {
@@ -80,5 +107,5 @@ test('calls wait for a node that restarts, name one that stays away, and ignore 
   })
   await owner.close()
   assert.equal(await hasty.find('find'), undefined)
-  assert.equal(warnings.length, 3)
+  assert.equal(warnings.length, 1)
 })

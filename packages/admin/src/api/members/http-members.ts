@@ -1,6 +1,7 @@
 import { readAs, type Shape } from '../../responses/fields.ts'
 import { CANCELLED, COUNTS, MESSAGE_STATUS, PROMOTED } from '../../responses/messages.ts'
 import type { Answers, Bodies, Members } from '../../search/index.ts'
+import { isRefused, nodesAway } from '../departed.ts'
 import type { Operation } from '../operation.ts'
 import { describeFailures, type Params } from '../transport.ts'
 
@@ -20,6 +21,7 @@ export class HttpMembers implements Members {
   readonly addresses: readonly string[]
   readonly coverage: Coverage
   readonly #operation: Operation
+  #ignoresDeparted = false
 
   constructor(operation: Operation, addresses: readonly string[], coverage: Coverage) {
     this.#operation = operation
@@ -28,21 +30,37 @@ export class HttpMembers implements Members {
     operation.absentCodes.add('MESSAGE_NOT_FOUND')
   }
 
-  async ask<R extends keyof Bodies>(route: R, params: Params): Promise<Answers<Bodies[R]>> {
+  async ask<R extends keyof Bodies>(
+    route: R,
+    params: Params,
+    nodes = this.addresses,
+  ): Promise<Answers<Bodies[R]>> {
     const operation = this.#operation
     const [method, path] = route.split(' ') as ['GET' | 'POST', string]
-    const replies = await operation.each(this.addresses, async (node) => {
+    const replies = await operation.each(nodes, async (node) => {
       const json = await operation.transport.request(node, { method, path, params })
       return { node: operation.holderOf(json, node), body: readAs(SHAPES[route], json) }
     })
-    return { replies, gaps: () => this.gaps() }
+    const gaps = async (): Promise<string[]> => {
+      const ignoresAway = this.#ignoresDeparted || isRefused(operation.result(replies))
+      const away = ignoresAway ? [] : await nodesAway(operation, params['topic'])
+      return [...(await this.gaps()), ...away.map((one) => describeFailures([one]))]
+    }
+    return { replies, gaps }
   }
 
-  /** What the answers so far do not cover. */
+  /** What the answers so far do not cover, apart from the nodes that have left discovery. */
   async gaps(): Promise<readonly string[]> {
     const { failed } = this.#operation
     // A node that has failed is reason enough, and asking it again could take another timeout.
     return failed.length > 0 ? [describeFailures(failed)] : this.coverage()
+  }
+
+  /** The same members, for a call that goes on without the nodes that have left discovery. */
+  ignoringDeparted(): HttpMembers {
+    const members = this.only(this.addresses)
+    members.#ignoresDeparted = true
+    return members
   }
 
   /** Narrows the search, once the other nodes are known not to matter. */

@@ -96,6 +96,15 @@ export async function settleDeadLetters(
   return { ...operation.result(nodes), ...totals, ...(full.length > 0 && { isFull: true }) }
 }
 
+/** Whether a return or a drop has taken all that was asked for, so that no further node matters. */
+export function hasTakenAll(
+  { count }: SettledDeadLetters,
+  { node, ids = [], publishId, limit = Infinity }: SettleDeadLettersOptions,
+): boolean {
+  const named = ids.length + Number(publishId !== undefined)
+  return node !== undefined || count >= Math.min(limit, named || Infinity)
+}
+
 /** The request itself reports a node that does not respond. @throws {AdminError} `TOPIC_PROTECTED` */
 async function checkUnprotected(
   { transport }: Operation,

@@ -7,6 +7,7 @@ import { MESSAGE_PAGES, type MessageBody } from '../../responses/messages.ts'
 import { recordedErrorIn, recordIn } from '../../responses/records.ts'
 import { ShapeError } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
+import { nodesAway } from '../departed.ts'
 import type { ListedMessage, ListMessagesOptions, MessagePage } from '../job-types.ts'
 import { topologyOf } from '../members/topology.ts'
 import type { Operation } from '../operation.ts'
@@ -132,11 +133,12 @@ export async function listMessages(
   const gaps = [unrecorded, timeout].filter((text) => typeof text === 'string')
   gaps.push(...(await members.coverage()), ...(operation.transport.gaps ?? []))
   operation.warnings.push(...gaps)
+  const away = await nodesAway(operation, topic)
   return {
     ...operation.result(nodes.map((node) => ({ node }))),
     messages,
     next: hasMore ? cursor.encode() : undefined,
-    complete: gaps.length + operation.failed.length + operation.missed.length === 0,
+    complete: gaps.length + operation.failed.length + operation.missed.length + away.length === 0,
   }
 }
 

@@ -4,6 +4,7 @@ import { MESSAGE_ID, type MessageInChannelBody } from '../../responses/messages.
 import * as search from '../../search/index.ts'
 import type { Status } from '../../search/members.ts'
 import { invalid } from '../arguments.ts'
+import { withFailures } from '../departed.ts'
 import { AdminError } from '../error.ts'
 import type { OnOneNode, Promotion, PublishId } from '../job-types.ts'
 import type { HttpMembers } from '../members/http-members.ts'
@@ -138,7 +139,8 @@ export async function membersForId(
 }
 
 /**
- * Throws the error for a verdict. If a node has failed, the result says so instead.
+ * Throws the error for a verdict. The result says so instead if a node has failed, or if one is away
+ * and the others know an ended message.
  *
  * @param absence the error's text if no node has this message id.
  */
@@ -148,16 +150,22 @@ export function requireFound(
   { kind, replies, gaps }: search.Verdict<unknown>,
   absence = `no nsqd has message ${nameOf(id)}`,
 ): void {
-  if (replies.length > 0 || operation.failed.length > 0) return
-  if (kind === 'unknown' && typeof id !== 'string') throw cannotTell(operation, id, gaps)
-  const text = typeof id === 'string' ? absence : absenceOf(operation, id)
-  const elsewhere = kind === 'unknown' ? `, but ${gaps.join('; ')}` : ''
-  throw new AdminError('MESSAGE_NOT_FOUND', text + elsewhere, operation.result([]))
+  if (kind === 'found' || operation.failed.length > 0) return
+  if (kind === 'absent') {
+    const text = typeof id === 'string' ? absence : absenceOf(operation, id)
+    throw new AdminError('MESSAGE_NOT_FOUND', text, operation.result([]))
+  }
+  if (replies.length === 0 || !operation.away?.length) throw cannotTell(operation, id, gaps)
 }
 
 export function cannotTell(operation: Operation, id: Id, gaps: readonly string[]): AdminError {
-  const message = `cannot tell whether message ${nameOf(id)} exists: ${gaps.join('; ')}`
-  return new AdminError('UNREACHABLE', message, operation.result([]))
+  const result = withFailures(operation.result([]), operation.away ?? [], 'message')
+  const reason = result.departed?.warning ?? gaps.join('; ')
+  return new AdminError(
+    'UNREACHABLE',
+    `cannot tell whether message ${nameOf(id)} exists: ${reason}`,
+    result,
+  )
 }
 
 function absenceOf(operation: Operation, { publishId }: PublishId): string {
@@ -202,11 +210,12 @@ export function onlyOne(
 /** Only one node has the message, so the result does not list the others as absent. */
 function resultOf<B, T>(
   operation: Operation,
-  { replies }: search.Verdict<B>,
+  { kind, replies }: search.Verdict<B>,
   convert: (body: B) => T,
 ): AdminResult<T> {
   const nodes = replies.map(({ node, body }) => ({ node, ...convert(body) }))
-  return { ...operation.result(nodes), absent: [] }
+  const away = (kind === 'unknown' && operation.away) || []
+  return withFailures({ ...operation.result(nodes), absent: [] }, away, 'message')
 }
 
 function paramsOf(topic: string, id: Id): Params {

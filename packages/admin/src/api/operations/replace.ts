@@ -62,7 +62,11 @@ async function nodeFor(
   const { nodes, members, isRouted } = await topologyOf(operation, topic)
   if (isRouted) return nodes.toSorted(bestForwarderFirst)[0]!.node
   if (nodes.length === 1 && (await members.gaps()).length === 0) return nodes[0]!.node
-  const { kind, replies, gaps } = await locate(members, topic, publishId)
+  const { kind, replies, gaps } = await locate(members.ignoringDeparted(), topic, publishId)
+  if (replies[0] !== undefined && kind === 'unknown')
+    operation.warnings.push(
+      `another node may have a later message ${publishId}: ${gaps.join('; ')}`,
+    )
   if (replies[0] !== undefined) return replies[0].node
   if (operation.failed[0]?.code.startsWith('INVALID_') === true)
     invalid(operation.failed[0].message, operation.result([]))

@@ -1,5 +1,10 @@
 import { warningMessage } from '@tsq/admin'
-import { AdminError, type Schedule, type ScheduleDefinition } from '@tsq/admin/api'
+import {
+  AdminError,
+  lacksOnlyDeparted,
+  type Schedule,
+  type ScheduleDefinition,
+} from '@tsq/admin/api'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'
@@ -130,7 +135,9 @@ async function create(
   try {
     await admin.schedule(name)
   } catch (error) {
-    if (!(error instanceof AdminError) || error.code !== 'SCHEDULE_NOT_FOUND') throw error
+    // A stopped node does not prevent a new schedule, whose result warns of it.
+    const isAbsent = error instanceof AdminError && error.code === 'SCHEDULE_NOT_FOUND'
+    if (!isAbsent && !lacksOnlyDeparted(error)) throw error
     return admin.setSchedule(name, definition)
   }
   throw new AdminError(

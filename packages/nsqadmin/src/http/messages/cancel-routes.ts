@@ -83,10 +83,22 @@ async function find(
       body_bytes: bodyBytes,
       truncated: body.length < bodyBytes,
     }
-    return { stored, channels, ...(content && { content }), message }
+    const hasGaps = result.failed.some(({ code }) => code !== 'INVALID_ARG_PUBLISH_ID')
+    return {
+      stored,
+      channels,
+      ...(content && { content }),
+      ...(hasGaps && { complete: false }),
+      message,
+    }
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
-    return { stored: false, channels: [], message: error.message }
+    return {
+      stored: false,
+      channels: [],
+      ...(error.code === 'UNREACHABLE' && { complete: false }),
+      message: error.message,
+    }
   }
 }
 

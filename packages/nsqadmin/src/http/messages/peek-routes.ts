@@ -55,9 +55,12 @@ async function peek(
   const found = await cluster.topicNodes(topic)
   const wanted = query.get('node') ?? ''
   const addresses = found.value.map(httpAddressOf).filter((one) => wanted === '' || one === wanted)
-  if (addresses.length === 0) {
-    throw new HttpError(404, wanted === '' ? 'TOPIC_NOT_FOUND' : 'NODE_NOT_FOUND')
-  }
+  const gaps = wanted === '' ? await notReached(cluster, sampler, 'lists', topic) : []
+  const notFound = (code: `${'TOPIC' | 'CHANNEL' | 'NODE'}_NOT_FOUND`): HttpError =>
+    gaps.length === 0
+      ? new HttpError(404, code)
+      : new HttpError(502, 'UNREACHABLE', {}, gaps.join('\n'))
+  if (addresses.length === 0) throw notFound(wanted === '' ? 'TOPIC_NOT_FOUND' : 'NODE_NOT_FOUND')
   const params = {
     topic,
     ...(channel === undefined ? {} : { channel }),
@@ -73,7 +76,7 @@ async function peek(
   const unsupported = gathered.errors.filter(isUnsupported).map(({ address }) => address)
   const absent = gathered.errors.filter(isAbsent)
   const errors = gathered.errors.filter((error) => !isUnsupported(error) && !isAbsent(error))
-  if (absent.length === addresses.length) throw new HttpError(404, 'CHANNEL_NOT_FOUND')
+  if (absent.length === addresses.length) throw notFound('CHANNEL_NOT_FOUND')
   const needed = gathered.errors.find(({ serverCode }) => serverCode === 'MISSING_ARG_CHANNEL')
   if (needed !== undefined) throw new HttpError(400, 'INVALID_CHANNEL')
   const lists = gathered.responses.map(({ source, value }) =>
@@ -94,7 +97,7 @@ async function peek(
       ...found.warnings,
       ...errors.map(({ message }) => message),
       ...cutShort,
-      ...(wanted === '' ? await notReached(cluster, sampler, 'lists') : []),
+      ...gaps,
     ]),
   }
 }

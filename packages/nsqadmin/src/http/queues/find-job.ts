@@ -3,7 +3,6 @@
 import { warningMessage } from '@tsq/admin'
 import { type Admin, lookUpMessage, type PublishId } from '@tsq/admin/api'
 
-import { notReached } from '../../actions/cluster-admin.ts'
 import type { FoundJob, JobAddress, JobDetail } from '../../queue-api.ts'
 import type { QueueContext } from '../context.ts'
 import { isMessageId } from '../messages/cancel-routes.ts'
@@ -21,10 +20,7 @@ interface Lookup {
   readonly absence?: string
 }
 
-export async function findJob(
-  { admin, cluster, sampler }: QueueContext,
-  address: JobAddress,
-): Promise<FoundJob> {
+export async function findJob({ admin }: QueueContext, address: JobAddress): Promise<FoundJob> {
   const { id, run, node } = address
   const first = await lookUp(admin, address, { publishId: id })
   const [latest] = first.jobs
@@ -43,8 +39,7 @@ export async function findJob(
     second = await lookUp(admin, address, id)
     job = second.jobs.find((one) => one.node === node) ?? second.jobs[0]
   }
-  const departed = await notReached(cluster, sampler, 'message')
-  const gaps = [...first.gaps, ...(second?.gaps ?? []), ...departed]
+  const gaps = [...first.gaps, ...(second?.gaps ?? [])]
   const complete = gaps.length === 0
   if (job === undefined && complete) return { job: null, complete, message: first.absence ?? '' }
   const warnings = new Set([...gaps, ...(second ?? first).warnings])

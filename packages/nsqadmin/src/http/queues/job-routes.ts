@@ -4,7 +4,7 @@ import type { ListMessagesOptions } from '@tsq/admin/api'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'
-import { messageOf, nodeResults, notReached } from '../../actions/cluster-admin.ts'
+import { messageOf, nodeResults } from '../../actions/cluster-admin.ts'
 import type { ActionResult } from '../../api.ts'
 import type { JobAddress, JobPage } from '../../queue-api.ts'
 import { changeRoute, readRoute } from '../api-route.ts'
@@ -34,10 +34,7 @@ export function jobRoutes(context: QueueContext): Route[] {
   ]
 }
 
-async function list(
-  { admin, cluster, sampler }: QueueContext,
-  request: HttpRequest,
-): Promise<JobPage> {
+async function list({ admin }: QueueContext, request: HttpRequest): Promise<JobPage> {
   const { query } = request
   const page = await admin.listMessages(
     topicIn(query.get('topic')),
@@ -52,14 +49,12 @@ async function list(
       maxBytes: BODY_BYTES,
     },
   )
-  // Admin only warns of these nodes.
-  const departed = await notReached(cluster, sampler, 'lists')
   const tooOld = page.failed.filter(({ code }) => code === 'NOT_SUPPORTED')
   const warnings = [...page.warnings, ...tooOld.map(({ message }) => message)]
   return {
     messages: page.messages.map(listedJobOf),
     ...(page.next !== undefined && { next: page.next }),
-    complete: page.complete && departed.length === 0,
+    complete: page.complete,
     // Not every node has the topic.
     message: messageOf({ ...page, warnings, absent: [] }),
   }

@@ -31,13 +31,9 @@ export function queueRoutes(context: QueueContext): Route[] {
   ]
 }
 
-async function count(
-  { admin, cluster, sampler }: QueueContext,
-  { query }: HttpRequest,
-): Promise<CurrentCounts> {
+async function count({ admin }: QueueContext, { query }: HttpRequest): Promise<CurrentCounts> {
   const topic = topicIn(query.get('topic'))
   const counts = await admin.countMessages(topic, channelIn(query.get('channel')))
-  const departed = await notReached(cluster, sampler, 'lists')
   return {
     waiting: counts.waiting,
     deferred: counts.deferred,
@@ -45,12 +41,8 @@ async function count(
     finished: counts.finished ?? null,
     records_since: counts.recordsSince === undefined ? null : Date.parse(counts.recordsSince),
     dead: counts.dead,
-    complete: counts.ok && departed.length === 0,
+    complete: counts.ok,
     // Not every node has the topic.
-    message: messageOf({
-      ...counts,
-      warnings: [...counts.warnings, ...(counts.departed ? [] : departed)],
-      absent: [],
-    }),
+    message: messageOf({ ...counts, absent: [] }),
   }
 }

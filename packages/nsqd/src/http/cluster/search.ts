@@ -26,8 +26,12 @@ export class Search implements search.Members {
   async ask<R extends keyof search.Bodies>(
     route: R,
     params: search.Params,
+    nodes?: readonly string[],
   ): Promise<search.Answers<search.Bodies[R]>> {
-    const answers = await this.#inquiry.askAll<RawBody>({ route, params })
+    const inquiry = this.#inquiry
+    const members = inquiry.members.all().filter(({ node }) => nodes?.includes(node) ?? true)
+    const outcomes = await Promise.all(members.map((one) => inquiry.ask(one, { route, params })))
+    const answers = await inquiry.judge<RawBody>(outcomes)
     this.#first ??= answers
     const replies = answers.found.map(({ node, body }) => {
       const headers: unknown = body.headers && JSON.parse(body.headers)

@@ -1,0 +1,107 @@
+// What Admin reports of a job whose node has no replication, and stops or returns at any moment of a call.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Admin } from '../src/api/admin.ts'
+import { discover } from '../src/api/discover.ts'
+import { AdminError } from '../src/api/error.ts'
+import { TRANSPORT, type Transport } from '../src/api/transport.ts'
+import { SourceError } from '../src/http/upstream-error.ts'
+import type { Getter } from '../src/survey.ts'
+import { producer } from './support/upstream.ts'
+
+const [OWNER, OTHER] = ['127.0.0.1:1', '127.0.0.1:2']
+const JOB = { publishId: 'job' }
+/** More than any call makes. */
+const REQUESTS = 24
+
+interface Faults {
+  /** Whether the job's node runs at the time of the request with this number. */
+  readonly isRunning: (request: number) => boolean
+  /** The status with which `/departed` fails. */
+  readonly departedStatus?: number
+  /** Whether the nodes replicate, though not this topic. */
+  readonly isExempt?: boolean
+}
+
+function adminOf({ isRunning, departedStatus, isExempt }: Faults): Admin {
+  let requests = 0
+  const request: Transport['request'] = async (node, { path }) => {
+    const running = isRunning(requests++) ? [OWNER, OTHER] : [OTHER]
+    const topics = { topics: ['t'], tombstones: [false] }
+    if (path === '/nodes')
+      return { producers: running.map((one) => ({ ...producer(one), ...topics })) }
+    if (path === '/departed') {
+      if (departedStatus !== undefined) throw new SourceError('failed', node, departedStatus)
+      return { departed: running.includes(OWNER) ? [] : [{ node: OWNER, age_ms: 5 }] }
+    }
+    if (!running.includes(node)) throw new SourceError('connection refused', node, 0)
+    if (path === '/info') return { features: ['jobs', 'manage_jobs', 'dead'] }
+    if (path === '/dead/list') return { messages: [], left: 0 }
+    if (path === '/stats') {
+      const topic = {
+        topic_name: 't',
+        channels: [{ channel_name: 'c', depth: Number(node === OWNER) }],
+      }
+      return isExempt
+        ? { topics: [{ ...topic, replicated: false }], replication: { home: '1_a' } }
+        : { topics: [topic] }
+    }
+    if (path === '/channel/pause') return {}
+    if (node === OTHER)
+      throw new SourceError('not found', node, 404, undefined, 'MESSAGE_NOT_FOUND')
+    return { stored: true, channels: [], cancelled: ['c'], late: [], promoted: ['c'] }
+  }
+  const api: Getter = {
+    get: async (node, path, params, read) =>
+      read(await request(node, { method: 'GET', path, params })),
+  }
+  const lookupds = ['lookupd:1']
+  const transport: Transport = {
+    lookupds,
+    discover: (topic) => discover(api, { lookupds, nsqds: [] }, topic),
+    request,
+    close() {},
+  }
+  const options = { allowPartial: false, [TRANSPORT]: transport }
+  return new Admin(options)
+}
+
+/** Each resolves to whether its result has covered the job. */
+const CALLS: Record<string, (admin: Admin) => Promise<boolean>> = {
+  findMessage: async (admin) => (await admin.findMessage('t', JOB)).stored,
+  cancel: async (admin) => (await admin.cancel('t', JOB)).cancelled.length === 1,
+  promote: async (admin) => (await admin.promote('t', JOB)).promoted.length === 1,
+  countMessages: async (admin) => (await admin.countMessages('t', 'c')).waiting === 1,
+  pauseChannel: async (admin) => (await admin.pauseChannel('t', 'c')).nodes.length === 2,
+}
+
+function cannotTell(error: unknown): boolean {
+  return error instanceof AdminError && ['UNREACHABLE', 'INCOMPLETE'].includes(error.code)
+}
+
+for (const [name, call] of Object.entries(CALLS)) {
+  test(`${name} covers a node that stops or returns, or says that it cannot tell`, async () => {
+    assert.ok(await call(adminOf({ isRunning: () => true })))
+    for (let start = 0; start < REQUESTS; start++) {
+      for (let end = start + 1; end <= REQUESTS; end++) {
+        const admin = adminOf({ isRunning: (at) => at < start || at >= end })
+        assert.ok(await call(admin).catch(cannotTell), `away from request ${start} until ${end}`)
+      }
+    }
+  })
+
+  test(`${name} names a stopped node, and does not take a failure of nsqlookupd for none`, async () => {
+    for (const isExempt of [false, true])
+      await assert.rejects(
+        call(adminOf({ isRunning: () => false, isExempt })),
+        /tsq forget 127.0.0.1:1/,
+      )
+    await assert.rejects(call(adminOf({ isRunning: () => false, departedStatus: 0 })), cannotTell)
+    assert.ok(
+      await call(adminOf({ isRunning: () => true, departedStatus: 404 })),
+      "NSQ's nsqlookupd",
+    )
+  })
+}
