@@ -9,14 +9,10 @@ import { Random } from '@tsq/testing'
 import { publishBatch } from '../src/relay/batch.ts'
 import { Limits } from '../src/relay/limits.ts'
 import { supersedes } from '../src/relay/superseding.ts'
-import {
-  CANCELLATION_WAIT_MS,
-  JOB_WAIT_MS,
-  MAX_HELD_ROWS,
-  type Publisher,
-  TopicRoute,
-} from '../src/relay/topic-route.ts'
+import { JOB_WAIT_MS, MAX_HELD_ROWS, type Publisher, TopicRoute } from '../src/relay/topic-route.ts'
 import type { Row } from '../src/sql/table.ts'
+
+const DAY_MS = 24 * 3_600_000
 
 class World {
   /** For each node, the body of each pending job. The pool always chooses `stable`. */
@@ -24,11 +20,14 @@ class World {
   readonly warnings: string[] = []
   rows: Row[] = []
   flaky: 'running' | 'stopped' | 'forgotten' = 'stopped'
+  hasDiscovery = true
   #nowMs = 0
   #seq = 0
   readonly #route = new TopicRoute('t', {
     nodes: {
       survey: async () => {
+        await Promise.resolve()
+        if (!this.hasDiscovery) throw new Error('failed to query any nsqlookupd')
         const running = this.flaky === 'running' ? ['stable', 'flaky'] : ['stable']
         return {
           running: new Map(running.map((node) => [node, node])),
@@ -78,7 +77,8 @@ class World {
       router.release()
       const held = new Set(router.heldRows)
       const batch = this.rows.filter(({ seq }) => !held.has(seq))
-      const { published } = await publishBatch(this.#producerFor('stable'), batch, options)
+      const { published, refused } = await publishBatch(this.#producerFor('stable'), batch, options)
+      for (const { message } of refused.values()) this.warnings.push(message)
       for (const row of published) {
         const isEarlier = ({ id, seq }: Row): boolean =>
           id === row.id && Number(seq) < Number(row.seq)
@@ -133,10 +133,12 @@ test('while a node keeps restarting, the rows have the effect that they have on 
   }
 })
 
-test('a node that stays away delays a job for 30 s, and keeps a cancellation for a day', async () => {
+test('a node that stays away delays a replacement for 30 s, and loses no cancellation', async () => {
   const world = new World()
-  world.write('cancel', 'gone')
-  world.write('cancel', 'reused')
+  for (const id of ['gone', 'reused']) {
+    world.jobs.flaky.set(id, 'old')
+    world.write('cancel', id)
+  }
   world.write('once', 'reused')
   world.write('replace', 'first', 'k')
   world.write('once', 'second', 'k')
@@ -144,13 +146,37 @@ test('a node that stays away delays a job for 30 s, and keeps a cancellation for
   await world.relay(JOB_WAIT_MS / 1_000)
   assert.deepEqual([...world.jobs.stable.keys()], ['other'])
   await world.relay(1)
-  assert.ok(world.jobs.stable.delete('reused'))
   assert.deepEqual([...world.jobs.stable.keys()], ['other', 'first', 'second'])
-  await world.relay(2, CANCELLATION_WAIT_MS / 2)
-  assert.equal(world.rows.length, 1)
-  await world.relay(1)
-  assert.deepEqual(world.rows, [])
-  assert.equal(world.warnings.filter((text) => text.includes('it will still run')).length, 3)
+  assert.equal(world.warnings.filter((text) => text.includes('it will still run')).length, 1)
+  await world.relay(10, DAY_MS)
+  assert.equal(world.rows.length, 3)
+  world.flaky = 'running'
+  await world.relay(3)
+  assert.deepEqual(
+    [world.rows, world.jobs.flaky.size, world.jobs.stable.has('reused')],
+    [[], 0, true],
+  )
+})
+
+test('a replacement takes the place of a held cancellation, and goes on', async () => {
+  const world = new World()
+  world.write('cancel', 'a')
+  await world.relay(2, DAY_MS)
+  const body = world.write('replace', 'a')
+  await world.relay(3)
+  assert.deepEqual([world.rows, world.jobs.stable.get('a')], [[], body])
+})
+
+test('a cancellation is kept while no nsqlookupd lists the nodes', async () => {
+  const world = new World()
+  world.hasDiscovery = false
+  world.flaky = 'running'
+  world.jobs.flaky.set('a', 'old')
+  world.write('cancel', 'a')
+  await world.relay(3, DAY_MS)
+  world.hasDiscovery = true
+  await world.relay(2)
+  assert.deepEqual([world.rows, world.jobs.flaky.size], [[], 0])
 })
 
 for (const end of ['running', 'forgotten'] as const) {
@@ -165,10 +191,10 @@ for (const end of ['running', 'forgotten'] as const) {
   })
 }
 
-test('a cancellation beyond the limit of held rows is published, with a warning', async () => {
+test('a cancellation beyond the limit of held rows stays in the outbox too', async () => {
   const world = new World()
   for (let i = 0; i <= MAX_HELD_ROWS; i++) world.write('cancel', `${i}`)
   await world.relay(1)
-  assert.equal(world.rows.length, MAX_HELD_ROWS)
-  assert.match(world.warnings.at(-1)!, /is cancelled without flaky/)
+  assert.equal(world.rows.length, MAX_HELD_ROWS + 1)
+  assert.match(world.warnings.at(-1)!, /rows wait for flaky.*tsq forget flaky/)
 })

@@ -1,7 +1,8 @@
 // One topic's nodes, and its rows that wait for a stopped one. See ADR 76.
 //
 // A held row stays in the outbox and is left out of the batches, so other rows pass it. Rows with its
-// id are held too, and so are the later jobs with a held job's key.
+// id are held too, and so are the later jobs with a held job's key. A cancellation is held until
+// the node returns or is forgotten, however long that takes.
 
 import type { Cancellation, TopicNodes } from '@tsq/admin/api'
 import { judge, type Reply, type Verdict, wasWaiting } from '@tsq/admin/search'
@@ -10,10 +11,9 @@ import { ArgumentError, type ProducerPool, ServerError } from '@tsq/client'
 import type { Row } from '../sql/table.ts'
 import { cancels, supersedes } from './superseding.ts'
 
-/** How long a job waits for a stopped node. It is the default `timeoutMs` of a `Queue`. */
+/** How long a replacement waits for a stopped node. It is the default `timeoutMs` of a `Queue`. */
 export const JOB_WAIT_MS = 30_000
-/** A cancellation delays no job, so it waits for as long as discovery remembers a node. */
-export const CANCELLATION_WAIT_MS = 24 * 3_600_000
+/** Each query for a batch lists the held rows. Beyond this many, their whole topic waits. */
 export const MAX_HELD_ROWS = 10_000
 const SURVEY_INTERVAL_MS = 1_000
 /** nsqd's refusals of a row's content, which the batch knows how to handle. */
@@ -39,8 +39,6 @@ interface Progress {
   readonly sinceMs: number
   /** The nodes that a cancellation is done with. A job that they get later is not its job. */
   readonly cleared: Set<string>
-  /** Whether a later row has its id, and waits for it. */
-  isAwaited: boolean
 }
 
 export class TopicRoute {
@@ -55,7 +53,9 @@ export class TopicRoute {
   #running = new Map<string, string>()
   /** When each node has stopped or failed, by HTTP address. */
   #stoppedAt = new Map<string, number>()
-  /** False after one that has failed or was slow, since no batch should wait for such a survey again. */
+  /** Whether discovery has answered yet. */
+  #isSurveyed = false
+  /** False after a survey that has failed or was slow, since no batch should wait for such a survey again. */
   #wasSurveyQuick = true
   /** Infinity during a survey. */
   #nextSurveyMs = Infinity
@@ -92,10 +92,9 @@ export class TopicRoute {
     const progress = this.#progress.get(row.id)
     // An earlier row is superseded by the held one, and only waits to be deleted with it.
     const isLater = progress === undefined || BigInt(row.seq) > BigInt(progress.seq)
-    if (isLater && progress?.isAwaited === false) {
-      progress.isAwaited = true
+    // It may take the place of a held cancellation, which needs both rows in one batch.
+    if (isLater && supersedes(row) && progress !== undefined)
       this.#retryAtMs = Math.min(this.#retryAtMs, this.#context.now() + SURVEY_INTERVAL_MS)
-    }
     this.#hold(row, isLater)
     return Promise.resolve(false)
   }
@@ -105,12 +104,16 @@ export class TopicRoute {
     const { id, seq } = row
     const known = this.#progress.get(id)
     const progress =
-      known?.seq === seq
-        ? known
-        : { seq, sinceMs: this.#context.now(), cleared: new Set<string>(), isAwaited: false }
-    const hasChoice = this.#running.size + this.#stoppedAt.size > 1 || known !== undefined
+      known?.seq === seq ? known : { seq, sinceMs: this.#context.now(), cleared: new Set<string>() }
+    const hasChoice = this.#running.size > 1 || this.#stoppedAt.size > 0 || known !== undefined
     let isDone = true
-    if (!hasChoice) await send()
+    if (cancels(row) && !this.#isSurveyed) {
+      // The pool may well reach the job, but only a survey can confirm that.
+      await send()
+      this.#hold(row, true)
+      if (this.#isSurveyed) this.#retryAtMs = 0
+      isDone = false
+    } else if (!hasChoice) await send()
     else if (cancels(row)) isDone = await this.#cancel(row, send, progress)
     else isDone = await this.#replace(row, send, progress)
     if (isDone) this.#progress.delete(id)
@@ -186,31 +189,30 @@ export class TopicRoute {
     this.#context.warn(`cannot cancel or replace jobs of ${this.#topic} on ${node}: ${message}`)
   }
 
-  /** Holds a row for the nodes that it has not reached, or warns that it goes on without them. */
-  #waitsFor(gaps: readonly string[], row: Row, { sinceMs, isAwaited }: Progress): boolean {
+  /** Holds a row for the nodes that it has not reached. Only a replacement ever goes on without them. */
+  #waitsFor(gaps: readonly string[], row: Row, { sinceMs }: Progress): boolean {
     if (gaps.length === 0) return false
     const { now, warn } = this.#context
-    const delaysJob = !cancels(row) || isAwaited
     const stoppedMs = Math.max(...gaps.map((node) => this.#stoppedAt.get(node) ?? sinceMs))
-    const endMs = Math.min(sinceMs, stoppedMs) + (delaysJob ? JOB_WAIT_MS : CANCELLATION_WAIT_MS)
-    const nodes = gaps.join(', ')
-    if (now() >= endMs || this.heldRows.length >= MAX_HELD_ROWS) {
+    const endMs = cancels(row) ? Infinity : Math.min(sinceMs, stoppedMs) + JOB_WAIT_MS
+    if (!cancels(row) && (now() >= endMs || this.heldRows.length >= MAX_HELD_ROWS)) {
       warn(
-        `job ${JSON.stringify(row.id)} of ${row.topic} is ${cancels(row) ? 'cancelled' : 'replaced'} without ${nodes}; if that node has the job, it will still run`,
+        `job ${JSON.stringify(row.id)} of ${row.topic} is replaced without ${gaps.join(', ')}; if that node has the job, it will still run`,
       )
       return false
     }
-    warn(
-      `cancellations and replacements of ${row.topic} wait in the outbox for ${nodes}, which may have their jobs; if it is gone for good, run "tsq forget ${gaps[0]}" or remove it from the relay's addresses`,
-    )
-    this.#hold(row, delaysJob)
+    warn(`cancellations and replacements of ${row.topic} wait in the outbox for ${describe(gaps)}`)
+    this.#hold(row, true)
     // A survey may have ended during the lookup.
     if (gaps.some((node) => !this.#stoppedAt.has(node))) this.#retryAtMs = 0
     this.#retryAtMs = Math.min(this.#retryAtMs, endMs)
     return true
   }
 
+  /** @throws at the limit. The batch then leaves all of the topic's remaining rows in the outbox. */
   #hold(row: Row, delaysJob: boolean): void {
+    if (this.heldRows.length >= MAX_HELD_ROWS)
+      throw new Error(`${MAX_HELD_ROWS} rows wait for ${describe([...this.#stoppedAt.keys()])}`)
     this.heldRows.push(row.seq)
     this.#heldIds.add(row.id)
     if (delaysJob && !cancels(row) && row.key !== null) this.#heldKeys.add(row.key)
@@ -221,9 +223,11 @@ export class TopicRoute {
     const startMs = now()
     this.#nextSurveyMs = Infinity
     try {
-      const { running, stopped } = await nodes.survey(this.#topic)
-      // The cluster may then have replication, or HTTP ports that the relay cannot use.
-      if (running.size === 0 && stopped.size > 0) throw new Error('none responds over HTTP')
+      const { running, stopped, lacksAccess } = await nodes.survey(this.#topic)
+      if (!this.#isSurveyed && this.heldRows.length > 0) this.#retryAtMs = 0
+      this.#isSurveyed = true
+      // The cluster may then have replication, and waiting would never end.
+      if (lacksAccess === true) throw new Error('none responds over HTTP')
       const unusable = [...running.values()].find((address) => !isUsable(address))
       if (unusable !== undefined) throw new Error(`${unusable} is not among the TCP addresses`)
       const before = this.#stoppedAt
@@ -241,4 +245,9 @@ export class TopicRoute {
     }
     this.#nextSurveyMs = now() + SURVEY_INTERVAL_MS
   }
+}
+
+function describe(stopped: readonly string[]): string {
+  if (stopped.length === 0) return 'an nsqlookupd to list the nodes'
+  return `${stopped.join(', ')}, which may have their jobs; if it is gone for good, run "tsq forget ${stopped[0]}" or remove it from the relay's addresses`
 }
