@@ -64,6 +64,9 @@ async function play(
     const isWaiting = cells[0]!.kind === 'waits'
     assert.equal(first.isRunning, isWaiting, 'whether the drain waits')
     if (!isWaiting && mode === 'replicated') await world.outlastAdoption()
+    // After this kind of drain the node may return, so a replay would count as incomplete.
+    if (!isWaiting && mode === 'without NATS' && name === '`POST /drain`')
+      await world.must(`forget ${first.address}`)
   }
   const problems: string[] = []
   // These bring the first node back, so they come last.
