@@ -4,6 +4,7 @@ import { decodeChecked } from '../json/checked-json.ts'
 import type { LastRetention } from '../settings/last-retention.ts'
 import { refuseNewer } from '../base/newer-format.ts'
 import { isMark, type Mark } from './marks.ts'
+import { isStoredRemovals, type StoredRemovals } from './stored-removals.ts'
 
 /**
  * The format versions in `topic.json`. A release must not open a topic with a higher version than
@@ -54,6 +55,8 @@ export interface TopicState {
   readonly deletedUntilMs?: number | undefined
   /** Optional: the history of each channel that has been moved. */
   readonly replays?: readonly StoredReplay[] | undefined
+  /** Optional: the messages that were cancelled or replaced, or have freed their id. */
+  readonly removals?: StoredRemovals | undefined
   /** For dead letters and records: those whose publish id a later message has used. */
   readonly outdated?: readonly (readonly [number, number])[] | undefined
   /** For finished records: the last limit on their age. */
@@ -122,6 +125,7 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(known?.quotas && isListOf(known.quotas, isQuota) ? { quotas: known.quotas } : {}),
     ...(isCount(known?.deletedUntilMs) ? { deletedUntilMs: known.deletedUntilMs } : {}),
     ...(known?.replays && isListOf(known.replays, isReplay) ? { replays: known.replays } : {}),
+    ...(isStoredRemovals(known?.removals) ? { removals: known.removals } : {}),
     ...(known?.outdated && isListOf(known.outdated, isRange) ? { outdated: known.outdated } : {}),
     ...(isCount(known?.keptForMs) ? { keptForMs: known.keptForMs } : {}),
     ...(isCount(known?.missingUntilMs) ? { missingUntilMs: known.missingUntilMs } : {}),
