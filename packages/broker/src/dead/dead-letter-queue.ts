@@ -121,8 +121,9 @@ export class DeadLetterQueue {
       }
       const left = await this.#run(this.#visit(choice, claim))
       const count = await this.#run(takeInSteps(letters, false))
-      await allSaved(letters)
-      await Promise.all(ids.map((one) => releaseDeadId(source!, ...one)))
+      // The ids are written first. After a crash, nothing could free the id of a dead letter that is gone.
+      const freed = ids.map((one) => releaseDeadId(source!, ...one))
+      await Promise.all([...freed, allSaved(letters)])
       return { count, left, ...lastOf(letters, choice, left) }
     } finally {
       release(letters)

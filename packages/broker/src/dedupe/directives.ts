@@ -43,9 +43,21 @@ export function isSet(flag: HeaderFinder, source: Buffer, headers: number, body:
   return TRUE.compare(source, flag.start, flag.end) === 0
 }
 
+/**
+ * What a record says of the message that it names. With `freed`, only its id is given up, and a replay
+ * includes it. The kind is stored as the record's body, which releases up to 0.6.0 do not read.
+ */
+export type RecordKind = 'cancelled' | 'freed'
+
 /** For a cancellation by message id, which does not know the publisher's id. */
-export function encodeCancellation(sequence: number): Buffer {
-  return withHeaders(Buffer.from(`{"##cancelled":"${sequence}"}`), Buffer.from('-'))
+export function encodeCancellation(sequence: number, kind: RecordKind): Buffer {
+  return withHeaders(Buffer.from(`{"##cancelled":"${sequence}"}`), Buffer.from(kind))
+}
+
+/** Undefined for a record of release 0.6.0 or earlier, which may be of either kind. */
+export function recordKindOf(source: Buffer, body: number, end: number): RecordKind | undefined {
+  const kind = source.toString('latin1', body, end)
+  return kind === 'cancelled' || kind === 'freed' ? kind : undefined
 }
 
 /** The sequence number that a cancellation names, or 0 if it names a publisher's id instead. */

@@ -5,11 +5,12 @@ import { type HeaderFinder, HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protoc
 import { SequenceSet } from '../window/sequence-set.ts'
 import type { Clock } from '../time/clock.ts'
 import type { JsonValue } from '../json/json-value.ts'
+import type { Holes } from '../log/holes.ts'
 import type { TopicValues } from '../settings/table.ts'
 import { ValueFinder } from '../json/value-finder.ts'
 import { isRerun } from '../base/repeats.ts'
 import { WarningThreshold } from '../base/warning-threshold.ts'
-import { CANCEL, cancelledBy, directiveIn } from './directives.ts'
+import { CANCEL, cancelledBy, directiveIn, recordKindOf } from './directives.ts'
 import { KeyedIds } from './keyed-ids.ts'
 import { MAX_STAGED, PublishedIds } from './published-ids.ts'
 
@@ -29,6 +30,10 @@ export class Duplicates {
   count = 0
   /** Messages that were stored unchecked, because they have no id. */
   missingCount = 0
+  /** The messages whose ids are free according to `topic.json`. Undefined until the log is open. */
+  freed: Holes | undefined
+  /** Without `track_ids`: the cancellations that {@link restore} has found. A crash may have interrupted them. */
+  readonly restoredCancellations: { readonly sequence: number; readonly record: number }[] = []
   readonly #missingThreshold = new WarningThreshold()
   readonly #clock: Clock
   readonly #random: () => number
@@ -63,16 +68,27 @@ export class Duplicates {
     this.#id = new ValueFinder(settings.dedupeBy, '##id')
   }
 
-  /** Applies new settings. Returns false if they need a new instance, because `dedupe_by` or `dedupe_count` changed. */
+  /** Applies new settings. Returns false if they need a new instance, because `dedupe_by` changed. */
   change(settings: DedupeSettings): boolean {
-    const { dedupeBy, dedupeCount } = this.#settings
-    if (settings.dedupeBy !== dedupeBy || settings.dedupeCount !== dedupeCount) return false
+    if (settings.dedupeBy !== this.#settings.dedupeBy) return false
     if (settings.dedupeWithin !== this.#settings.dedupeWithin) this.#keyed = undefined
     this.#settings = settings
-    if (this.#keyed !== undefined) this.#keyed.pairs.lifetimeMs = settings.dedupeForMs
-    if (this.#ids !== undefined) this.#ids.lifetimeMs = settings.dedupeForMs
-    if (this.#tokens !== undefined) this.#tokens.lifetimeMs = settings.dedupeForMs
+    for (const ids of [this.#ids, this.#keyed?.pairs, this.#tokens])
+      ids?.change(settings.dedupeCount, settings.dedupeForMs, this.#clock.now())
     return true
+  }
+
+  /** Whether the window would reach further back with these settings. */
+  growsWith({ dedupeBy, dedupeCount, dedupeForMs }: DedupeSettings): boolean {
+    const own = this.#settings
+    return (
+      dedupeBy === own.dedupeBy && (dedupeCount > own.dedupeCount || dedupeForMs > own.dedupeForMs)
+    )
+  }
+
+  /** The first message whose id is remembered now; Infinity if there is none. */
+  firstValidSequence(): number {
+    return this.#ids?.firstValidSequence(this.#clock.now()) ?? Infinity
   }
 
   /**
@@ -130,9 +146,9 @@ export class Duplicates {
     this.#tokens!.add(sequence, nowMs)
   }
 
-  /** The messages that have an id in the window. */
-  sequences(): number[] {
-    return this.#ids?.sequences() ?? []
+  /** The messages that have an id in the window, latest first. */
+  latestSequences(): Iterable<number> {
+    return this.#ids?.latestSequences() ?? []
   }
 
   /** Frees the id of a cancelled message. Returns false if it has left the window anyway. */
@@ -151,7 +167,8 @@ export class Duplicates {
   }
 
   #unlessReleased(first: number): number {
-    return first > 0 && this.#released?.has(first) === true ? 0 : first
+    if (first === 0 || this.#released?.has(first) === true) return 0
+    return this.freed === undefined || this.freed.skip(first) === first ? first : 0
   }
 
   /** Records that the last message checked was stored under this sequence number. */
@@ -272,6 +289,8 @@ export class Duplicates {
     const cancelled = isCancellation ? cancelledBy(source, headers, body) : 0
     if (cancelled > 0) {
       this.release(cancelled)
+      if (this.#settings.trackIds !== true && recordKindOf(source, body, end) === 'cancelled')
+        this.#noteCancellation(cancelled, sequence)
       return
     }
     const atMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
@@ -286,6 +305,14 @@ export class Duplicates {
     if (directive === undefined || (directive === CANCEL && !isCancellation)) return
     this.findToken(source, directive, atMs)
     this.storedToken(sequence, atMs)
+  }
+
+  /** A standby follows its log for any length of time, so the list ends where the window does. */
+  #noteCancellation(sequence: number, record: number): void {
+    const all = this.restoredCancellations
+    const oldest = this.#ids?.oldestSequence ?? Infinity
+    while (all.length > 0 && all[0]!.record < oldest) all.shift()
+    all.push({ sequence, record })
   }
 
   /** The messages `from`…`to` (exclusive) could not be stored, so they may be published again. */

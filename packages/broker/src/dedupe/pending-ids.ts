@@ -14,9 +14,19 @@ import type { Steps } from '../base/steps.ts'
 import type { Moves, SuccessorLog } from '../storage/moves.ts'
 import type { PartState } from '../part/part-state.ts'
 import { ValueFinder } from '../json/value-finder.ts'
-import { cancelledBy, directiveIn, MOVED, REPLACE, CANCELLATION_MARKER } from './directives.ts'
+import {
+  cancelledBy,
+  directiveIn,
+  MOVED,
+  recordKindOf,
+  REPLACE,
+  CANCELLATION_MARKER,
+} from './directives.ts'
 import { IdTable } from './id-table.ts'
 import { RunningIds } from './running-ids.ts'
+import { SharedIds } from './shared-ids.ts'
+import { SAVE_WITHIN_MS } from '../part/removals.ts'
+import type { FoundFrame } from '../log/reading/log-reader.ts'
 import { readAwaitedRuns, readSuperseded } from './superseded-id.ts'
 import { recordUnreleased } from '../part/unreleased-records.ts'
 
@@ -47,7 +57,8 @@ export class PendingIds {
   /** Why some ids may be missing. Publishes with an id are then refused. */
   error: Error | undefined
   readonly #id: ValueFinder
-  /** While the log is being read: the returned dead letters that have taken an id. */
+  readonly #shared = new SharedIds((sequence) => this.#isPending(sequence))
+  /** The returned dead letters that have an id. */
   readonly #returned = new SequenceSet()
   /**
    * While the log is being read: the replacements that a paused topic has dropped, each with the
@@ -67,14 +78,47 @@ export class PendingIds {
   find(bytes: Uint8Array, start: number, end: number): number {
     const sequence = this.table.find(bytes, start, end)
     if (sequence > 0) this.#scanBelow(sequence + 1)
-    if (sequence > 0 && this.#isPending(sequence)) return sequence
+    const holder = this.#holderAfter(sequence)
+    if (holder > 0) return holder
     // A running message has its id back once its replacement is cancelled.
     return this.replacedRuns.find(this.table.hash).at(-1) ?? 0
   }
 
-  pendingAmong(sequences: readonly number[]): number[] {
-    if (sequences.length > 0) this.#scanBelow(sequences.at(-1)! + 1)
-    return sequences.filter((sequence) => this.#isPending(sequence))
+  /** The pending message with the id of the last lookup, or 0. @param latest the result of that lookup. */
+  #holderAfter(latest: number): number {
+    return latest > 0 && this.#isPending(latest) ? latest : this.#shared.find(this.table.hash)
+  }
+
+  /** Gives a pending message the id of the last lookup, or lets it wait for it. @param latest the result of that lookup. */
+  offer(sequence: number, isReturned: boolean, latest: number): void {
+    const { table } = this
+    if (isReturned) this.#returned.add(sequence)
+    const holder = this.#holderAfter(latest)
+    if (holder === 0 || holder === sequence) return table.set(sequence)
+    this.#shared.add(table.hash, this.#rankOf(holder))
+    this.#shared.add(table.hash, this.#rankOf(sequence))
+    table.set(this.#rankOf(sequence) > this.#rankOf(holder) ? sequence : holder)
+  }
+
+  #rankOf(sequence: number): number {
+    return this.#returned.has(sequence) ? -sequence : sequence
+  }
+
+  /** Takes the id of the last lookup from a message that is superseded. @param latest the table's entry for the id. */
+  withdraw(sequence: number, latest = sequence): void {
+    this.#shared.delete(this.table.hash, this.#rankOf(sequence))
+    if (latest === sequence) this.table.set(0)
+  }
+
+  /** Called periodically, so that the memory of an idle topic shrinks too. */
+  sweep(): void {
+    const { log, channels } = this.part
+    const returned = this.#returned
+    this.table.sweep()
+    while (returned.next() < log.firstSequence) returned.delete(returned.next())
+    let backlog = log.countBetween(this.part.releasedSequence, log.endSequence)
+    for (const { pendingCount } of channels.values()) backlog += pendingCount
+    if (this.#shared.count > 2 * backlog) this.#shared.sweep()
   }
 
   #scanBelow(end: number): void {
@@ -100,6 +144,14 @@ export class PendingIds {
     return false
   }
 
+  /** Whether a channel has a released message pending, but not in flight. */
+  isWaiting(sequence: number): boolean {
+    for (const { admin } of this.part.channels.values()) {
+      if (admin.isPending(sequence) && !admin.isRunning(sequence)) return true
+    }
+    return false
+  }
+
   /** Whether the table and the largest backlog have both reached `limit`. The table alone also counts settled messages. */
   isFull(limit: number): boolean {
     if (this.table.count < limit) return false
@@ -109,11 +161,11 @@ export class PendingIds {
     return largest + log.countBetween(releasedSequence, log.endSequence) >= limit
   }
 
-  /** Adds a message that was stored unchecked, such as a returned dead letter, unless its id is taken. */
+  /** Adds a message that was stored unchecked, such as a returned dead letter. It takes its id from no other. */
   remember(sequence: number, source: Buffer, headers: number, body: number, end: number): void {
     if (!this.#id.find(source, headers, body, end)) return
     const { value } = this.#id
-    if (this.find(value.bytes, value.start, value.end) === 0) this.table.set(sequence)
+    this.offer(sequence, true, this.table.find(value.bytes, value.start, value.end))
   }
 
   /**
@@ -122,7 +174,7 @@ export class PendingIds {
    * @param range includes their successors, which are in `successors`.
    */
   drop(sequences: readonly number[], successors: SuccessorLog, range: Range, how: Removal): void {
-    const { log, channels, releasedSequence, saver, moves, pins } = this.part
+    const { log, channels, releasedSequence, saver, moves, pins, removals } = this.part
     // Until the removal is saved, the successors in this log are its only record.
     const from = successors === log ? range[0] : Infinity
     const all = sequences
@@ -130,6 +182,7 @@ export class PendingIds {
       .toSorted((a, b) => a - b)
     const released = all.filter((one) => one < releasedSequence)
     for (const one of all) moves.add(one, successors, range[0], range[1])
+    for (const one of released) removals.omit(one)
     const pin = (): (() => void) => {
       const one = { from }
       pins.add(one)
@@ -162,14 +215,17 @@ export class PendingIds {
   *restore(retriedMs: number): Steps<void> {
     const { log, channels } = this.part
     let next = log.tailSequence
-    for (const segment of log.segmentsBelow(Infinity)) {
+    const segments = [...log.segmentsBelow(Infinity)]
+    // `topic.json` may lack the removals of the last seconds before a crash.
+    const unsavedMs = (segments.at(-1)?.newestMs() ?? 0) - 2 * SAVE_WITHIN_MS
+    for (const segment of segments) {
       const { firstSequence, endSequence } = segment
       next = Math.max(next, endSequence)
       const isHistory =
         endSequence <= this.part.releasedSequence &&
         ![...channels.values()].some(({ usage }) => usage.needs(firstSequence, endSequence))
       // Later history may supersede a pending message.
-      if (isHistory && this.table.count === 0) continue
+      if (isHistory && this.table.count === 0 && segment.newestMs() < unsavedMs) continue
       try {
         for (let from = firstSequence; from < endSequence;) {
           from = this.#restoreStep(segment, from, retriedMs)
@@ -187,10 +243,10 @@ export class PendingIds {
       next = log.holes.skip(next + 1)
     ) {
       const chunk = log.chunkAt(next)
-      if (chunk !== undefined)
-        this.#restoreFrame(next, chunk.bytes, chunk.offsetOf(next), chunk.hasHeaders(next), 0)
+      if (chunk === undefined) continue
+      const dueMs = chunk.nextDeferred(next) === next ? chunk.dueMsOf(next) : 0
+      this.#restoreFrame(next, chunk.bytes, chunk.offsetOf(next), chunk.hasHeaders(next), dueMs)
     }
-    this.#returned.clear()
     this.#dropped.clear()
     this.#waiting.clear()
   }
@@ -261,38 +317,69 @@ export class PendingIds {
     }
   }
 
-  /** Returns the message that it supersedes, or 0. */
+  /** Adds a message of a replay. Returns the released message that it supersedes, if that is still pending, or 0. */
+  readReplayed(sequence: number, { bytes, start, hasHeaders, dueMs }: FoundFrame): number {
+    const earlier = this.#restoreFrame(sequence, bytes, start, hasHeaders, dueMs, true)
+    return earlier < this.part.releasedSequence && this.#isPending(earlier) ? earlier : 0
+  }
+
+  /** Returns the message that it removes, or 0. */
   #restoreFrame(
     sequence: number,
     frames: Buffer,
     at: number,
     hasHeaders: boolean,
     dueMs: number,
+    isReplay = false,
   ): number {
     const begin = at + MESSAGE_BODY_OFFSET
     const headers = hasHeaders ? begin + HEADERS_AT : begin
     const body = hasHeaders ? begin + extensionBytesAt(frames, begin) : begin
     const isCancellation = dueMs === CANCELLATION_MARKER
     const cancelled = isCancellation ? cancelledBy(frames, headers, body) : 0
-    if (cancelled > 0 || !this.#id.find(frames, headers, body, at + frameBytesAt(frames, at)))
-      return cancelled
+    const end = at + frameBytesAt(frames, at)
+    if (isCancellation) this.#omit(sequence)
+    if (cancelled > 0) {
+      const kind = recordKindOf(frames, body, end)
+      if (kind !== undefined) return kind === 'cancelled' ? this.#omit(cancelled) : 0
+      // An older record may stand for an emptied message, which a replay must not lose.
+      return isReplay || this.#isReplayed(cancelled) ? 0 : cancelled
+    }
+    if (!this.#id.find(frames, headers, body, end)) return 0
     const { value } = this.#id
     const holder = this.table.find(value.bytes, value.start, value.end)
     // A returned dead letter keeps its headers, but supersedes nothing.
     const isReturned = dueMs < 0 && !isCancellation
-    if (!isCancellation && !(isReturned && this.#isPending(holder)) && this.#isPending(sequence)) {
-      this.table.set(sequence)
-      if (isReturned) this.#returned.add(sequence)
-    }
-    if (isReturned || (!isCancellation && directiveIn(frames, headers, body) !== REPLACE)) return 0
+    const supersedes =
+      isCancellation || (!isReturned && directiveIn(frames, headers, body) === REPLACE)
+    const superseded = supersedes
+      ? readSuperseded(frames, headers, body, this.part.idPrefixes, sequence)
+      : 0
+    if (superseded !== undefined && superseded > 0) this.withdraw(superseded, holder)
+    if (!isCancellation && this.#isPending(sequence))
+      this.offer(sequence, isReturned, holder === superseded ? 0 : holder)
+    if (!supersedes) return 0
+    if (superseded !== undefined) this.#omit(superseded)
+    if (isReplay) return superseded ?? 0
     const runs = readAwaitedRuns(frames, headers, body, this.part.idPrefixes, sequence)
     if (runs.length > 0) {
       this.replacedRuns.set(this.table.hash, runs)
       this.#waiting.set(sequence, runs)
     }
-    const superseded = readSuperseded(frames, headers, body, this.part.idPrefixes, sequence)
+    if (superseded === undefined && this.#isReplayed(holder)) return 0
     // Release 0.4.0 did not record it. The latest message with the id is then taken for it, unless
     // that is a returned dead letter, whose id another message may have held.
     return superseded ?? (this.#returned.has(holder) ? 0 : holder)
+  }
+
+  /** Leaves a message out of later replays if it still exists. Returns `sequence`. */
+  #omit(sequence: number): number {
+    const { log, removals } = this.part
+    if (sequence >= log.firstSequence && log.exists(sequence)) removals.omit(sequence)
+    return sequence
+  }
+
+  #isReplayed(sequence: number): boolean {
+    return [...this.part.channels.values()].some(({ admin }) => admin.history.has(sequence))
   }
 }

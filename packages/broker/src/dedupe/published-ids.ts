@@ -29,7 +29,10 @@ const TAG_MASK = 0xf000_0000 | 0
 /** Ids that arrived close together. */
 interface Slice {
   readonly firstNumber: number
-  readonly untilMs: number
+  /** Later ids begin a new slice. The lifetime counts from here. */
+  untilMs: number
+  /** When its last id arrived. */
+  lastMs: number
 }
 
 /**
@@ -42,8 +45,8 @@ interface Slice {
  */
 export class PublishedIds {
   /** How long an id is remembered, in ms. */
-  lifetimeMs: number
-  readonly #max: number
+  #lifetimeMs: number
+  #max: number
   readonly #seed: number
   #capacity = 0
   #hashes = new Int32Array(0)
@@ -82,14 +85,28 @@ export class PublishedIds {
     // One extra, because the oldest id is evicted before the new one is looked up.
     this.#max = count + 1
     assert(this.#max <= INDEX_MASK, 'a table entry holds any ring index')
-    this.lifetimeMs = lifetimeMs
+    this.#lifetimeMs = lifetimeMs
     this.#seed = seed
-    this.#growTo(Math.min(this.#max, FIRST_CAPACITY))
+    this.#resize(Math.min(this.#max, FIRST_CAPACITY))
   }
 
-  #growTo(capacity: number): void {
-    const known = new Set<number>()
-    for (const entry of this.#table) if (entry !== 0) known.add(this.#numberOf(indexOf(entry)))
+  /** Applies new limits, which are as in the constructor. An id that has expired stays expired. */
+  change(count: number, lifetimeMs: number, nowMs: number): void {
+    this.#expire(nowMs)
+    // A slice of the old lifetime may be longer than all of the new one.
+    if (lifetimeMs < this.#lifetimeMs)
+      for (const slice of this.#slices) slice.untilMs = slice.lastMs
+    this.#lifetimeMs = lifetimeMs
+    if (count + 1 === this.#max) return
+    this.#max = count + 1
+    assert(this.#max <= INDEX_MASK, 'a table entry holds any ring index')
+    while (this.#next - this.#oldest > count) this.#removeOldest()
+    if (this.#capacity > Math.min(this.#max, FIRST_CAPACITY)) this.#resize(this.#max)
+  }
+
+  #resize(capacity: number): void {
+    const isKnown = new Uint8Array(this.#capacity)
+    for (const entry of this.#table) if (entry !== 0) isKnown[indexOf(entry)] = 1
     const [hashes, sequences, before] = [this.#hashes, this.#sequences, this.#capacity]
     this.#capacity = capacity
     this.#hashes = new Int32Array(capacity * HASH_WORDS)
@@ -103,7 +120,7 @@ export class PublishedIds {
       const hash = hashes.subarray(from * HASH_WORDS, (from + 1) * HASH_WORDS)
       this.#hashes.set(hash, index * HASH_WORDS)
       this.#sequences[index] = sequences[from]!
-      if (!known.has(number)) continue
+      if (isKnown[from] === 0) continue
       const home = this.#homeOf(hash[0]!)
       let slot = home
       while (this.#table[slot] !== 0) slot = this.#after(slot)
@@ -165,8 +182,14 @@ export class PublishedIds {
     this.#table[this.#slot] = entryOf(index, this.#slotDistance, staged[from + 1]!)
     const slices = this.#slices
     if (slices.length === 0 || nowMs >= slices[slices.length - 1]!.untilMs) {
-      slices.push({ firstNumber: this.#next, untilMs: nowMs + this.lifetimeMs / SLICES })
+      slices.push({
+        firstNumber: this.#next,
+        untilMs: nowMs + this.#lifetimeMs / SLICES,
+        lastMs: nowMs,
+      })
     }
+    const slice = slices[slices.length - 1]!
+    if (nowMs > slice.lastMs) slice.lastMs = nowMs
     this.#next += 1
     this.#nextIndex = index + 1 === this.#capacity ? 0 : index + 1
   }
@@ -176,12 +199,18 @@ export class PublishedIds {
     return this.#oldest === this.#next ? Infinity : this.#sequenceAt(this.#oldestIndex)
   }
 
-  /** The messages whose ids have not expired as of the last lookup, in arrival order. */
-  sequences(): number[] {
-    const all: number[] = []
-    for (let number = Math.max(this.#oldest, this.#expired); number < this.#next; number++)
-      all.push(this.#sequenceAt(number % this.#capacity))
-    return all
+  /** The first message whose id has neither expired nor been evicted; Infinity if there is none. */
+  firstValidSequence(nowMs: number): number {
+    this.#expire(nowMs)
+    const number = Math.max(this.#oldest, this.#expired)
+    return number === this.#next ? Infinity : this.#sequenceAt(number % this.#capacity)
+  }
+
+  /** The messages whose ids have not expired as of the last lookup, latest first. */
+  *latestSequences(): Iterable<number> {
+    const oldest = Math.max(this.#oldest, this.#expired)
+    for (let number = this.#next - 1; number >= oldest; number--)
+      yield this.#sequenceAt(number % this.#capacity)
   }
 
   /** Forgets the ids of the messages `from`…`to` (exclusive). */
@@ -196,12 +225,12 @@ export class PublishedIds {
 
   #expire(nowMs: number): void {
     const slices = this.#slices
-    while (slices.length > 0 && slices[0]!.untilMs + this.lifetimeMs <= nowMs) {
+    while (slices.length > 0 && slices[0]!.untilMs + this.#lifetimeMs <= nowMs) {
       slices.shift()
       this.#expired = slices[0]?.firstNumber ?? this.#next
     }
     if (this.#next - this.#oldest === this.#capacity) {
-      if (this.#capacity < this.#max) this.#growTo(this.#max)
+      if (this.#capacity < this.#max) this.#resize(this.#max)
       else this.#removeOldest()
     }
     for (let i = 0; i < MAX_REMOVED && this.#oldest < this.#expired; i++) this.#removeOldest()

@@ -31,9 +31,14 @@ export interface WantedIds {
  * Rebuilds the deduplication window from the log. That is the only record of the ids, so an id is never remembered for a
  * message that was lost.
  *
+ * @returns the first message of the segments that it has read.
  * @throws file system errors.
  */
-export function* restoreIds(duplicates: Duplicates, log: TopicLog, wanted: WantedIds): Steps<void> {
+export function* restoreIds(
+  duplicates: Duplicates,
+  log: TopicLog,
+  wanted: WantedIds,
+): Steps<number> {
   let oldest = Infinity
   for (const segment of log.segmentsBelow(Infinity)) {
     if (segment.endSequence <= wanted.from) continue
@@ -48,34 +53,50 @@ export function* restoreIds(duplicates: Duplicates, log: TopicLog, wanted: Wante
     }
     yield
   }
-  log.syncAgain(oldest)
+  // An open log may have messages that are in memory only.
+  const from = Math.max(log.segments?.endSequence ?? 0, log.tailSequence, wanted.from)
+  for (let at = log.holes.skip(from); at < log.committedSequence; at = log.holes.skip(at + 1)) {
+    const chunk = log.chunkAt(at)
+    if (chunk === undefined) continue
+    const dueMs = chunk.nextDeferred(at) === at ? chunk.dueMsOf(at) : 0
+    const kind = { hasHeaders: chunk.hasHeaders(at), dueMs }
+    restoreFrame(duplicates, at, chunk.bytes, chunk.offsetOf(at), kind, wanted)
+  }
+  return oldest
 }
 
 /** Adds the ids of the scanner's current batch. */
 export function restoreBatch(
   duplicates: Duplicates,
   scanner: BatchScanner,
+  wanted: WantedIds,
+): void {
+  const { firstSequence, count } = scanner.header
+  if (firstSequence + count <= wanted.from) return
+  const frames = scanner.frames()
+  for (let i = 0, at = 0; i < count; i++, at += frameBytesAt(frames, at))
+    restoreFrame(duplicates, firstSequence + i, frames, at, scanner.header, wanted)
+}
+
+function restoreFrame(
+  duplicates: Duplicates,
+  sequence: number,
+  frames: Buffer,
+  at: number,
+  { hasHeaders, dueMs }: { readonly hasHeaders: boolean; readonly dueMs: number },
   { sinceMs, marginMs = 0, from, prefix }: WantedIds,
 ): void {
-  const { firstSequence, count, hasHeaders, dueMs } = scanner.header
+  const publishedMs = publishedMsAt(frames, at)
+  const isOurs = prefix === undefined || readIdPrefix(frames, at + MESSAGE_ID_OFFSET) === prefix
+  if (!isOurs || publishedMs < sinceMs || sequence < from) return
+  const end = at + frameBytesAt(frames, at)
+  const begin = at + MESSAGE_BODY_OFFSET
+  const headers = hasHeaders ? begin + HEADERS_AT : begin
+  const body = hasHeaders ? begin + extensionBytesAt(frames, begin) : begin
+  const latestMs = publishedMs + marginMs
   const isCancellation = dueMs === CANCELLATION_MARKER
   // Single-channel messages are exempt from deduplication, but a rerun holds its id.
-  const isForOneChannel = dueMs < 0 && !isCancellation
-  if ((isForOneChannel && !hasHeaders) || firstSequence + count <= from) return
-  const frames = scanner.frames()
-  let at = 0
-  for (let sequence = firstSequence; sequence < firstSequence + count; sequence++) {
-    const end = at + frameBytesAt(frames, at)
-    const begin = at + MESSAGE_BODY_OFFSET
-    const headers = hasHeaders ? begin + HEADERS_AT : begin
-    const body = hasHeaders ? begin + extensionBytesAt(frames, begin) : begin
-    const publishedMs = publishedMsAt(frames, at)
-    const isOurs = prefix === undefined || readIdPrefix(frames, at + MESSAGE_ID_OFFSET) === prefix
-    if (isOurs && publishedMs >= sinceMs && sequence >= from) {
-      const latestMs = publishedMs + marginMs
-      if (isForOneChannel) duplicates.rememberRerun(sequence, frames, headers, body, end, latestMs)
-      else duplicates.restore(sequence, latestMs, frames, headers, body, end, isCancellation)
-    }
-    at = end
-  }
+  if (dueMs >= 0 || isCancellation)
+    duplicates.restore(sequence, latestMs, frames, headers, body, end, isCancellation)
+  else if (hasHeaders) duplicates.rememberRerun(sequence, frames, headers, body, end, latestMs)
 }

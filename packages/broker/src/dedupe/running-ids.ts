@@ -35,6 +35,6 @@ export class RunningIds {
 }
 
 /** 53 bits of the hash. */
-function keyOf(hash: Uint32Array): number {
+export function keyOf(hash: Uint32Array): number {
   return hash[0]! * 2 ** 21 + (hash[1]! >>> 11)
 }

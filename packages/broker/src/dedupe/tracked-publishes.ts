@@ -133,9 +133,17 @@ export class TrackedPublishes {
     const cancels = directive === CANCEL
     if (earlier === 0 && !cancels) this.#checkRoom()
 
+    // A directive that comes too late removes nothing, so a restart must not find it named in the log.
+    const isLate =
+      isRunning &&
+      (cancels || directive === REPLACE) &&
+      runs.length === 0 &&
+      !owner.isWaiting(earlier) &&
+      !isSet(MOVED, source, headers, body)
+    const removes = earlier > 0 && !isLate
     let sequence: number
     if (cancels || directive === REPLACE) {
-      const superseded = earlier > 0 && owner === pending ? this.#intake.idOf(earlier) : NO_MESSAGE
+      const superseded = removes && owner === pending ? this.#intake.idOf(earlier) : NO_MESSAGE
       const ids = [superseded, ...runs.map((run) => this.#intake.idOf(run))]
       const message = withSupersededId(source, start, end, ids.join())
       // Only a deferred message can be held back.
@@ -150,11 +158,12 @@ export class TrackedPublishes {
       // A duplicate would not have become a job, and its record would hide that of the original.
       if (recent === 0 || isSet(REUSE, source, headers, body)) this.#unsent.push(sequence)
     }
+    if (cancels) pending.part.removals.omit(sequence)
     if (cancels) duplicates.release(recent)
     else duplicates.stored(sequence)
     if (directive !== undefined) duplicates.storedToken(sequence)
-    if (earlier > 0) {
-      this.result = 'replaced'
+    if (earlier > 0) this.result = 'replaced'
+    if (removes) {
       log.forceWrite()
       const how = cancels && !isSet(MOVED, source, headers, body) ? 'cancelled' : 'replaced'
       this.#uncommitted.push({
@@ -166,9 +175,11 @@ export class TrackedPublishes {
         runs,
       })
       if (runs.length > 0) pending.replacedRuns.set(pending.table.hash, runs)
-      owner.table.set(0)
+      owner.withdraw(earlier)
     }
-    if (!cancels) pending.table.set(sequence)
+    if (cancels) return sequence
+    if (isLate && owner === pending) pending.offer(sequence, false, earlier)
+    else pending.table.set(sequence)
     return sequence
   }
 

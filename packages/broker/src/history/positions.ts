@@ -12,7 +12,7 @@ import {
   readSequence,
 } from '@tsq/protocol'
 
-import type { AdministeredChannel } from '../channel/interfaces.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
 import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
 import type { Steps } from '../base/steps.ts'
 import type { PartSet, PartState } from '../part/part-state.ts'
@@ -51,6 +51,8 @@ export class ResolvedPosition {
   readonly sourceChannel: ChannelName | undefined
   /** The channel that keeps its unfinished messages from before this position. */
   readonly keepsUnreadOf: ChannelName | undefined
+  /** For a position that was given as a message id: the part that has the message. */
+  readonly namedIn: PartState | undefined
   readonly #sequences: ReadonlyMap<PartState, number>
   readonly #resumed: ReadonlyMap<PartState, number>
 
@@ -59,7 +61,9 @@ export class ResolvedPosition {
     sourceChannel?: ChannelName,
     keepsUnreadOf?: ChannelName,
     resumed: ReadonlyMap<PartState, number> = new Map(),
+    namedIn?: PartState,
   ) {
+    this.namedIn = namedIn
     this.#resumed = resumed
     this.#sequences = sequences
     this.sourceChannel = sourceChannel
@@ -71,7 +75,7 @@ export class ResolvedPosition {
    * it for a copy of another channel.
    */
   keepingUnread(channel: ChannelName): ResolvedPosition {
-    return new ResolvedPosition(this.#sequences, undefined, channel, this.#resumed)
+    return new ResolvedPosition(this.#sequences, undefined, channel, this.#resumed, this.namedIn)
   }
 
   /**
@@ -79,7 +83,13 @@ export class ResolvedPosition {
    * messages in between.
    */
   resumingAt(resumed: ReadonlyMap<PartState, number>): ResolvedPosition {
-    return new ResolvedPosition(this.#sequences, this.sourceChannel, this.keepsUnreadOf, resumed)
+    return new ResolvedPosition(
+      this.#sequences,
+      this.sourceChannel,
+      this.keepsUnreadOf,
+      resumed,
+      this.namedIn,
+    )
   }
 
   /** Undefined if the part begins at the position itself, as it must while it keeps older unfinished messages. */
@@ -115,13 +125,15 @@ export function* resolvePosition(
   if (owner === undefined) return undefined
   const sequence = sequenceOf(owner, position.id)!
   const found = new Map([[owner, sequence]])
-  if (parts.length === 1) return new ResolvedPosition(found)
+  const resolved = (): ResolvedPosition =>
+    new ResolvedPosition(found, undefined, undefined, undefined, owner)
+  if (parts.length === 1) return resolved()
   // With the time of a later message, the other parts would skip theirs in between.
   const ms = firstFrom(owner, sequence)?.publishedMs ?? Infinity
   for (const one of parts) {
     if (one !== owner) found.set(one, yield* sequenceAt(one, { kind: 'time', ms }))
   }
-  return new ResolvedPosition(found)
+  return resolved()
 }
 
 function* sequenceAt(
@@ -174,13 +186,10 @@ function mayHaveIssued(part: PartState, id: string): boolean {
 }
 
 /** Moves a channel to a position. The caller must save its checkpoint. */
-export function moveTo(
-  start: ResolvedPosition,
-  topic: PartState,
-  channel: AdministeredChannel,
-): void {
+export function moveTo(start: ResolvedPosition, topic: PartState, channel: ChannelLog): void {
   const { channels, log, releasedSequence } = topic
   const source = start.sourceChannel && channels.get(start.sourceChannel)
+  if (source === channel) return
   if (source === undefined) {
     log.addGapsToHoles()
     const from = Math.max(start.sequenceIn(topic), log.firstSequence)
@@ -189,9 +198,10 @@ export function moveTo(
     if (resumed !== undefined) channel.admin.seek(Math.min(resumed, releasedSequence))
     else if (start.keepsUnreadOf === channel.name) channel.admin.copy(channel, sequence)
     else channel.admin.seek(sequence)
-  } else if (source !== channel) {
+  } else {
     channel.admin.copy(source)
   }
+  topic.removals.omitFrom(channel)
 }
 
 /** The effect of a seek, as reported to users. */
@@ -223,17 +233,24 @@ export function previewSeek(
     log.addGapsToHoles()
     const source = start.sourceChannel && one.channels.get(start.sourceChannel)
     const from = Math.max(source?.usage.floor ?? start.sequenceIn(one), log.firstSequence)
-    messages +=
-      source?.pendingCount ?? log.countBetween(start.resumedIn(one) ?? from, one.reachableSequence)
     const channel = name && one.channels.get(name)
+    if (source === undefined) {
+      messages += countReplayed(one, start.resumedIn(one) ?? from, one.reachableSequence)
+      if (channel !== undefined && start.keepsUnreadOf !== undefined)
+        messages -= one.removals.countPendingIn(channel, from)
+    } else {
+      const omitted = source === channel ? 0 : one.removals.countPendingIn(source)
+      messages += source.pendingCount - omitted
+    }
     if (one.channels.size === 0) {
       // A topic without channels keeps its messages for the first one.
-      unread += log.countBetween(one.releasedSequence, Math.min(from, one.reachableSequence))
+      unread += countReplayed(one, one.releasedSequence, Math.min(from, one.reachableSequence))
     } else if (channel !== undefined) {
       unread += source ? countUnreadMissingFrom(channel, source) : countUnreadBelow(channel, from)
     }
     try {
-      const found = firstFrom(one, from)
+      // Callers move other logs to the time of a named message, even if that was cancelled.
+      const found = firstFrom(one, one === start.namedIn ? from : firstReplayed(one, from))
       if (found !== undefined && found.publishedMs < (first?.publishedMs ?? Infinity)) first = found
     } catch (error) {
       unreadable = (error as Error).message
@@ -250,6 +267,16 @@ export function previewSeek(
     skipped: unread - kept,
     ...(unreadable !== undefined && { unreadable }),
   }
+}
+
+function countReplayed({ log, removals }: PartState, from: number, to: number): number {
+  return log.countBetween(from, to) - removals.countOmitted(from, to)
+}
+
+function firstReplayed({ log, removals }: PartState, from: number): number {
+  let sequence = log.holes.skip(from)
+  while (removals.isOmitted(sequence)) sequence = log.holes.skip(removals.omitted.skip(sequence))
+  return sequence
 }
 
 interface First {

@@ -173,6 +173,15 @@ export class Holes {
     this.#sizesBefore.splice(0, count)
   }
 
+  get rangeCount(): number {
+    return this.#from.length
+  }
+
+  /** Where the last `count` ranges begin; 0 if there are fewer. */
+  startOfLast(count: number): number {
+    return this.#from.at(-count) ?? 0
+  }
+
   get isEmpty(): boolean {
     return this.#from.length === 0
   }

@@ -13,7 +13,7 @@ import type { Fanout } from './fanout.ts'
 type LogReason =
   /** The node cannot be sure that it is the partition's only leader. */
   | 'no mandate'
-  /** One of the log's messages is being replaced by one in another log, which is not stored yet. */
+  /** One of the log's messages is being replaced by one in another log, which is not stored yet. Or a replay is still being searched for replacements. */
   | 'replacement pending'
   /** A shutdown or the move of a shard waits for the messages in flight. */
   | 'handover'
@@ -47,6 +47,8 @@ export class DeliveryGate implements Gate<ChannelLog> {
   readonly #host: { readonly isUnreachable?: boolean }
   #pendingReplacements = 0
   #isHandingOver = false
+  /** The channels that wait until their replay has been read. Usually undefined. */
+  #replaying: Set<ChannelLog> | undefined
 
   constructor(part: GatedPart, host: { readonly isUnreachable?: boolean }) {
     this.#part = part
@@ -74,7 +76,8 @@ export class DeliveryGate implements Gate<ChannelLog> {
 
   #whyClosed(log: ChannelLog): LogReason | undefined {
     if (this.#part.leadership?.mayDeliver === false) return 'no mandate'
-    if (this.#pendingReplacements > 0) return 'replacement pending'
+    if (this.#pendingReplacements > 0 || this.#replaying?.has(log) === true)
+      return 'replacement pending'
     return this.#isHandingOver && this.#delaysHandover(log) ? 'handover' : undefined
   }
 
@@ -93,6 +96,17 @@ export class DeliveryGate implements Gate<ChannelLog> {
     assert(this.#pendingReplacements > 0, 'a replacement ends once')
     this.#pendingReplacements -= 1
     this.#wakeChannels()
+  }
+
+  /** Stops one channel's delivery until {@link endReplays}. */
+  beginReplay(log: ChannelLog): void {
+    this.#replaying ??= new Set()
+    this.#replaying.add(log)
+  }
+
+  endReplays(): void {
+    for (const log of this.#replaying ?? []) if (!log.isExiting) log.requestTurn()
+    this.#replaying = undefined
   }
 
   // ---- Handovers ------------------------------------------------------------------------------------------------

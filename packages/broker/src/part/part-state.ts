@@ -6,6 +6,7 @@ import type { Logger } from '../base/logger.ts'
 import type { Marks } from '../storage/marks.ts'
 import type { TopicSettings } from '../settings/topic-settings.ts'
 import type { PartKind, PartTraits } from '../storage/part-kind.ts'
+import type { Removals } from './removals.ts'
 
 /**
  * The state of a topic part that its components read. They import this interface instead of
@@ -20,6 +21,7 @@ export interface PartState<C = ChannelLog> {
   readonly channels: ReadonlyMap<ChannelName, C>
   readonly settings: TopicSettings
   readonly marks: Marks
+  readonly removals: Removals
   /** The prefixes that the part's message ids may have. The first is the prefix of new messages. */
   readonly idPrefixes: readonly number[]
   readonly isPaused: boolean

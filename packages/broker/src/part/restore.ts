@@ -39,6 +39,7 @@ export function restorePart(
     log.holes.add(from, to)
     end = Math.max(end, to)
   }
+  if (state.removals !== undefined) part.removals.restore(state.removals)
   const [ownPrefix] = idPrefixes
   for (const prefix of folder.isStateLost ? log.readIdPrefixes() : state.idPrefixes) {
     if (prefix !== ownPrefix) idPrefixes.push(prefix)
@@ -92,9 +93,11 @@ export function restorePart(
     if (part.kind === 'own') channel.admin.scanBelow(Infinity)
     channel.requestTurn()
   }
+  if (state.removals !== undefined) part.removals.complete(state.removals)
   const isNewPrefix = !state.idPrefixes.includes(ownPrefix!)
   const { isNew } = folder
   folder.isNew = false
   const isListStale = restored.length !== state.channels.length || folder.hasDeletions
-  if (isNew || isNewPrefix || hasLostMarked || isListStale) part.saver.saveState()
+  if (isNew || isNewPrefix || hasLostMarked || isListStale || part.removals.isUrgent)
+    part.saver.saveState()
 }

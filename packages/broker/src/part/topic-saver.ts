@@ -244,7 +244,7 @@ export class TopicSaver {
       isRoutine: isRoutine && saves.awaitedCount === 0 && isPaused === saves.isPaused,
       isClosing: this.#folder.skipsUnchanged,
       onFailure: (error) => this.#writeFailed(checkpointOf(channel.name), error),
-      beforeWrite: () => this.#awaitMoves(channel, isRoutine),
+      beforeWrite: () => this.#beforeCheckpoint(channel, isRoutine),
     })
     if (outcome !== 'failed') this.unsaved.delete(checkpointOf(channel.name))
     if (outcome === 'written') {
@@ -260,6 +260,13 @@ export class TopicSaver {
     const isQuotaUsed = channel.quota?.isUnsaved === true
     if (isQuotaUsed || (this.#isStateStale && !mustBeDurable)) this.saveState()
     channel.afterSave()
+  }
+
+  /** @throws file system errors. */
+  *#beforeCheckpoint(channel: CheckpointedChannel, mayPause: boolean): Steps<void> {
+    yield* this.#awaitMoves(channel, mayPause)
+    // The checkpoint follows even if this fails, since consumers must be able to empty a full disk.
+    if (this.#topic.removals.isUrgent) this.saveState()
   }
 
   /**
@@ -404,6 +411,7 @@ export class TopicSaver {
     this.#folder?.writeState(this.#state())
     this.unsaved.delete(STATE)
     this.#isStateStale = false
+    this.#topic.removals.saved()
     for (const { quota } of this.#topic.channels.values()) {
       if (quota) quota.isUnsaved = false
     }
@@ -420,6 +428,7 @@ export class TopicSaver {
     const holes = this.#durableHoles()
     const marks = this.#topic.marks.all
     const deletedUntilMs = Math.ceil(this.#topic.retention.deletedUntilMs)
+    const removals = this.#topic.removals.state()
     const quotas = []
     const replays = []
     for (const { name, quota, admin } of channels.values()) {
@@ -443,6 +452,7 @@ export class TopicSaver {
       ...(quotas.length > 0 && { quotas }),
       ...(deletedUntilMs > 0 && { deletedUntilMs }),
       ...(replays.length > 0 && { replays }),
+      ...(removals && { removals }),
       ...this.#topic.kept?.state(),
     }
   }

@@ -28,6 +28,7 @@ export function resolvePublishId(topic: Topic, publishId: string): string[] {
       return sequence === undefined ? [] : messageIdOf(part, sequence)
     })
   for (const part of topic.parts) if (part.intake.isDirty) part.commit()
+  for (const { intake } of topic.parts) intake.replayReader?.complete()
   const pending = search(({ intake }, id) => intake.tracked?.pending.find(id, 0, id.length))
   if (pending.length > 0) return pending
   for (const { intake } of topic.parts)

@@ -1,77 +1,122 @@
-// With `track_ids`, emptying frees the ids of the messages that it discards, as cancelling each
+// With `track_ids`, an operator who discards waiting messages frees their ids, as cancelling each
 // would. Otherwise publishing them again would be a duplicate of messages that were never handled.
 
-import type { Intake } from './intake.ts'
-import { PublishFailure, whenStored } from '../log/outcomes.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
 import type { TrackedPart } from '../dedupe/pending-ids.ts'
+import { Holes, type Range } from '../log/holes.ts'
+import { PublishFailure, whenStored } from '../log/outcomes.ts'
+import type { Intake } from './intake.ts'
 
-/** Each cancellation takes time and disk space, and emptying is often meant to free the latter. */
+/** Each record takes time and disk space, and emptying is often meant to free the latter. */
 export const MAX_RECORDED = 20_000
 
 interface EmptiedPart extends TrackedPart {
   readonly intake: Intake
 }
 
-/** Calls `empty`, and frees the ids of the messages that were waiting before and are gone after. */
-export function emptyAndReleaseIds(part: EmptiedPart, empty: () => void): void {
-  const { intake } = part
-  const pending = intake.tracked?.pending
-  // A handler that is running continues, so its id must keep a second run from starting beside it.
-  const waiting = pending
-    ?.pendingAmong(intake.recentSequences())
-    .filter((sequence) => !pending.isRunning(sequence))
-  empty()
-  if (pending === undefined || waiting === undefined) return
-  const kept = new Set(pending.pendingAmong(waiting))
-  const gone = waiting.filter((sequence) => !kept.has(sequence))
-  for (const sequence of gone) intake.releaseIdUntilRestart(sequence)
-  if (gone.length > MAX_RECORDED) warn(part, `only the latest ${MAX_RECORDED} are recorded`)
-  void record(part, gone.slice(-MAX_RECORDED))
+/** Frees the ids of messages that no channel has received. */
+export function freeUnreleasedIds(part: EmptiedPart, from: number, to: number): Range[] {
+  if (!hasIds(part) || from >= to) return []
+  part.removals.free([[from, to]])
+  return [[from, to]]
 }
 
 /**
- * Frees ids only if the topic has no other durable channel. That one may have handled the messages,
- * and a repeated publish would reach it again.
+ * Calls `discard`, which empties, moves or deletes a channel. Frees the ids of the messages that were
+ * waiting there before and are gone after, and returns those messages.
+ *
+ * It frees none if the topic has another durable channel. That one may have handled the messages, and
+ * a repeated publish would reach it again.
  */
-export function emptyChannelAndReleaseIds(
+export function freeDiscardedIds(
   part: EmptiedPart,
-  channel: { readonly name: string },
-  empty: () => void,
-): void {
-  const isAlone = [...part.channels.values()].every(
-    ({ name, isEphemeral }) => name === channel.name || (isEphemeral && !part.isEphemeral),
-  )
-  if (isAlone) emptyAndReleaseIds(part, empty)
-  else empty()
+  channel: ChannelLog,
+  discard: () => void,
+): Range[] {
+  if (!hasIds(part) || !isOnlyChannel(part, channel)) {
+    discard()
+    return []
+  }
+  const gone = waitingIn(channel)
+  discard()
+  if (part.channels.has(channel.name)) {
+    // The scan for deferred messages has yet to cover a replay, whose messages are all waiting.
+    const replayed = new Holes()
+    replayed.add(channel.cursor, Infinity)
+    gone.subtract(replayed)
+    gone.subtract(listedAsWaitingIn(channel))
+  }
+  const ranges = gone.ranges()
+  part.removals.free(ranges)
+  return ranges
 }
 
-/** Appends the cancellations that keep the ids free after a restart. */
-async function record(part: EmptiedPart, sequences: readonly number[]): Promise<void> {
+function hasIds({ intake, traits }: EmptiedPart): boolean {
+  return intake.tracked !== undefined && traits.appliesTopicSettings
+}
+
+function isOnlyChannel(part: EmptiedPart, channel: ChannelLog): boolean {
+  const keepsIds = (one: ChannelLog): boolean => part.isEphemeral || !one.isEphemeral
+  if (!keepsIds(channel)) return false
+  return [...part.channels.values()].every((one) => one === channel || !keepsIds(one))
+}
+
+/** Unread messages are taken as ranges, so their number does not matter. */
+function waitingIn(channel: ChannelLog): Holes {
+  channel.admin.scanBelow(Infinity)
+  const { window, deferral, releasedSequence } = channel.view()
+  const waiting = new Holes()
+  waiting.addSorted([...window.droppedAhead.outside(window.cursor, releasedSequence)])
+  // A deferred message may be running or finished although the cursor has not reached it.
+  const deferred = new Holes()
+  deferred.addSorted([...deferral.ahead.ranges()])
+  waiting.subtract(deferred)
+  waiting.addSorted(listedAsWaitingIn(channel).ranges())
+  return waiting
+}
+
+/** A handler that is running continues, so its id must keep a second run from starting beside it. */
+function listedAsWaitingIn(channel: ChannelLog): Holes {
+  const { window } = channel.view()
+  const listed = window.held.slice()
+  window.forEachUnsettled((sequence) => {
+    if (!channel.admin.isRunning(sequence)) listed.add(sequence)
+  })
+  const ranges = new Holes()
+  ranges.addSorted([...listed.ranges()])
+  return ranges
+}
+
+/**
+ * Also appends a record for each of the latest freed ids. Releases up to 0.6.0 read only those, and
+ * one of them may open the log after a rollback or during a rolling upgrade.
+ */
+export async function recordFreedIds(part: EmptiedPart, freed: readonly Range[]): Promise<void> {
   const { intake, log } = part
   const from = log.endSequence
   try {
-    for (const sequence of sequences) intake.releaseId(sequence)
+    for (const sequence of intake.latestRecentIn(freed, MAX_RECORDED))
+      intake.appendRecordOf(sequence, 'freed')
   } catch (error) {
     if (!(error instanceof PublishFailure)) throw error
-    warn(part, error.message)
   }
-  const end = log.endSequence
-  if (end === from) return
-  try {
-    await whenStored(intake, from, end)
-  } catch (error) {
-    if (!(error instanceof PublishFailure)) throw error
-    warn(part, error.message)
-    return
-  }
-  // They would count in the depth of a topic that is paused or has no channel.
-  if (end <= part.releasedSequence || part.kind !== 'own' || part.isExiting) return
-  log.holes.add(Math.max(from, part.releasedSequence), end)
-  part.moves.whenSynced(() => part.saver.saveState())
+  await whenRecorded(part, from, log.endSequence)
 }
 
-function warn({ logger }: EmptiedPart, cause: string): void {
-  logger.warn(
-    `a restart within dedupe_for would make the ids of emptied messages duplicates again - ${cause}`,
-  )
+/** Resolves to whether the records `from`…`to` (exclusive) of cancellations or freed ids are stored. */
+export async function whenRecorded(part: EmptiedPart, from: number, to: number): Promise<boolean> {
+  if (from === to) return true
+  try {
+    await whenStored(part.intake, from, to)
+  } catch (error) {
+    if (!(error instanceof PublishFailure)) throw error
+    return false
+  }
+  // They would count in the depth of a topic that is paused or has no channel. The deduplication
+  // window is restored from dropped messages too.
+  if (to > part.releasedSequence && part.kind === 'own' && !part.isExiting) {
+    part.log.holes.add(Math.max(from, part.releasedSequence), to)
+    part.moves.whenSynced(() => part.saver.saveState())
+  }
+  return true
 }

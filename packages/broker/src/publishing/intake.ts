@@ -2,14 +2,17 @@
 
 import { type ChannelName, HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protocol'
 
+import type { ChannelLog } from '../channel/channel-log.ts'
+import { Holes, type Range } from '../log/holes.ts'
 import { FOR_PUBLISH, FOR_RETURN } from '../compaction/disk-reserve.ts'
-import { encodeCancellation } from '../dedupe/directives.ts'
+import { encodeCancellation, type RecordKind } from '../dedupe/directives.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
 import { PendingIds } from '../dedupe/pending-ids.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import { RefusedOriginals } from '../dedupe/refused-originals.ts'
 import { ageMarginOf } from '../time/clock.ts'
-import { restoreIds } from '../dedupe/restore-ids.ts'
+import { ReplayReader, REREAD_MS } from '../dedupe/replay-reader.ts'
+import { restoreIds, type WantedIds } from '../dedupe/restore-ids.ts'
 import {
   HAS_HEADERS,
   IS_CONTINUED,
@@ -20,6 +23,7 @@ import {
 } from '../dedupe/tracked-publishes.ts'
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { TopicValues } from '../settings/table.ts'
+import { isDefect } from '../base/assert.ts'
 import { doAll, type Steps } from '../base/steps.ts'
 import type { IntakeHost } from './host.ts'
 import { Appender, type IntakePart } from './appender.ts'
@@ -27,8 +31,8 @@ import { PublishFailure, type Replacement } from '../log/outcomes.ts'
 
 /** Size of a message's length in an MPUB. */
 const SIZE_BYTES = 4
-/** The pause before the ids of an unreadable log are read again. */
-const REREAD_MS = 4_000
+/** A new `dedupe_by` blocks nsqd while it reads this many of the latest messages, or `dedupe_count` if that is more. */
+const MAX_REREAD = 1_000_000
 
 /** Takes the publishes to a topic's log. This class handles their ids; its base class appends them. */
 export class Intake extends Appender {
@@ -36,11 +40,15 @@ export class Intake extends Appender {
   tracked: TrackedPublishes | undefined
   /** The intakes of the topic's adopted logs. An id that is pending there is taken here too. */
   adopted: readonly Intake[] = []
+  /** Created for the first replay with `track_ids`. */
+  replayReader: ReplayReader | undefined
   readonly #topic: IntakePart
   readonly #host: IntakeHost
   readonly #idPrefix: number
   /** The ids published within `dedupe_for`. Undefined while `dedupe_by` is off. */
   #duplicates: Duplicates | undefined
+  /** The messages that may not be stored, so that their ids must stay out of any new window. */
+  readonly #forgotten = new Holes()
   /** Created at the first failed sync. */
   #refusedOriginals: RefusedOriginals | undefined
 
@@ -67,6 +75,90 @@ export class Intake extends Appender {
     return this.#duplicates?.missingCount ?? 0
   }
 
+  /** The first message whose id is in the deduplication window; Infinity if there is none. */
+  get oldestRecentSequence(): number {
+    return this.#duplicates?.firstValidSequence() ?? Infinity
+  }
+
+  /** Whether an acknowledged message survives a power cut. */
+  get syncsAcks(): boolean {
+    return this.#host.logContext.options.ackAfter === 'fsync'
+  }
+
+  /**
+   * Changes the settings of an open log, which then knows the same ids as it would after a restart.
+   *
+   * @param apply puts them into effect, which includes calling {@link apply}.
+   */
+  change(values: TopicValues, apply: () => void): void {
+    const { channels, log, saver } = this.#topic
+    const { tracked } = this
+    const duplicates = this.#duplicates
+    if (this.isDirty && (values.dedupeBy !== 'off' || duplicates !== undefined))
+      this.#topic.commit()
+    if (duplicates?.growsWith(values) === true)
+      this.#endWindowAt(Math.min(this.oldestRecentSequence, log.endSequence))
+    apply()
+    if (tracked !== undefined && this.tracked !== tracked) {
+      // Opening the log may no longer find the removals that have not been saved.
+      saver.syncMoves()
+      saver.saveState()
+      for (const channel of channels.values())
+        if (channel.checkpoints.isUnsaved) saver.saveChannel(channel)
+    }
+    if (this.#duplicates !== duplicates) this.#readRecentIds(values)
+    if (this.tracked !== tracked) this.readPendingIds()
+  }
+
+  /** Keeps a restart from finding the ids of the messages below `sequence`. */
+  #endWindowAt(sequence: number): void {
+    const { log, removals, saver, traits } = this.#topic
+    if (!traits.appliesTopicSettings || log.countBetween(log.firstSequence, sequence) === 0) return
+    removals.free([[log.firstSequence, sequence]])
+    saver.saveState()
+  }
+
+  /** Fills the window of a new `dedupe_by`. */
+  #readRecentIds(values: TopicValues): void {
+    const { log, logger, traits } = this.#topic
+    const duplicates = this.#duplicates
+    if (duplicates === undefined || !traits.appliesTopicSettings) return
+    const from = log.countBack(log.endSequence, Math.max(values.dedupeCount, MAX_REREAD))
+    this.#endWindowAt(from)
+    try {
+      doAll(restoreIds(duplicates, log, { ...this.#wantedIds(values), from }))
+    } catch (error) {
+      if (isDefect(error)) throw error
+      const text = `dedupe_by: failed to read the ids of earlier messages, so their duplicates are stored - ${(error as Error).message}`
+      logger.error(text, { about: 'disk' })
+      // The unread part of the log may have freed some of the ids that were read.
+      this.#endWindowAt(log.endSequence)
+    }
+    duplicates.restoredCancellations.length = 0
+    for (const range of this.#forgotten.ranges()) duplicates.forget(...range)
+  }
+
+  #wantedIds({ dedupeForMs }: TopicValues): Omit<WantedIds, 'from'> {
+    const { clock, kind } = this.#host
+    const { replica } = this.#topic
+    // Topics that are not replicated open before the clock can be confirmed. A margin would lengthen their window at every start.
+    const marginMs = replica === undefined ? 0 : ageMarginOf(clock, dedupeForMs)
+    // A replicated log restores only the ids of messages with the current id prefix. A message of
+    // an earlier epoch may never have reached NATS, so its publisher's retry must not be discarded.
+    // A partition restores all ids: it has earlier prefixes only after a restore from a backup, and
+    // its stream then has those messages.
+    const prefix = replica === undefined || kind === 'partition' ? undefined : this.#idPrefix
+    return { sinceMs: clock.wallMs() - dedupeForMs - marginMs, marginMs, prefix }
+  }
+
+  /** With `track_ids`, finds the ids of the messages that a move has given to a channel. */
+  readReplay(channel: ChannelLog): void {
+    // An ephemeral channel of a durable topic keeps no ids.
+    if (this.tracked === undefined || (channel.isEphemeral && !this.#topic.isEphemeral)) return
+    this.replayReader ??= new ReplayReader(this.#topic, this, this.#host.clock)
+    this.replayReader.add(channel)
+  }
+
   /** Applies new effective settings. */
   apply(values: TopicValues): void {
     const { clock, random } = this.#host
@@ -76,6 +168,7 @@ export class Intake extends Appender {
         values.dedupeBy === 'off'
           ? undefined
           : new Duplicates(values, clock, random, this.#host.kind === 'partition')
+    if (this.#duplicates !== undefined) this.#duplicates.freed = this.#topic.removals.freed
     if (!isKept || !values.trackIds) {
       this.tracked?.acked(Infinity)
       this.tracked = undefined
@@ -96,28 +189,23 @@ export class Intake extends Appender {
    * @throws file system errors.
    */
   *restoreIds(values: TopicValues, prepared?: PreparedIds): Steps<void> {
+    const { log, replica, removals } = this.#topic
+    if (replica !== undefined) this.#forgotten.add(replica.endAtStart, log.endSequence)
     if (this.#duplicates === undefined) return
-    const { log, replica } = this.#topic
-    // Topics that are not replicated open before the clock can be confirmed. A margin would lengthen their window at every start.
-    const marginMs = replica === undefined ? 0 : ageMarginOf(this.#host.clock, values.dedupeForMs)
+    const wanted = this.#wantedIds(values)
     let from = 0
-    if (marginMs === 0 && prepared?.isValidFor(values) === true) {
+    if (wanted.marginMs === 0 && prepared?.isValidFor(values) === true) {
       this.#duplicates = prepared.duplicates
       from = prepared.endSequence
       this.tracked = undefined
       this.apply(values)
     }
-    // A replicated log restores only the ids of messages with the current id prefix. A message of
-    // an earlier epoch may never have reached NATS, so its publisher's retry must not be discarded.
-    // A partition restores all ids: it has earlier prefixes only after a restore from a backup, and
-    // its stream then has those messages.
-    const isWhole = replica === undefined || this.#host.kind === 'partition'
-    const prefix = isWhole ? undefined : this.#idPrefix
-    const sinceMs = this.#host.clock.wallMs() - values.dedupeForMs - marginMs
     if (this.#topic.traits.appliesTopicSettings)
-      yield* restoreIds(this.#duplicates, log, { sinceMs, marginMs, from, prefix })
+      log.syncAgain(yield* restoreIds(this.#duplicates, log, { ...wanted, from }))
+    for (const { sequence, record } of this.#duplicates.restoredCancellations.splice(0))
+      removals.completeRecorded(sequence, record)
     if (replica !== undefined) this.#duplicates.forget(replica.endAtStart, Infinity)
-    if (this.tracked !== undefined) yield* this.tracked.pending.restore(sinceMs)
+    if (this.tracked !== undefined) yield* this.tracked.pending.restore(wanted.sinceMs)
   }
 
   /** For `track_ids` that was turned on at run time. Tries again, with a new table, until the log can be read. */
@@ -235,31 +323,35 @@ export class Intake extends Appender {
     return this.#duplicates?.find(id) ?? 0
   }
 
-  /** The messages whose ids count as duplicates. */
-  recentSequences(): number[] {
-    return this.#duplicates?.sequences() ?? []
-  }
-
-  /** Like {@link releaseId}, but appends nothing. */
-  releaseIdUntilRestart(sequence: number): void {
-    this.#duplicates?.release(sequence)
+  /** Up to `limit` of the latest messages in these ascending ranges whose ids are in the window. */
+  latestRecentIn(ranges: readonly Range[], limit: number): number[] {
+    const found: number[] = []
+    let index = ranges.length - 1
+    for (const sequence of this.#duplicates?.latestSequences() ?? []) {
+      while (index >= 0 && ranges[index]![0] > sequence) index -= 1
+      if (index < 0 || found.length === limit) break
+      if (sequence < ranges[index]![1]) found.push(sequence)
+    }
+    return found
   }
 
   /**
-   * Frees the id of a cancelled message, and appends a cancellation so that the id is still free
+   * Frees the id of a message, and appends a record so that the id is still free
    * after a restart.
    *
-   * @returns the cancellation's sequence number, or undefined if none is needed.
+   * @returns the record's sequence number, or undefined if none is needed.
    * @throws {PublishFailure}
    */
-  releaseId(sequence: number): number | undefined {
+  appendRecordOf(sequence: number, kind: RecordKind): number | undefined {
     const isKnown = this.#duplicates?.release(sequence) === true || this.tracked !== undefined
     if (!isKnown || this.#topic.isEphemeral || !this.#topic.traits.appliesTopicSettings)
       return undefined
-    const cancellation = encodeCancellation(sequence)
+    const cancellation = encodeCancellation(sequence, kind)
     this.open(0, this.#host.ownRefusal)
     this.takeSpace(1, cancellation.length, false, FOR_RETURN)
-    return this.appendCancellation(cancellation, 0, cancellation.length)
+    const record = this.appendCancellation(cancellation, 0, cancellation.length)
+    this.#topic.removals.omit(record)
+    return record
   }
 
   /** With `track_ids`, records the id of a message that was exempt from deduplication. */
@@ -410,6 +502,9 @@ export class Intake extends Appender {
   }
 
   #forget(from: number, to: number): void {
+    const { log } = this.#topic
+    this.#forgotten.dropBelow(log.firstSequence)
+    this.#forgotten.add(from, Math.min(to, log.endSequence))
     this.#duplicates?.forget(from, to)
     this.tracked?.pending.doubtful.add(from, to)
   }

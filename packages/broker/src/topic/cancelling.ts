@@ -1,8 +1,10 @@
 import type { ChannelName } from '@tsq/protocol'
 
+import type { RecordKind } from '../dedupe/directives.ts'
 import { checkedSequenceOf, sequenceOf } from '../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
-import { PublishFailure, whenStored } from '../log/outcomes.ts'
+import { PublishFailure } from '../log/outcomes.ts'
+import { whenRecorded } from '../publishing/emptied-ids.ts'
 import type { TopicPart } from './part.ts'
 import type { Topic } from './topic.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
@@ -28,6 +30,8 @@ export async function cancelMessage(
   for (const owner of topic.parts) {
     const sequence = checkedSequenceOf(owner, id)
     if (sequence === undefined) continue
+    // Writing the record commits this turn's publishes, which may replace or release the message.
+    if (owner.intake.isDirty && owner.intake.deduplicates) owner.commit()
     const { log } = owner
     return sequence >= log.firstSequence && log.exists(sequence)
       ? cancel(owner, sequence, isDryRun)
@@ -42,27 +46,52 @@ async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Pr
   const channels = [...owner.channels.values()].filter(
     ({ name }) => !isForAnother(due, singleChannelMarkerOf(name)),
   )
-  if (sequence >= owner.releasedSequence) {
-    if (!isDryRun) {
-      recordUnreleased(owner, [sequence], 'cancelled')
-      const dropped = new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve))
-      // It may be the only record of a replacement, until the channels are saved.
-      const replaced = owner.intake.tracked === undefined ? [] : channels
-      await Promise.all([dropped, saved(owner, replaced), releaseId(owner, sequence)])
-    }
-    return { cancelled: channels.map(({ name }) => name), late: [] }
-  }
-  const cancelled = channels.filter((channel) =>
-    isDryRun
-      ? isWaiting(channel.view().window, sequence, due !== 0)
-      : channel.admin.cancel([sequence]),
+  const isReleased = sequence < owner.releasedSequence
+  if (isReleased && !isDryRun) for (const { admin } of channels) admin.scanBelow(sequence + 1)
+  const cancelled = channels.filter(
+    (channel) => !isReleased || isWaiting(channel.view().window, sequence, due !== 0),
   )
   const late = channels.filter((channel) => !cancelled.includes(channel))
-  const changed = isDryRun ? [] : cancelled
-  const isGone =
-    changed.length > 0 && late.every((one) => one.isEphemeral || !one.admin.isPending(sequence))
-  await Promise.all([saved(owner, changed), isGone ? releaseId(owner, sequence) : undefined])
+  if (!isDryRun && (!isReleased || cancelled.length > 0)) {
+    const isGone = late.every((one) => one.isEphemeral || !one.admin.isPending(sequence))
+    await remove(owner, sequence, cancelled, isGone)
+  }
   return { cancelled: cancelled.map(({ name }) => name), late: late.map(({ name }) => name) }
+}
+
+/**
+ * The first write of a cancellation is its record in the log, or else `topic.json`. After a crash,
+ * either one is enough to remove the message from all its channels and to free its id.
+ *
+ * @param isGone whether no other channel has the message pending, so that its id becomes free.
+ */
+async function remove(
+  owner: TopicPart,
+  sequence: number,
+  channels: readonly ChannelLog[],
+  isGone: boolean,
+): Promise<void> {
+  const { intake, log, moves, removals } = owner
+  const record = isGone ? writeRecord(owner, sequence, 'cancelled') : undefined
+  const isReleased = sequence < owner.releasedSequence
+  const isTracked = intake.tracked !== undefined
+  const waits: Promise<unknown>[] = []
+  // Applications cancel many jobs, and opening their log finds the records. That spares a write.
+  const isRecordEnough = isTracked && record !== undefined
+  if (isRecordEnough && intake.syncsAcks) moves.add(sequence, log, record)
+  if (isGone && !isRecordEnough) removals.free([[sequence, sequence + 1]])
+  if (isReleased) {
+    for (const { admin } of channels) admin.cancel([sequence])
+    if (isRecordEnough) removals.omit(sequence)
+    else removals.cancelledIn(channels, sequence)
+  } else {
+    recordUnreleased(owner, [sequence], 'cancelled')
+    waits.push(new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve)))
+  }
+  // An unreleased message may be the only record of a replacement, until the channels are saved.
+  if (isReleased || isTracked) waits.push(saved(owner, channels))
+  if (record !== undefined) waits.push(confirmRecord(owner, sequence, record))
+  await Promise.all(waits)
 }
 
 /**
@@ -84,7 +113,10 @@ export async function releaseDeadId(
     if (pending.find(publishId, 0, publishId.length) > 0) return
     // A returned dead letter is a later message than the one in the deduplication window.
     const recent = intake.findRecent(publishId)
-    if (recent > 0 && recent <= sequence) await releaseId(owner, recent)
+    if (recent === 0 || recent > sequence) continue
+    const record = writeRecord(owner, recent, 'freed')
+    if (record === undefined) freeWithoutRecord(owner, recent)
+    else await confirmRecord(owner, recent, record)
   }
 }
 
@@ -99,21 +131,27 @@ function saved(owner: TopicPart, channels: readonly ChannelLog[]): Promise<unkno
 }
 
 /**
- * Otherwise the next publish with its id would be discarded as a duplicate. A full disk must not
- * prevent a cancellation.
+ * Frees a message's id, and writes a record of that to the log at once. Returns the record's sequence
+ * number, or undefined if there is none. A full disk must not prevent a cancellation.
  */
-async function releaseId(owner: TopicPart, sequence: number): Promise<void> {
+function writeRecord(owner: TopicPart, sequence: number, kind: RecordKind): number | undefined {
   try {
-    const cancellation = owner.intake.releaseId(sequence)
-    if (cancellation === undefined) return
-    await whenStored(owner.intake, cancellation, cancellation + 1)
-    // It would count in the depth of a topic that is paused or has no channel. The window is restored from dropped messages too.
-    if (cancellation >= owner.releasedSequence && owner.kind === 'own' && !owner.isExiting)
-      owner.dropUnreleased(cancellation, () => {})
+    const record = owner.intake.appendRecordOf(sequence, kind)
+    if (record === undefined) return undefined
+    owner.commit()
+    return owner.log.exists(record) ? record : undefined
   } catch (error) {
     if (!(error instanceof PublishFailure)) throw error
-    owner.logger.warn(
-      `a restart within dedupe_for would make the id of a cancelled message a duplicate again - ${error.message}`,
-    )
+    return undefined
   }
+}
+
+async function confirmRecord(owner: TopicPart, sequence: number, record: number): Promise<void> {
+  if (!(await whenRecorded(owner, record, record + 1))) freeWithoutRecord(owner, sequence)
+}
+
+function freeWithoutRecord({ isExiting, removals, saver }: TopicPart, sequence: number): void {
+  if (isExiting) return
+  removals.free([[sequence, sequence + 1]])
+  saver.saveState()
 }

@@ -14,7 +14,7 @@ import type { ChannelContext, ChannelHost } from '../channel/host.ts'
 import { Intake } from '../publishing/intake.ts'
 import { Marks } from '../storage/marks.ts'
 import type { DeadLetterTopic, Pin } from '../channel/dead/dead-letters.ts'
-import { emptyAndReleaseIds, emptyChannelAndReleaseIds } from '../publishing/emptied-ids.ts'
+import { freeDiscardedIds, freeUnreleasedIds, recordFreedIds } from '../publishing/emptied-ids.ts'
 import { keepLostRetention, type LastRetention, retentionOf } from '../settings/last-retention.ts'
 import { moveTo, ResolvedPosition } from '../history/positions.ts'
 import { LogCleaner } from '../history/log-cleaner.ts'
@@ -32,6 +32,7 @@ import { Moves } from '../storage/moves.ts'
 import type { PartHost } from './part-host.ts'
 import { PART_TRAITS, type PartKind, type PartTraits } from '../storage/part-kind.ts'
 import type { PartState } from '../part/part-state.ts'
+import { Removals } from '../part/removals.ts'
 import { restorePart } from '../part/restore.ts'
 import { type Logger, PrefixedLogger } from '../base/logger.ts'
 import { KeptLog } from '../kept/kept-log.ts'
@@ -73,6 +74,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   readonly cleaner = new LogCleaner(this)
   readonly moves: Moves
   readonly marks = new Marks()
+  readonly removals: Removals
   readonly idPrefixes: number[]
   /**
    * The sequence numbers of the dead letters in this log that are being returned to their channel.
@@ -132,6 +134,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#owner = owner
     this.leadership = host.leadership
     this.gate = new DeliveryGate(this, host)
+    this.removals = new Removals(this, host.clock)
     this.catalogVersion = folder?.state.catalogVersion
     const keptPrefix = this.traits.keepsIdPrefix ? folder?.state.idPrefixes[0] : undefined
     this.#idPrefix = keptPrefix ?? ownIdPrefix(host.nodeId, epoch)
@@ -291,6 +294,11 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     // Move the channel before its first save, because nothing would repeat the seek after a crash.
     if (start !== undefined) this.#move(channel, start, createdAt)
     else if (isLate) moveTo(new ResolvedPosition(new Map([[this, 0]])), this, channel)
+    if (start === undefined ? isLate : start.sourceChannel === undefined)
+      this.intake.readReplay(channel)
+    // A first channel that starts later skips the messages that the topic has kept for it.
+    if (start !== undefined && this.channels.size === 1)
+      freeUnreleasedIds(this, createdAt, channel.cursor)
     this.saver.addChannel(channel)
     return channel
   }
@@ -334,7 +342,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   deleteChannel(name: ChannelName): boolean {
     const channel = this.channels.get(name)
     if (channel === undefined) return false
-    this.channels.delete(name)
+    freeDiscardedIds(this, channel, () => this.channels.delete(name))
+    if (this.removals.isUrgent) this.saver.saveState()
     this.saver.unlistChannel(channel)
     channel.exit()
     if (this.settings.forget(name)) this.saver.saveSettings()
@@ -466,12 +475,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   #reapply(): void {
-    const { intake } = this
     const values = this.settings.forTopic()
-    const before = intake.tracked
-    if (intake.isDirty && (values.trackIds || before !== undefined)) this.commit()
-    this.#apply(values)
-    if (intake.tracked !== before) intake.readPendingIds()
+    this.intake.change(values, () => this.#apply(values))
   }
 
   /**
@@ -486,7 +491,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     if (!this.traits.appliesTopicSettings) {
       // An adopted part takes no publishes, but must track ids so that its messages can still be
       // found, cancelled and replaced.
-      if (values.trackIds) this.intake.apply(values)
+      if (values.trackIds || this.intake.deduplicates) this.intake.apply(values)
       return
     }
     this.hasMaxDepth = this.settings.mentions('max_depth')
@@ -503,10 +508,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   empty(): void {
     const { endSequence } = this.fanout
-    emptyAndReleaseIds(this, () => {
-      this.log.holes.add(this.releasedSequence, endSequence)
-      this.fanout.releasedSequence = endSequence
-    })
+    const freed = freeUnreleasedIds(this, this.releasedSequence, endSequence)
+    this.log.holes.add(this.releasedSequence, endSequence)
+    this.fanout.releasedSequence = endSequence
+    void recordFreedIds(this, freed)
     this.saver.syncMoves()
     this.saver.saveState()
     this.deleteUnneeded()
@@ -524,16 +529,18 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   emptyChannel(channel: ChannelLog): void {
-    emptyChannelAndReleaseIds(this, channel, () => {
+    const freed = freeDiscardedIds(this, channel, () => {
       channel.admin.empty()
       channel.saves.confirmedEnd = this.log.endSequence
     })
+    void recordFreedIds(this, freed)
     this.saver.saveChannel(channel, true)
     this.deleteUnneeded()
   }
 
   seekChannel(channel: ChannelLog, start: ResolvedPosition): void {
-    this.#move(channel, start, channel.cursor)
+    freeDiscardedIds(this, channel, () => this.#move(channel, start, channel.cursor))
+    this.intake.readReplay(channel)
     this.saver.saveMoved(channel)
     this.deleteUnneeded()
   }
@@ -573,7 +580,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   /** Expires and deletes messages in an idle topic, where no delivery or checkpoint would. */
   #expire(): void {
-    this.intake.tracked?.pending.table.sweep()
+    this.intake.tracked?.pending.sweep()
     this.kept?.sweep()
     this.fanout.releaseExpired(this.#host.clock)
     for (const channel of this.channels.values()) channel.usage.passExpired()
@@ -601,10 +608,12 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   stats(): TopicStats {
     const { log } = this
     const { endSequence } = this.fanout
-    const depth = log.countBetween(this.releasedSequence, endSequence)
-    const onDisk = log.isEphemeral
-      ? 0
-      : log.countBetween(this.releasedSequence, Math.min(log.tailSequence, endSequence))
+    // A partition keeps the records of cancellations among its unreleased messages.
+    const countBelow = (end: number): number =>
+      log.countBetween(this.releasedSequence, end) -
+      this.removals.countOmitted(this.releasedSequence, end)
+    const depth = countBelow(endSequence)
+    const onDisk = log.isEphemeral ? 0 : countBelow(Math.min(log.tailSequence, endSequence))
     return {
       depth,
       backendDepth: onDisk,
@@ -625,6 +634,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.isExiting = true
     this.#host.compactor.remove(this)
     this.retention.stop()
+    this.removals.stop()
     this.#files?.revoke()
     this.moves.stop()
     this.saver.releaseWaiters()
@@ -652,6 +662,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.isExiting = true
     this.#host.compactor.remove(this)
     this.retention.stop()
+    this.removals.stop()
     await this.log.close()
     this.saver.isPersisted = this.log.failure === undefined
     this.saver.saveAll()

@@ -406,13 +406,14 @@ export class Topic implements PartSet, PartOwner, Publisher {
 
   /**
    * Resolves once a channel that was created or moved with many pending messages would survive a
-   * crash.
+   * crash, and the ids of those messages are known.
    */
   async channelSaved(name: ChannelName): Promise<void> {
     for (const part of this.#parts) {
       const channel = part.channels.get(name)
       if (channel !== undefined)
         await new Promise<void>((saved) => part.saver.whenSaved(channel, saved))
+      await part.intake.replayReader?.ended
     }
   }
 

@@ -37,7 +37,7 @@ test('a cancelled deferred message is not delivered in any channel, even after a
   }
 })
 
-test('a crash during a cancellation may free the id and keep the message, until it is repeated', async () => {
+test('a crash during a cancellation that has freed the id does not keep the message', () => {
   const broker = withSettings({ dedupe_by: 'body' })
   broker.channel('t', 'c')
   const id = publishOne(broker, 'm')
@@ -45,9 +45,11 @@ test('a crash during a cancellation may free the id and keep the message, until 
   broker.run()
   const next = broker.afterKill()
   next.pub('m')
-  assert.deepEqual(bodiesOf(drain(next.afterKill(), 't', 'c')), ['m', 'm'])
-  assert.deepEqual(await cancel(next, id), { cancelled: ['c'], late: [] })
-  assert.deepEqual(bodiesOf(drain(next, 't', 'c')), ['m'])
+  assert.deepEqual(bodiesOf(drain(next.afterKill(), 't', 'c')), ['m'])
+  assert.deepEqual(
+    drain(next, 't', 'c').map((one) => one.id === id),
+    [false],
+  )
 })
 
 test('the result lists the channels that have the message in flight or settled', async () => {

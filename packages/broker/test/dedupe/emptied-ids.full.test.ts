@@ -5,28 +5,21 @@ import { MAX_RECORDED } from '../../src/publishing/emptied-ids.ts'
 import { withChannels } from '../support/memory-broker.ts'
 import { add, TRACKED } from './jobs.ts'
 
-for (const excess of [0, 2]) {
-  test(`emptying ${excess} ids more than are recorded frees all, and warns of those that a kill brings back`, async () => {
-    const broker = withChannels('c')
-    broker.t.changeSettings({ ...TRACKED, dedupe_for: '1h' })
-    const ids = Array.from({ length: MAX_RECORDED + excess }, (_, i) => `${i}`)
-    for (const id of ids) add(broker, id, 'old')
-    broker.run()
-    broker.t.emptyChannel(broker.channel('t', 'c'))
-    broker.pass(50)
-    await new Promise(setImmediate)
-    broker.pass(2_000)
-    const warnings = broker.notes.splice(0).map((line) => /only the latest 20000 are/.test(line))
-    assert.deepEqual(warnings, excess > 0 ? [true] : [])
-
-    const killed = broker.afterKill()
+test('emptying more ids than the log records frees all, also after a kill', () => {
+  const broker = withChannels('c')
+  broker.t.changeSettings({ ...TRACKED, dedupe_for: '1h' })
+  const ids = Array.from({ length: MAX_RECORDED + 5_000 }, (_, i) => `${i}`)
+  for (const id of ids) add(broker, id, 'old')
+  broker.run()
+  broker.t.emptyChannel(broker.c)
+  const killedAtOnce = broker.afterKill()
+  broker.pass(2_000)
+  assert.deepEqual(broker.notes, [])
+  assert.equal(broker.t.endSequence, 1 + ids.length + MAX_RECORDED)
+  assert.ok(broker.t.own.saver.encodedState().length < 500)
+  for (const one of [killedAtOnce, broker.afterKill(), broker])
     assert.deepEqual(
-      ids.filter((id) => !add(killed, id, 'new')),
-      ids.slice(0, excess),
-    )
-    assert.deepEqual(
-      ids.filter((id) => !add(broker, id, 'new')),
+      ids.filter((id) => !add(one, id, 'new')),
       [],
     )
-  })
-}
+})

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 
 import { bodiesOf, drain } from '../support/manual-broker.ts'
 import { type MemoryBroker, withChannels } from '../support/memory-broker.ts'
+import { seek } from '../support/seek.ts'
 import { add, TRACKED } from './jobs.ts'
 
 function tracked(...channels: string[]): MemoryBroker {
@@ -31,6 +32,31 @@ test('emptying a channel frees the ids of its waiting and deferred messages, als
     assert.deepEqual(bodiesOf(drain(one, 't', 'c')), ['deferred', 'waiting'])
   }
 })
+
+const DISCARDS: Record<string, (broker: MemoryBroker) => unknown> = {
+  'emptying the channel': (broker) => broker.t.emptyChannel(broker.c),
+  'a seek to the end': (broker) => seek(broker, 'end'),
+  'deleting the channel': (broker) => broker.t.deleteChannel(broker.c.name),
+}
+
+for (const [name, discard] of Object.entries(DISCARDS)) {
+  test(`${name} frees the ids of waiting messages only, also if a kill follows at once`, () => {
+    const broker = tracked('c')
+    const ids = ['finished', 'running', 'retried', 'waiting', 'deferred']
+    for (const id of ids) add(broker, id, id, id === 'deferred' ? 9_000 : 0)
+    const consumer = broker.consume('c', { readyCount: 3 })
+    broker.run()
+    consumer.setReady(0)
+    consumer.finish(consumer.deliveries[0]!)
+    consumer.requeue(consumer.newest, 5_000)
+    discard(broker)
+    for (const one of [broker.afterKill(), broker])
+      assert.deepEqual(
+        ids.filter((id) => add(one, id, 'new')),
+        ['retried', 'waiting', 'deferred'],
+      )
+  })
+}
 
 test('emptying a topic frees the ids of the messages that it withholds', async () => {
   const broker = tracked()

@@ -24,6 +24,9 @@ interface Job {
   pending?: string | undefined
   /** A message that was replaced while it ran, and still runs. */
   run?: string | undefined
+  /** Its earlier messages that a crash has brought back, oldest first. The id passes to them in turn. */
+  revived: string[]
+  readonly bodies: string[]
   /** When it was last stored; -Infinity after a cancellation, and NaN if that is unknown. */
   storedMs: number
   /** The message that the next update expects. */
@@ -37,6 +40,8 @@ class Model {
   readonly #jobs: Job[] = ['a', 'b', 'c', 'd'].map((id) => ({
     id,
     storedMs: -Infinity,
+    revived: [],
+    bodies: [],
     replacements: [],
   }))
   /** A crash may bring these back. */
@@ -103,7 +108,8 @@ class Model {
     const wasFinished = this.#finished.has(job.pending ?? '')
     if (this.#isRunning(job)) job.run = job.pending
     else if (job.pending !== undefined && !wasFinished) this.#removed.add(job.pending)
-    job.pending = body ?? job.run
+    job.pending = body ?? job.revived.pop() ?? job.run
+    if (body !== undefined) job.bodies.push(body)
     if (body !== undefined) job.storedMs = this.#broker.clock.wallMs()
     else job.storedMs = wasFinished || job.run !== undefined ? Number.NaN : -Infinity
   }
@@ -197,7 +203,10 @@ class Model {
     }
     assert.equal(this.#consumer.finish(delivery), 'done')
     this.#finished.add(delivery.body)
-    for (const job of this.#jobs) if (job.pending === delivery.body) job.pending = undefined
+    for (const job of this.#jobs) {
+      job.revived = job.revived.filter((body) => body !== delivery.body)
+      if (job.pending === delivery.body) job.pending = job.revived.pop() ?? job.run
+    }
   }
 
   #pass(ms: number): void {
@@ -208,7 +217,9 @@ class Model {
         !this.#removed.has(delivery.body),
         `${delivery.body} is delivered after its removal`,
       )
-      const job = this.#jobs.find(({ pending }) => pending === delivery.body)
+      const job = this.#jobs.find(
+        ({ pending, bodies }) => pending === delivery.body && pending === bodies.at(-1),
+      )
       assert.equal(job?.run, undefined, `${delivery.body} runs beside the job that it replaces`)
       this.#running.push(delivery)
     }
@@ -256,6 +267,7 @@ class Model {
     }
     const isStored = find(this.#broker, job.id) === body
     if (isStored) this.#supersede(job, body)
+    const listed = listAll(this.#broker, {})
     for (const one of this.#jobs) {
       const found = find(this.#broker, one.id)
       const wereFinished = [found, one.pending].every(
@@ -263,6 +275,9 @@ class Model {
       )
       if (wereFinished) one.pending = found
       else assert.equal(found, one.pending)
+      one.revived = one.bodies.filter(
+        (each) => each !== found && this.#finished.has(each) && listed.includes(each),
+      )
     }
     if (isStored) assert.equal(replace(this.#broker, job.id, body), 'duplicate')
     else this.#replace(job, body)

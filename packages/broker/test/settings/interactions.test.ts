@@ -167,7 +167,7 @@ void suite('a replay', () => {
     assert.deepEqual(consumer.finishAll(), ['held'])
   })
 
-  void test('and cancelled messages: they are replayed with the history', () => {
+  void test('and cancelled messages: a replay leaves them out', () => {
     const broker = withSettings({ retain_for: '1d' })
     const consumer = broker.consume('c', { readyCount: 0 })
     const { from } = broker.publish('t', 'cancelled')
@@ -177,8 +177,8 @@ void suite('a replay', () => {
     consumer.setReady(10)
     broker.run()
     assert.deepEqual(consumer.finishAll(), ['m'])
-    assert.equal(seek(broker, 'beginning'), 2)
-    assert.deepEqual(consumer.finishAll(), ['cancelled', 'm'])
+    assert.equal(seek(broker, 'beginning'), 1)
+    assert.deepEqual(consumer.finishAll(), ['m'])
   })
 
   void test('and dedupe_by: replayed messages are not deduplicated', () => {

@@ -148,6 +148,19 @@ export class Administration {
     return length > 0
   }
 
+  /** Removes messages from a replay that began in this turn, as if it had never included them. */
+  omit(sequences: readonly number[]): void {
+    const { length } = this.#drop(sequences, 'recovered')
+    this.#state.counts.received -= length
+  }
+
+  /** As {@link cancel}, for replayed messages. They got their records when they first ended. */
+  cancelAgain(sequences: readonly number[]): void {
+    const { length } = this.#drop(sequences, 'dropped')
+    if (length > 0) this.#channel.checkpoints.markChanged()
+    this.#state.counts.cancelled += length
+  }
+
   /**
    * If `run` is in flight, postpones its deferred replacement until it no longer is, and then
    * cancels `run` unless that has finished.
