@@ -25,7 +25,6 @@ export class Cancellation {
   constructor(model: Model, topicModel: TopicModel, message: Message) {
     this.#model = model
     this.#message = message
-    message.mayBeCancelled = true
     const isHeldBack = topicModel.unreleased.delete(message)
     if (isHeldBack) {
       // Channels created later do not get it, unless a crash undoes the cancellation.
@@ -39,10 +38,18 @@ export class Cancellation {
       else if (outcome === 'either' && tracked !== undefined) tracked.isUncertain = true
       return { name, tracked, outcome }
     })
+    const outcomes = this.#expected.map(({ outcome }) => outcome)
+    if (outcomes.every((outcome) => outcome === 'late')) return
+    message.cancellation ??= 'possible'
+    // nsqd writes the record of the cancellation at once, so no kill undoes it.
+    if (outcomes.every((outcome) => outcome === 'cancelled')) message.isIdFree = true
+    else message.isIdFree ||= 'maybe'
   }
 
   /** @param response undefined if there is no such message. */
   answered(response: Cancelled | undefined): void {
+    if (response !== undefined && response.cancelled.length > 0)
+      this.#message.cancellation = 'confirmed'
     for (const { name, tracked, outcome } of this.#expected) {
       const actual = response?.cancelled.some((one) => one === name) === true ? 'cancelled' : 'late'
       if (actual !== outcome && outcome !== 'either') {

@@ -123,6 +123,12 @@ export class ExpectedMessage {
     this.release()
   }
 
+  /** It must not be delivered again, even after a kill. */
+  cancelled(nowMs: number): void {
+    this.settle(nowMs, true)
+    this.isCancelled = true
+  }
+
   release(): void {
     this.holder?.held.delete(this)
     this.holder = undefined

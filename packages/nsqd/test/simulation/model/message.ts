@@ -30,8 +30,10 @@ export interface Message {
   mayBeLost: boolean
   /** Two nodes may deliver it: one that was cut off, and the one that adopted its replica stream. */
   isContested: boolean
-  /** An operator has asked to cancel it, which may have freed its publish id. */
-  mayBeCancelled: boolean
+  /** Set once an operator's request may have cancelled it in some channel. */
+  cancellation: 'possible' | 'confirmed' | undefined
+  /** Whether a cancellation has freed its publish id. */
+  isIdFree: boolean | 'maybe'
   id: string | undefined
 }
 
@@ -73,7 +75,8 @@ export function makeMessage(
     ackedMs: 0,
     mayBeLost: false,
     isContested: false,
-    mayBeCancelled: false,
+    cancellation: undefined,
+    isIdFree: false,
     id: undefined,
   }
 }
@@ -101,6 +104,8 @@ export function returnedMessage(
     ackedMs: 0,
     mayBeLost: false,
     isContested: false,
+    cancellation: undefined,
+    isIdFree: false,
     id,
   }
 }

@@ -130,6 +130,16 @@ export class Model {
     return this.#byId.get(id)
   }
 
+  /** Without the cancelled messages that have been published again. */
+  get latestMessages(): Message[] {
+    return [...this.messages.values()].filter((one) => this.messages.get(one.name) === one)
+  }
+
+  /** Notes the id of a message that may not have been delivered. */
+  identify(message: Message, id: string): void {
+    this.#byId.set(id, message)
+  }
+
   // ---- What nsqd reads ------------------------------------------------------------------------------------------
 
   /** Called before nsqd runs the command, in the same instant. */
@@ -169,11 +179,34 @@ export class Model {
     const isRefused = isRepeated
       ? undefined
       : isFull(this.topicModel(nodeId, messages[0]!.topic), this)
-    for (const message of messages) {
-      if (isRepeated) this.#publishedAgain(message)
-      else this.published(message, nodeId)
-    }
+    if (isRepeated) return { messages: messages.map((one) => this.#repeated(one)), isRefused }
+    for (const message of messages) this.published(message, nodeId)
     return { messages, isRefused }
+  }
+
+  /** Returns the message that a repeated publish stands for. It is a new one if a cancellation has freed the id. */
+  #repeated({ name }: Message): Message {
+    const earlier = this.messages.get(name)!
+    if (earlier.isIdFree === false) {
+      this.#publishedAgain(earlier)
+      return earlier
+    }
+    const isCertain = earlier.isIdFree === true && this.isClean
+    for (const { tracked } of isCertain ? this.channels : [])
+      tracked.get(earlier)?.cancelled(this.#now())
+    const message: Message = {
+      ...earlier,
+      outcome: 'open',
+      ackedMs: 0,
+      mayBeLost: !isCertain,
+      cancellation: undefined,
+      isIdFree: false,
+      id: undefined,
+    }
+    // From now on, the earlier message is found only by its id.
+    this.messages.set(`${name} (${this.messages.size})`, earlier)
+    this.published(message, earlier.nodeId)
+    return message
   }
 
   /** A repeated publish stores the message now, unless the first attempt did. */
@@ -423,8 +456,15 @@ export class Model {
     const isKept = this.rulesOf(topic).retains && !this.hasLostHistory
     for (const message of this.#messagesOf(topicModel, name)) {
       if (topicModel.unreleased.has(message)) continue
+      if (message.cancellation === 'confirmed' && this.isClean) {
+        channel.tracked.get(message)?.cancelled(this.#now())
+        continue
+      }
       const isCertain =
-        isKept && message.outcome === 'acknowledged' && !topicModel.maybeReleased.has(message)
+        isKept &&
+        message.cancellation === undefined &&
+        message.outcome === 'acknowledged' &&
+        !topicModel.maybeReleased.has(message)
       channel.trackAgain(message).isUncertain = !isCertain
     }
   }

@@ -45,7 +45,7 @@ export const CLIENT_OPERATIONS: Operations = {
       const { model } = sim
       // Otherwise it may be stored twice.
       if (!model.isClean || !sim.connect(client)) return undefined
-      const stored = [...model.messages.values()].filter(
+      const stored = model.latestMessages.filter(
         ({ topic, outcome, delayMs, onlyFor, mayBeLost }) =>
           model.rulesOf(topic).dedupes &&
           outcome !== 'failed' &&
@@ -55,7 +55,6 @@ export const CLIENT_OPERATIONS: Operations = {
       )
       if (stored.length === 0) return undefined
       const message = random.pick(stored)
-      if (message.mayBeCancelled) return undefined
       client.publish([message])
       return `publishes ${message.name} again`
     }),

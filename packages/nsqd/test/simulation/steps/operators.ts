@@ -139,6 +139,7 @@ export const OPERATOR_OPERATIONS: Operations = {
       const { id, body_base64: body } = random.pick(messages)
       const name = nameIn(Buffer.from(body, 'base64'))
       const message = model.messageOf(id) ?? model.messages.get(name)!
+      model.identify(message, id)
       const description = `an operator cancels ${message.name}`
       const cancellation = new Cancellation(
         model,
