@@ -83,6 +83,12 @@ test('ids and order hold across the cluster, through the loss of a node', async 
     authSecret: SECRET,
     tls: { ca: TEST_CERT },
   })
+  using onThird = new Admin({
+    nsqd: `https://${third.httpsAddress}`,
+    authSecret: SECRET,
+    tls: { ca: TEST_CERT },
+  })
+  await onThird.setTopicSettings('earlier', { dedupe_by: 'id' })
   await producer.publish('earlier', '1', { id: 'x', delayMs: 3_000_000 })
   await using existing = open('earlier')
   assert.equal(await existing.cancel('x'), 'cancelled')

@@ -19,6 +19,7 @@ export {
   FIXED_SETTINGS,
   hasApplied,
   PAUSE_MS,
+  SCHEDULES_SHARD,
   settingsOf,
   unfinishedRestore,
 } from './partitions/catalog/entry.ts'

@@ -6,6 +6,18 @@ export function countUnfinished(channel: Channel): number {
   return depth + inFlightCount + deferredCount
 }
 
+/** Whether all unfinished messages of an unpartitioned topic are in the log that its schedules have in a shard. */
+export function hasOnlyScheduled({ router, parts }: Topic): boolean {
+  if (router !== undefined || !parts.some(({ kind }) => kind === 'partition')) return false
+  return parts
+    .filter(({ kind }) => kind !== 'partition')
+    .every(
+      (part) =>
+        part.stats().depth === 0 &&
+        [...part.channels.values()].every(({ pendingCount }) => pendingCount === 0),
+    )
+}
+
 /**
  * The messages that are waiting, in flight or deferred in a topic's channels, counted once per
  * channel.

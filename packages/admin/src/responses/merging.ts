@@ -36,15 +36,34 @@ export function totalKeys(
   return [...totals.values()].toSorted((a, b) => b.waiting - a.waiting).slice(0, limit)
 }
 
-/** @param responses of `/stats` for one topic. */
-export function hasUnpartitionedBacklog(
+/** Matches the entries of `setting_hashes` for the settings that give messages an order or ids. */
+const ORDER_OR_IDS = /(?:^|\/)(?:order_by|dedupe_by|track_ids)=/
+
+export const EARLIER_MESSAGES =
+  'messages from before this declaration stay outside the partitions: they are delivered, but new ones can overtake them or reuse their ids'
+
+/**
+ * Describes the pending messages that would stay outside if the topic were partitioned now. They are
+ * `guaranteed` if a setting gives them an order or ids, which they would lose. Those of schedules
+ * are not counted, because their log becomes a partition.
+ *
+ * @param responses of `/stats` for one topic.
+ */
+export function earlierBacklog(
   responses: readonly Pick<StatsSnapshot, 'topics'>[],
-): boolean {
-  return responses
+): 'none' | 'plain' | 'guaranteed' {
+  const pending = responses
     .flatMap(({ topics }) => topics ?? [])
-    .filter(({ partitions }) => partitions === undefined)
-    .some(
+    .filter((topic) => topic.partitions === undefined && topic.only_scheduled !== true)
+    .filter(
       ({ depth, channels }) =>
         depth || channels.some((one) => one.depth || one.in_flight_count || one.deferred_count),
     )
+  if (pending.length === 0) return 'none'
+  // An older node reports that it has settings, but not which.
+  const isGuaranteed = pending.some(
+    ({ setting_hashes: hashes, settings_fingerprint: fingerprint }) =>
+      hashes?.some((one) => ORDER_OR_IDS.test(one)) ?? fingerprint !== undefined,
+  )
+  return isGuaranteed ? 'guaranteed' : 'plain'
 }

@@ -15,6 +15,7 @@ import {
   hasApplied,
   type Operation,
   PAUSE_MS,
+  SCHEDULES_SHARD,
   type TopicEntry,
 } from './catalog/entry.ts'
 import { checkUnprotected } from './catalog/protection.ts'
@@ -23,7 +24,7 @@ import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
 import { featureFor } from './peers/setting-features.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
-import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
+import { NO_LOG, SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
 import { Resizer } from './resizer.ts'
 
 /** For a topic without partitions. Long enough for a NATS election, and shorter than the commands' request timeout. */
@@ -158,10 +159,22 @@ export class Operations {
       const nodes = old.map(({ node }) => node).join(', ')
       throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
     }
+    const requiredShard = (await this.#mayHaveScheduleLog(name)) ? SCHEDULES_SHARD : undefined
     const placed = await placement(this.#context)
     const local = this.#context.topics.describe(name)
     for (const { settings } of [local, ...local.channels]) this.#checkSupported(settings)
-    return { ...placed, values, local }
+    return { ...placed, requiredShard, values, local }
+  }
+
+  /**
+   * The log of a topic's schedules must become one of its partitions, or only the consumers on its
+   * leader would get its messages. A wrong "yes" only places a partition less evenly.
+   */
+  #mayHaveScheduleLog(topic: TopicName): Promise<boolean> {
+    return this.#sync(SCHEDULES_SHARD, { topic, version: 0, asksForLog: true }).then(
+      (response) => response.toString() !== NO_LOG,
+      () => true,
+    )
   }
 
   /** @param formerShards those of a topic that may have just been deleted. */

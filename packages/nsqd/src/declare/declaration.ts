@@ -39,6 +39,13 @@ interface DeclarationHost {
   readonly replication?: Replication | undefined
 }
 
+/** Whether an application has declared the topic as a queue. An operator's `track_ids` alone does not show that. */
+export function isDeclaredQueue({ settings }: Topic): boolean {
+  if (settings.isDamaged) return true
+  const { own, channels } = settings.view()
+  return settings.isDeclared && [own, ...Object.values(channels)].some((one) => DECLARED in one)
+}
+
 /** Applies one declaration of a channel: through the catalog if the topic is replicated, and otherwise to this node. */
 export class Declaration {
   isChanged = false
@@ -156,7 +163,8 @@ export class Declaration {
     // A default must not partition a queue that is in use.
     const { isDeclared, isPartitioned } = this.topic.settings
     const mayPartition =
-      this.#isReplicated && (!isDeclared || isPartitioned || 'partitions' in given.settings)
+      this.#isReplicated &&
+      (!isDeclaredQueue(this.topic) || isPartitioned || 'partitions' in given.settings)
     const wanted = select(given, (name) => name !== 'partitions' || mayPartition)
     // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
     if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))

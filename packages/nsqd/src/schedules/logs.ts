@@ -7,15 +7,12 @@ import {
   scheduleIdPrefix,
   type TopicPart,
 } from '@tsq/broker'
-import { type Coordinator, settingsOf, unfinishedRestore } from '@tsq/cluster'
+import { type Coordinator, SCHEDULES_SHARD, settingsOf, unfinishedRestore } from '@tsq/cluster'
 import type { Tenure } from '@tsq/cluster/catalog'
 import { HEADERS_LENGTH_BYTES, type TopicName } from '@tsq/protocol'
 
 import type { ScheduledMessage } from './definition.ts'
 import type { FieldFeature } from './headers.ts'
-
-/** With replication, this shard has a log of each unpartitioned topic that has schedules. */
-export const SCHEDULES_SHARD = 0
 
 /** This node's access to the logs of a shard. Its methods throw once the tenure has ended. */
 export interface LogAccess extends Tenure {

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 
 import type { Broker, LogFiles } from '@tsq/broker'
-import type { Coordinator } from '@tsq/cluster'
+import { type Coordinator, SCHEDULES_SHARD } from '@tsq/cluster'
 import {
   advance,
   Catalog,
@@ -19,7 +19,7 @@ import type { TopicName } from '@tsq/protocol'
 
 import { ScheduleError } from './error.ts'
 import { FileStore } from './file-store.ts'
-import { localLogs, SCHEDULES_SHARD, shardLogs } from './logs.ts'
+import { localLogs, shardLogs } from './logs.ts'
 import { Schedules, type SchedulesContext } from './schedules.ts'
 
 /** Other nodes' notifications trigger a read, and this poll covers lost ones. */

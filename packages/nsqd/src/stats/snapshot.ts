@@ -27,6 +27,7 @@ import { isFull } from '@tsq/protocol/system-errors'
 
 import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
 import type { Lag, Lags } from './lag.ts'
+import { hasOnlyScheduled } from '../unfinished.ts'
 import type { FlowMonitor } from '../flow/monitor.ts'
 import type { HttpConsumer } from '../receive/consumer.ts'
 import type { Session } from '../session/session.ts'
@@ -222,6 +223,7 @@ function topicSnapshot(
     ...(fingerprint === undefined
       ? {}
       : { settings_fingerprint: fingerprint, setting_hashes: topic.settings.hashes }),
+    ...(hasOnlyScheduled(topic) && { only_scheduled: true }),
     ...(topic.isUnlisted && { unlisted: true }),
     ...(stale && { stale_depth: stale.topic }),
     ...(partitions === undefined ? {} : { partitions }),

@@ -249,7 +249,7 @@ test('logs that the catalog lacks are delivered, with distinct ids, once the top
   const cluster = await partitioned(3)
   await publish(cluster, 0, 20)
   await restartAll(cluster, new MemoryCatalog(), false)
-  // The topic gets other shards than before, except for one.
+  // The topic had the shards 0, 1 and 2, and gets 0, 2 and 3.
   await cluster.change({ kind: 'set', values: { partitions: 2 } }, 'other')
   await cluster.change({ kind: 'set', values: { partitions: 3, ...SETTINGS } })
   await cluster.timeline.pass(15_000)
@@ -257,7 +257,7 @@ test('logs that the catalog lacks are delivered, with distinct ids, once the top
   const prefixes = cluster.listening.flatMap(({ broker }) =>
     broker.find(TOPIC)!.parts.map(({ idPrefixes }) => idPrefixes[0]),
   )
-  assert.equal(new Set(prefixes).size, 3 + 5)
+  assert.deepEqual([prefixes.length, new Set(prefixes).size], [3 + 4, 3 + 4])
   assert.deepEqual(await consume(cluster), range(0, 40))
 })
 

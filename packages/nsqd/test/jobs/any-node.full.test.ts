@@ -284,9 +284,10 @@ test('while a node is too old, only the requests that it lacks are refused', asy
   assert.equal((await send(other, `GET /channel/counts?${query}`))['waiting'], 0)
 })
 
-test('a default does not partition a topic that has messages on another node', async () => {
+test('a default does not partition a topic whose messages have ids on another node', async () => {
   const { nodes } = await start()
-  await publish(nodes[0]!, 'topic=used')
+  await send(nodes[0]!, 'PUT /topic/settings?topic=used', { dedupe_by: 'id' })
+  await publish(nodes[0]!, 'topic=used&id=a')
   for (const [topic, isPartitioned] of Object.entries({ used: false, unused: true })) {
     const line = `PUT /channel/declare?topic=${topic}&channel=c&queue=true&cluster=true`
     assert.equal((await send(nodes[1]!, line, {})).status, 200)

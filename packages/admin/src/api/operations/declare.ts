@@ -1,5 +1,5 @@
 import { readAs, type TypeOf } from '../../responses/fields.ts'
-import { hasUnpartitionedBacklog } from '../../responses/merging.ts'
+import { EARLIER_MESSAGES, earlierBacklog } from '../../responses/merging.ts'
 import { DECLARED } from '../../responses/settings.ts'
 import { statsIn } from '../../responses/stats/index.ts'
 import type { Declaration, Declared } from '../job-types.ts'
@@ -26,15 +26,12 @@ export async function declare(
     schedules &&
     (await nodesForSchedules(operation, topic, Object.keys(schedules), Boolean(given.version)))
   const able = await operation.supporting(await operation.allNodes(), 'jobs', 'declarations')
-  // Earlier messages stay outside the partitions, where they would lose their order and their ids.
-  // With `cluster=true`, nsqd checks that itself.
+  // A default must not take their order or their ids from pending messages. With `cluster=true`,
+  // nsqd checks that itself.
   const { partitions, ...unpartitioned } = values.defaults ?? {}
-  const defaults =
-    partitions &&
-    operation.transport.scope !== 'cluster' &&
-    (await hasEarlierMessages(operation, able, topic))
-      ? unpartitioned
-      : values.defaults
+  const mustCheck = Boolean(partitions) && operation.transport.scope !== 'cluster'
+  const backlog = mustCheck ? earlierBacklog(await statsOf(operation, able, topic)) : 'none'
+  const defaults = backlog === 'guaranteed' ? unpartitioned : values.defaults
   const features = holdForMs === undefined ? undefined : await operation.features(able)
   const nodes = await operation.each(features ? [...features.keys()] : able, async (node) => {
     const names = scheduling?.get(node)
@@ -52,6 +49,8 @@ export async function declare(
     operation.warnings.push(...declared.warnings)
     return declaredOf(declared)
   })
+  if (backlog === 'plain' && nodes.some(({ settings }) => Number(settings['partitions']) > 0))
+    operation.warnings.push(EARLIER_MESSAGES)
   await divideRate(operation, { topic, channel }, nodes)
   if (nodes.length > 0 && nodes.every(isInCatalog)) excuseAbsent(operation)
   const lowest = (name: keyof Declared['limits']): number =>
@@ -97,15 +96,15 @@ async function divideRate(
   })
 }
 
-async function hasEarlierMessages(
+async function statsOf(
   operation: Operation,
   nodes: readonly string[],
   topic: string,
-): Promise<boolean> {
+): Promise<ReturnType<typeof statsIn>[]> {
   const all = await operation.read(nodes, '/stats', statsParams(topic), (json) => ({
     stats: statsIn(json),
   }))
-  return hasUnpartitionedBacklog(all.map(({ stats }) => stats))
+  return all.map(({ stats }) => stats)
 }
 
 function declaredOf({ changed, incarnation, settings, limits }: TypeOf<typeof DECLARED>): Declared {

@@ -172,6 +172,8 @@ export interface Placement {
   readonly spareNodeId: number
   /** The shard of each partition in the cluster. */
   readonly usedShards: readonly number[]
+  /** A shard that gets a partition however many it has. */
+  readonly requiredShard?: number | undefined
 }
 
 export interface Partitioning extends Placement {
@@ -205,9 +207,10 @@ export function partition(entry: TopicEntry, plan: Partitioning): void {
 
 /** The topic's partitions, and new ones in the least used shards if it has fewer than `count`. */
 function atLeast(entry: TopicEntry, count: number, placement: Placement): Partition[] {
-  const { spareNodeId, usedShards } = placement
+  const { spareNodeId, usedShards, requiredShard } = placement
   const existing = allPartitions(entry.layout)
-  const load = (shard: number): number => usedShards.filter((used) => used === shard).length
+  const load = (shard: number): number =>
+    shard === requiredShard ? -1 : usedShards.filter((used) => used === shard).length
   const added = Array.from({ length: MAX_PARTITIONS }, (_, shard) => shard)
     .filter((shard) => !existing.some((one) => one.shard === shard))
     .toSorted((a, b) => load(a) - load(b))

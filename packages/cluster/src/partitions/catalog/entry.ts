@@ -7,6 +7,9 @@ import type { Position, RawValue } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 export const CATALOG_FORMAT = 1
+/** This shard has a log of each unpartitioned topic that has schedules. */
+export const SCHEDULES_SHARD = 0
+
 /** These decide where a message goes and whether it is a duplicate. */
 export const FIXED_SETTINGS = ['partitions', 'order_by', 'dedupe_by', 'dedupe_count']
 

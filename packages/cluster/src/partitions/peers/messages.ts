@@ -16,12 +16,17 @@ export interface SyncRequest {
   readonly version: number
   /** A seek that is not in the catalog yet. The response to `sync` says why the partition refuses it, or is empty. */
   readonly proposed?: Operation | undefined
+  /** The response to `sync` is then {@link NO_LOG} if the shard has no log of the topic. */
+  readonly asksForLog?: boolean | undefined
 }
+
+export const NO_LOG = 'no log'
 
 export const SYNC_REQUEST = json.object<SyncRequest>({
   topic: ['topic', topicName],
   version: ['version', json.number],
   proposed: ['proposed', json.optional(OPERATION)],
+  asksForLog: ['asksForLog', json.optional(json.boolean)],
 })
 
 /** Asks the successor of a shard to read the records below `end` of the stream with this key. */

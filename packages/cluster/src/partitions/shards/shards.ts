@@ -2,7 +2,7 @@ import * as json from '../../json-codec.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { claimStream } from '../../replication/term/claim.ts'
 import { refusalOfSeek } from '../catalog/seek.ts'
-import { FOLLOW, PREPARE, PREPARED, SYNC_REQUEST, TAKE } from '../peers/messages.ts'
+import { FOLLOW, NO_LOG, PREPARE, PREPARED, SYNC_REQUEST, TAKE } from '../peers/messages.ts'
 import type { Peers, ShardStatus, StandbyStatus } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
@@ -64,8 +64,9 @@ export class Shards implements VacanciesHost {
     health.onFull = () => this.#readAhead.giveWay(0) || makeRoom()
     requests.handle('publish', async (shard, body) => this.#leading(shard).append(body))
     requests.handle('sync', async (shard, body) => {
-      const { topic, version, proposed } = json.parse(SYNC_REQUEST, body)
+      const { topic, version, proposed, asksForLog } = json.parse(SYNC_REQUEST, body)
       await this.#leading(shard).sync(topic, version)
+      if (asksForLog === true && !this.#leading(shard).find(topic)) return Buffer.from(NO_LOG)
       if (proposed?.kind !== 'seek') return undefined
       const part = this.#leading(shard).find(topic)
       return Buffer.from((part && refusalOfSeek(part, proposed)) ?? '')

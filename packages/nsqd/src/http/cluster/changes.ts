@@ -1,12 +1,13 @@
 // The routes for whole topics, channels and schedules, with `cluster=true`. The catalog brings most of
 // their changes to the other nodes, so one node that has the topic or channel carries them out.
 
-import { hasUnpartitionedBacklog } from '@tsq/admin/merging'
+import { EARLIER_MESSAGES, earlierBacklog } from '@tsq/admin/merging'
 import type { ResponseBody } from '@tsq/admin/responses'
 import type { StatsSnapshot } from '@tsq/admin/stats'
 import { HttpError, HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
+import { isDeclaredQueue } from '../../declare/declaration.ts'
 import { settingsIn } from '../admin/settings-routes.ts'
 import type { HttpHost } from '../host.ts'
 import { declarationIn } from '../jobs/declare-route.ts'
@@ -142,14 +143,13 @@ export async function move(inquiry: Inquiry, host: HttpHost, route: Route): Resp
   return { ...body, ...counts, scope: 'cluster' }
 }
 
-/** Leaves out the default for `partitions` if a node has messages, which would lose their order and their ids. */
+/** Leaves out the default for `partitions` if a node has messages that would lose their order or their ids. */
 export async function declare(inquiry: Inquiry, host: HttpHost, route: Route): Response {
   const { request, members } = inquiry
   const { partitions, ...defaults } = declarationIn(request).defaults ?? {}
   // A default never partitions a topic that is declared already.
-  const isDecided =
-    isPartitioned(inquiry, host) ||
-    host.broker.find(request.query.get('topic') ?? '')?.settings.isDeclared === true
+  const topic = host.broker.find(request.query.get('topic') ?? '')
+  const isDecided = isPartitioned(inquiry, host) || (topic !== undefined && isDeclaredQueue(topic))
   if (!partitions || !members.isReplicated || isDecided) return here(inquiry, host, route)
   const params = {
     ...inquiry.given('topic'),
@@ -159,7 +159,12 @@ export async function declare(inquiry: Inquiry, host: HttpHost, route: Route): R
   }
   // A node that is down must not keep an application from starting.
   const { bodies } = await inquiry.askAll<StatsSnapshot>({ route: 'GET /stats', params })
-  if (!hasUnpartitionedBacklog(bodies)) return here(inquiry, host, route)
+  const backlog = earlierBacklog(bodies)
+  if (backlog !== 'guaranteed') {
+    const declared = (await here(inquiry, host, route)) as ResponseBody<'Declared'>
+    if (backlog === 'none' || !isPartitioned(inquiry, host)) return declared
+    return { ...declared, warnings: [...declared.warnings, EARLIER_MESSAGES] }
+  }
   const body = Buffer.from(JSON.stringify({ ...settingsIn(request.body), defaults }))
   return here(new Inquiry(new HttpRequest(request.raw, request.params, body), members), host, route)
 }
