@@ -269,8 +269,7 @@ export class TopicSettings {
   change(given: Readonly<Record<string, unknown>>, channel?: ChannelName): void {
     const of = channel === undefined ? 'topic' : 'channel'
     const change = checkSettings(given, of, this.#rules.limits)
-    // An unrelated change must not end the protection, and with it the history.
-    if (this.isDamaged && !Object.hasOwn(change, 'retain_for')) {
+    if (this.refuses(change)) {
       throw new SettingsError([this.damageReport!], [])
     }
     const overrides = mergeOverrides(this.#ownOf(channel), change)
@@ -281,6 +280,11 @@ export class TopicSettings {
     this.hasOverrides = true
     this.#damage = undefined
     this.preservesFile = false
+  }
+
+  /** Damaged settings protect the topic's history. An unrelated change must not end that. */
+  refuses(change: SettingOverrides): boolean {
+    return this.isDamaged && !Object.hasOwn(change, 'retain_for')
   }
 
   /** Replaces all overrides with validated ones. Returns whether anything changed. */

@@ -6,6 +6,7 @@ import {
   applyChange,
   beginChange,
   type Change,
+  checkChannelOrders,
   partition,
   type Partitioning,
 } from './catalog/changes.ts'
@@ -98,6 +99,20 @@ export class Operations {
       deadline,
       allPartitions(before).map(({ shard }) => shard),
     )
+  }
+
+  /**
+   * For a caller that changes something else first. Makes the checks of {@link change} that need only
+   * what this node knows.
+   *
+   * @throws {ChangeRefused}
+   */
+  checkSettings(name: TopicName, values: Partitioning['values']): void {
+    const { catalog, topics } = this.#context
+    this.#checkSupported(values)
+    if (!values['partitions'] || catalog.get(name)?.layout !== undefined) return
+    const { settings, channels } = topics.describe(name)
+    checkChannelOrders({ ...settings, ...values }, channels)
   }
 
   /** Whether the change moves a channel that has a `max_depth`. */

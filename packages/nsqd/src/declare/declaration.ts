@@ -155,9 +155,6 @@ export class Declaration {
   async applySettings(given: Wanted): Promise<void> {
     const stated = Object.keys(given.settings)
     this.#earlier = this.isPresent ? this.#versions : undefined
-    // First, so that older code on another node cannot undo the changes below. This also converts
-    // the record of nsqd 0.5.0, so a declaration without a version needs it too.
-    if (this.isPresent || this.#versions !== this.#declared) await this.#recordVersion(stated)
     if (!this.#isReplicated && given.settings['partitions'])
       this.warnings.push('partitions is not applied: the topic is not replicated')
     // A default must not partition a queue that is in use.
@@ -166,16 +163,13 @@ export class Declaration {
       this.#isReplicated &&
       (!isDeclaredQueue(this.topic) || isPartitioned || 'partitions' in given.settings)
     const wanted = select(given, (name) => name !== 'partitions' || mayPartition)
-    // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
-    if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))
-      await this.#write(this.#channel, () => ({ change: {}, warnings: [] }))
     const wantsPartitions = Boolean(wanted.settings['partitions'] ?? wanted.defaults['partitions'])
     // Partitions are chosen by the topic's key.
     const isForChannel = (name: string): boolean =>
       name === 'order_by'
         ? !wantsPartitions && !this.topic.settings.isPartitioned
         : !FOR_ALL_CHANNELS.has(name) && CHANNEL_SETTINGS.some((row) => row.name === name)
-    await this.#write(undefined, ({ settings }) => {
+    const planTopic = ({ settings }: Topic): Plan => {
       const view = settings.view()
       if (settings.isPartitioned)
         this.#checkOrder(wanted.settings['order_by'], view.settings['order_by'])
@@ -190,15 +184,28 @@ export class Declaration {
               : undefined,
         },
       )
-    })
-    await this.#write(this.#channel, ({ settings }) => {
+    }
+    const planChannel = ({ settings }: Topic): Plan => {
       const ofTopic = settings.view().own
       return this.#merge(select(wanted, isForChannel), {
         own: settings.view(this.#channel).own,
         inherited: (name) => ofTopic[name] ?? settings.configured(name),
         fixed: () => undefined,
       })
-    })
+    }
+    // A refusal must come before the first write. It would otherwise leave a channel that nobody
+    // consumes, or a version that keeps the running code from declaring.
+    const values = { ...planChannel(this.topic).change, ...planTopic(this.topic).change }
+    if (this.#isReplicated)
+      this.#host.replication!.coordinator?.operations.checkSettings(this.#name, values)
+    // First, so that older code on another node cannot undo the changes below. This also converts
+    // the record of nsqd 0.5.0, so a declaration without a version needs it too.
+    if (this.isPresent || this.#versions !== this.#declared) await this.#recordVersion(stated)
+    // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
+    if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))
+      await this.#write(this.#channel, () => ({ change: {}, warnings: [] }))
+    await this.#write(undefined, planTopic)
+    await this.#write(this.#channel, planChannel)
     if (this.#version > 0) await this.#recordVersion(stated)
     const { settings } = this.topic
     const hasKeysOrIds = ['order_by', 'dedupe_by'].some(

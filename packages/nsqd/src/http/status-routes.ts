@@ -36,6 +36,7 @@ export const FEATURES = [
   'hold_for',
   'queues',
   'settings_copy',
+  'settings_dry_run',
   'leases',
   'manage_jobs',
   'keep_finished',

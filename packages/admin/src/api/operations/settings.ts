@@ -5,8 +5,8 @@ import { map, readAs, text } from '../../responses/fields.ts'
 import { SETTINGS } from '../../responses/settings.ts'
 import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
-import type { Operation } from '../operation.ts'
-import { targetParams } from '../transport.ts'
+import { type OnNode, Operation } from '../operation.ts'
+import { type Params, targetParams } from '../transport.ts'
 import type {
   AdminResult,
   EffectiveSettings,
@@ -15,6 +15,7 @@ import type {
   TopicSettingsOptions,
 } from '../types.ts'
 import { excuseIfInCatalog } from './absent-nodes.ts'
+import { isRefusal, takeRefusals } from './refusals.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
 
 const PATH = '/topic/settings'
@@ -49,15 +50,8 @@ export async function changeSettings(
   const able = await operation.supporting(addresses, 'settings', 'settings')
   const pause = maxPauseMs === undefined ? {} : { max_pause: `${maxPauseMs}ms` }
   const params = { ...targetParams(topic, channel), ...operation.scope('settings'), ...pause }
-  const nodes = await operation.each(able, async (node) => {
-    const json = await operation.transport.request(node, {
-      method: 'PUT',
-      path: PATH,
-      params,
-      body,
-    })
-    return settingsIn(json, operation)
-  })
+  const nodes = await putUnlessRefused(operation, able, params, body)
+  if (nodes.length === 0 && operation.failed.some(isRefusal)) return operation.result([])
   operation.expectTarget(nodes, topic, channel)
   const changed = nodes.map(({ node }) => node)
   const copies = await spreadSettings(operation, {
@@ -79,6 +73,33 @@ export async function changeSettings(
     ...(unlisted && { unlisted }),
     ...(newlyListed.length > 0 && { newlyListed }),
   }
+}
+
+/**
+ * Nodes can differ in what they accept, by their flags, users and release. Those that have no dry run
+ * get the change first, since an older release is the one to refuse a setting.
+ */
+async function putUnlessRefused(
+  operation: Operation,
+  nodes: readonly string[],
+  params: Params,
+  body: string,
+): Promise<OnNode<EffectiveSettings>[]> {
+  const put = (step: Operation, some: readonly string[], more: Params = {}) =>
+    step.each(some, async (node) => {
+      const request = { method: 'PUT', path: PATH, params: { ...params, ...more }, body } as const
+      return settingsIn(await step.transport.request(node, request), step)
+    })
+  if (nodes.length < 2) return put(operation, nodes)
+  const trial = new Operation(operation.transport, operation.isWholeCluster)
+  const features = await trial.features(nodes)
+  const newer = nodes.filter((node) => features.get(node)?.includes('settings_dry_run'))
+  const older = nodes.filter((node) => !newer.includes(node))
+  await put(trial, newer, { dry_run: 'true' })
+  if (takeRefusals(operation, trial)) return []
+  const first = await put(operation, older)
+  if (first.length === 0 && operation.failed.some(isRefusal)) return []
+  return [...first, ...(await put(operation, newer))].toSorted((a, b) => (a.node < b.node ? -1 : 1))
 }
 
 /** Returns the values in a form that means the same on every node. */

@@ -187,22 +187,27 @@ export interface Partitioning extends Placement {
 export function partition(entry: TopicEntry, plan: Partitioning): void {
   const { local } = plan
   const values = { ...settingsOf(entry), ...local.settings, ...plan.values }
-  const orderBy = effective(values, 'order_by')
+  checkChannelOrders(values, local.channels)
   applyChange(entry, { kind: 'set', values })
   applyChange(entry, { kind: 'pause', paused: local.isPaused })
-  for (const { name, settings } of local.channels) {
-    const own = settings['order_by'] ?? orderBy
-    if (own === orderBy || own === 'off') continue
-    throw new ChangeRefused(
-      `partitions: channel ${name} has order_by=${own}, but ${channelOrderRule(orderBy)}`,
-    )
-  }
   for (const channel of local.channels) addLocalChannel(entry, channel)
   for (const { settings } of entry.channels) {
     if (settings['order_by']?.value !== 'off') delete settings['order_by']
   }
   const partitions = atLeast(entry, Number(values['partitions']), plan)
   entry.layout = { generation: entry.version, partitions }
+}
+
+/** Checks that a topic with these settings and channels can be partitioned. @throws {ChangeRefused} */
+export function checkChannelOrders(values: Settings, channels: readonly LocalChannel[]): void {
+  const orderBy = effective(values, 'order_by')
+  for (const { name, settings } of channels) {
+    const own = settings['order_by'] ?? orderBy
+    if (own === orderBy || own === 'off') continue
+    throw new ChangeRefused(
+      `partitions: channel ${name} has order_by=${own}, but ${channelOrderRule(orderBy)}`,
+    )
+  }
 }
 
 /** The topic's partitions, and new ones in the least used shards if it has fewer than `count`. */

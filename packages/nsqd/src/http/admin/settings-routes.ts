@@ -11,7 +11,7 @@ import {
 } from '@tsq/broker'
 import { channelIn, missingPartitions, settingsOf } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import type { ChannelName } from '@tsq/protocol'
+import type { ChannelName, TopicName } from '@tsq/protocol'
 import { parseTime, typographyHint } from '@tsq/protocol/values'
 
 import { changeTopic } from './cluster-changes.ts'
@@ -54,6 +54,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const of = channel === undefined ? 'topic' : 'channel'
         const values = checkChange(given, { topic: name, channel, of }, broker.topicRules.limits)
         if (values['partitions']) checkPartitionable(name)
+        if (changing.dry_run(request)) return dryRun(name, channel, values)
         // After validation, so that a refused change does not create the topic.
         const opened = isCreatedByCatalog(request, values) ? undefined : open(request)
         const pending = opened && nsqd.lookupds?.pendingSettings?.(opened)
@@ -83,6 +84,20 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       },
     },
   ]
+
+  function dryRun(
+    name: TopicName,
+    channel: ChannelName | undefined,
+    values: Values,
+  ): ResponseBody<'Settings'> {
+    if (channel !== undefined) channelOf(topicOf(nsqd, name), channel)
+    const topic = broker.find(name)
+    if (topic === undefined) return { ...broker.settingsOf(name).view(), warnings: [] }
+    // The catalog takes a change whatever the state of one node's file.
+    if (!topic.isReplicated && topic.settings.refuses(values))
+      throw new HttpError(409, `SETTINGS_DAMAGED ${topic.settings.damageReport}`)
+    return settingsView(topic, channel)
+  }
 
   /**
    * Whether the topic must not exist here before the catalog has its settings. Producers that have

@@ -216,6 +216,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'hold_for',
       'queues',
       'settings_copy',
+      'settings_dry_run',
       'leases',
       'manage_jobs',
       'keep_finished',

@@ -94,6 +94,9 @@ export const TOPICS = {
     optional: {
       channel,
       max_pause: maxPause,
+      dry_run: flag(
+        'Check that this node accepts the values, and return the unchanged settings. The catalog may still refuse them. Needs the feature `settings_dry_run`.',
+      ),
       unlisted: flag(
         "If the request creates the topic, do not send consumers to this node until it gets the topic's first message.",
       ),
