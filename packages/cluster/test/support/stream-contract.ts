@@ -127,6 +127,20 @@ export async function checkStreamContract(t: TestContext, subject: ContractSubje
     }
   })
 
+  await t.test(
+    'the replicas show the last owner record alone, and none once it is purged',
+    async () => {
+      await fill('1_checked', 5)
+      const peekOwner = async () => (await streams.peek('1_checked', 'owner')).lastOwner
+      await until(
+        'a replica has it',
+        async () => (await peekOwner())?.record.equals(recordOf(3, ENTRY.owner)) === true,
+      )
+      await streams.purge('1_checked', 5)
+      await until('a replica has purged it', async () => (await peekOwner()) === undefined)
+    },
+  )
+
   await t.test('purged records are skipped, and are not lost', async () => {
     await fill('1_purged', 6)
     await streams.purge('1_purged', 0)

@@ -264,11 +264,11 @@ export class JetStreamReplicas implements ReplicaStreams {
     return this.#records(streamName).lastOn(this.#names.ownerSubject(streamName))
   }
 
-  async peek(streamName: string): Promise<Peeked> {
+  async peek(streamName: string, only?: 'owner'): Promise<Peeked> {
     const records = this.#records(streamName)
     const [lastOwner, other] = await Promise.all([
       records.peekLastOn(this.#names.ownerSubject(streamName)),
-      records.peekLastOn(this.#names.recordSubject(streamName)),
+      only === 'owner' ? undefined : records.peekLastOn(this.#names.recordSubject(streamName)),
     ])
     return { lastOwner, last: (other?.number ?? 0) > (lastOwner?.number ?? 0) ? other : lastOwner }
   }

@@ -133,6 +133,12 @@ export function isSameRecord(a: Uint8Array, b: Uint8Array): boolean {
   )
 }
 
+/** Whether two records are of one term. Its number does not tell, since NATS may have forgotten a term. */
+export function hasSameWriter(a: Uint8Array, b: Uint8Array): boolean {
+  const end = WRITER_OFFSET + WRITER_BYTES
+  return Buffer.compare(a.subarray(WRITER_OFFSET, end), b.subarray(WRITER_OFFSET, end)) === 0
+}
+
 /** Decodes a record; undefined if it is invalid or damaged. */
 export function readRecord(bytes: Buffer): StreamRecord | undefined {
   if (bytes.length < RECORD_HEADER_BYTES || readUint32(bytes, 0) !== MAGIC) return undefined

@@ -2,6 +2,7 @@ import type { Clock } from '@tsq/broker'
 import { backoffMs, withTimeout } from '@tsq/daemon'
 
 import { RECONNECT_MS, WRITE_RESPONSE_MS, WRITE_RETRY_MS } from '../../detection/times.ts'
+import type { OwnerCheck } from './owner-check.ts'
 import { type RecordStream, StreamGone, type StoredRecord } from './replica-streams.ts'
 import { isSameRecord } from '../record/record.ts'
 
@@ -36,17 +37,20 @@ export class StreamLost extends Error {
  *
  * This is the fence: once another node has appended its owner record, the condition fails for all of ours. With two records in
  * flight, the second could still fit after the new owner's record, and be acknowledged although no node will read it.
+ * `OwnerCheck` keeps the fence closed if NATS has lost records, and their numbers are used again.
  */
 export class FencedAppender {
   readonly #stream: RecordStream
   readonly #clock: Clock
+  readonly #owner: OwnerCheck | undefined
   /** The last record that is known to be stored. */
   #last: number
   #isWriting = false
   #isLost = false
   #isClosed = false
 
-  constructor(stream: RecordStream, clock: Clock, last: number) {
+  constructor(stream: RecordStream, clock: Clock, last: number, owner?: OwnerCheck) {
+    this.#owner = owner
     this.#stream = stream
     this.#clock = clock
     this.#last = last
@@ -92,16 +96,26 @@ export class FencedAppender {
         ? 0
         : Math.min(record.length / SLOW_BYTES_PER_MS, MAX_TRANSFER_MS)
     let timeoutMs = WRITE_RESPONSE_MS + transferMs
+    const owner = isClaim ? undefined : this.#owner
     let unexplained = 0
     let cancelReconnect: (() => void) | undefined
     try {
       while (!this.#isClosed) {
         if (withdrawn?.aborted === true) break
         const triedMs = clock.now()
-        const outcome = await this.#try(record, timeoutMs)
+        if (owner?.isConfirmed === false) {
+          await this.#withTimeout(owner.refresh(), WRITE_RETRY_MS).catch(() => undefined)
+          if (this.#isClosed) break
+        }
+        const outcome = await (owner?.isConfirmed === false
+          ? this.#find(record, false, false)
+          : this.#try(record, timeoutMs))
         // If the first attempt was merely slow, the next one finds its record.
         timeoutMs = WRITE_RETRY_MS
-        if (outcome === 'there') return
+        if (outcome === 'there') return this.#owner?.confirm(triedMs)
+        // The stream may have been rolled back. After other failures, the check need not delay the next attempt.
+        if (outcome === 'unexplained') owner?.doubt()
+        else if (owner?.isConfirmed === true) void owner.refresh()
         // A leader whose disk is slow still sends its heartbeats, so NATS elects no other.
         if (outcome === 'silent') this.#stream.replaceLeader?.()
         if (outcome === 'gone') {
@@ -146,7 +160,13 @@ export class FencedAppender {
       hasResponse = false
       hasTimedOut = error instanceof NoAnswer
     }
-    // The record may have been stored anyway. Without a response the check is short, since the stream may have no leader.
+    return this.#find(record, hasResponse, hasTimedOut)
+  }
+
+  /** Looks for a record that was not acknowledged, and may have been stored anyway. */
+  async #find(record: Uint8Array, hasResponse: boolean, hasTimedOut: boolean): Promise<Outcome> {
+    const expected = this.#last + 1
+    // Without a response the check is short, since the stream may have no leader.
     const findMs = hasResponse ? WRITE_RESPONSE_MS : WRITE_RETRY_MS
     let found: StoredRecord | undefined
     try {

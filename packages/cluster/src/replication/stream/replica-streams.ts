@@ -124,8 +124,12 @@ export interface ReplicaStreams {
   stream(streamName: string): RecordStream
   /** The latest owner record; undefined if there is none. @throws {StreamGone} */
   lastOwner(streamName: string): Promise<StoredRecord | undefined>
-  /** Works while the stream's NATS leader does not respond. Any replica may answer, so the result may be outdated. */
-  peek(streamName: string): Promise<Peeked>
+  /**
+   * Works while the stream's NATS leader does not respond. Any replica may answer, so the result may be outdated.
+   *
+   * @param only with this, `last` means nothing. That record may be large.
+   */
+  peek(streamName: string, only?: 'owner'): Promise<Peeked>
   /**
    * Records from `from` on, ascending, up to 16 MiB or so at a time. Any replica may answer, so the newest may be missing, and
    * so may those that its disk has damaged.

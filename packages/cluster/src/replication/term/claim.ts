@@ -4,6 +4,7 @@ import { setMaxListeners } from 'node:events'
 import type { Clock } from '@tsq/broker'
 
 import { FencedAppender, StreamLost } from '../stream/fenced-appender.ts'
+import { OwnerCheck } from '../stream/owner-check.ts'
 import type { Term } from '../stream/writer.ts'
 import type { ReplicaStreams } from '../stream/replica-streams.ts'
 import { encodeOwnerRecord, type OwnerRecord } from './owner-record.ts'
@@ -38,17 +39,25 @@ export interface Claim {
  * @throws the abort reason.
  */
 export async function claimStream(
-  { replicaStreams, clock }: { replicaStreams: Pick<ReplicaStreams, 'stream'>; clock: Clock },
+  {
+    replicaStreams,
+    clock,
+  }: { replicaStreams: Pick<ReplicaStreams, 'stream' | 'peek'>; clock: Clock },
   { streamName, last, term, withdrawn }: ClaimRequest,
   ownerRecord: OwnerRecord,
   signal: AbortSignal,
 ): Promise<Claim | undefined> {
   signal.throwIfAborted()
   const writer = randomBytes(WRITER_BYTES)
-  const appender = new FencedAppender(replicaStreams.stream(streamName), clock, last)
   const buffer = new RecordBuffer(OWNER_RECORD_BYTES)
   buffer.add(ENTRY.owner, 0, [encodeOwnerRecord(ownerRecord)], false)
   const record = buffer.finish(term, writer)
+  const owner = new OwnerCheck(
+    clock,
+    record,
+    async () => (await replicaStreams.peek(streamName, 'owner')).lastOwner,
+  )
+  const appender = new FencedAppender(replicaStreams.stream(streamName), clock, last, owner)
   const giveUp = (): void => appender.close()
   // A node may claim all shards at once, and Node would report more than ten listeners as a leak.
   setMaxListeners(0, signal)
