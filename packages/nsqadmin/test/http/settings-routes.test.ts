@@ -144,10 +144,8 @@ void suite('replay', () => {
       ],
     )
     const time = encodeURIComponent('2026-01-31T07:00:00.000Z')
-    assert.deepEqual(
-      new Set(writes()),
-      new Set([`POST /channel/seek?topic=${TOPIC}&channel=channel-0&to=${time}`]),
-    )
+    const seek = `POST /channel/seek?topic=${TOPIC}&channel=channel-0&to=${time}`
+    assert.deepEqual(writes(), [`${seek}&dry_run=true`, `${seek}&dry_run=true`, seek, seek])
     const { action, channel, message } = await audit()
     assert.deepEqual(
       [action, channel, message],

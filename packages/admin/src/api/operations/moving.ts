@@ -70,30 +70,34 @@ export async function moveOnNodes(
     return movePartitions(operation, addressesOf(states), dryRun, post, parse, prepare)
   }
   operation.requireAllNodes()
-  const accepted = states.length > 1 ? await tryOnEach(operation, states, post, parse) : post
-  if (accepted === undefined) return []
+  if (dryRun) {
+    const { counted } = await tryOnEach(operation, states, post, parse)
+    return operation.failed.some(isRefusal) ? [] : counted
+  }
+  const trial = new Operation(operation.transport, operation.isWholeCluster)
+  const tried = states.length > 1 ? await tryOnEach(trial, states, post, parse) : undefined
+  if (takeRefusals(operation, trial)) return []
   await prepare?.()
-  return moveOnEach(operation, states, dryRun, accepted, parse)
+  return moveOnEach(operation, states, false, tried?.post ?? post, parse)
 }
 
 /**
- * Does a dry run without partitions. Returns how to send the move, or undefined if it is refused.
- * Only one node knows a message id, so the others move to the time of that message.
+ * Does a dry run without partitions, and also returns how to send the move. Only one node knows a
+ * message id, so the others move to the time of that message.
  */
 async function tryOnEach(
   operation: Operation,
   states: readonly OnNode<NodeState>[],
   post: Post,
   parse: Parse,
-): Promise<Post | undefined> {
-  const trial = new Operation(operation.transport, operation.isWholeCluster)
-  const counted = await moveOnEach(trial, states, true, post, parse)
+): Promise<{ readonly counted: OnNode<ChannelStart>[]; readonly post: Post }> {
+  const counted = await moveOnEach(operation, states, true, post, parse)
   const time = counted.find((one) => one.time !== null)?.time ?? undefined
-  const lacking = time === undefined ? [] : trial.takeFailed('MESSAGE_NOT_FOUND')
-  const resolved: Post = (node, params) =>
+  const lacking = time === undefined ? [] : operation.takeFailed('MESSAGE_NOT_FOUND')
+  if (lacking.length === 0) return { counted, post }
+  const byTime: Post = (node, params) =>
     post(node, params, lacking.includes(node) ? time : undefined)
-  if (lacking.length > 0) await moveOnEach(trial, states, true, resolved, parse)
-  return takeRefusals(operation, trial) ? undefined : resolved
+  return { counted: await moveOnEach(operation, states, true, byTime, parse), post: byTime }
 }
 
 async function moveOnEach(
