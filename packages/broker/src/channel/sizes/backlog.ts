@@ -234,10 +234,11 @@ export class Backlog {
   /** Records the dead letters that a limit drops, unless they are too many to read in one turn. */
   #recordDeadLetters(from: number, to: number): void {
     const { recorder } = this.#messages
-    if (recorder?.isForDeadLetters !== true || to - from > MAX_AT_ONCE) return
-    for (let at = from; at < to; at++)
-      if (this.#host.log.exists(at) && this.#window.droppedAhead.skip(at) === at)
-        recorder.addDropped(at)
+    const { log } = this.#host
+    if (recorder?.isForDeadLetters !== true || log.countBetween(from, to) > MAX_AT_ONCE) return
+    // The range may include the many sequence numbers that are skipped after a crash.
+    for (let at = log.holes.skip(from); at < to; at = log.holes.skip(at + 1))
+      if (this.#window.droppedAhead.skip(at) === at) recorder.addDropped(at)
   }
 
   /** Drops the new messages below `sequence`, but not deferred ones. Returns whether it moved the cursor. */
