@@ -91,6 +91,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   readonly #retries: Retries<ChannelLog>
   readonly #responses: Responses
   readonly #warnings: ChannelWarnings
+  #hasSettings = false
 
   constructor(
     name: ChannelName,
@@ -369,8 +370,14 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     const settings = this.traits.dropsAtMaxDepth ? own : { ...own, maxDepth }
     const liftsCap = settings.messageRetries && !this.settings.messageRetries
     if (liftsCap && this.#retries.repeatLastAttempts()) this.checkpoints.markChanged()
+    // The first settings of a log that is being opened are no change.
+    const wasNotRecording = this.#hasSettings && this.settings.keepFinished === 'off'
+    this.#hasSettings = true
     this.settings = settings
     this.#setRecording(settings.keepFinished !== 'off' || settings.droppedTo !== undefined)
+    const hasHadMessages = this.#host.log.endSequence > 1
+    if (wasNotRecording && settings.keepFinished !== 'off' && hasHadMessages)
+      this.recorder?.noteGap()
     // Damaged settings may have lost a `max_attempts`. Cap the attempts that clients see, so that
     // they do not discard a message that would have been dead-lettered.
     const highest = settings.isDamaged ? CLIENT_MAX_ATTEMPTS : MAX_ATTEMPTS

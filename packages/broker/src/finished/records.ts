@@ -13,6 +13,7 @@ import { DeadLetterFilter } from '../peek/filter.ts'
 import { showKept } from '../peek/kept.ts'
 import { FRAME_WORK, type LogPage, MAX_PAGE_BYTES, MAX_WORK, type PageQuery } from '../peek/page.ts'
 import type { PeekedMessage } from '../peek/peek.ts'
+import type { Clock } from '../time/clock.ts'
 import type { Topics } from '../topic/dead-letter-source.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
@@ -27,7 +28,7 @@ type RecordQuery = Pick<PageQuery, 'where' | 'name' | 'after' | 'limit' | 'maxBy
 export interface RecordCoverage {
   readonly count: number
   readonly oldestMs: number | undefined
-  /** Records up to this time may be missing, because of the limit on their count or a failure. */
+  /** Records up to this time may be missing, because of a limit, a discard, a failure or a time without the setting. */
   readonly missingUntilMs: number | undefined
 }
 
@@ -41,7 +42,7 @@ export function recordsOf(topics: Topics, topic: Topic, channel: ChannelName): T
 
 /** Undefined if the channel neither writes records nor has any. @throws if a read fails. */
 export function coverageOf(
-  topics: Topics,
+  topics: Topics & { readonly clock: Clock },
   topic: Topic,
   channel: ChannelName,
 ): RecordCoverage | undefined {
@@ -63,6 +64,8 @@ export function coverageOf(
       missingUntilMs = Math.max(missingUntilMs, firstMs)
   }
   if (count === 0 && recorders.length === 0) return undefined
+  // While the setting is off, the records that are left say nothing of the latest messages.
+  if (recorders.length === 0) missingUntilMs = topics.clock.wallMs()
   return {
     count,
     oldestMs: oldestMs < Infinity ? oldestMs : undefined,

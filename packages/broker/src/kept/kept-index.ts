@@ -11,6 +11,8 @@ import type { TopicLog } from '../log/topic-log.ts'
 const STEP = 4_096
 const DEAD_ID = new HeaderFinder('##dead_id')
 
+type OnPublishId = (sequence: number, earlier: number) => void
+
 /** Finds a message's publish id, which is in its header unless `dedupe_by` is a JSON pointer. */
 export function publishIdFinder(dedupeBy: string): ValueFinder {
   return new ValueFinder(dedupeBy === 'body' ? 'id' : dedupeBy, '##id')
@@ -57,10 +59,11 @@ export class KeptIndex {
   /**
    * Indexes some more entries.
    *
-   * @param onPublishId called for each entry with a publish id, which is in {@link publishId}.
+   * @param onPublishId called for each entry with a publish id, which is in {@link publishId}. It
+   *   also gets the entry that had the id before, or 0.
    * @throws if a read fails. The next call tries again.
    */
-  step(onPublishId?: (sequence: number) => void): void {
+  step(onPublishId: OnPublishId): void {
     const reader = new LogReader(this.#log, Infinity)
     this.#next = Math.max(this.#next, firstKeptIn(this.#kept))
     for (let i = 0; i < STEP && !this.isComplete && !reader.isPauseDue; i++) {
@@ -69,23 +72,22 @@ export class KeptIndex {
       if (found.kind === 'gap' && found.error !== undefined) throw found.error
       this.#next =
         found.kind === 'gap' ? Math.min(found.next, this.#log.committedSequence) : sequence + 1
-      if (found.kind === 'frame' && this.#add(sequence, found)) onPublishId?.(sequence)
+      if (found.kind === 'frame') this.#add(sequence, found, onPublishId)
     }
   }
 
-  /** Returns whether the entry was indexed by a publish id. */
-  #add(sequence: number, { bytes, start, hasHeaders }: FoundFrame): boolean {
-    if (!this.#kept.admin.isPending(sequence)) return false
+  #add(sequence: number, { bytes, start, hasHeaders }: FoundFrame, onPublishId: OnPublishId): void {
+    if (!this.#kept.admin.isPending(sequence)) return
     const id = this.#messageId
     if (hasHeaders && id.findInFrame(bytes, start)) {
       this.byMessageId.find(bytes, id.start, Math.min(id.end, id.start + MESSAGE_ID_BYTES))
       this.byMessageId.set(sequence)
     }
-    if (!this.publishId.findInFrame(bytes, start, hasHeaders)) return false
+    if (!this.publishId.findInFrame(bytes, start, hasHeaders)) return
     const { value } = this.publishId
-    this.byPublishId.find(value.bytes, value.start, value.end)
+    const earlier = this.byPublishId.find(value.bytes, value.start, value.end)
     this.byPublishId.set(sequence)
-    return true
+    onPublishId(sequence, earlier)
   }
 
   /** Frees the memory of some entries that are gone. */

@@ -6,16 +6,18 @@ import type { ChannelLog } from '../channel/channel-log.ts'
 import type { CompactedPart } from '../compaction/compacted-part.ts'
 import type { JsonValue } from '../json/json-value.ts'
 import { BATCH_SPAN_MS } from '../log/batch.ts'
-import { Holes } from '../log/holes.ts'
 import type { SegmentView } from '../log/readable-log.ts'
 import type { PartState } from '../part/part-state.ts'
 import type { ChannelValues } from '../settings/table.ts'
 import type { TopicState } from '../storage/stored-state.ts'
 import type { Clock } from '../time/clock.ts'
+import { SequenceSet } from '../window/sequence-set.ts'
 import { firstKeptIn, KeptIndex } from './kept-index.ts'
 
 /** How many reused ids are remembered while the index is incomplete. */
 const MAX_UNCHECKED = 1_000_000
+/** Every save writes all ranges of outdated entries, so more than this many are saved less often. */
+const SAVED_RANGES_PER_SECOND = 5_000
 const REREAD_MS = 4_000
 const WARN_INTERVAL_MS = 60_000
 
@@ -31,7 +33,10 @@ export class KeptLog {
   readonly #clock: Clock
   readonly #random: () => number
   /** The entries that their publish id no longer finds, since a later message has used it. */
-  readonly #outdated = new Holes()
+  #outdated = new SequenceSet()
+  /** How many ranges of them were saved last. */
+  #savedRanges = 0
+  #isSaveDelayed = false
   /** Ids that were reused while the index was incomplete, each with this log's end at that time. */
   readonly #unchecked = new Map<string, number>()
   #keptForMs: number | undefined
@@ -47,7 +52,7 @@ export class KeptLog {
     this.#part = part
     this.#clock = host.clock
     this.#random = host.random
-    this.#outdated.addSorted(stored.outdated ?? [])
+    for (const [from, to] of stored.outdated ?? []) this.#outdated.addRange(from, to)
     this.#keptForMs = stored.keptForMs
     this.missingUntilMs = stored.missingUntilMs ?? 0
   }
@@ -58,9 +63,12 @@ export class KeptLog {
 
   /** Its fields of `topic.json`. */
   state(): Partial<TopicState> {
-    this.#outdated.dropBelow(this.#part.log.firstSequence)
+    const { firstSequence } = this.#part.log
+    if (this.#outdated.next() < firstSequence) this.#outdated = this.#outdated.slice(firstSequence)
+    const outdated = [...this.#outdated.ranges()]
+    this.#savedRanges = outdated.length
     return {
-      ...(!this.#outdated.isEmpty && { outdated: this.#outdated.ranges() }),
+      ...(outdated.length > 0 && { outdated }),
       ...(this.#keptForMs !== undefined && { keptForMs: this.#keptForMs }),
       ...(this.missingUntilMs > 0 && { missingUntilMs: this.missingUntilMs }),
     }
@@ -114,8 +122,11 @@ export class KeptLog {
   }
 
   #step(index: KeptIndex): void {
-    if (this.#unchecked.size === 0) return index.step()
-    index.step((sequence) => {
+    const hasRecords = isRecordTopic(this.#part.name)
+    index.step((sequence, earlier) => {
+      // A later record hides an earlier one and outlasts it, so that needs no mark any more.
+      if (hasRecords && earlier > 0) this.#outdated.delete(earlier)
+      if (this.#unchecked.size === 0) return
       const end = this.#unchecked.get(keyOf(index.publishId.value)) ?? 0
       if (sequence < end) this.markOutdated(sequence)
     })
@@ -141,12 +152,21 @@ export class KeptLog {
 
   markOutdated(sequence: number): void {
     if (this.isOutdated(sequence)) return
-    this.#outdated.add(sequence, sequence + 1)
-    this.#save()
+    this.#outdated.add(sequence)
+    if (this.#savedRanges <= SAVED_RANGES_PER_SECOND) this.#save()
+    else if (!this.#isSaveDelayed) this.#saveLater()
+  }
+
+  #saveLater(): void {
+    this.#isSaveDelayed = true
+    this.#clock.after((1_000 * this.#savedRanges) / SAVED_RANGES_PER_SECOND, () => {
+      this.#isSaveDelayed = false
+      this.#save()
+    })
   }
 
   isOutdated(sequence: number): boolean {
-    return this.#outdated.skip(sequence) !== sequence
+    return this.#outdated.has(sequence)
   }
 
   // ---- Finished records -----------------------------------------------------------------------------------------
@@ -164,6 +184,17 @@ export class KeptLog {
     if (untilMs <= this.missingUntilMs) return
     this.missingUntilMs = Math.ceil(untilMs)
     this.#save()
+  }
+
+  /** Saves the latest gap and the outdated entries without waiting for a checkpoint. */
+  saveMarks(): void {
+    if (this.channel !== undefined) this.#part.saver.trySaveState()
+  }
+
+  /** Notes and saves that messages may have ended without records until now. */
+  noteGap(): void {
+    this.markMissing(this.#clock.wallMs())
+    this.saveMarks()
   }
 
   /** The oldest segment with records that may be discarded to make room. */

@@ -5,7 +5,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { deadTopicName, recordTopicName } from '../base/dead-letter-names.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
 import type { ValueFinder } from '../json/value-finder.ts'
-import { LogReader } from '../log/reading/log-reader.ts'
+import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
 import type { PartState } from '../part/part-state.ts'
 import type { Intake } from '../publishing/intake.ts'
 import { publishIdFinder } from './kept-index.ts'
@@ -18,15 +18,15 @@ export interface KeptLogs {
 }
 
 /**
- * Marks the dead letters whose publish id a later message uses. A dead letter usually outlasts all
- * knowledge of that message, and would then be taken for the id's latest one.
+ * Marks the dead letters and records whose publish id a later message uses. That message may leave
+ * no trace, as when it is discarded, and they would then be taken for the id's latest one.
  */
 export class ReusedIds {
   readonly #part: PartState & { readonly intake: Intake }
   readonly #host: KeptLogs
   readonly #dedupeBy: string
   readonly #id: ValueFinder
-  readonly #deadTopics = new WeakMap<ChannelLog, string>()
+  readonly #keptTopics = new WeakMap<ChannelLog, readonly string[]>()
 
   constructor(part: PartState & { readonly intake: Intake }, host: KeptLogs, dedupeBy: string) {
     this.#part = part
@@ -38,42 +38,69 @@ export class ReusedIds {
   /** Checks the messages from `from` on, which have just been committed. */
   committed(from: number): void {
     for (const channel of this.#part.channels.values()) {
-      if (!this.#deadTopics.has(channel))
-        this.#deadTopics.set(channel, deadTopicName(this.#part.name, channel.name) ?? '')
-      const parts = this.#host.partsOf(this.#deadTopics.get(channel)!)
-      if (parts === undefined) continue
-      for (const { kept } of parts)
-        if ((kept?.channel?.pendingCount ?? 0) > 0) this.#check(from, kept!)
+      for (const name of this.#keptTopicsOf(channel)) {
+        const parts = this.#host.partsOf(name)
+        if (parts === undefined) continue
+        for (const { kept } of parts)
+          if ((kept?.channel?.pendingCount ?? 0) > 0) this.#check(from, kept!)
+      }
     }
   }
 
-  #check(from: number, dead: KeptLog): void {
+  #keptTopicsOf(channel: ChannelLog): readonly string[] {
+    let names = this.#keptTopics.get(channel)
+    if (names === undefined) {
+      const { name } = this.#part
+      names = [deadTopicName(name, channel.name) ?? '', recordTopicName(name, channel.name) ?? '']
+      this.#keptTopics.set(channel, names)
+    }
+    return names
+  }
+
+  #check(from: number, kept: KeptLog): void {
     const { log } = this.#part
-    dead.updateIndex(this.#dedupeBy)
+    kept.updateIndex(this.#dedupeBy)
     let reader: LogReader | undefined
     for (let at = log.holes.skip(from); at < log.committedSequence; at = log.holes.skip(at + 1)) {
       const chunk = log.chunkAt(at)
       if (chunk !== undefined) {
         const dueMs = chunk.nextDeferred(at) === at ? chunk.dueMsOf(at) : 0
-        this.#checkFrame(dead, chunk.bytes, chunk.offsetOf(at), chunk.hasHeaders(at), dueMs)
+        this.#checkFrame(kept, chunk.bytes, chunk.offsetOf(at), chunk.hasHeaders(at), dueMs)
         continue
       }
       // The start of a very large turn has left memory.
       const found = (reader ??= new LogReader(log)).find(at)
       if (found.kind === 'frame')
-        this.#checkFrame(dead, found.bytes, found.start, found.hasHeaders, found.dueMs)
+        this.#checkFrame(kept, found.bytes, found.start, found.hasHeaders, found.dueMs)
     }
   }
 
   #checkFrame(
-    dead: KeptLog,
+    kept: KeptLog,
     bytes: Buffer,
     start: number,
     hasHeaders: boolean,
     dueMs: number,
   ): void {
     // A negative due time marks a cancellation or a returned dead letter, which is not a new job.
-    if (dueMs >= 0 && this.#id.findInFrame(bytes, start, hasHeaders)) dead.idReused(this.#id.value)
+    if (dueMs >= 0 && this.#id.findInFrame(bytes, start, hasHeaders)) kept.idReused(this.#id.value)
+  }
+
+  /**
+   * Whether a later message with the id of one that has ended is pending in the channel, as after a
+   * replacement. The record of the earlier one is then outdated from the start.
+   */
+  hasSuccessor(
+    channel: ChannelLog,
+    sequence: number,
+    { bytes, start, hasHeaders }: FoundFrame,
+  ): boolean {
+    const { intake, releasedSequence } = this.#part
+    if (intake.tracked === undefined || !this.#id.findInFrame(bytes, start, hasHeaders))
+      return false
+    const { value } = this.#id
+    const latest = intake.tracked.pending.table.find(value.bytes, value.start, value.end)
+    return latest > sequence && (latest >= releasedSequence || channel.admin.isPending(latest))
   }
 
   /**

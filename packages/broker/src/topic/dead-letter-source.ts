@@ -69,5 +69,7 @@ export function passDeadLimits(
     dead?.limitDeadLetters(isExiting ? NO_DEAD_LIMITS : deadLimitsOf(topic, { name, settings }))
     const records = topics.find(recordTopicName(topic.name, name) ?? '')
     records?.limitDeadLetters(isExiting ? NO_DEAD_LIMITS : recordLimitsOf(settings))
+    // The records outlive a deleted channel, whose backlog gets none.
+    if (isExiting) for (const { kept } of records?.parts ?? []) kept?.noteGap()
   }
 }

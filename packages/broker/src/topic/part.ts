@@ -391,19 +391,34 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     if (target === undefined) return undefined
     return {
       log: target.log,
-      append: (record) => target.intake.publishRecord(record),
+      append: (record, sequence, frame) => {
+        target.intake.publishRecord(record)
+        if (this.reusedIds?.hasSuccessor(channel, sequence, frame) === true)
+          target.kept!.markOutdated(target.log.endSequence - 1)
+      },
       commit: () => {
         target.commit()
         // The index goes by the `dedupe_by` of the jobs' own topic.
         if (droppedTo === undefined) target.kept!.updateIndex(this.#dedupeBy)
       },
       markMissing: (untilMs) => target.kept!.markMissing(untilMs),
+      saveMarks: () => target.kept!.saveMarks(),
     }
   }
 
-  /** Writes the records of the messages that have ended in this turn. */
+  /**
+   * Writes the records of the messages that have ended in this turn. A channel that has stopped
+   * recording notes its gap instead, since the next start may find the setting in the configuration.
+   */
   flushRecords(): void {
-    for (const { recorder } of this.channels.values()) recorder?.flush()
+    for (const { name, recorder } of this.channels.values()) {
+      if (recorder !== undefined) {
+        recorder.flush()
+        continue
+      }
+      const records = this.#host.partsOf(recordTopicName(this.name, name) ?? '')
+      for (const { kept } of records ?? []) kept?.noteGap()
+    }
   }
 
   get isStopping(): boolean {
@@ -508,6 +523,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   empty(): void {
     const { endSequence } = this.fanout
+    if (this.log.countBetween(this.releasedSequence, endSequence) > 0)
+      for (const { recorder } of this.channels.values()) recorder?.noteGap()
     const freed = freeUnreleasedIds(this, this.releasedSequence, endSequence)
     this.log.holes.add(this.releasedSequence, endSequence)
     this.fanout.releasedSequence = endSequence

@@ -186,10 +186,8 @@ class Scenario {
     const ended = [...this.#jobs.values()].filter(({ ending }) => ending !== undefined)
     assert.deepEqual(namesOf(records).toSorted(), namesOf(ended).toSorted())
     const id = `id-${this.#random.between(1, IDS)}`
-    assert.equal(
-      findIn(this.#broker, RECORDS, id)?.name,
-      ended.findLast((job) => job.id === id)?.name,
-    )
+    const latest = [...this.#jobs.values()].findLast((job) => job.id === id)
+    assert.equal(findIn(this.#broker, RECORDS, id)?.name, latest?.ending && latest.name)
   }
 
   #checkCut(cut: string, files: RecordingFiles, wallMs: number): void {

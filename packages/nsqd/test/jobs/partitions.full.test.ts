@@ -5,7 +5,16 @@ import { test } from 'node:test'
 
 import { TRANSPORT, type Transport } from '@tsq/admin'
 import { Admin, type ListMessagesOptions } from '@tsq/admin/api'
-import { DeadLetterQueue, doAll, type Steps, TimeSlicer, whenStored } from '@tsq/broker'
+import {
+  coverageOf,
+  DeadLetterQueue,
+  doAll,
+  findKept,
+  recordsOf,
+  type Steps,
+  TimeSlicer,
+  whenStored,
+} from '@tsq/broker'
 import { HttpReply } from '@tsq/daemon'
 import { type TopicName, withHeaders } from '@tsq/protocol'
 
@@ -244,5 +253,41 @@ for (const waitMs of [0, 100, 3_000]) {
       listed.toSorted((a, b) => a - b),
       numbers,
     )
+  })
+}
+
+for (const cause of ['an empty', 'a time without the setting']) {
+  test(`a new leader knows the gap of ${cause}, and which records are of earlier jobs`, async () => {
+    const cluster = await clusterWith({ ...TRACKED, partitions: 1, keep_finished: '1d' })
+    const { timeline } = cluster
+    const records = () => {
+      const { broker } = leaderOf(cluster)!
+      const topic = broker.find(TOPIC)!
+      const kept = recordsOf(broker, topic, CHANNEL)!
+      const found = ['reused', 'other'].filter((publishId) =>
+        doAll(findKept(topic, kept, { publishId })),
+      )
+      return { found, gapMs: coverageOf(broker, topic, CHANNEL)!.missingUntilMs }
+    }
+    subscribe(cluster, ({ respond }) => respond('FIN'))
+    for (const id of ['reused', 'other']) await send(cluster, 1, { '##id': id })
+    await timeline.pass(3_000)
+    assert.deepEqual(records(), { found: ['reused', 'other'], gapMs: undefined })
+    const job = { '##id': 'reused', '##reuse': 'true' }
+    if (cause === 'an empty') {
+      await send(cluster, 2, job, 60_000)
+      await cluster.change({ kind: 'empty', channel: CHANNEL })
+    } else {
+      await cluster.change({ kind: 'set', values: { keep_finished: 'off' } })
+      await send(cluster, 2, job)
+      await timeline.pass(500)
+      await cluster.change({ kind: 'set', values: { keep_finished: '1d' } })
+    }
+    await timeline.pass(200)
+    const { gapMs } = records()
+    assert.notEqual(gapMs, undefined)
+    leaderOf(cluster)!.kill()
+    await timeline.pass(FAILOVER_MS)
+    assert.deepEqual(records(), { found: ['other'], gapMs })
   })
 }

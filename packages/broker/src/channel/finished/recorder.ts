@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/logger.ts'
 import { PublishFailure } from '../../log/outcomes.ts'
-import { LogReader } from '../../log/reading/log-reader.ts'
+import { type FoundFrame, LogReader } from '../../log/reading/log-reader.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { Moves } from '../../storage/moves.ts'
 import type { Clock } from '../../time/clock.ts'
@@ -18,12 +18,14 @@ const WARN_INTERVAL_MS = 60_000
 /** The log that stores a channel's records. */
 export interface RecordLog {
   readonly log: TopicLog
-  /** @throws {PublishFailure} */
-  append(record: Buffer): void
+  /** Appends the record of the message with this sequence number and frame. @throws {PublishFailure} */
+  append(record: Buffer, sequence: number, frame: FoundFrame): void
   /** Writes what was appended. */
   commit(): void
   /** Notes that records are missing up to this time, in Unix ms. */
   markMissing(untilMs: number): void
+  /** Saves that time now, and which records a later message has outdated. */
+  saveMarks(): void
 }
 
 /** What recording needs of the channel and its log. */
@@ -74,6 +76,8 @@ export class Recorder {
   #missingCount = 0
   /** The channel's count of discarded messages at the last flush. */
   #discardedCount: number
+  /** How soon the latest gap must be saved. */
+  #gap: 'saved' | 'due at checkpoint' | 'due now' = 'saved'
   #nextWarningMs = 0
 
   constructor(host: RecorderHost) {
@@ -144,9 +148,23 @@ export class Recorder {
     if (this.count === 0) this.clear()
   }
 
+  /** Notes that messages may have ended without records until now. The next flush saves that. */
+  noteGap(): void {
+    this.missingUntilMs = this.#host.clock.wallMs()
+    this.#gap = 'due now'
+    this.#host.channel.requestTurn()
+  }
+
+  /** Like {@link flush}, and saves any gap, so that no crash keeps a discard and loses its gap. */
+  flushForCheckpoint(): void {
+    this.#noteDiscards()
+    if (this.#gap !== 'saved') this.#gap = 'due now'
+    this.flush()
+  }
+
   /** Writes the waiting records. It must not be called during a delivery or another write. */
   flush(): void {
-    const hasNewGap = this.#noteDiscards()
+    const hasNewGap = this.#noteDiscards() || this.#gap === 'due now'
     if (this.count === 0 && !hasNewGap) return
     let target: RecordLog | undefined
     let next = 0
@@ -163,6 +181,9 @@ export class Recorder {
     }
     this.clear()
     target?.markMissing(this.missingUntilMs)
+    if (this.#gap !== 'due now') return
+    target?.saveMarks()
+    this.#gap = target === undefined ? 'due at checkpoint' : 'saved'
   }
 
   /** An empty, a seek, sampling and `max_depth` do not read what they discard, so they leave a gap. */
@@ -170,8 +191,10 @@ export class Recorder {
     const { messages, clock } = this.#host
     const hasNew = messages.discardedCount > this.#discardedCount
     this.#discardedCount = messages.discardedCount
-    if (hasNew) this.missingUntilMs = clock.wallMs()
-    return hasNew
+    if (!hasNew) return false
+    this.missingUntilMs = clock.wallMs()
+    if (this.#gap === 'saved') this.#gap = 'due at checkpoint'
+    return true
   }
 
   /** Makes one write, and returns the index of the first message that is not in it. */
@@ -193,7 +216,7 @@ export class Recorder {
         const record = this.isForDeadLetters
           ? encodeDroppedRecord(found)
           : encodeRecord(found, this.#details[next]!)
-        target.append(record)
+        target.append(record, sequence, found)
         bytes += record.length
       }
     } catch (error) {

@@ -123,7 +123,7 @@ export class Checkpoints {
   snapshot(): Snapshot {
     const { window, deferral, messages } = this.#state
     // The snapshot leaves out the messages that have ended, so their records must precede it.
-    messages.recorder?.flush()
+    messages.recorder?.flushForCheckpoint()
     const { isPaused, epoch, leasedCount } = this.#channelLog
     const { cursor } = window
     const offsetMs = this.wallOffsetMs
