@@ -3,7 +3,6 @@ package tsq
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"net/url"
 	"regexp"
@@ -56,21 +55,28 @@ func (q *Queue[T]) Find(ctx context.Context, id string) (*FoundJob[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	var ended *FoundJob[T]
+	var ended []*messageStatus
+	var failure error
 	for _, scope := range scopes {
-		found, err := q.find(ctx, scope, "publish_id", id)
-		if found == nil && err == nil && messageID.MatchString(id) {
-			found, err = q.find(ctx, scope, "id", id)
+		status, err := q.status(ctx, scope, "publish_id", id)
+		if status == nil && err == nil && messageID.MatchString(id) {
+			status, err = q.status(ctx, scope, "id", id)
 		}
-		if err != nil || found != nil && slices.Contains([]State{Waiting, Delayed, Running}, found.State) {
-			return found, err
+		switch {
+		case errors.Is(err, ErrUnavailable):
+			failure = cmp.Or(failure, err) // it does not matter if another node has the job pending
+		case err != nil:
+			return nil, err
+		case status != nil && status.isPending():
+			return foundJob[T](id, status), nil
+		case status != nil:
+			ended = append(ended, status)
 		}
-		ended = cmp.Or(ended, found)
 	}
-	if ended == nil {
-		return nil, ErrNotFound
+	if failure != nil || len(ended) == 0 {
+		return nil, cmp.Or(failure, ErrNotFound)
 	}
-	return ended, nil
+	return foundJob[T](id, mergeEnded(ended)), nil
 }
 
 // Cancel removes a waiting or delayed job. It returns false if there is none; [Queue.Find] tells why.
@@ -79,40 +85,42 @@ func (q *Queue[T]) Cancel(ctx context.Context, id string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	for _, scope := range scopes {
+	var failure error
+	for i, scope := range scopes {
 		cancelled, err := q.cancel(ctx, scope, "publish_id", id)
 		if !cancelled && err == nil && messageID.MatchString(id) {
 			// Cancelling by nsqd's id needs a further permission, so it is not tried blindly.
-			var found *FoundJob[T]
-			if found, err = q.find(ctx, scope, "id", id); found != nil {
+			var status *messageStatus
+			if status, err = q.status(ctx, scope, "id", id); status != nil {
 				cancelled, err = q.cancel(ctx, scope, "id", id)
 			}
 		}
-		if cancelled || err != nil {
-			return cancelled, err
+		switch {
+		case errors.Is(err, ErrUnavailable):
+			failure = cmp.Or(failure, err) // it does not matter if another node has the job
+		case err != nil:
+			return false, err
+		case cancelled:
+			q.cancelCopies(ctx, scopes[i+1:], id)
+			return true, nil
 		}
 	}
-	return false, nil
+	return false, failure
 }
 
-type messageStatus struct {
-	Stored   bool    `json:"stored"`
-	Body     []byte  `json:"body_base64"`
-	Headers  Headers `json:"headers"`
-	Channels []struct {
-		State     State  `json:"state"`
-		Completed bool   `json:"completed"`
-		Attempts  int    `json:"attempts"`
-		Due       int64  `json:"due"`
-		Error     string `json:"error"`
-		Record    struct {
-			Outcome string `json:"outcome"`
-		} `json:"record"`
-	} `json:"channels"`
+// cancelCopies is for nodes without replication, where an add that was repeated at another node is
+// stored on both. The job has been found, so each node gets one attempt, and its failure is only logged.
+func (q *Queue[T]) cancelCopies(ctx context.Context, nodes []*node, id string) {
+	for _, n := range nodes {
+		_ = n.try(ctx, q.client.requestTimeout, func(ctx context.Context, n *node) error {
+			_, err := n.send(ctx, "POST", "/message/cancel", q.messageQuery(n, "publish_id", id), nil)
+			return err
+		})
+	}
 }
 
-// find returns nil if the job is unknown.
-func (q *Queue[T]) find(ctx context.Context, scope *node, by, id string) (*FoundJob[T], error) {
+// status returns nil if the job is unknown.
+func (q *Queue[T]) status(ctx context.Context, scope *node, by, id string) (*messageStatus, error) {
 	query := q.messageQuery(scope, by, id)
 	query.Set("channel", q.channel)
 	query.Set("max_bytes", strconv.Itoa(maxBodyBytes))
@@ -123,27 +131,7 @@ func (q *Queue[T]) find(ctx context.Context, scope *node, by, id string) (*Found
 	if err != nil || !status.Stored && len(status.Channels) == 0 {
 		return nil, err
 	}
-	job := &FoundJob[T]{ID: id, State: Waiting, Name: status.Headers["name"], Key: status.Headers["##key"]}
-	if data := new(T); json.Unmarshal(status.Body, data) == nil {
-		job.Data = data
-	}
-	if len(status.Channels) == 0 {
-		return job, nil // it waits in its topic, which may be paused
-	}
-	own := status.Channels[0]
-	job.Attempts, job.Error = own.Attempts, own.Error
-	job.Completed = own.Completed || own.Record.Outcome == "completed"
-	switch {
-	case !slices.Contains([]string{"", "completed", "unknown"}, own.Record.Outcome):
-		job.State = State(own.Record.Outcome)
-	case own.State == "deferred":
-		job.State, job.Due = Delayed, time.UnixMilli(own.Due)
-	case own.State == "in_flight":
-		job.State = Running
-	default:
-		job.State = own.State
-	}
-	return job, nil
+	return &status, nil
 }
 
 func (q *Queue[T]) cancel(ctx context.Context, scope *node, by, id string) (bool, error) {

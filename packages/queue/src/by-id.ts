@@ -74,7 +74,7 @@ export async function locate(
   // A job that is stored but in no channel waits in its topic, which may be paused.
   const state = own ? STATES[own.state] : found.stored ? 'waiting' : undefined
   if (state === undefined) return undefined
-  // Several nodes may have had a job with this id, and only records tell which was the last.
+  // Several nodes may have had a job with this id, and without a record all must agree.
   const isCompleted = found.channels.every(({ completed }) => completed)
   const job = {
     id,
@@ -193,8 +193,8 @@ export async function cancelJob(
   }
   const attempt = async (admin: Admin): Promise<CancelResult> => {
     const result = await byEitherId(id, async (target) => {
-      // Cancelling by nsqd's id needs the permission `manage`, which a queue usually lacks. So that
-      // is tried only for a message that exists.
+      // Up to nsqd 0.6.0, cancelling by nsqd's id needs the permission `manage`, which a queue usually
+      // lacks. So that is tried only for a message that exists.
       if (typeof target === 'string') await admin.findMessage(topic, target, { channel })
       return admin.cancel(topic, target).catch((error: unknown) => {
         if (error instanceof AdminError) note(error.result)

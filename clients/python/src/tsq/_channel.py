@@ -4,11 +4,12 @@ import re
 import time
 import uuid
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from datetime import datetime
 from functools import partial
 from typing import TypeVar
 
-from ._errors import RefusedError, UnavailableError
+from ._errors import RefusedError, TsqError, UnavailableError
 from ._models import (
     Added,
     Duration,
@@ -16,6 +17,7 @@ from ._models import (
     Json,
     encode_json,
     format_duration,
+    merge_ended,
     read_found,
     seconds_of,
 )
@@ -114,26 +116,56 @@ class QueueChannel(Channel):
         return Added(query["id"], duplicate=has_own_id and reply == b"OK")
 
     async def find(self, id: str) -> FoundJob | None:
-        ended = None
+        ended: list[Json] = []
+        failure = None
         for scope in await self.scopes():
-            status = await self._status(scope, {"publish_id": id}, _MAX_BODY_BYTES)
-            if status is None and _is_message_id(id):
-                status = await self._status(scope, {"id": id}, _MAX_BODY_BYTES)
-            found = None if status is None else read_found(id, status)
-            if found is not None and found.state in ("waiting", "delayed", "running"):
+            try:
+                status = await self._status(scope, {"publish_id": id}, _MAX_BODY_BYTES)
+                if status is None and _is_message_id(id):
+                    status = await self._status(scope, {"id": id}, _MAX_BODY_BYTES)
+            except UnavailableError as error:
+                failure = error  # It does not matter if another node has the job pending.
+                continue
+            if status is None or (found := read_found(id, status)) is None:
+                continue
+            if found.state in ("waiting", "delayed", "running"):
                 return found
-            ended = ended or found
-        return ended
+            ended.append(status)
+        if failure is not None:
+            raise failure
+        return read_found(id, merge_ended(ended)) if ended else None
 
     async def cancel(self, id: str) -> bool:
-        for scope in await self.scopes():
-            if await self._cancel(scope, {"publish_id": id}):
-                return True
-            # Cancelling by nsqd's id needs a further permission, so it is not tried blindly.
-            exists = _is_message_id(id) and await self._status(scope, {"id": id}, 1)
-            if exists and await self._cancel(scope, {"id": id}):
-                return True
+        scopes = await self.scopes()
+        failure = None
+        for index, scope in enumerate(scopes):
+            try:
+                if await self._cancel_by_either_id(scope, id):
+                    await self._cancel_copies(scopes[index + 1 :], id)
+                    return True
+            except UnavailableError as error:
+                failure = error  # It does not matter if another node has the job.
+        if failure is not None:
+            raise failure
         return False
+
+    async def _cancel_by_either_id(self, scope: Node | None, id: str) -> bool:
+        if await self._cancel(scope, {"publish_id": id}):
+            return True
+        # Cancelling by nsqd's id needs a further permission, so it is not tried blindly.
+        exists = _is_message_id(id) and await self._status(scope, {"id": id}, 1) is not None
+        return exists and await self._cancel(scope, {"id": id})
+
+    async def _cancel_copies(self, scopes: list[Node | None], id: str) -> None:
+        """Without replication, an add that was repeated at another node is stored on both.
+
+        The job has been found, so each node gets one attempt, and its failure is only logged.
+        """
+        query = {"topic": self.names["topic"], "publish_id": id}
+        timeout = self.transport.request_timeout
+        for node in filter(None, scopes):
+            with suppress(TsqError):
+                await node.send("POST", "/message/cancel", timeout, query)
 
     async def _status(self, scope: Node | None, target: Json, max_bytes: int) -> Json | None:
         query = self.names | target | _cluster(scope) | {"max_bytes": str(max_bytes)}

@@ -119,6 +119,26 @@ def read_job(received: Json) -> Job:
     )
 
 
+def merge_ended(statuses: list[Json]) -> Json:
+    """Merge what several nodes know of ended jobs with one id, as nsqd does for a cluster."""
+    latest_first = sorted(statuses, key=_recency, reverse=True)
+    channels = [channel for status in latest_first for channel in status["channels"]]
+    return latest_first[0] | {"channels": channels}
+
+
+def _recency(status: Json) -> tuple[float, bool]:
+    """A job without any known time may be the latest. In a tie, a dead job counts as earlier."""
+    own = status["channels"][0]
+    is_dead = own["state"] == "dead"
+    headers = status.get("headers", {})
+    end = headers.get("##dead_at") if is_dead else own.get("record", {}).get("finished")
+    try:
+        time_ms = round(datetime.fromisoformat(str(end).replace("Z", "+00:00")).timestamp() * 1000)
+    except ValueError:
+        time_ms = status.get("published", math.inf)
+    return time_ms, not is_dead
+
+
 def read_found(id: str, status: Json) -> FoundJob | None:
     if not status["channels"] and not status["stored"]:
         return None
@@ -126,6 +146,11 @@ def read_found(id: str, status: Json) -> FoundJob | None:
     own: Json = status["channels"][0] if status["channels"] else {"state": "waiting"}
     outcome = own.get("record", {}).get("outcome", "unknown")
     state: str = own["state"] if outcome in ("completed", "unknown") else outcome
+    if "record" in own:
+        completed = outcome == "completed"
+    else:
+        # Several nodes may have had a job with this id. Without a record, all must agree.
+        completed = state == "finished" and all(one.get("completed") for one in status["channels"])
     headers = status.get("headers", {})
     due_ms = own.get("due") if state == "deferred" else None
     try:
@@ -135,7 +160,7 @@ def read_found(id: str, status: Json) -> FoundJob | None:
     return FoundJob(
         id=id,
         state=_STATES.get(state, state),
-        completed=own.get("completed", outcome == "completed"),
+        completed=completed,
         data=data,
         name=headers.get("name"),
         key=headers.get("##key"),

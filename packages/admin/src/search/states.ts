@@ -21,16 +21,31 @@ export function wasWaiting({ cancelled, late }: Cancelled): boolean {
 
 /**
  * Chooses among the messages that nodes know by one publish id: the pending ones, or else all, the
- * last to have ended first. Their order is kept unless each says when it ended.
+ * latest first. The result must not depend on the order of the nodes, which differs among clients.
+ * The Python and Go libraries have the same rule.
  */
 export function currentOf(all: readonly Reply<Status>[]): readonly Reply<Status>[] {
   const pending = all.filter(({ body }) => isPending(body))
   if (pending.length > 0) return pending
-  if (all.some(({ body }) => endOf(body) === 0)) return all
-  return all.toSorted((a, b) => endOf(b.body) - endOf(a.body))
+  // In a tie a dead message counts as earlier, so that no retry runs it after its successor.
+  return all.toSorted(
+    ({ body: a }, { body: b }) => timeOf(b) - timeOf(a) || Number(isDead(a)) - Number(isDead(b)),
+  )
 }
 
-function endOf({ channels, headers }: Status): number {
-  const times = [headers?.['##dead_at'], ...channels.map(({ record }) => record?.finished)]
-  return Math.max(...times.map((time) => Date.parse(String(time)) || 0))
+/**
+ * When a message ended, or else when it was published. Messages with one id follow each other, so
+ * either time orders them. One without any known time may be the latest.
+ */
+function timeOf(status: Status): number {
+  const { channels, headers, published = Number.MAX_SAFE_INTEGER } = status
+  const ends = [
+    isDead(status) && headers?.['##dead_at'],
+    ...channels.map(({ record }) => record?.finished),
+  ]
+  return Math.max(...ends.map((time) => Date.parse(String(time)) || 0)) || published
+}
+
+function isDead({ channels }: Status): boolean {
+  return channels.some(({ state }) => state === 'dead')
 }
