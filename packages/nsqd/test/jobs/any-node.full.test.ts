@@ -309,3 +309,20 @@ test('a silent node leaves a change in doubt, and is missed for its messages fro
     return status === 200
   })
 })
+
+test('a peek lists the deferred messages that are due next, as one node does', async () => {
+  const cluster = await start()
+  const ask = clientOf(cluster, 'plain')
+  const minutes = [50, 40, 30, 20, 10, 45]
+  for (const [i, delay] of minutes.entries())
+    await cluster.nodes[i % 3]!.request('POST', `/pub?topic=plain&defer=${delay}m`, String(delay))
+  await cluster.until(
+    'all are deferred',
+    async () => (await ask('GET /channel/counts?channel=c'))['deferred'] === minutes.length,
+  )
+  const { messages } = await ask('GET /peek?channel=c&state=deferred&limit=3')
+  assert.deepEqual(
+    messages.map((one) => atob(one.body_base64)),
+    ['10', '20', '30'],
+  )
+})

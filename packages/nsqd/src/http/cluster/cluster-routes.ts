@@ -85,7 +85,7 @@ export function withClusterScope(routes: readonly Route[], host: HttpHost): Rout
     const wide = strict({
       ...route,
       handle: (request) => {
-        const members = membersFor(isSchedule ? undefined : request.query.get('topic'))
+        const members = membersFor(isSchedule ? undefined : request.query.get('topic'), request)
         return HANDLERS[name](new Inquiry(request, members), host, route)
       },
     })

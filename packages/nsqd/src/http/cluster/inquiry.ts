@@ -1,5 +1,6 @@
 import { gapsIn, type NoAnswer } from '@tsq/cluster'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
+import { parseBoolean } from '@tsq/protocol'
 
 import type { Answer, Member, Members } from './members.ts'
 import { parseKeepingHeaders } from './raw-headers.ts'
@@ -53,7 +54,11 @@ export class Inquiry {
       url: `${path}?${query.toString()}`,
       body: route === undefined ? request.body.toString() : '',
     })
-    return { member, answer, isChange: method !== 'GET' && query.get('dry_run') !== 'true' }
+    return {
+      member,
+      answer,
+      isChange: method !== 'GET' && parseBoolean(query.get('dry_run') ?? '') !== true,
+    }
   }
 
   /** @throws {HttpError} the node's own error, or 503 without an answer. */

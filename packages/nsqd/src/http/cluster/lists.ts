@@ -13,6 +13,7 @@ import { messagesReply } from '../peek-routes.ts'
 import { type Found, type Inquiry, total } from './inquiry.ts'
 import { Search } from './search.ts'
 
+type Message = Peeked['messages'][number]
 type Messages = Pick<Peeked, 'messages'>
 type Pages = Omit<ResponseBody<'MessagePages'>, 'logs'> & {
   readonly logs: readonly (Messages & { readonly more: boolean })[]
@@ -24,7 +25,7 @@ const listingKeys = paramsOf('GET /channel/keys')
 
 export async function peek(inquiry: Inquiry): Promise<HttpReply> {
   const answers = await inquiry.askAll<Peeked>()
-  const all = oldestFirst(answers.found)
+  const all = merged(answers.found, peeking.state(inquiry.request) === 'deferred')
   const { bodies, isComplete, marks } = answers.require(all.length > 0)
   return messagesReply({
     messages: all.slice(0, peeking.limit(inquiry.request)),
@@ -35,7 +36,7 @@ export async function peek(inquiry: Inquiry): Promise<HttpReply> {
 
 export async function listDead(inquiry: Inquiry): Promise<HttpReply> {
   const answers = await inquiry.askAll<Messages & { left: number; unstored?: number }>()
-  const all = oldestFirst(answers.found)
+  const all = merged(answers.found)
   const { bodies, marks } = answers.require(all.length > 0)
   const messages = all.slice(0, listingDead.limit(inquiry.request))
   const unstored = total(bodies, 'unstored')
@@ -48,9 +49,24 @@ export async function listDead(inquiry: Inquiry): Promise<HttpReply> {
   })
 }
 
-function oldestFirst(found: readonly Found<Messages>[]): Peeked['messages'] {
-  const all = found.flatMap(({ node, body }) => body.messages.map((one) => ({ ...one, node })))
-  return all.toSorted((a, b) => Number(BigInt(a.timestamp_ns) - BigInt(b.timestamp_ns)))
+/**
+ * Merges the nodes' lists by age, or by due time. Each keeps its own order, which for waiting messages
+ * is that of delivery.
+ */
+function merged(found: readonly Found<Messages>[], isByDueTime = false): Peeked['messages'] {
+  const timeOf = ({ due = 0, timestamp_ns: timestampNs }: Message): number | bigint =>
+    isByDueTime ? due : BigInt(timestampNs)
+  const lists = found.map(({ node, body }) => body.messages.map((one) => ({ ...one, node })))
+  const all: Message[] = []
+  for (;;) {
+    let next: Message[] | undefined
+    for (const list of lists) {
+      if (list.length > 0 && (next === undefined || timeOf(list[0]!) < timeOf(next[0]!)))
+        next = list
+    }
+    if (next === undefined) return all
+    all.push(next.shift()!)
+  }
 }
 
 /** The logs of a replicated cluster have distinct ids, so one `after` serves all nodes. */

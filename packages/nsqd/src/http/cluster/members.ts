@@ -3,9 +3,10 @@
 // anyone can register, so it sends them neither requests nor the caller's secret.
 
 import { heldThroughout, type Holdings, type NoAnswer, type RouteCall } from '@tsq/cluster'
-import { callRoute, HttpError, type Route } from '@tsq/daemon'
+import { callRoute, HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { HttpHost } from '../host.ts'
+import { onBehalfOf } from '../middleware/require-auth.ts'
 
 /** Shorter than the request timeout of Admin, so that it learns which node did not answer. */
 const READ_MS = 8_000
@@ -43,15 +44,24 @@ export interface Members {
 export function joinMembers(
   host: HttpHost,
   routes: readonly Route[],
-): (topic: string | undefined) => Members {
+): (topic: string | undefined, caller: HttpRequest) => Members {
   const { replication, lookupds } = host
-  const runHere = ({ method, url, body }: RouteCall): Promise<Answer> =>
-    callRoute(routes, method, url, body)
 
-  async function answer(call: RouteCall): Promise<Required<Answer>> {
+  /** @param caller undefined for a request from another node, which hides what its caller may not see. */
+  function runHere({ method, url, body }: RouteCall, caller?: HttpRequest): Promise<Answer> {
+    const forCaller =
+      caller &&
+      routes.map((route): Route => ({
+        ...route,
+        handle: (request) => route.handle(onBehalfOf(caller, request)),
+      }))
+    return callRoute(forCaller ?? routes, method, url, body)
+  }
+
+  async function answer(call: RouteCall, caller?: HttpRequest): Promise<Required<Answer>> {
     const topic = new URLSearchParams(call.url.split('?')[1]).get('topic') || undefined
     const before = replication!.holdingsOf(topic)
-    const response = await runHere(call)
+    const response = await runHere(call, caller)
     return { ...response, holdings: heldThroughout(before, replication!.holdingsOf(topic)) }
   }
 
@@ -81,11 +91,11 @@ export function joinMembers(
   }
 
   if (replication !== undefined) replication.answerRoute = answer
-  return (topic) => {
+  return (topic, caller) => {
     const isReplicated = replication !== undefined && (!topic || replication.isReplicated(topic))
     const self = {
       node: host.addresses.http,
-      run: isReplicated ? answer : runHere,
+      run: (call: RouteCall) => (isReplicated ? answer : runHere)(call, caller),
     }
     if (!isReplicated) return { self, isReplicated, all: () => [self], outsiders }
     return {

@@ -22,7 +22,7 @@ export async function find(inquiry: Inquiry): Promise<HttpReply> {
   const search = new Search(inquiry)
   const verdict = await calls.find(search, search.params)
   const { node, body } = search.require(verdict)
-  // The members have answered without knowing the caller. A handler's error may quote the message.
+  // The other nodes have answered without knowing the caller. A handler's error may quote the message.
   const mayRead = (channel: string): boolean =>
     grantOf(inquiry.request)?.allows('subscribe', search.params['topic']!, channel) ?? true
   const channels = verdict.total.channels.map((one) =>

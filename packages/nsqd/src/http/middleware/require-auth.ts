@@ -85,6 +85,13 @@ export function grantOf(request: HttpRequest): Grant | undefined {
   return grants.get(request.raw)
 }
 
+/** Gives a request that this node makes to itself the grant of the caller that it serves. */
+export function onBehalfOf(caller: HttpRequest, request: HttpRequest): HttpRequest {
+  const grant = grantOf(caller)
+  if (grant !== undefined) grants.set(request.raw, grant)
+  return request
+}
+
 /** Whether the sender of a request that needs `declare` has that for another topic too. */
 export function mayDeclare(request: HttpRequest, topic: string): boolean {
   return grants.get(request.raw)?.allows('declare', topic, '') === true
