@@ -20,6 +20,9 @@ async function adminWith(t: TestContext, topic: object = {}) {
     '/channel/empty': {},
     '/channel/pause': {},
     '/info': { features: ['find_message', 'dead', 'dry_run'] },
+    '/dead/list': { messages: [], left: 0 },
+    '/dead/return': { returned: 2, left: 0 },
+    '/dead/drop': { dropped: 0, left: 0 },
     '/message': notFound,
     '/message/cancel': notFound,
   })
@@ -62,4 +65,15 @@ test('a message that is not found may be in the rest of an unfinished restore', 
       message: /^cannot tell whether .*the restore of topic orders has not finished/,
     })
   }
+})
+
+test('no call says that no dead letters are left while a log was not searched', async (t) => {
+  for (const topic of [{}, { partitions: [{ partition: 0, leader: null }] }]) {
+    const admin = await adminWith(t, topic)
+    await assert.rejects(admin.listDeadLetters('orders', 'billing'), { code: 'UNREACHABLE' })
+    await assert.rejects(admin.dropDeadLetters('orders', 'billing'), { code: 'UNREACHABLE' })
+    await assert.rejects(admin.returnDeadLetters('orders', 'billing'), { code: 'INCOMPLETE' })
+  }
+  const admin = await adminWith(t, { partitions: [{ partition: 0, leader: 'a:4151', depth: 0 }] })
+  assert.equal((await admin.returnDeadLetters('orders', 'billing')).count, 2)
 })

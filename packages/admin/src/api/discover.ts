@@ -71,6 +71,7 @@ export async function discover(
     warnings,
     missed,
     hasReplication: replicated.length > 0,
+    isPartitioned: copies.some((one) => one.partitions !== undefined),
     isExempt: copies.some((one) => one.replicated === false),
     unlisted,
     fleet,

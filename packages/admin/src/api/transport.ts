@@ -26,6 +26,8 @@ export interface Discovered {
   readonly hasReplication?: boolean
   /** Whether such a node has the topic and does not replicate it. */
   readonly isExempt?: boolean
+  /** Undefined if the transport does not know. */
+  readonly isPartitioned?: boolean
   /** The nodes among `addresses` that only keep the topic's settings. */
   readonly unlisted?: readonly string[]
   /** All nodes that were asked, whatever their topics, and those of them that replicate or have failed. */

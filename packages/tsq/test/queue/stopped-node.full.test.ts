@@ -109,3 +109,19 @@ test('calls wait for a node that restarts, reject for one that stays away, and i
   assert.equal(await hasty.find('find'), undefined)
   assert.equal(warnings.length, 1)
 })
+
+test('a replacement adds its job on the node to which a plain add of its id goes', async (t) => {
+  await using lookupd = await Nsqlookupd.start(LOCAL)
+  for (const id of [1, 2, 3])
+    await startNsqd(t, id, { nsqlookupdTcpAddresses: [lookupd.tcpAddress] })
+  await until('all are listed', async () => {
+    const response = await fetch(`http://${lookupd.httpAddress}/nodes`)
+    return ((await response.json()) as { producers: unknown[] }).producers.length === 3
+  })
+  await using queue = new Queue('mail', { connection: lookupd.httpAddress })
+  for (let i = 0; i < 12; i++) {
+    const job = { id: `job-${i}`, key: i % 2 === 0 ? `key-${i}` : undefined }
+    assert.equal((await queue.add(1, { ...job, replace: true })).status, 'added')
+    assert.equal((await queue.add(2, job)).status, 'duplicate')
+  }
+})

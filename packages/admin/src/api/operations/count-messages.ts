@@ -59,9 +59,11 @@ async function askEachNode(
   }
   const { nodes, isPartitioned, gaps } = await read()
   if (gaps.length > 0) return { replies: [], gaps: () => Promise.resolve(gaps) }
+  if (!isPartitioned) operation.requireAllNodes()
   const dead = await listDeadLetters(operation, topic, channel, { limit: 1, maxBytes: 1 })
   const addresses = dead.nodes.map(({ node }) => node)
   const records = await recordsOn(operation, addresses, topic, channel)
+  // The list has made a discovery of its own, which may have missed a further node.
   if (!isPartitioned) operation.requireAllNodes()
   const replies = nodes.map(({ node, topics: [own] }) => {
     const { depth = 0, deferred = 0, inFlight = 0, paused = false } = own?.channels[0] ?? {}

@@ -2,7 +2,7 @@
 
 import { whereWarnings } from '@tsq/protocol/values'
 
-import { type Params, statsParams } from '../transport.ts'
+import { describeFailures, type Params, statsParams } from '../transport.ts'
 import { readAs, type TypeOf } from '../../responses/fields.ts'
 import {
   DEAD_LETTERS,
@@ -14,11 +14,13 @@ import {
 } from '../../responses/messages.ts'
 import type { Json } from '../../shapes.ts'
 import { SourceError } from '../../http/upstream-error.ts'
+import { AdminError } from '../error.ts'
 import { partitionGaps } from '../members/topology.ts'
 import { type OnNode, type Operation, sum } from '../operation.ts'
 import { refuseAmbiguous } from './one-message.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
 import type {
+  AdminResult,
   DeadLetter,
   DeadLetterFilter,
   DeadLetterList,
@@ -40,7 +42,7 @@ export async function listDeadLetters(
   channel: string,
   { limit = 10, maxBytes = 4_096, ...filter }: ListDeadLettersOptions,
 ): Promise<TotalResult<DeadLetterList>> {
-  const addresses = await nodesOf(operation, topic, filter)
+  const { addresses, gaps } = await nodesOf(operation, topic, filter)
   const params = {
     ...paramsOf(operation, topic, channel, filter),
     limit: `${limit}`,
@@ -57,6 +59,7 @@ export async function listDeadLetters(
   const letters = nodes
     .flatMap((node) => node.letters)
     .toSorted((a, b) => Number(a.timestampNs) - Number(b.timestampNs))
+  if (letters.length === 0) refuseGaps(operation.result(nodes), gaps)
   return { ...operation.result(nodes), letters, count: sum(nodes, 'count') }
 }
 
@@ -67,7 +70,7 @@ export async function settleDeadLetters(
   channel: string,
   { limit = Infinity, timeLimitMs = Infinity, dryRun = false, ...filter }: SettleDeadLettersOptions,
 ): Promise<TotalResult<SettledDeadLetters>> {
-  const addresses = await nodesOf(operation, topic, filter)
+  const { addresses, gaps } = await nodesOf(operation, topic, filter)
   const params = paramsOf(operation, topic, channel, filter)
   if ((filter.ids ?? filter.publishId) !== undefined)
     await checkIds(operation, addresses, params, filter)
@@ -93,6 +96,8 @@ export async function settleDeadLetters(
     )
   }
   const totals = { count: sum(nodes, 'count'), left: sum(nodes, 'left') }
+  if (totals.left === 0 && !hasTakenAll(totals, { ...filter, limit }))
+    refuseGaps(operation.result(nodes), gaps, dryRun ? 0 : totals.count)
   return { ...operation.result(nodes), ...totals, ...(full.length > 0 && { isFull: true }) }
 }
 
@@ -101,7 +106,7 @@ export function hasTakenAll(
   { count }: SettledDeadLetters,
   { node, ids = [], publishId, limit = Infinity }: SettleDeadLettersOptions,
 ): boolean {
-  const named = ids.length + Number(publishId !== undefined)
+  const named = new Set(ids).size + Number(publishId !== undefined)
   return node !== undefined || count >= Math.min(limit, named || Infinity)
 }
 
@@ -219,11 +224,12 @@ async function settleOnNode(
   }
 }
 
+/** The nodes to ask, and the parts of a replicated cluster that they do not serve. */
 async function nodesOf(
   operation: Operation,
   topic: string,
   filter: DeadLetterFilter,
-): Promise<string[]> {
+): Promise<{ addresses: string[]; gaps: readonly string[] }> {
   const { node } = filter
   const having = await operation.topicNodes(topic)
   const chosen = having.filter((address) => node === undefined || address === node)
@@ -231,8 +237,26 @@ async function nodesOf(
   let able = await operation.supporting(chosen, 'dead', 'dead letters', operation.absent)
   if (publishIdsIn(filter).length > 0)
     able = await operation.supporting(able, 'manage_jobs', 'selecting dead letters by publish id')
-  if (node === undefined) operation.warnings.push(...(await partitionGaps(operation, able, topic)))
-  return able
+  if (node !== undefined) return { addresses: able, gaps: [] }
+  const partitions = await partitionGaps(operation, able, topic)
+  operation.warnings.push(...partitions)
+  // Other nodes take over a missed node's partitions, but its own logs only when they adopt them.
+  const missed = operation.discovered?.isPartitioned === false ? operation.missed : []
+  const gaps = [...partitions, ...missed.map((one) => describeFailures([one]))]
+  return { addresses: able, gaps: operation.isWholeCluster ? gaps : [] }
+}
+
+/**
+ * Refuses a result that would read as "there are no more". One with a failed node does not.
+ *
+ * @param taken how many dead letters the call has returned or dropped.
+ */
+function refuseGaps(result: AdminResult, gaps: readonly string[], taken = 0): void {
+  if (gaps.length === 0 || !result.ok) return
+  const reason = gaps.join('; ')
+  throw taken === 0
+    ? new AdminError('UNREACHABLE', `cannot tell which dead letters there are: ${reason}`, result)
+    : new AdminError('INCOMPLETE', `${taken} dead letters were taken, but ${reason}`, result)
 }
 
 /** Also warns about a filter that may not mean what it seems to. */
