@@ -4,9 +4,10 @@ import type { Range } from '../log/holes.ts'
 
 /**
  * Ascending ranges, as the distance of each start and end from the number before it. The ranges
- * 10…12 and 15…16 are `[10, 2, 3, 1]`. Unlike sequence numbers, most distances are short.
+ * 10…12 and 15…16 are `10 2 3 1`. Unlike sequence numbers, most distances are short. An array would
+ * take a line of the file for each.
  */
-type Distances = readonly number[]
+type Distances = string
 
 export interface StoredRemovals {
   /** What a replay leaves out. */
@@ -30,10 +31,11 @@ export function encodeRanges(ranges: Iterable<Range>): Distances {
     distances.push(from - end, to - from)
     end = to
   }
-  return distances
+  return distances.join(' ')
 }
 
-export function decodeRanges(distances: Distances): Range[] {
+export function decodeRanges(text: Distances): Range[] {
+  const distances = numbersIn(text)
   const ranges: Range[] = []
   for (let i = 0, end = 0; i < distances.length; i += 2) {
     const from = end + distances[i]!
@@ -51,8 +53,16 @@ export function isStoredRemovals(value: unknown): value is StoredRemovals {
 }
 
 function isDistances(value: unknown): boolean {
-  if (!Array.isArray(value) || value.length % 2 !== 0) return false
-  return value.every((distance) => Number.isSafeInteger(distance) && distance >= 0)
+  if (typeof value !== 'string') return false
+  const distances = numbersIn(value)
+  return (
+    distances.length % 2 === 0 &&
+    distances.every((distance) => Number.isSafeInteger(distance) && distance >= 0)
+  )
+}
+
+function numbersIn(text: Distances): number[] {
+  return text === '' ? [] : text.split(' ').map(Number)
 }
 
 function isUnsaved(value: unknown): boolean {
