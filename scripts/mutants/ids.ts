@@ -1,4 +1,5 @@
 import type { Mutant } from './mutant.ts'
+import { REMOVAL_MUTANTS } from './removals.ts'
 
 const MODEL = 'packages/broker/test/dedupe/jobs.model.test.ts'
 const FAILOVER = 'packages/nsqd/test/jobs/failover.full.test.ts'
@@ -69,4 +70,5 @@ export const ID_MUTANTS: readonly Mutant[] = [
     replacement: 'result !== DUPLICATE',
     caughtBy: FAILOVER,
   },
+  ...REMOVAL_MUTANTS,
 ]
