@@ -100,6 +100,8 @@ export class Removals {
 
   /** How many existing messages of the range, end exclusive, a replay leaves out. */
   countOmitted(from: number, to: number): number {
+    // `max_depth` asks in every turn, and usually about no message.
+    if (this.omitted.nextFrom(from) >= to) return 0
     let count = 0
     for (const range of this.omitted.inside(from, to))
       count += this.#part.log.countBetween(...range)

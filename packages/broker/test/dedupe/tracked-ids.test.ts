@@ -48,6 +48,17 @@ test('a repeat of an add, a cancellation and another add changes nothing', () =>
   assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['m2'])
 })
 
+test('a cancellation counts neither in the depth of a paused topic nor towards max_depth', () => {
+  const broker = withSettings({ ...TRACKED, max_depth: 1 })
+  broker.channel('t', 'c')
+  broker.t.setPaused(true)
+  add(broker, 'a', 'old')
+  add(broker, 'a', '-', 0, { '##cancel': '1' })
+  broker.run()
+  for (const one of [broker.afterKill(), broker])
+    assert.deepEqual([one.t.stats().depth, add(one, 'b', 'new')], [0, true])
+})
+
 test('a replacement that cannot be written leaves the earlier message', () => {
   const { broker, faulty } = faultyBroker({ topics: [{ match: 't', ...TRACKED }] })
   broker.channel('t', 'c')
