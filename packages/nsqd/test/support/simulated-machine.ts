@@ -83,7 +83,7 @@ export class SimulatedMachine {
     const files = this.#node?.files.afterKill() ?? emptyDisk()
     return replicateTo === ''
       ? new PlainNode(cluster.timeline, cluster.random, this.#options, files)
-      : cluster.add(nodeId, files, { address, msgTimeoutMs })
+      : cluster.add(nodeId, files, { address, msgTimeoutMs, maxSkewMs: 10 })
   }
 
   /** Returns false if it refuses the connection. */

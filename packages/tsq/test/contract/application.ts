@@ -6,12 +6,10 @@ import { TopicCalls } from './topic-calls.ts'
 
 /** The clients with which a script is played on one setup. */
 export class Application implements AsyncDisposable {
-  readonly #setup: Setup
   readonly #queue: QueueCalls
   readonly #topic: TopicCalls
 
   constructor(setup: Setup, script: Script) {
-    this.#setup = setup
     this.#queue = new QueueCalls(setup, script)
     this.#topic = new TopicCalls(setup, script)
   }
@@ -19,10 +17,6 @@ export class Application implements AsyncDisposable {
   /** A call that fails has that as its answer. */
   async take(step: Step): Promise<Answer> {
     trace(JSON.stringify(step))
-    if (step.call === 'nodeDown' || step.call === 'nodeUp') {
-      if (this.#setup.hasFaults) await this.#setup.disturb(step)
-      return {}
-    }
     try {
       return (await this.#queue.make(step)) ?? (await this.#topic.make(step as TopicCall))
     } catch (error) {

@@ -8,9 +8,11 @@ import type { Traits } from './setup.ts'
 export class Comparison {
   /** What both the oracle and the setup play. */
   readonly script: Script
+  readonly #setup: Traits
   readonly #intended: readonly Difference[]
 
   constructor(script: Script, setup: Traits, table = Object.values(DIFFERENCES)) {
+    this.#setup = setup
     this.#intended = table.filter((one) => one.appliesTo(setup))
     this.script = this.#intended.reduce((rest, one) => one.avoid?.(rest, setup) ?? rest, script)
   }
@@ -29,7 +31,8 @@ export class Comparison {
   }
 
   #textOf({ text: _text, ...answer }: Answer): string {
-    const mask = (rest: Answer, one: Difference): Answer => one.mask?.(rest, this.script) ?? rest
+    const mask = (rest: Answer, one: Difference): Answer =>
+      one.mask?.(rest, this.script, this.#setup) ?? rest
     return JSON.stringify(this.#intended.reduce(mask, answer))
   }
 }

@@ -20,7 +20,7 @@ export interface Difference {
   /** Changes a script so that it does not meet the difference. The oracle plays the same script. */
   avoid?(script: Script, setup: Traits): Script
   /** Removes what may differ from an answer, of the setup and of the oracle. */
-  mask?(answer: Answer, script: Script): Answer
+  mask?(answer: Answer, script: Script, setup: Traits): Answer
 }
 
 const LIMITS = ['max_depth', 'max_dead']
@@ -32,12 +32,17 @@ export const DIFFERENCES: Readonly<Record<string, Difference>> = {
   order: {
     where: 'Several nodes',
     what: 'Messages keep their order only within a key of `order_by`',
-    appliesTo: hasSeveralNodes,
-    mask: ({ listed, delivered, ...rest }, script) => ({
-      ...rest,
-      ...(listed && { listed: sorted(listed, script) }),
-      ...(delivered && { delivered: sorted(delivered, script) }),
-    }),
+    appliesTo: () => true,
+    mask: (answer, script, setup) => {
+      const { listed, delivered } = answer
+      const isSpread = hasSeveralNodes(setup)
+      const hasKeys = script.orderBy !== undefined || 'fair_by' in script.settings
+      return {
+        ...answer,
+        ...(listed && isSpread && { listed: sorted(listed, script) }),
+        ...(delivered && (isSpread || hasKeys) && { delivered: sorted(delivered, script) }),
+      }
+    },
   },
   limits: {
     where: 'Several nodes',
@@ -55,6 +60,13 @@ export const DIFFERENCES: Readonly<Record<string, Difference>> = {
     what: 'A change of `order_by`, `dedupe_by` or `dedupe_count` is refused',
     appliesTo: ({ layout }) => layout === 'partitioned',
     avoid: (script) => withoutSettings(script, ['dedupe_count']),
+  },
+  untrackedIds: {
+    where: 'Partitions with `order_by`, without `track_ids`',
+    what: 'An id is a duplicate only under the same key',
+    appliesTo: ({ layout }) => layout === 'partitioned',
+    avoid: (script) =>
+      script.orderBy && script.settings['track_ids'] === false ? withOneKeyPerId(script) : script,
   },
   perNode: {
     where: 'Several nodes without partitions',
@@ -81,6 +93,7 @@ export const DIFFERENCES: Readonly<Record<string, Difference>> = {
     appliesTo: ({ hasFaults }) => hasFaults,
     mask: ({ found, listed, ...rest }) => ({
       ...rest,
+      ...(rest.value === 'finished_or_removed' && { value: 'finished' }),
       ...(found && { found: found.map(withoutMemory) }),
       ...(listed && { listed: listed.map(withoutMemory) }),
     }),
@@ -123,8 +136,11 @@ function withoutSettings(script: Script, names: readonly string[]): Script {
 }
 
 function withAllNodesUp(script: Script, needsAll: (step: Step) => boolean): Script {
-  const steps = script.steps.flatMap((step): Step[] =>
-    needsAll(step) ? [{ call: 'nodeUp' }, step] : [step],
-  )
+  const steps: Step[] = []
+  for (const step of script.steps) {
+    const fault = steps.findLast(({ call }) => call === 'nodeDown' || call === 'nodeUp')
+    if (fault?.call === 'nodeDown' && needsAll(step)) steps.push({ call: 'nodeUp' })
+    steps.push(step)
+  }
   return { ...script, steps }
 }

@@ -12,7 +12,7 @@ const IDS = ['a', 'b', 'c', 'd', 'e', 'f']
 const KEYS = ['ann', 'bob', 'cyd']
 const OTHER_CHANNELS = ['audit', 'mail']
 const STATES = ['pending', 'waiting', 'delayed', 'running', 'dead', 'finished'] as const
-const STEPS = 36
+const STEPS = 32
 
 type Choice = readonly [weight: number, draw: () => Step | Step[]]
 

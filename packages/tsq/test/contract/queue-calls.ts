@@ -98,7 +98,7 @@ export class QueueCalls {
       version,
       orderBy,
       settings: others,
-      outbox: { db },
+      outbox: { db, table: topic },
     })
     this.#instances.push(queue.on('error', trace).on('warning', trace).on('failed', trace))
     await queue.ready()

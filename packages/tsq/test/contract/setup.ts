@@ -5,15 +5,14 @@ import type { ProducerPoolOptions } from '@tsq/client'
 import type { OutboxClient } from '@tsq/outbox'
 import type { EmbeddedBroker, QueueConnection } from '@tsq/queue'
 
-import type { Fault } from './script.ts'
-
 /** The properties of a setup on which the intended differences depend. */
 export interface Traits {
   readonly layout: 'one node' | 'partitioned' | 'replicated' | 'independent'
   readonly hasFaults: boolean
 }
 
-export interface Setup extends Traits {
+export interface Setup extends Pick<Traits, 'layout'> {
+  /** Also the name of the outbox table. */
   readonly topic: string
   readonly queue: QueueConnection
   readonly admin: AdminOptions
@@ -23,8 +22,6 @@ export interface Setup extends Traits {
     | Pick<ProducerPoolOptions, 'nsqd' | 'lookupd' | 'authSecret' | 'tls' | 'lookupdTls'>
   /** Serves as the pool and as a transaction, in which each statement commits by itself. */
   readonly outbox: OutboxClient
-  readonly isNodeDown: boolean
-  disturb(fault: Fault): Promise<void>
   /** Runs a relay until the outbox is empty or stops shrinking. Resolves with the number of rows left. */
   relay(): Promise<number>
   /** Resolves when a consumer, whose progress `count` reports, will get nothing more. */

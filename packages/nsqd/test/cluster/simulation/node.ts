@@ -53,6 +53,8 @@ export type Flags = Partial<NsqdOptions> & {
   readonly usesSystemClock?: boolean
   /** The HTTP address that it announces, for tests whose clients dial it. */
   readonly address?: string
+  /** How far its clock may be off, either way; 200 by default. */
+  readonly maxSkewMs?: number
 }
 
 /** An nsqd without ports, from its start to its death. */
@@ -94,7 +96,8 @@ export class SimulatedNode {
     clockAheadMs = 0,
   ) {
     const { timeline, random } = nats
-    const clock = new ProcessClock(timeline, clockAheadMs + random.between(0, 400) - 200)
+    const { maxSkewMs = 200 } = flags
+    const clock = new ProcessClock(timeline, clockAheadMs + random.between(-maxSkewMs, maxSkewMs))
     const name = `node${nodeId}@${Math.round(timeline.now)}`
     const note = (text: string) => {
       this.notes.push(text)

@@ -9,12 +9,29 @@ import { Process } from './process.ts'
 import { type Kind, ORACLE, SimulatedSetup } from './setups.ts'
 
 /** More than the clocks of two simulated nodes differ. */
-const STEP_MS = 450
+const STEP_MS = 50
 /** A crash may repeat what a consumer has finished since the last checkpoint. */
 const CHECKPOINT_MS = 2_000
 
+/**
+ * A call that could not tell is repeated when the node is back, and must then have the oracle's answer.
+ * These calls may have acted on the other nodes, which changes that answer, so they end the script.
+ */
+const UNREPEATABLE: ReadonlySet<Step['call']> = new Set([
+  'seek',
+  'createChannel',
+  'copyChannel',
+  'emptyChannel',
+  'deleteChannel',
+  'returnDead',
+  'dropDead',
+  'runSchedule',
+])
+
 export interface Mismatch {
   readonly call: Step['call']
+  /** The script as it was played, up to that call. */
+  readonly script: Script
   readonly report: string
 }
 
@@ -25,10 +42,16 @@ function play<T>(script: Script, kind: Kind, player: Player<T>): Promise<T> {
   return process.run(async () => {
     await using setup = await SimulatedSetup.start(process, kind)
     await using application = new Application(setup, script)
+    const { loop } = process
+    let savedMs = 0
     const take = async (step: Step): Promise<Answer> => {
-      if (step.call !== 'nodeDown') await process.loop.sleep(STEP_MS)
+      if (step.call === 'nodeDown' || step.call === 'nodeUp') {
+        if (kind.hasFaults) await loop.sleep(savedMs - loop.now()).then(() => setup.disturb(step))
+        return {}
+      }
+      await loop.sleep(STEP_MS)
       const answer = await application.take(step)
-      if (isDelivery(step)) await process.loop.sleep(CHECKPOINT_MS)
+      if (isDelivery(step)) savedMs = loop.now() + CHECKPOINT_MS
       return answer
     }
     return await player(take, setup)
@@ -61,12 +84,16 @@ export async function findMismatch(
     for (const [at, step] of script.steps.entries()) {
       let answer = await take(step)
       if (mayBeUnsure && setup.isNodeDown && cannotTell(answer)) {
+        if (UNREPEATABLE.has(step.call)) return undefined
         await take({ call: 'nodeUp' })
         answer = await take(step)
-        if (!/^(find|list|count|isPaused|pause|resume|unpause|set|relay)/.test(step.call)) continue
       }
       if (!comparison.isSame(expected[at]!, answer))
-        return { call: step.call, report: comparison.describe(at, expected, answer) }
+        return {
+          call: step.call,
+          script: { ...script, steps: script.steps.slice(0, at + 1) },
+          report: comparison.describe(at, expected, answer),
+        }
     }
     return undefined
   })

@@ -29,16 +29,21 @@ export const SETUPS: Readonly<Record<string, Kind>> = {
   independent: { layout: 'independent', access: 'nsqlookupd', hasFaults: true },
 }
 
+/** A cluster takes the most time, so a seed runs one kind with partitions and one without. */
+export function setupsOf(seed: number): string[] {
+  const partitioned = ['node-down', 'partitioned', 'node-down', 'discovered', 'node-down']
+  return ['embedded', 'restarting', partitioned[seed % 5]!, seed % 4 ? 'independent' : 'replicated']
+}
+
 const BALANCER = '10.0.2.1'
 /** A consumer that has got nothing for this long will get nothing more. */
-const QUIET_MS = 3_000
+const QUIET_MS = 1_000
 /** Until the cluster has moved its partitions, and clients have found a node that is back. */
-const RECOVERY_MS = 8_000
+const RECOVERY_MS = 6_500
 
 export class SimulatedSetup implements Setup, AsyncDisposable {
   readonly topic = 'jobs'
   readonly layout: Kind['layout']
-  readonly hasFaults: boolean
   readonly outbox = new MemoryTable()
   queue!: Setup['queue']
   admin!: Setup['admin']
@@ -49,10 +54,9 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
   #lookupd: Nsqlookupd | undefined
   #down: SimulatedMachine | undefined
 
-  private constructor(process: Process, { layout, hasFaults }: Kind) {
+  private constructor(process: Process, { layout }: Kind) {
     this.#process = process
     this.layout = layout
-    this.hasFaults = hasFaults
   }
 
   static async start(process: Process, kind: Kind): Promise<SimulatedSetup> {
@@ -99,7 +103,7 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
       this.#machines.push(new SimulatedMachine(cluster, options))
     }
     await Promise.all(this.#machines.map((machine) => machine.start()))
-    await loop.sleep(QUIET_MS)
+    await loop.sleep(2 * QUIET_MS)
   }
 
   #serve(host: string, choose: () => SimulatedMachine): void {
