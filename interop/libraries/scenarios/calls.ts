@@ -58,7 +58,7 @@ export const CALLS: Scenarios = {
 
     // The repeat must not bring back a job that was cancelled in between.
     proxy.faultFor = async () => ((await queue.cancel('own')) === 'cancelled' ? undefined : 'cut')
-    await caller.add(ANN, { id: 'own' })
+    assert.equal((await caller.add(ANN, { id: 'own' })).duplicate, false)
     assert.deepEqual(await stage.counts(), [0, 0, 0])
   },
 

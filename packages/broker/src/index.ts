@@ -53,6 +53,7 @@ export { partitionIdPrefix, restoredIdPrefix, scheduleIdPrefix } from './storage
 export { decodeChecked, encodeChecked } from './json/checked-json.ts'
 export { Partitioner } from './publishing/partitioner.ts'
 export type { Publisher, Receipt, TopicRouter } from './publishing/publisher.ts'
+export { storedSequenceOf } from './publishing/publisher.ts'
 export type { Leadership } from './storage/leadership.ts'
 export { checkRoomFrom, checkRoomToReturn, whyFull } from './publishing/max-depth.ts'
 export { TopicFull } from './log/outcomes.ts'

@@ -10,6 +10,7 @@ import {
   EXPECTS,
   isSet,
   MOVED,
+  ONCE,
   REPLACE,
   REUSE,
   UNSENT,
@@ -56,6 +57,8 @@ interface Successor {
 export class TrackedPublishes {
   /** The result of the last publish. */
   result: ReplaceResult = 'added'
+  /** If the last publish has repeated a `##once` token, the message that was stored for it; otherwise 0. */
+  firstAttempt = 0
   maxIds = Infinity
   readonly pending: PendingIds
   readonly #duplicates: Duplicates
@@ -84,6 +87,7 @@ export class TrackedPublishes {
       : duplicates.firstOf(source, start, end)
     const { id } = duplicates
     this.result = 'added'
+    this.firstAttempt = 0
     if (id === undefined || isExiting) {
       if ((flags & IS_PROBE) !== 0) return NOT_HERE
       const sequence = this.#intake.store(source, start, end, delayMs, flags)
@@ -95,6 +99,7 @@ export class TrackedPublishes {
     const body = hasHeaders ? headers + source.readUInt16BE(start) : headers
     const directive = directiveIn(source, headers, body)
     const applied = directive === undefined ? 0 : duplicates.findToken(source, directive)
+    if (directive === ONCE) this.firstAttempt = applied
     if (applied > 0) return this.#repeated(applied)
 
     let owner = pending

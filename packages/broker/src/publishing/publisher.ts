@@ -19,7 +19,8 @@ export interface Publisher {
     | 'replace'
     | 'outcomeOf'
     | 'awaitAck'
-  >
+  > &
+    Partial<Pick<Intake, 'tracked'>>
   /**
    * Identifies how this publisher's messages were assigned to partitions. Nodes that report the
    * same tag would have stored each of them in the same partition. Absent if that is not certain.
@@ -27,6 +28,20 @@ export interface Publisher {
   readonly partitionTag?: number | undefined
   /** Where an acknowledged message is stored. Undefined if the message was a duplicate. */
   receiptOf(sequence: number): Receipt | undefined
+}
+
+/**
+ * The number of the message that the last publish has stored, for {@link Publisher.receiptOf}. A
+ * retry with a `##once` token gets that of its first attempt, so that a publisher whose response was
+ * lost does not take its own message for another's. Undefined for any other duplicate.
+ *
+ * @param next the publisher's `endSequence` before the publish.
+ */
+export function storedSequenceOf(
+  { endSequence, intake }: Pick<Publisher, 'endSequence' | 'intake'>,
+  next: number,
+): number | undefined {
+  return endSequence > next ? next : intake.tracked?.firstAttempt || undefined
 }
 
 export interface Receipt {

@@ -291,3 +291,13 @@ for (const cause of ['an empty', 'a time without the setting']) {
     assert.deepEqual(records(), { found: ['other'], gapMs })
   })
 }
+
+test('the retry of an add gets a receipt, also from a new leader, and another add gets none', async () => {
+  const cluster = await clusterWith({ ...TRACKED, partitions: 1, dedupe_for: '1h' })
+  const add = (token: string) => send(cluster, 1, { '##id': 'a', '##once': token })
+  assert.deepEqual([await add('own'), await add('own'), await add('other')], [true, true, false])
+  leaderOf(cluster)!.kill()
+  await cluster.timeline.pass(FAILOVER_MS)
+  assert.deepEqual([await add('own'), await add('other')], [true, false])
+  assert.equal((await list(cluster, { state: 'waiting' })).messages.length, 1)
+})

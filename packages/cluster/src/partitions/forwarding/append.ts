@@ -1,6 +1,12 @@
 // Hot: the leader's side of forwarding.
 
-import { checkRoomToReturn, PublishFailure, type TopicPart, whenStored } from '@tsq/broker'
+import {
+  checkRoomToReturn,
+  PublishFailure,
+  storedSequenceOf,
+  type TopicPart,
+  whenStored,
+} from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
 import { type Refusal, REFUSALS, type Target } from '../peers/messages.ts'
@@ -49,7 +55,8 @@ export async function appendBatch(
         const from = publish(part, target, batch, reader)
         if (from === undefined) result = NOT_FOUND
         else if (from < (awaited.get(part) ?? Infinity)) awaited.set(part, from)
-        if (part.endSequence > next) result = next
+        if (reader.kind === KIND.withHeaders) result = storedSequenceOf(part, next) ?? DUPLICATE
+        else if (part.endSequence > next) result = next
         if (reader.kind >= KIND.replacement) {
           const done = part.intake.tracked!.result
           // The response has one code for `running` and `changed`.

@@ -5,6 +5,7 @@ import {
   type Publisher,
   PublishFailure,
   type Steps,
+  storedSequenceOf,
   TopicFull,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
@@ -92,9 +93,8 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
             ? topic.intake.publish(body, 0, body.length, delayMs)
             : publishExtMessage(topic, extended, 0, extended.length, delayMs || undefined),
         )
-        // A duplicate has no id of its own.
-        const hasId = topic.endSequence > next && pub.answer(request)
-        return acknowledged(nsqd, topic, from, hasId ? next : undefined)
+        const sequence = pub.answer(request) ? storedSequenceOf(topic, next) : undefined
+        return acknowledged(nsqd, topic, from, sequence)
       },
     },
     {

@@ -1,4 +1,4 @@
-import type { Publisher } from '@tsq/broker'
+import { type Publisher, storedSequenceOf } from '@tsq/broker'
 import {
   encodeReceipt,
   HEADERS_KIND_BYTES,
@@ -35,23 +35,23 @@ export function pubExt(session: CommandContext, input: Input): number {
     throw headerError(error, 'PUB_EXT')
   }
   let topic: Publisher
-  let sequence: number
+  let next: number
   let from: number
   try {
     topic = session.publishTargets.topicFor(input, 1, 1)
-    sequence = topic.endSequence
+    next = topic.endSequence
     from = publishExtMessage(topic, bytes, bodyStart, end, delayMs)
   } catch (error) {
     throw publishError(error, 'PUB_EXT')
   }
   const traceId = traceIdOf(bytes, bodyStart)
-  const isDuplicate = topic.endSequence === sequence
-  if (traceId === undefined || isDuplicate) {
+  const sequence = storedSequenceOf(topic, next)
+  if (traceId === undefined || sequence === undefined) {
     session.replyWhenAcked('PUB_EXT', from)
     return end
   }
   const frameBytes = MESSAGE_BODY_OFFSET + HEADERS_KIND_BYTES + end - bodyStart
-  session.replyWhenAcked('PUB_EXT', sequence, () => {
+  session.replyWhenAcked('PUB_EXT', from, () => {
     const stored = topic.receiptOf(sequence)
     return stored === undefined ? OK_FRAME : encodeReceipt({ ...stored, traceId, frameBytes })
   })

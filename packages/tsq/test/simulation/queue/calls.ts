@@ -112,8 +112,8 @@ export class Calls {
     const options = { data: ++this.count, id, replace, delay: DELAY_MS }
     if (isPending && !replace) return { options, expected: ['duplicate'] }
     this.#set(id, options.data)
-    // A repeated call finds the job of its first attempt.
-    const repeated = this.isFaulty ? [replace ? 'replaced' : 'duplicate'] : []
+    // A repeated replacement finds the job of its first attempt.
+    const repeated = this.isFaulty && replace ? ['replaced'] : []
     return { options, expected: [isPending ? 'replaced' : 'added', 'outbox', ...repeated] }
   }
 
