@@ -30,7 +30,7 @@ type AddOptions = PublishOptions
 // Added is the result of adding a job.
 type Added struct {
 	ID string
-	// Duplicate reports that nsqd already had this id, perhaps from a request whose response was lost.
+	// Duplicate reports that nsqd already had this id from another call.
 	Duplicate bool
 }
 
@@ -96,6 +96,7 @@ func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added,
 		return Added{}, err
 	}
 	query.Set("declared", "true")
+	query.Set("existing", q.channel)
 	query.Set("answer", "id")
 	added := Added{ID: query.Get("id")}
 	err = q.client.call(ctx, nil, q.whileDeclared(func(ctx context.Context, n *node) error {

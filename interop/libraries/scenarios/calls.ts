@@ -72,6 +72,15 @@ export const CALLS: Scenarios = {
     await assert.rejects(caller.add(ANN), { code: 'TOPIC_FULL', isUnavailable: false })
   },
 
+  async "declares a queue's deleted channel again before it adds a job"(stage) {
+    const caller = stage.caller()
+    await caller.add(ANN)
+    await stage.nsqd.postOk(`/channel/create?topic=${stage.topic}&channel=audit`)
+    await stage.nsqd.postOk(`/channel/delete?topic=${stage.topic}&channel=workers`)
+    await caller.add(ANN)
+    assert.deepEqual(await stage.counts(), [1, 0, 0])
+  },
+
   async 'declares a deleted topic again, with all its channels'(stage) {
     const caller = stage.caller()
     await caller.declare('billing', { dedupe_by: 'id' })

@@ -21,7 +21,7 @@ import {
 } from '@tsq/admin/api'
 import { backoffMs, systemTimers, withTimeout } from '@tsq/daemon'
 import { canRetryHelp, type HttpErrorCode } from '@tsq/daemon/error-codes'
-import { asError } from '@tsq/protocol'
+import { asError, isEphemeralName } from '@tsq/protocol'
 
 import { withOptionNames } from './arguments/option-names.ts'
 import { AttemptLimit } from './attempt-limit.ts'
@@ -427,6 +427,8 @@ export class QueueConnector {
       tracing,
       maxMessageBytes,
       declaredOnly: 'all' as const,
+      // An ephemeral channel is meant to miss the jobs that are added while it has no worker.
+      declaredChannel: isEphemeralName(this.channel) ? undefined : this.channel,
       queueTimeoutMs: this.#timeoutMs,
       closeTimeoutMs: CLOSE_STEP_MS,
     }

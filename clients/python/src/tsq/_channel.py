@@ -101,7 +101,7 @@ class QueueChannel(Channel):
         return await self._while_declared(send, node, timeout)
 
     async def add(self, query: dict[str, str], body: bytes, has_own_id: bool) -> Added:
-        query = query | {"declared": "true", "answer": "id"}
+        query = query | {"declared": "true", "existing": self.names["channel"], "answer": "id"}
 
         async def send(node: Node, timeout: float) -> bytes:
             # The setting has a cost, so the first job that needs it turns it on.

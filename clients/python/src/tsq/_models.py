@@ -57,7 +57,7 @@ class Added:
 
     id: str
     duplicate: bool
-    """Whether nsqd already had this id, perhaps from a request whose response was lost."""
+    """Whether nsqd already had this id from another call."""
 
 
 @dataclass(frozen=True, slots=True)

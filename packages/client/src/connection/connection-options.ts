@@ -129,6 +129,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     ...(options.partitionTags ? { partition_tags: true } : {}),
     ...(options.fastHeartbeats ? { fast_heartbeats: true } : {}),
     ...(options.declaredOnly ? { declared_only: options.declaredOnly } : {}),
+    ...(options.declaredChannel ? { declared_channel: options.declaredChannel } : {}),
     ...(options.holder && {
       lease_holder: options.holder.id,
       lease_connection: options.holder.connection,
@@ -147,6 +148,7 @@ export interface Extensions {
   readonly partitionTags?: boolean
   readonly fastHeartbeats?: boolean
   readonly declaredOnly?: 'all' | 'jobs' | undefined
+  readonly declaredChannel?: string | undefined
   /** Requests leases, for this connection of this holder. */
   readonly holder?: { readonly id: string; readonly connection: number } | undefined
 }

@@ -66,6 +66,12 @@ export const producerOptions = {
     is: (given) => given === undefined || given === 'all' || given === 'jobs',
     kind: '"all" or "jobs"',
   }),
+  /** With `declaredOnly: 'all'`, nsqd also refuses publishes to a topic that lacks this channel. */
+  declaredChannel: custom<string | undefined>({
+    default: undefined,
+    is: (given) => given === undefined || typeof given === 'string',
+    kind: 'a string',
+  }),
   /**
    * How long a publish waits for others to batch with; 0 for the rest of this turn of the event
    * loop.

@@ -21,12 +21,20 @@ interface PublishTarget {
  */
 export class PublishTargets {
   readonly #open: (name: TopicName, isAgain?: boolean) => Publisher
+  readonly #checkTopic: (name: TopicName) => void
   readonly #all = new Map<string, PublishTarget>()
   #last: PublishTarget | undefined
 
-  /** @param open finds a topic, or creates it. */
-  constructor(open: (name: TopicName, isAgain?: boolean) => Publisher) {
+  /**
+   * @param open finds a topic, or creates it.
+   * @param checkTopic is called before every publish, and throws to refuse it.
+   */
+  constructor(
+    open: (name: TopicName, isAgain?: boolean) => Publisher,
+    checkTopic: (name: TopicName) => void,
+  ) {
     this.#open = open
+    this.#checkTopic = checkTopic
   }
 
   /** Topic names and counts of messages published. */
@@ -59,6 +67,7 @@ export class PublishTargets {
     }
     const target = this.#last!
     if (target.topic.isStale) target.topic = this.#open(target.topic.name, true)
+    this.#checkTopic(target.topic.name)
     target.count += count
     return target.topic
   }

@@ -177,15 +177,18 @@ export class Session
     this.#host = host
     this.#onClosed = onClosed
     this.options = host.options
-    this.publishTargets = new PublishTargets((name, isAgain) => {
-      if (this.identity.declaredOnly === 'all') {
-        this.checkDeclared(name)
-        // The topic was replaced since the last publish. Another `Queue` may have declared the new
-        // one, without this client's options.
-        if (isAgain) throw new ProtocolError('E_UNDECLARED', `topic ${name} was opened again`)
-      }
-      return this.#openTopic(name).openPublisher()
-    })
+    this.publishTargets = new PublishTargets(
+      (name, isAgain) => {
+        if (this.identity.declaredOnly === 'all') {
+          this.checkDeclared(name)
+          // The topic was replaced since the last publish. Another `Queue` may have declared the new
+          // one, without this client's options.
+          if (isAgain) throw new ProtocolError('E_UNDECLARED', `topic ${name} was opened again`)
+        }
+        return this.#openTopic(name).openPublisher()
+      },
+      (name) => this.#checkChannel(name),
+    )
     const { remoteHost, remotePort } = transport
     this.remoteAddress = remoteHost === '' ? '@' : hostPort(remoteHost, remotePort ?? 0)
     this.identity = defaultIdentity(remoteHost, host.options)
@@ -256,6 +259,16 @@ export class Session
         'E_UNDECLARED',
         `topic ${topic} lacks track_ids on this nsqd, until a Queue declares it`,
       )
+  }
+
+  /** @throws {ProtocolError} `E_UNDECLARED` if a job would miss the channel of the client's queue. */
+  #checkChannel(topic: TopicName): void {
+    const channel = this.identity.declaredChannel
+    if (channel === '' || this.#host.topic(topic).channels.has(channel as ChannelName)) return
+    throw new ProtocolError(
+      'E_UNDECLARED',
+      `topic ${topic} lacks the queue's channel on this nsqd, until a Queue declares it`,
+    )
   }
 
   /** The time now, in Unix ms. */

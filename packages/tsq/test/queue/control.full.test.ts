@@ -238,3 +238,17 @@ test('advancing the clock by years takes few steps', async (t) => {
   assert.deepEqual(seen, [1])
   assert.ok(turns.mock.callCount() < 5_000, `${turns.mock.callCount()} turns`)
 })
+
+test('an add declares a deleted channel again, so that it misses no job', async (t) => {
+  const { admin, open, settings, reports } = await setUp(t)
+  const [queue, audit] = [open({ attempts: 7 }), open({ channel: 'audit' })]
+  await audit.ready()
+  await queue.add(0)
+  for (const jobs of [[{ data: 1 }], [{ data: 2, id: 'a' }], [{ data: 3 }, { data: 4 }]]) {
+    await admin.deleteChannel('mail', 'workers')
+    await queue.addBulk(jobs)
+    assert.equal((await queue.counts()).waiting, jobs.length)
+    assert.equal((await settings())['max_attempts'], '7')
+  }
+  assert.deepEqual([(await audit.counts()).waiting, reports], [5, []])
+})

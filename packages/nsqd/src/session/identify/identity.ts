@@ -46,6 +46,8 @@ export interface Identity {
   readonly takesFastHeartbeats: boolean
   /** Which of its publishes are refused for a topic that no queue has declared. */
   readonly declaredOnly: 'all' | 'jobs' | undefined
+  /** The channel without which a topic refuses its publishes; empty for none. */
+  readonly declaredChannel: string
   /** Set if it gets its messages as leases. */
   readonly holder: LeaseHolder | undefined
   /** Whether it is told its channel's `max_attempts` with its leases. */
@@ -69,6 +71,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     takesPartitionTags: false,
     takesFastHeartbeats: false,
     declaredOnly: undefined,
+    declaredChannel: '',
     holder: undefined,
     takesMaxAttempts: false,
   }
@@ -130,6 +133,7 @@ export function negotiate(
     takesFastHeartbeats:
       isNegotiating && options.replicateTo !== '' && fields.boolean('fast_heartbeats'),
     declaredOnly: isNegotiating ? fields.oneOf('declared_only', 'all', 'jobs') : undefined,
+    declaredChannel: isNegotiating ? fields.text('declared_channel') : '',
     holder: isNegotiating ? holderIn(fields, options) : undefined,
     takesMaxAttempts: fields.boolean('lease_max_attempts'),
   }
