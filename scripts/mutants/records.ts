@@ -14,7 +14,7 @@ export const RECORD_MUTANTS: readonly Mutant[] = [
   {
     name: 'finished records: saves a checkpoint before its records are written',
     file: 'broker/dist/src/channel/operations/checkpoints.js',
-    text: 'messages.recorder?.flush()',
+    text: 'messages.recorder?.flushForCheckpoint()',
     replacement: '',
     caughtBy: MODEL,
   },
