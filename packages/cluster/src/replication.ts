@@ -433,6 +433,7 @@ export class Replication implements ReplicationView {
       peers: this.#adoptions?.owners.all ?? [],
       neverAdopts: this.#settings.adoptAfterMs === 0,
       isStandingDown: this.coordinator?.departure.isStandingDown === true,
+      shards: this.coordinator?.shards.servedTerms ?? [],
       shardError: this.coordinator?.shards.failure,
       losses,
       strandedFolders: [...strandedFolders],

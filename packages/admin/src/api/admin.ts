@@ -25,6 +25,7 @@ import { declare } from './operations/declare.ts'
 import { drainNode } from './operations/drain.ts'
 import { forgetNode } from './operations/forget.ts'
 import { channelKeys } from './operations/keys.ts'
+import { inEveryShard } from './operations/kept-topics.ts'
 import { createTopic, discard, setPaused } from './operations/lifecycle.ts'
 import { countMessages } from './operations/count-messages.ts'
 import { listMessages } from './operations/list-messages.ts'
@@ -209,7 +210,7 @@ export class Admin implements Disposable {
       'alone',
       { topic, options },
       ['dryRun'],
-      (op) => discard(op, 'empty', options, topic),
+      (op) => inEveryShard(op, topic, () => discard(op, 'empty', options, topic)),
       this.#onEachNode(topic, 'unless partitioned'),
     )
   }
@@ -235,7 +236,11 @@ export class Admin implements Disposable {
       options?.from === undefined ? 'provision' : 'alone',
       { topic, channel, options },
       ['from', 'dryRun'],
-      (op) => createChannel(op, topic, channel, options),
+      (op) => {
+        const create = (): ReturnType<typeof createChannel> =>
+          createChannel(op, topic, channel, options)
+        return options.from === undefined ? create() : inEveryShard(op, topic, create)
+      },
       this.#onEachNode(topic, options?.from === undefined ? 'if reachable' : 'unless partitioned'),
     )
   }
@@ -291,7 +296,7 @@ export class Admin implements Disposable {
       'alone',
       { topic, channel, options },
       ['dryRun'],
-      (op) => discard(op, 'empty', options, topic, channel),
+      (op) => inEveryShard(op, topic, () => discard(op, 'empty', options, topic, channel)),
       this.#onEachNode(topic, 'unless partitioned'),
     )
   }
@@ -322,7 +327,7 @@ export class Admin implements Disposable {
       'alone',
       { topic, channel, position, options },
       ['keepUnread', 'dryRun'],
-      (op) => seek(op, topic, channel, position, options),
+      (op) => inEveryShard(op, topic, () => seek(op, topic, channel, position, options)),
       this.#onEachNode(topic, 'unless partitioned'),
     )
   }

@@ -56,6 +56,7 @@ export interface ClusterView {
   readonly peers: readonly KnownOwner[]
   readonly isStandingDown: boolean
   readonly neverAdopts: boolean
+  readonly shards: NonNullable<ReplicationSnapshot['shards']>
   /** Why it could not restore a shard that has no leader. */
   readonly shardError: string | undefined
   readonly losses: ReplicationMetrics['losses']
@@ -154,6 +155,7 @@ function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
   return {
     address,
     peers: peers.map((peer) => ({ address: peer.address, home: peer.streamName })),
+    shards: view.shards,
     ...(isStandingDown && { standing_down: true }),
     ...(view.neverAdopts && { never_adopts: true }),
     ...(shardError !== undefined && { shard_error: shardError }),

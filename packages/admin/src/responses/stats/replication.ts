@@ -147,6 +147,11 @@ export const REPLICATION = object(
     diagnosis: ref('Diagnosis', DIAGNOSIS),
     standing_down: boolean('True if this node leads no shards because it has been tombstoned.'),
     never_adopts: boolean('True if this node runs with `--adopt-after=0`.'),
+    shards: list(
+      object({ shard: integer(), term: integer() }),
+      "The cluster's shards, each with its number `shard`, and the `term` in which this node serves it, or 0.",
+      MAX_ITEMS,
+    ),
     shard_error: text('Why this node could not restore a shard that has no leader.'),
     losses: list(
       ref('Loss', LOSS),

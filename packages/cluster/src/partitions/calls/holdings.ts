@@ -2,7 +2,7 @@ import { isKeptTopic } from '@tsq/broker'
 
 import type { KnownOwner } from '../../replication/adoption/known-owners.ts'
 import type { ReplicationView } from '../../replication/stats.ts'
-import { allPartitions, usedShards } from '../catalog/entry.ts'
+import { allPartitions } from '../catalog/entry.ts'
 import type { Holdings } from './coverage.ts'
 import type { Coordinator } from '../coordinator.ts'
 
@@ -37,7 +37,11 @@ export function holdingsOf(
     shards: led.map(({ shard, term }) => [shard, term]),
     streams: served.map(({ streamName }) => streamName),
     neededShards: isInAnyShard
-      ? [...new Set(usedShards(catalog.entries))]
+      ? [
+          ...new Set(
+            catalog.entries.flatMap((one) => allPartitions(one.layout).map(({ shard }) => shard)),
+          ),
+        ]
       : allPartitions(layout).map(({ shard }) => shard),
     // A node's stream has a part of a partitioned topic only from before it was partitioned.
     neededStreams:

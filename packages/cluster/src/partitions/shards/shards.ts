@@ -1,4 +1,5 @@
 import * as json from '../../json-codec.ts'
+import { usedShards } from '../catalog/entry.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { claimStream } from '../../replication/term/claim.ts'
 import { refusalOfSeek } from '../catalog/seek.ts'
@@ -45,6 +46,8 @@ export class Shards implements VacanciesHost {
   #closedPolls = 0
   #claimsAfterMs = 0
   #isPolling = false
+  /** The shards that had a stream at the last poll. */
+  #listed: readonly number[] = []
 
   constructor(given: Omit<ShardContext, 'disk' | 'instanceOf'>, peers: Peers, requests: Requests) {
     const disk = new ShardDisk(given.broker, given.files)
@@ -222,6 +225,7 @@ export class Shards implements VacanciesHost {
       const sentMs = this.#context.clock.now()
       const views = await this.#context.replicaStreams.list()
       void this.#formerFolders.check(former, views)
+      this.#listed = views.map(({ streamName }) => Number(streamName))
       this.#observeInstances(views)
       for (const view of views) this.#checkStream(view)
       for (const [led, record] of stalled) this.#checkEnd(led, record, views)
@@ -247,6 +251,15 @@ export class Shards implements VacanciesHost {
     if (view?.hasLeader === true && led.lastRecord === stalledAt && view.last < stalledAt) {
       led.end('its stream lacks acknowledged records')
     }
+  }
+
+  /** Every shard that may have messages, with the term in which this node serves it, or 0. */
+  get servedTerms(): { shard: number; term: number }[] {
+    const all = new Set([...usedShards(this.#context.catalog.entries), ...this.#listed])
+    return Array.from(all, (shard) => {
+      const led = this.led.get(shard)
+      return { shard, term: led?.isServing === true && led.stall === undefined ? led.term : 0 }
+    })
   }
 
   mayClaim(shard: number): boolean {
