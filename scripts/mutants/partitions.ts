@@ -18,10 +18,46 @@ const fullDisk = caughtBy('nsqd/test/cluster/full-disk.full')
 const forwarder = caughtBy('nsqd/test/cluster/forwarding/forwarder')
 const retransmission = caughtBy('cluster/test/partitions/peers/retransmission')
 const fallback = caughtBy('nsqd/test/cluster/direct/fallback.full')
+const acrossKeys = caughtBy('nsqd/test/cluster/ids/across-keys.full')
+const withinKey = caughtBy('nsqd/test/cluster/ids/within-a-key.full')
+const ids = caughtBy('nsqd/test/cluster/simulation/ids/ids.full')
+const rolledBack = caughtBy('cluster/test/replication/term/rolled-back')
+const queue = caughtBy('tsq/test/queue/partitions.full')
 const damaged = caughtBy('cluster/test/replication/reading/damaged-replicas')
 
 /** One for each safety rule of partitioned topics. */
 export const PARTITION_MUTANTS: readonly Mutant[] = [
+  ids(
+    'asks no other partition for an id',
+    `${CLUSTER}/forwarding/router.js`,
+    'this.#host.tracksIds(this.name)',
+    'false',
+  ),
+  acrossKeys('locks no ids', `${CLUSTER}/ids/id-locks.js`, 'a.request !== b.request', 'false'),
+  acrossKeys(
+    'does not complete a replacement at its retry',
+    `${CLUSTER}/ids/plan.js`,
+    'first.applied.includes(holder)',
+    'false',
+  ),
+  withinKey(
+    'discards an id if two keys share a partition',
+    'broker/dist/src/dedupe/keyed-ids.js',
+    'latest < this.#firstSequence',
+    'true',
+  ),
+  rolledBack(
+    'appends after a rollback',
+    `${STREAM}/owner-check.js`,
+    'hasSameWriter(owner.record, this.#claim)',
+    'true',
+  ),
+  queue(
+    'empties dead letters without a shard and reports success',
+    'admin/dist/src/api/operations/kept-topics.js',
+    'missed.length === 0',
+    'true',
+  ),
   leadership(
     'keeps writing after it is fenced',
     `${STREAM}/fenced-appender.js`,

@@ -37,3 +37,14 @@ test('no row can overtake or follow a cancellation or replacement of its id out 
     }),
   )
 })
+
+test('the record of a job keeps its key if the cancellation has none', () => {
+  const { rows } = planLanes([
+    { ...REST, seq: '1', id: 'a', key: 'x', headers: { '##once': '"t"' } },
+    { ...REST, seq: '2', id: 'a', key: null, headers: { '##cancel': '"u"' } },
+  ])
+  assert.deepEqual(
+    rows.map(({ key }) => key),
+    ['x', null],
+  )
+})

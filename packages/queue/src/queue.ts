@@ -232,12 +232,6 @@ export class Queue<Input = unknown, Output = Input>
     checkNames(options, ['transaction', 'key'])
     const { transaction, key } = options
     if (transaction !== undefined) {
-      const { orderBy } = this.#connector
-      // An ordered queue is partitioned by key, so the relay needs the key to find the job.
-      if (orderBy && (orderBy !== 'key' || key === undefined))
-        refuse(
-          `with orderBy, a cancellation in a transaction needs orderBy: 'key' and the job's key`,
-        )
       await this.#track(() => this.#write(transaction, [{ action: 'cancel', id, key }]))
       return 'outbox'
     }
@@ -441,12 +435,7 @@ export class Queue<Input = unknown, Output = Input>
     const names = jobs.filter(({ hasGeneratedId }) => !hasGeneratedId).map(({ id }) => `id ${id}`)
     if (this.#options.orderBy) for (const { key } of jobs) if (key) names.push(`key ${key}`)
     if (jobs.every(({ action }) => action === 'replace'))
-      return this.#inOrder('request', names, async () => {
-        // Validation needs the queue's `order_by`, which another instance may have declared. nsqd
-        // reports it in response to the declaration.
-        if (!this.#connector.isDeclared) await this.#connector.attempted
-        return this.#send(jobs)
-      })
+      return this.#inOrder('request', names, () => this.#send(jobs))
     // Each add waits for the previous one to reach the producer. So jobs are sent in the order of
     // their calls, however long each takes to validate.
     const before = this.#lastSent
@@ -502,10 +491,6 @@ export class Queue<Input = unknown, Output = Input>
 
   /** Checks the jobs against the schema. Returns undefined if they pass without an await. */
   #validate(jobs: readonly NewJob[]): Promise<unknown> | undefined {
-    const lacksKey = jobs.some(({ action, key }) => action === 'replace' && key === undefined)
-    // Without the key, a replacement could go to another partition than the job that it replaces.
-    if (lacksKey && this.#connector.orderBy === 'key')
-      refuse(`with orderBy: 'key', a replacement needs the job's key`)
     if (!hasSchema(this.#options)) return undefined
     const schemas = jobs.map(({ headers }) => schemaFor(this.#options, headers?.['name'])!)
     const results = jobs.map(({ body }, i) => schemas[i]!['~standard'].validate(JSON.parse(body)))

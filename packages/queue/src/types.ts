@@ -163,7 +163,7 @@ export interface JobOptions {
   /**
    * The job's id, of up to 256 bytes; a random UUID by default. Adding the same id again is a
    * duplicate while the job is pending, and for at least an hour after it was added.
-   * It must be unique in the queue, not only within a key, and a repeat must have the same key.
+   * It must be unique in the queue, not only within a key.
    */
   readonly id?: string | undefined
   /**
@@ -218,7 +218,10 @@ export interface AddResult {
 export interface CancelOptions {
   /** Cancels the job only if this transaction commits. */
   readonly transaction?: OutboxTransaction | undefined
-  /** The job's key, if it has one. It is used only with `transaction`. */
+  /**
+   * The job's key. With `transaction`, it is needed while a cluster has a node of 0.6.0 or earlier,
+   * and if the relay cannot ask several nodes without partitions which of them has the job.
+   */
   readonly key?: string | undefined
 }
 

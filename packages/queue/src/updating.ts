@@ -96,8 +96,7 @@ export function updateJob(
       () => admin.replace(topic, id, body, options),
       timing.delayMs,
     )
-    if (result === 'changed')
-      throw new Unsettled(`job ${id} keeps changing, or its new data has another orderBy value`)
+    if (result === 'changed') throw new Unsettled(`job ${id} keeps changing`)
     // A job that waits for a retry holds up its key, whereas one that was added with a delay does not.
     const hadPlace = job.state === 'waiting' || job.attempts > 0
     if (hadPlace && changed.delayMs === undefined) onMoved?.(job.key)

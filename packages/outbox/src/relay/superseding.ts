@@ -20,7 +20,7 @@ function unsent(job: Row, cancellation: Row): Row {
   // A replacement is never a duplicate.
   const reuse = replace !== undefined && { '##reuse': '"true"' }
   const headers = { ...own, ...reuse, '##cancel': (replace ?? once)!, '##unsent': '"true"' }
-  return { ...job, key: cancellation.key, delayMs: null, headers }
+  return { ...job, key: cancellation.key ?? job.key, delayMs: null, headers }
 }
 
 /** Whether a batch has jobs, and is so full that the rows that cancel or replace them may be missing from it. */
@@ -66,7 +66,7 @@ export function planLanes(rows: readonly Row[]): { rows: Row[]; laneOf: (row: Ro
   return {
     rows: planned,
     // Other rows without a key wait for none.
-    laneOf: (row) => row.key ?? successorOf(row) ?? row,
+    laneOf: (row) => (successorOf(row) ?? row).key ?? successorOf(row) ?? row,
   }
 }
 

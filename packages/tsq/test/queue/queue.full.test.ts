@@ -270,10 +270,14 @@ test('a bulk keeps its order, and each job has an id and a result', async (t) =>
   assert.deepEqual(await queue.addBulk([]), [])
 })
 
-test('on a queue that any instance has ordered by key, a replacement needs the key', async (t) => {
+test('on an ordered queue, a replacement may have another key or none', async (t) => {
   const { open } = await setUp(t)
-  await open({ orderBy: 'key' }).ready()
-  await assert.rejects(open().add(1, { id: 'x', replace: true }), /needs the job's key/)
+  const queue = open({ orderBy: 'key' })
+  await queue.add(1, { id: 'x', key: 'a' })
+  for (const key of ['b', undefined]) {
+    assert.equal((await queue.add(2, { id: 'x', key, replace: true })).status, 'replaced')
+    assert.equal((await queue.find('x'))!.key, key)
+  }
 })
 
 test('attempts beyond the fifth are hidden only from clients that would discard the job', async (t) => {

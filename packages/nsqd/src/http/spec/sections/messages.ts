@@ -76,7 +76,7 @@ export const MESSAGES = {
       delay,
       key: anyText('The key by which `order_by` and `fair_by` group messages.'),
       id: anyText(
-        'The publish id, by which `dedupe_by` recognizes duplicates. It must be unique in the topic, not only within a key, and a repeat must have the same key.',
+        'The publish id, by which `dedupe_by` recognizes duplicates. It must be unique in the topic, not only within a key. Without `track_ids`, a repeat must have the same key.',
       ),
       ttl,
       priority,
@@ -247,8 +247,7 @@ export const MESSAGES = {
   },
   'POST /message/replace': {
     summary: 'Replace the pending message that has a given publish id',
-    notes:
-      'The topic must have `track_ids`. Nothing of the earlier message is kept. In a partitioned topic with `order_by`, the new message must have the same key as the earlier one.',
+    notes: 'The topic must have `track_ids`. Nothing of the earlier message is kept.',
     permission: 'publish',
     required: { topic, publish_id: publishId },
     optional: {
