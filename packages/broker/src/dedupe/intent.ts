@@ -60,12 +60,13 @@ export class IntentReader {
    *
    * @param successor the message that has the id now: length(uint16) JSON body.
    * @param holder a message id.
+   * @param token that of the successor. A running holder keeps its id, and may be superseded again.
    */
-  removalFor(successor: Buffer, holder: string): Buffer {
+  removalFor(successor: Buffer, holder: string, token = ''): Buffer {
     const { headers, body } = split(successor)
     const id = headers.filter(([name]) => name === '##id')
     const added: Header[] = [
-      ['##cancel', `"moved ${holder}"`],
+      ['##cancel', `"${holder} ${Buffer.from(token, 'latin1').toString()}"`],
       ['##moved', '"true"'],
     ]
     return join([...id, ...added], this.#mayReadBody ? body : Buffer.from('-'))
@@ -75,19 +76,10 @@ export class IntentReader {
 /**
  * Returns a copy of a message with {@link MOVED_FROM}. Like `##supersedes`, that is left out if it
  * would exceed the limits on headers.
- *
- * @param isConditionMet whether `##expects` names a pending holder. That header is then removed,
- * because the new partition could not check it.
  */
-export function withMovedFrom(
-  message: Buffer,
-  holders: readonly string[],
-  isConditionMet: boolean,
-): Buffer {
+export function withMovedFrom(message: Buffer, holders: readonly string[]): Buffer {
   const { headers, body } = split(message)
-  const kept = headers.filter(
-    ([name]) => name !== MOVED_FROM_NAME && !(isConditionMet && name === '##expects'),
-  )
+  const kept = headers.filter(([name]) => name !== MOVED_FROM_NAME)
   const moved = join([...kept, [MOVED_FROM_NAME, `"${holders.join()}"`]], body)
   return isWithinHeaderLimits(moved) ? moved : join(kept, body)
 }

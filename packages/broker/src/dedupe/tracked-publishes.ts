@@ -143,8 +143,7 @@ export class TrackedPublishes {
       isRunning &&
       (cancels || directive === REPLACE) &&
       runs.length === 0 &&
-      !owner.isWaiting(earlier) &&
-      !isSet(MOVED, source, headers, body)
+      !owner.isWaiting(earlier)
     const removes = earlier > 0 && !isLate
     let sequence: number
     if (cancels || directive === REPLACE) {

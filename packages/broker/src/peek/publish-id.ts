@@ -30,7 +30,15 @@ export function resolvePublishId(topic: Topic, publishId: string): string[] {
   for (const part of topic.parts) if (part.intake.isDirty) part.commit()
   for (const { intake } of topic.parts) intake.replayReader?.complete()
   const pending = search(({ intake }, id) => intake.tracked?.pending.find(id, 0, id.length))
-  if (pending.length > 0) return pending
+  if (pending.length === 1) return pending
+  if (pending.length > 1) {
+    // A replacement that came too late for a run may be in another log, and has the id now.
+    const waiting = search(({ intake: { tracked } }, id) => {
+      const sequence = tracked?.pending.find(id, 0, id.length) ?? 0
+      return sequence > 0 && tracked!.pending.isRunning(sequence) ? 0 : sequence
+    })
+    return [...new Set([...waiting, ...pending])]
+  }
   for (const { intake } of topic.parts)
     if (intake.tracked?.pending.error) throw intake.tracked.pending.error
   return search(({ intake }, id) => intake.findRecent(id))

@@ -136,10 +136,10 @@ export class IdQueue {
     const { step, superseded } = plan
     try {
       let [result, idPrefix] = [step === 'running' ? WAS_PENDING : DUPLICATE, 0]
-      if (step === 'forward')
+      if (step === 'forward' || step === 'retry')
         [result, idPrefix] = await this.#forward(asPlanned(publish, plan), isComplete)
       const isStored = Math.floor(result) !== DUPLICATE
-      if (superseded.length > 0 && (isStored || step === 'duplicate'))
+      if (superseded.length > 0 && (isStored || step === 'retry'))
         await Promise.all(superseded.map((one) => this.#remove(publish, one)))
       if (isStored && superseded.some(({ isPending }) => isPending))
         result = Math.floor(result) + WAS_PENDING
@@ -164,7 +164,7 @@ export class IdQueue {
 
   #remove({ intent, message }: WaitingPublish, { shard, holder }: FoundId): Promise<void> {
     const { requests, target, intents } = this.#shared
-    const cancellation = intents.removalFor(message, holder!).toString('base64')
+    const cancellation = intents.removalFor(message, holder!, intent!.token).toString('base64')
     return requests.remove(shard, { target, id: intent!.id, holder: holder!, cancellation })
   }
 
@@ -231,11 +231,14 @@ function questionsOf({ intent, shard }: WaitingPublish): Question[] {
   return [{ id, token, shard, replaces: action === 'replace', needsAllShards: action !== 'add' }]
 }
 
-function asPlanned(publish: WaitingPublish, { shard, superseded }: Plan): WaitingPublish {
+function asPlanned(
+  publish: WaitingPublish,
+  { shard, superseded, isDecided }: Plan,
+): WaitingPublish {
   if (superseded.length === 0) return shard === publish.shard ? publish : { ...publish, shard }
   const holders = superseded.map(({ holder }) => holder!)
-  const isMet = superseded.some((one) => one.isPending && one.holder === publish.intent!.expected)
-  return { ...publish, shard, message: withMovedFrom(publish.message, holders, isMet) }
+  const kind = isDecided ? KIND.withHeaders : publish.kind
+  return { ...publish, shard, kind, message: withMovedFrom(publish.message, holders) }
 }
 
 function bytesOf({ message }: WaitingPublish): number {

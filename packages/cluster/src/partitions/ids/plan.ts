@@ -5,11 +5,16 @@ import type { Intent } from '@tsq/broker'
 import type { FoundId } from './formats.ts'
 
 export interface Plan {
-  /** `forward` leaves the result to the shard. The others are results, and store nothing. */
-  readonly step: 'forward' | 'duplicate' | 'running'
+  /**
+   * `forward` and `retry` leave the result to the shard. The others are results, and store nothing. As
+   * in the response to a batch, `running` also stands for `changed`.
+   */
+  readonly step: 'forward' | 'retry' | 'duplicate' | 'running'
   readonly shard: number
   /** The messages in other shards that lose the id, once `shard` has their successor. */
   readonly superseded: readonly FoundId[]
+  /** Set for the replacement of a message in another shard. `shard` must store it without conditions. */
+  readonly isDecided?: true
 }
 
 /**
@@ -32,21 +37,26 @@ export function planFor(
 
   const first = found.find(({ applied }) => applied !== undefined)
   if (first !== undefined) {
-    // This is a retry. The first attempt may have been interrupted before its removals.
+    // The first attempt may have been interrupted before its removals.
     const superseded = holders.filter(({ holder }) => first.applied!.includes(holder!))
-    return { step: 'duplicate', shard: first.shard, superseded }
+    return { step: 'retry', shard: first.shard, superseded }
   }
   if (intent.action === 'add') {
     const original = elsewhere.find(({ isPending }) => isPending || !intent.reusesId)
     if (original === undefined) return forwardTo(keyShard)
     return { step: 'duplicate', shard: original.shard, superseded: [] }
   }
-  if (intent.action === 'cancel')
-    return forwardTo((holders.find(({ isPending }) => isPending) ?? holders[0])?.shard ?? keyShard)
+  // A message that was replaced while it ran stays pending beside its replacement, which has the id.
+  const pending = holders.filter(({ isPending }) => isPending)
+  const current = pending.find(({ isRunning }) => !isRunning) ?? pending[0]
+  if (intent.action === 'cancel') return forwardTo((current ?? holders[0])?.shard ?? keyShard)
   // A channel can postpone a message only for a run in its own log.
-  const awaited = holders.find((one) => one.hasReplacedRun || (one.isRunning && intent.waitsForRun))
+  const awaited = holders.find(
+    (one) => one.hasReplacedRun || (one === current && one.isRunning && intent.waitsForRun),
+  )
   if (awaited !== undefined) return forwardTo(awaited.shard)
-  const running = elsewhere.find(({ isRunning }) => isRunning)
-  if (running === undefined || !wantsResult) return forwardTo(keyShard)
-  return { step: 'running', shard: running.shard, superseded: [] }
+  if (current === undefined || current.shard === keyShard) return forwardTo(keyShard)
+  if (wantsResult && (current.isRunning || (intent.expected ?? current.holder) !== current.holder))
+    return { step: 'running', shard: current.shard, superseded: [] }
+  return { ...forwardTo(keyShard), isDecided: true }
 }

@@ -21,14 +21,26 @@ const replacing = paramsOf('POST /message/replace')
 export async function find(inquiry: Inquiry): Promise<HttpReply> {
   const search = new Search(inquiry)
   const verdict = await calls.find(search, search.params)
-  const { node, body } = search.require(verdict)
+  // A replacement that came too late for a run may be in another partition, and has the id now.
+  const idle = verdict.replies.filter((one) =>
+    one.body.channels.every(({ state }) => state !== 'in_flight'),
+  )
+  const replies = idle.length > 0 && 'publish_id' in search.params ? idle : verdict.replies
+  const { node, body } = search.require({ ...verdict, replies })
   // The other nodes have answered without knowing the caller. A handler's error may quote the message.
   const mayRead = (channel: string): boolean =>
     grantOf(inquiry.request)?.allows('subscribe', search.params['topic']!, channel) ?? true
-  const channels = verdict.total.channels.map((one) =>
-    mayRead(one.channel) ? one : { ...one, error: undefined },
-  )
-  const merged = { ...verdict.total, channels, headers: body.headers, node, ...search.marks }
+  const channels = replies
+    .flatMap((one) => one.body.channels)
+    .map((one) => (mayRead(one.channel) ? one : { ...one, error: undefined }))
+  const merged = {
+    ...replies[0]!.body,
+    stored: verdict.total.stored,
+    channels,
+    headers: body.headers,
+    node,
+    ...search.marks,
+  }
   return new HttpReply({ contentType: JSON_TYPE, body: withHeadersJson(merged) })
 }
 

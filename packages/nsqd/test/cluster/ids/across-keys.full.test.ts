@@ -145,6 +145,14 @@ describe('one id under several keys, with track_ids', () => {
     assert.deepEqual(await deliveries(), ['last'])
   })
 
+  it('gives a repeated add the receipt of its first attempt', async () => {
+    const { client, timeline, via, earlier } = await start()
+    const add = (token: string) => timeline.wait(client.addForReceipt(via, earlier, token))
+    const first = await add('first')
+    assert.deepEqual(await add('first'), first)
+    assert.notDeepEqual(await add('second'), first)
+  })
+
   it('keeps the job if its replacement is refused', async () => {
     const { client, timeline, via, earlier, later, publish, deliveries } = await start({
       max_depth: 1,

@@ -89,6 +89,15 @@ export class JobClient {
     })
   }
 
+  addForReceipt(node: SimulatedNode, job: Job, token: string): Promise<Buffer> {
+    const headers = Buffer.from(JSON.stringify({ '##once': token, '##trace_id': '1' }))
+    return new Promise((resolve, reject) => {
+      node
+        .connect({ onResponse: resolve, onClosed: () => reject(new Error('closed')) })
+        .send(`PUB_EXT ${TOPIC}\n`, withHeaders(headers, Buffer.from(JSON.stringify(job))))
+    })
+  }
+
   replace(node: SimulatedNode, job: Job, query = ''): Promise<Response> {
     const body = JSON.stringify({ body: JSON.stringify(job) })
     return this.request(
