@@ -11,7 +11,7 @@ import { buildNatsServer } from '../../build.ts'
 import { buildDriver } from '../../libraries/driver.ts'
 import { prepareOrSkip } from '../../skip.ts'
 import { NGINX_MISSING } from '../any-node/load-balancer.ts'
-import { play } from './play.ts'
+import { playAll } from './play.ts'
 import { PATIENT, type Site, startSite } from './site.ts'
 
 const skip = postgresMissing() || NGINX_MISSING
@@ -32,16 +32,14 @@ async function playSample(t: TestContext, site: Site): Promise<void> {
   const drivers = await prepareOrSkip(t, () =>
     Promise.all([buildDriver('python'), buildDriver('go')]),
   )
-  const plays = [
-    play(site, scriptWith('pause', 'drop', 'retry', 'update', 'relay')),
-    play(site, scriptWith('publish', 'seek', 'set')),
+  await playAll(site, [
+    { script: scriptWith('pause', 'drop', 'retry', 'update', 'relay') },
+    { script: scriptWith('publish', 'seek', 'set') },
     ...(drivers ?? []).flatMap((driver) => [
-      play(site, scriptWith('add', 'cancel', 'startJobs'), driver),
-      play(site, scriptWith('publish'), driver),
+      { script: scriptWith('add', 'cancel', 'startJobs'), driver },
+      { script: scriptWith('publish'), driver },
     ]),
-  ]
-  await Promise.allSettled(plays)
-  await Promise.all(plays)
+  ])
 }
 
 test('one node answers the generated users as the oracle does', { skip }, async (t) => {

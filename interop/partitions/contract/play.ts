@@ -3,9 +3,11 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import { schemaSql } from '@tsq/outbox/relay'
 import { until } from '@tsq/testing'
 import { startOutboxRelay } from 'tsq'
 import {
+  type Answer,
   Application,
   askOracleInChild,
   Comparison,
@@ -18,20 +20,33 @@ import {
 
 import { Caller } from '../../libraries/driver.ts'
 import { checkWithLibrary } from './library-calls.ts'
-import { PATIENT, type Site, tsq } from './site.ts'
+import { PATIENT, type Site } from './site.ts'
 
 /** How long a consumer waits for deliveries that the oracle has not made. */
 const SURPLUS_MS = 200
 
-/** @param driver the command of a library, which then makes the calls that it has. */
-export async function play(
+export interface Sample {
+  readonly script: Script
+  /** The command of a library, which then makes the calls that it has. */
+  readonly driver?: readonly string[]
+}
+
+/** Plays the scripts at the same time, each on a topic of its own. */
+export async function playAll(site: Site, samples: readonly Sample[]): Promise<void> {
+  const comparisons = samples.map(({ script }) => new Comparison(forRealTime(script), site))
+  const answers = await askOracleInChild(comparisons.map(({ script }) => script))
+  const plays = samples.map(({ driver }, i) => play(site, comparisons[i]!, answers[i]!, driver))
+  const failures = (await Promise.allSettled(plays)).filter((one) => one.status === 'rejected')
+  if (failures.length > 0) assert.fail(failures.map(({ reason }) => String(reason)).join('\n'))
+}
+
+async function play(
   site: Site,
-  original: Script,
-  driver?: readonly string[],
+  comparison: Comparison,
+  expected: readonly Answer[],
+  driver: Sample['driver'],
 ): Promise<void> {
-  const comparison = new Comparison(forRealTime(original), site)
   const { script } = comparison
-  const expected = await askOracleInChild(script)
   let at = 0
   // Real time cannot prove that nothing more will come, so a consumer waits for what the oracle got.
   const quiet = async (count: () => number): Promise<void> => {
@@ -89,7 +104,7 @@ function forRealTime(script: Script): Script {
 /** The queue and its relay have the application's user. The others create channels, which it may not. */
 async function setupOn(site: Site, topic: string, quiet: Setup['quiet']): Promise<Setup> {
   const { layout, httpAddress, tcpAddress, secrets, postgresUrl, db } = site
-  await tsq(['outbox', 'create', `--postgres-url=${postgresUrl}`, `--table=${topic}`])
+  await db.query(schemaSql(topic))
   return {
     layout,
     topic,
@@ -97,7 +112,7 @@ async function setupOn(site: Site, topic: string, quiet: Setup['quiet']): Promis
     queue: { address: httpAddress, tcpAddress, authSecret: secrets.app },
     admin: { nsqd: httpAddress, wholeCluster: true, authSecret: secrets.admin },
     client: { nsqd: tcpAddress, authSecret: secrets.admin },
-    outbox: db,
+    outbox: { query: (text, values) => db.query(text, values) },
     async relay() {
       await using _relay = await startOutboxRelay({
         postgresUrl,

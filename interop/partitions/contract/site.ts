@@ -24,10 +24,6 @@ export interface Site extends Traits {
   readonly nodes: readonly NsqdProcess[]
 }
 
-export async function tsq(args: readonly string[], cwd?: string): Promise<void> {
-  await promisify(execFile)(process.execPath, [scriptOf('tsq'), ...args], { cwd })
-}
-
 /** Starts one node, or with `natsServer` a cluster of three. They end with the test. */
 export async function startSite(t: TestContext, natsServer?: string): Promise<Site> {
   const cleanup: (() => unknown)[] = []
@@ -51,7 +47,8 @@ export async function startSite(t: TestContext, natsServer?: string): Promise<Si
     const flags = [`--node-id=${id}`, '--http-auth', `--auth-users-file=${usersFile}`]
     if (nats !== undefined) flags.push(`--replicate-to=${nats.urls.join()}`)
     const node = keep(await NsqdProcess.start({ flags, killsOnDispose: true }))
-    const isReady = async (): Promise<boolean> => (await node.request('GET', '/ready')).status === 200
+    const isReady = async (): Promise<boolean> =>
+      (await node.request('GET', '/ready')).status === 200
     await until('the node is ready', isReady, PATIENT)
     nodes.push(node)
   }
@@ -79,7 +76,8 @@ export async function startSite(t: TestContext, natsServer?: string): Promise<Si
 async function generateUsers(folder: TempFolder) {
   writeFileSync(folder.at('tsq.tgz'), gzipSync(''))
   const hosts = ['192.0.2.1', '192.0.2.2', '192.0.2.3']
-  await tsq(['cluster', 'init', '--package=tsq.tgz', '--disk=20GB', ...hosts], folder.path)
+  const args = [scriptOf('tsq'), 'cluster', 'init', '--package=tsq.tgz', '--disk=20GB', ...hosts]
+  await promisify(execFile)(process.execPath, args, { cwd: folder.path })
   const secretOf = (user: string): string =>
     readFileSync(folder.at(`tsq-cluster/${user}/secret`), 'utf8').trim()
   return {

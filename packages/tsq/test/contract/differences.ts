@@ -40,7 +40,8 @@ export const DIFFERENCES: Readonly<Record<string, Difference>> = {
       return {
         ...answer,
         ...(listed && isSpread && { listed: sorted(listed, script) }),
-        ...(delivered && (isSpread || hasKeys) && { delivered: sorted(delivered, script) }),
+        ...(delivered &&
+          (isSpread || hasKeys || setup.hasFaults) && { delivered: sorted(delivered, script) }),
       }
     },
   },
@@ -72,14 +73,7 @@ export const DIFFERENCES: Readonly<Record<string, Difference>> = {
     where: 'Several nodes without partitions',
     what: 'Ids and order hold on each node only',
     appliesTo: isUnpartitioned,
-    avoid: (script) => {
-      const isBound = ({ id }: NewMessage): boolean =>
-        script.orderBy !== undefined || !id.startsWith('only-')
-      const orderBy = script.orderBy && 'key'
-      return withAllNodesUp(withOneKeyPerId({ ...script, orderBy }), (step) =>
-        messagesOf(step).some(isBound),
-      )
-    },
+    avoid: withIdsAndKeysOnOneNode,
   },
   stoppedNode: {
     where: 'Several nodes without partitions',
@@ -143,4 +137,21 @@ function withAllNodesUp(script: Script, needsAll: (step: Step) => boolean): Scri
     steps.push(step)
   }
   return { ...script, steps }
+}
+
+/**
+ * A pool chooses a node by the message's `key` option, or else by its id, and another node while that
+ * one is down. A schedule publishes on its own node. A killed node's backlog would be adopted.
+ */
+function withIdsAndKeysOnOneNode(script: Script, { layout }: Traits): Script {
+  const orderBy = script.orderBy && 'key'
+  const steps = script.steps.flatMap((step): Step[] => {
+    if (step.call === 'runSchedule' && orderBy) return []
+    return [step.call === 'nodeDown' && layout === 'replicated' ? { ...step, how: 'stop' } : step]
+  })
+  const needsItsNode = ({ id }: NewMessage): boolean =>
+    orderBy !== undefined || !id.startsWith('only-')
+  return withAllNodesUp(withOneKeyPerId({ ...script, orderBy, steps }), (step) =>
+    messagesOf(step).some(needsItsNode),
+  )
 }

@@ -110,7 +110,8 @@ class Generator {
       [8, () => ({ call: 'work' })],
       [5, () => ({ call: random.pick(['startJobs', 'endJobs'] as const) })],
       [5, () => this.#outbox()],
-      [1, () => ({ call: 'runSchedule' })],
+      // A run that finds its topic full is retried on a timer.
+      [this.#hasLimits ? 0 : 1, () => ({ call: 'runSchedule' })],
     ]
   }
 

@@ -14,10 +14,10 @@ function outputOf(file: string, args: readonly string[]): Promise<string> {
   })
 }
 
-export async function askOracleInChild(script: Script): Promise<Answer[]> {
-  const output = await outputOf('oracle-main.js', [JSON.stringify(script)])
+export async function askOracleInChild(scripts: readonly Script[]): Promise<Answer[][]> {
+  const output = await outputOf('oracle-main.js', [JSON.stringify(scripts)])
   assert.match(output, /^\[/)
-  return JSON.parse(output) as Answer[]
+  return JSON.parse(output) as Answer[][]
 }
 
 /** Takes the arguments of `main.js`. */
