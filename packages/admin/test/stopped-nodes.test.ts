@@ -9,7 +9,7 @@ import { AdminError } from '../src/api/error.ts'
 import { TRANSPORT, type Transport } from '../src/api/transport.ts'
 import { SourceError } from '../src/http/upstream-error.ts'
 import type { Getter } from '../src/survey.ts'
-import { producer } from './support/upstream.ts'
+import { producer, upstream } from './support/upstream.ts'
 
 const [OWNER, OTHER] = ['127.0.0.1:1', '127.0.0.1:2']
 const JOB = { publishId: 'job' }
@@ -105,3 +105,30 @@ for (const [name, call] of Object.entries(CALLS)) {
     )
   })
 }
+
+test('a node that gossip reports as down stops no replacement, and nothing once it is forgotten', async (t) => {
+  const nsqd = await upstream(t, {
+    '/stats': {
+      topics: [{ topic_name: 't', channels: [] }],
+      gossip: { absent: [{ node: OWNER, state: 'dead' }] },
+    },
+    '/info': { features: ['jobs'] },
+    '/topic/pause': {},
+    '/message/replace': { result: 'added' },
+  })
+  const adminWith = async (routes: object): Promise<Admin> => {
+    const lookupd = await upstream(t, {
+      '/nodes': { producers: [producer(nsqd.address)] },
+      ...routes,
+    })
+    const admin = new Admin({ lookupd: lookupd.address })
+    t.after(() => admin.close())
+    return admin
+  }
+  const before = await adminWith({ '/departed': { departed: [{ node: OWNER, age_ms: 5 }] } })
+  await assert.rejects(before.pauseTopic('t'), /tsq forget/)
+  assert.equal((await before.replace('t', 'job', 'x')).departed?.node, OWNER)
+  const after = await adminWith({ '/departed': { departed: [] } })
+  assert.deepEqual([(await after.pauseTopic('t')).ok, (await after.listTopics()).ok], [true, true])
+  await assert.rejects((await adminWith({})).pauseTopic('t'), /gossip reports this node as down/)
+})

@@ -1,6 +1,8 @@
 // Finds the nodes that an operation of Admin must reach.
 
 import { httpAddressOf, type NodeInfo } from '../node-info.ts'
+import { readAs } from '../responses/fields.ts'
+import { DEPARTED } from '../responses/nodes.ts'
 import { type Getter, Survey, valuesOf } from '../survey.ts'
 import type { Servers } from './arguments.ts'
 import { AdminError } from './error.ts'
@@ -47,9 +49,17 @@ export async function discover(
   const missed = missedNodes(answers.map(({ value }) => value.replication)).filter(
     ({ node }) => !failed.some((one) => one.node === node),
   )
+  const hasCrashed = valuesOf(answers).some(
+    ({ down, replication }) => down.length > 0 && replication === undefined,
+  )
+  const responding = lookupds.filter((one) => !survey.failed.some(({ node }) => node === one))
+  const remembered = hasCrashed ? await rememberedNodes(api, responding) : undefined
   for (const { down, replication } of valuesOf(answers)) {
     for (const { node } of down.filter((one) => !asked.includes(one.node))) {
       if (replication === undefined) {
+        // Gossip knows neither the node's topics nor whether it was forgotten. Where discovery
+        // does, `departed.ts` decides what the node means for a topic.
+        if (remembered !== undefined && (topic !== undefined || !remembered.has(node))) continue
         const message = 'gossip reports this node as down'
         failed.push({ node, kind: 'nsqd', code: 'UNREACHABLE', message })
       } else if (!missed.some((one) => one.node === node)) {
@@ -76,6 +86,21 @@ export async function discover(
     unlisted,
     fleet,
   }
+}
+
+/** The nodes that have left and are not forgotten. Undefined if no nsqlookupd keeps such a list. */
+async function rememberedNodes(
+  api: Getter,
+  lookupds: readonly string[],
+): Promise<Set<string> | undefined> {
+  const lists = await new Survey(api).askLookupds(
+    lookupds,
+    '/departed',
+    {},
+    (json) => readAs(DEPARTED, json).departed,
+  )
+  if (lists.length === 0) return undefined
+  return new Set(valuesOf(lists).flatMap((list) => list.flatMap((one) => one?.node ?? [])))
 }
 
 /** @throws {AdminError} `UNREACHABLE` if no nsqlookupd responds. */
