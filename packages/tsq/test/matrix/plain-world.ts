@@ -132,8 +132,12 @@ export class PlainWorld extends World {
       restored.push(dataPath)
     }
     for (const node of this.nodes) await this.stop(node)
-    this.nodes.length = 0
+    const former = this.nodes.splice(0)
     for (const dataPath of restored) await this.add({ dataPath })
+    // Discovery cannot tell that the nodes have returned at other addresses.
+    for (const { address } of former) {
+      if (!this.nodes.some((one) => one.address === address)) await this.must(`forget ${address}`)
+    }
     return output
   }
 
