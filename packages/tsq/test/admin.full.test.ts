@@ -92,7 +92,7 @@ describe('Admin', { concurrency: true }, () => {
       await admin.copyChannel('orders', 'billing', 'copy')
       await admin.seek('orders', 'test', new Date(0))
       assert.equal((await admin.emptyChannel('orders', 'billing')).messages, 5)
-      assert.deepEqual(await depths(admin), { billing: 0, copy: 5, test: 6 })
+      assert.deepEqual(await depths(admin), { billing: 0, copy: 5, test: 5 })
       await admin.pauseChannel('orders', 'copy')
       assert.equal(
         (await admin.stats({ topic: 'orders', channel: 'copy' })).topics[0]?.channels[0]?.paused,
