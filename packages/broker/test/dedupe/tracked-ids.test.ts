@@ -22,6 +22,14 @@ test('the table takes at most 36 bytes per id, and gives them back', () => {
   assert.deepEqual([lookUp(1), lookUp(50_000), table.count, table.bytes], [0, 50_000, 1, 1_280])
 })
 
+test('a cancellation frees the id, also after a kill', async () => {
+  const broker = withSettings(TRACKED)
+  broker.channel('t', 'c')
+  add(broker, 'a', 'old')
+  assert.ok(await cancel(broker, 'a'))
+  for (const one of [broker.afterKill(), broker]) assert.ok(add(one, 'a', 'new'))
+})
+
 test('without track_ids a cancellation frees the id too, also after a kill', async () => {
   for (const broker of [withChannels('c'), withChannels()]) {
     broker.t.changeSettings({ dedupe_by: 'id' })
