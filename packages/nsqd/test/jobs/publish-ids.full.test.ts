@@ -112,8 +112,8 @@ test('a publish id in the body selects dead letters, and a position', async (t) 
   }
   await until('all are dead', async () => (await admin.listDeadLetters('t', 'c')).count === 3)
   assert.equal((await admin.dropDeadLetters('t', 'c', { ids: ['1', '3', '4'] })).count, 2)
-  // The count is of the log, which also has a cancellation for each id that the drop has freed.
-  assert.equal((await admin.createChannel('t', 'audit', { from: 'id:2' })).messages, 2 + 2)
+  // The log also has a record for each id that the drop has freed, which is not counted.
+  assert.equal((await admin.createChannel('t', 'audit', { from: 'id:2' })).messages, 2)
   await assert.rejects(admin.seek('t', 'audit', 'id:4'), { code: 'MESSAGE_NOT_FOUND' })
 })
 
