@@ -344,8 +344,9 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   /**
-   * How far back the records of `keepFinished` go; undefined while there are none. A job that
-   * {@link find} does not know may have run before this time.
+   * How far back the records of `keepFinished` go without a gap; undefined while there are none. A
+   * discard leaves a gap, and so does a time without the option. A job that {@link find} does not
+   * know may have ended before this time.
    */
   async recordsSince(): Promise<Date | undefined> {
     return this.#track(() => recordsSince(this.#connector, this.name))

@@ -187,7 +187,8 @@ export interface JobOptions {
   /**
    * Removes the pending job with this `id`, if there is one, and adds this one, atomically. The new
    * job keeps none of its options, not even its delay, and goes behind the jobs that are waiting.
-   * To change only some, call `update()`. If the pending job is running, `true` changes nothing.
+   * So a job that is always replaced before its turn never runs.
+   * To change only some options, call `update()`. If the pending job is running, `true` changes nothing.
    * With `after` the new job then runs when that run has ended, and the earlier one is not retried.
    */
   readonly replace?: boolean | 'after' | undefined
