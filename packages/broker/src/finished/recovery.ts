@@ -25,16 +25,25 @@ export function recoverRecords(parts: readonly TopicPart[]): void {
       if (channel.recorder === undefined) continue
       const records = byName.get(recordTopicName(part.name, channel.name)!)
       if (records !== undefined) recover(part, channel, records.log)
+      if (records?.kept?.channel !== undefined)
+        part.reusedIds?.recover(channel, startOfLatest(part.log), records.kept)
       channel.requestTurn()
     }
   }
 }
 
+/** Where the part of a log begins that is read. */
+function startOfLatest(log: TopicLog): number {
+  const end = log.committedSequence
+  let from = Math.max(log.countBack(end, MAX_RECORDS), log.firstSequence)
+  while (from < end && log.diskBytesBetween(from, end) > MAX_BYTES)
+    from = Math.ceil((from + end) / 2)
+  return from
+}
+
 function recover(part: TopicPart, channel: ChannelLog, records: TopicLog): void {
   const end = records.committedSequence
-  let from = Math.max(records.countBack(end, MAX_RECORDS), records.firstSequence)
-  while (from < end && records.diskBytesBetween(from, end) > MAX_BYTES)
-    from = Math.ceil((from + end) / 2)
+  const from = startOfLatest(records)
   const isCompleted = readEndings(part, channel, records, from)
   // Opening the log has repeated the cancellations and replacements that the checkpoint lacks.
   channel.recorder!.forget((sequence) => isCompleted.has(sequence))

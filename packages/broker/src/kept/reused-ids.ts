@@ -47,6 +47,25 @@ export class ReusedIds {
     }
   }
 
+  /**
+   * After a crash, which loses the latest marks, repeats those of a channel's pending messages from
+   * `from` on. Only with `track_ids` is a pending message known to be the latest with its id.
+   */
+  recover(channel: ChannelLog, from: number, records: KeptLog): void {
+    const { log, intake, releasedSequence } = this.#part
+    if (intake.tracked === undefined) return
+    records.updateIndex(this.#dedupeBy)
+    const reader = new LogReader(log, Infinity)
+    for (let at = log.holes.skip(from); at < log.committedSequence; at = log.holes.skip(at + 1)) {
+      if (at < releasedSequence && !channel.admin.isPending(at)) continue
+      const found = reader.find(at)
+      if (found.kind === 'frame')
+        this.#checkFrame(records, found.bytes, found.start, found.hasHeaders, found.dueMs)
+      // The channel reports a read error when it reaches the message.
+      else if (found.error !== undefined) return
+    }
+  }
+
   #keptTopicsOf(channel: ChannelLog): readonly string[] {
     let names = this.#keptTopics.get(channel)
     if (names === undefined) {

@@ -98,6 +98,18 @@ for (const [name, end] of Object.entries(ENDINGS)) {
   })
 }
 
+test('a kill between an add and its discard does not bring back the earlier job', () => {
+  let broker = withRecords()
+  add(broker, 'reused')
+  add(broker, 'other')
+  add(broker, 'other', { '##cancel': 'token' })
+  for (const token of ['1', '2']) add(broker, 'updated', { '##replace': token })
+  broker = broker.afterKill()
+  broker.t.emptyChannel(broker.c)
+  const found = ['reused', 'updated', 'other'].map((id) => findIn(broker, RECORDS, id)?.ending)
+  assert.deepEqual(found, [undefined, undefined, 'cancelled'])
+})
+
 test('a restart leaves a gap only if the configuration has lacked the setting', async () => {
   let broker = await withRecords().reopen(5_000)
   assert.equal(gapOf(broker), undefined)
@@ -125,7 +137,7 @@ test('very many marks are saved less often', () => {
   for (let i = 0; i < 25_000; i++) kept!.markOutdated(10 + 2 * i)
   kept!.saveMarks()
   broker.pass(3_000)
-  add(broker, 'reused')
+  kept!.markOutdated(1)
   const found = [3_000, 5_000].map((ms) => {
     broker.pass(ms)
     return findIn(broker.afterKill(), RECORDS, 'reused')?.name
