@@ -16,9 +16,10 @@ import type { Target } from '../peers/messages.ts'
 import { DUPLICATE, KIND, type MessageKind, WAS_PENDING } from './batch.ts'
 import type { Sender } from './sender.ts'
 
-const ROUND_MESSAGES = 256
+/** Each round costs a record in every shard, so one takes all that `Queue.addBulk` sends at a time. */
+const ROUND_MESSAGES = 1_024
 /** A round ends once its ids and tokens have this size. With `dedupe_by=body`, an id is a whole body. */
-const ROUND_ID_BYTES = 64 * 1024
+const ROUND_ID_BYTES = 128 * 1024
 /** While more than this waits for one topic on this node, its publishes are refused. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024
 /** Roughly the memory of a waiting publish, apart from its message. */
@@ -54,7 +55,7 @@ export interface QueueOwner extends Sender {
 
 type Stored = readonly [result: number, idPrefix: number]
 
-const NO_LOCKS: Locked = { count: 0, found: [], isComplete: true, unlock: () => undefined }
+const NO_LOCKS: Locked = { found: [], isComplete: true, unlock: () => undefined }
 
 /** One connection's publishes, until their ids have been checked. No other connection waits for them. */
 export class IdQueue {
@@ -112,14 +113,13 @@ export class IdQueue {
     const duplicates: number[] = []
     /** What was found of these ids is outdated once this round has acted on them. */
     const changing = new Set<string>()
-    let index = -1
+    let index = 0
     for (const publish of round) {
       const { intent, shard, kind } = publish
       let plan: Plan = { step: 'forward', shard, superseded: [] }
       if (intent !== undefined) {
-        const own = ++index
-        if (own === locked.count || changing.has(intent.id)) break
-        const found = locked.found.filter((one) => one.index === own)
+        const found = locked.found[index++]
+        if (found === undefined || changing.has(intent.id)) break
         plan = planFor(intent, shard, kind === KIND.replacement, found)
         if (found.some((one) => one.shard !== shard)) changing.add(intent.id)
         if (plan.step === 'duplicate') duplicates.push(plan.shard)

@@ -44,9 +44,8 @@ export interface Question extends WantedId {
 
 /** The locks on the first ids of a list, and what the shards know of them. */
 export interface Locked {
-  /** At least 1. */
-  readonly count: number
-  readonly found: readonly FoundId[]
+  /** One list for each locked id, of which there is at least one. */
+  readonly found: readonly (readonly FoundId[])[]
   /** Whether every shard has answered. */
   readonly isComplete: boolean
   /** @param duplicates for each one, the shard that has its original. */
@@ -98,9 +97,10 @@ export class IdRequests {
         ...responses.map((one) => one.locked),
       )
       if (count > 0) {
+        const byId = Array.from({ length: count }, (): FoundId[] => [])
+        for (const one of responses.flatMap(({ found }) => found)) byId[one.index]?.push(one)
         return {
-          count,
-          found: responses.flatMap(({ found }) => found),
+          found: byId,
           isComplete: missing.size === 0,
           unlock: this.#unlock.bind(this, attempt),
         }
