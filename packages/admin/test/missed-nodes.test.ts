@@ -5,7 +5,7 @@ import type { ServerResponse } from 'node:http'
 import { test, type TestContext } from 'node:test'
 
 import { Admin } from '../src/api/index.ts'
-import { producer, upstream } from './support/upstream.ts'
+import { producer, unusedAddress, upstream } from './support/upstream.ts'
 
 const notFound = (_: unknown, response: ServerResponse) => {
   response.writeHead(404).end('{"message":"MESSAGE_NOT_FOUND"}')
@@ -76,4 +76,37 @@ test('no call says that no dead letters are left while a log was not searched', 
   }
   const admin = await adminWith(t, { partitions: [{ partition: 0, leader: 'a:4151', depth: 0 }] })
   assert.equal((await admin.returnDeadLetters('orders', 'billing')).count, 2)
+})
+
+test('a listed node that has failed matters only until the others serve all of a partitioned topic', async (t) => {
+  const down = await unusedAddress()
+  const isOkWith = async (peers: string[], member: string, marks: object): Promise<boolean> => {
+    const nsqd = await upstream(t, {
+      '/info': { peers },
+      '/stats': {
+        topics: [
+          {
+            topic_name: 't',
+            channels: [],
+            partitions: [{ partition: 0, leader: 'a:1', depth: 0 }],
+          },
+        ],
+        replication: { home: '1_a', peers: [{ address: member, home: '2_b' }] },
+        ...marks,
+      },
+    })
+    const producers = [nsqd.address, down].map((one) => ({
+      ...producer(one),
+      topics: ['t'],
+      tombstones: [false],
+    }))
+    const lookupd = await upstream(t, { '/nodes': { producers } })
+    using admin = new Admin({ lookupd: lookupd.address, allowPartial: true })
+    return (await admin.stats({ topic: 't' })).ok
+  }
+  const complete = { scope: 'cluster' }
+  assert.equal(await isOkWith([], down, complete), true)
+  assert.equal(await isOkWith([down], down, complete), false, 'its peers still hear it')
+  assert.equal(await isOkWith([], 'c:1', complete), false, 'it is not in the cluster')
+  assert.equal(await isOkWith([], down, {}), false, 'the node is too old to tell')
 })

@@ -7,6 +7,7 @@ import { type Getter, Survey, valuesOf } from '../survey.ts'
 import type { Servers } from './arguments.ts'
 import { AdminError } from './error.ts'
 import { missedNodes } from './missed-nodes.ts'
+import { membersIn, withoutTakenOver } from './taken-over.ts'
 import { describeFailures, type Discovered, statsParams } from './transport.ts'
 
 /** A name that no topic can have. With it, `/stats` reports on the node alone. */
@@ -74,8 +75,9 @@ export async function discover(
   const addresses = wanted.map(({ source }) => source)
   const unlisted = wanted.filter(({ value }) => value.found?.unlisted).map(({ source }) => source)
   const replicated = answers.filter(({ value }) => value.replication).map(({ source }) => source)
-  const fleet = { asked, replicated, failed: survey.failed.map(({ node }) => node) }
-  return {
+  const members = membersIn(answers.map(({ value }) => value.replication))
+  const fleet = { asked, replicated, members, failed: survey.failed.map(({ node }) => node) }
+  const discovered = {
     addresses,
     failed,
     warnings,
@@ -86,6 +88,10 @@ export async function discover(
     unlisted,
     fleet,
   }
+  // A node that the caller has named must respond.
+  return hasLookupds && discovered.isPartitioned
+    ? withoutTakenOver(api, discovered, topic!)
+    : discovered
 }
 
 /** The nodes that have left and are not forgotten. Undefined if no nsqlookupd keeps such a list. */

@@ -30,8 +30,13 @@ export interface Discovered {
   readonly isPartitioned?: boolean
   /** The nodes among `addresses` that only keep the topic's settings. */
   readonly unlisted?: readonly string[]
-  /** All nodes that were asked, whatever their topics, and those of them that replicate or have failed. */
-  readonly fleet?: Readonly<Record<'asked' | 'replicated' | 'failed', readonly string[]>>
+  /**
+   * All nodes that were asked, whatever their topics, and those of them that replicate or have failed.
+   * `members` are those that a replicated node names as part of its cluster.
+   */
+  readonly fleet?: Readonly<
+    Record<'asked' | 'replicated' | 'failed' | 'members', readonly string[]>
+  >
 }
 
 /** Describes an operation that one node of a replicated cluster can carry out for all. */

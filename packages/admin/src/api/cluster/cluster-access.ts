@@ -95,11 +95,13 @@ export class ClusterAccess {
   async #learn(topic: string | undefined): Promise<Discovered> {
     this.#learnedMs = performance.now()
     const discovered = await this.#transport.discover(topic)
-    const { asked, replicated, failed } = discovered.fleet!
+    const { asked, replicated, failed, members: named } = discovered.fleet!
     const preferred = this.#known?.entries.filter((node) => replicated.includes(node)) ?? []
     const entries = [...new Set([...preferred, ...replicated])]
     const info = entries[0] === undefined ? undefined : await this.#infoOf(entries[0])
-    const former = this.#known?.members.filter((node) => failed.includes(node)) ?? []
+    const former = [...(this.#known?.members ?? []), ...named].filter((node) =>
+      failed.includes(node),
+    )
     const members = new Set([entries[0], ...(info?.peers ?? []), ...former])
     const isOneCluster = info?.peers !== undefined && asked.every((node) => members.has(node))
     this.#known = isOneCluster ? { entries, members: asked, info } : undefined
