@@ -56,6 +56,7 @@ function codeOf(error: unknown): string {
 const UNKNOWN = /UNREACHABLE|INCOMPLETE|ERR_QUEUE_TIMEOUT/
 
 /** Whether the answer says that some node was not heard. */
-export function cannotTell({ failure = '' }: Answer): boolean {
-  return UNKNOWN.test(failure)
+export function cannotTell({ failure = '', value }: Answer): boolean {
+  const results = [value].flat() as ({ complete?: boolean } | undefined)[]
+  return UNKNOWN.test(failure) || results.some((one) => one?.complete === false)
 }

@@ -11,9 +11,9 @@ export class Comparison {
   readonly #setup: Traits
   readonly #intended: readonly Difference[]
 
-  constructor(script: Script, setup: Traits, table = Object.values(DIFFERENCES)) {
+  constructor(script: Script, setup: Traits) {
     this.#setup = setup
-    this.#intended = table.filter((one) => one.appliesTo(setup))
+    this.#intended = DIFFERENCES.filter((one) => one.appliesTo(setup))
     this.script = this.#intended.reduce((rest, one) => one.avoid?.(rest, setup) ?? rest, script)
   }
 

@@ -28,10 +28,10 @@ const hasSeveralNodes = ({ layout }: Traits): boolean => layout !== 'one node'
 const isUnpartitioned = ({ layout }: Traits): boolean =>
   layout === 'replicated' || layout === 'independent'
 
-export const DIFFERENCES: Readonly<Record<string, Difference>> = {
-  order: {
-    where: 'Several nodes',
-    what: 'Messages keep their order only within a key of `order_by`',
+export const DIFFERENCES: readonly Difference[] = [
+  {
+    where: 'Any setup',
+    what: 'The order of messages is the same only within a key of `order_by`',
     appliesTo: () => true,
     mask: (answer, script, setup) => {
       const { listed, delivered } = answer
@@ -45,7 +45,7 @@ export const DIFFERENCES: Readonly<Record<string, Difference>> = {
       }
     },
   },
-  limits: {
+  {
     where: 'Several nodes',
     what: 'A limit such as `max_depth` or `max_dead` counts for each partition, or else for each node',
     appliesTo: hasSeveralNodes,
@@ -56,34 +56,38 @@ export const DIFFERENCES: Readonly<Record<string, Difference>> = {
       return script.orderBy !== undefined && keys.size === 1 ? script : { ...script, partitions: 1 }
     },
   },
-  fixedSettings: {
+  {
     where: 'Partitions',
     what: 'A change of `order_by`, `dedupe_by` or `dedupe_count` is refused',
     appliesTo: ({ layout }) => layout === 'partitioned',
     avoid: (script) => withoutSettings(script, ['dedupe_count']),
   },
-  untrackedIds: {
-    where: 'Partitions with `order_by`, without `track_ids`',
-    what: 'An id is a duplicate only under the same key',
+  {
+    where: 'Partitions with `order_by`',
+    what: "An id must keep its key if the topic lacks `track_ids`, or a repeat is stored. So must a job with `replace: 'after'`, or it may run out of order",
     appliesTo: ({ layout }) => layout === 'partitioned',
-    avoid: (script) =>
-      script.orderBy && script.settings['track_ids'] === false ? withOneKeyPerId(script) : script,
+    avoid: (script) => {
+      if (script.orderBy === undefined) return script
+      if (script.settings['track_ids'] === false) return withOneKeyPerId(script)
+      const waiting = script.steps.flatMap(messagesOf).filter(({ replace }) => replace === 'after')
+      return withOneKeyPerId(script, (id) => waiting.some((one) => one.id === id))
+    },
   },
-  perNode: {
+  {
     where: 'Several nodes without partitions',
-    what: 'Ids and order hold on each node only',
+    what: 'Ids, order and history hold on each node only. A pool chooses the node by the `key` option, or else by the id, and another while that one is down',
     appliesTo: isUnpartitioned,
     avoid: withIdsAndKeysOnOneNode,
   },
-  stoppedNode: {
+  {
     where: 'Several nodes without partitions',
-    what: 'The messages of a node that is down wait for it',
+    what: 'The messages of a node that is down wait for its return or adoption. A call that depends on them says that it cannot tell',
     appliesTo: isUnpartitioned,
     avoid: (script) => withAllNodesUp(script, isDelivery),
   },
-  memory: {
+  {
     where: 'After a restart or a failover',
-    what: 'Without `keep_finished`, the outcome of a finished job is `unknown`',
+    what: 'Only a dead job still has the error of an earlier attempt. Without `keep_finished`, a finished job has the outcome `unknown` and may lack its data',
     appliesTo: ({ hasFaults }) => hasFaults,
     mask: ({ found, listed, ...rest }) => ({
       ...rest,
@@ -92,7 +96,7 @@ export const DIFFERENCES: Readonly<Record<string, Difference>> = {
       ...(listed && { listed: listed.map(withoutMemory) }),
     }),
   },
-}
+]
 
 /** The sort is stable, so with `order_by` it keeps the order within each key. */
 function sorted(messages: readonly Seen[], { orderBy }: Script): Seen[] {
@@ -101,9 +105,12 @@ function sorted(messages: readonly Seen[], { orderBy }: Script): Seen[] {
 }
 
 /** Gives every use of an id the key of its first use. */
-function withOneKeyPerId(script: Script): Script {
+function withOneKeyPerId(script: Script, isAffected = (_id: string) => true): Script {
   const keys = new Map<string, string>()
-  const keyOf = (id: string, key: string): string => keys.get(id) ?? keys.set(id, key).get(id)!
+  const keyOf = (id: string, key: string): string => {
+    if (isAffected(id) && !keys.has(id)) keys.set(id, key)
+    return keys.get(id) ?? key
+  }
   const rekeyed = <T extends { id: string; data?: Data | undefined }>(one: T): T =>
     one.data ? { ...one, data: { ...one.data, key: keyOf(one.id, one.data.key) } } : one
   const steps = script.steps.map((step): Step => {

@@ -3,7 +3,6 @@
 import { type Answer, cannotTell } from '../answers.ts'
 import { Application } from '../application.ts'
 import { Comparison } from '../comparison.ts'
-import type { Difference } from '../differences.ts'
 import { isDelivery, type Script, type Step } from '../script.ts'
 import { Process } from './process.ts'
 import { type Kind, ORACLE, SimulatedSetup } from './setups.ts'
@@ -18,6 +17,11 @@ const CHECKPOINT_MS = 2_000
  * These calls may have acted on the other nodes, which changes that answer, so they end the script.
  */
 const UNREPEATABLE: ReadonlySet<Step['call']> = new Set([
+  'add',
+  'addBulk',
+  'replaceMessage',
+  'cancelMessage',
+  'promoteMessage',
   'seek',
   'createChannel',
   'copyChannel',
@@ -71,19 +75,17 @@ export async function askOracle(script: Script): Promise<Answer[]> {
   return answers
 }
 
-export async function findMismatch(
-  original: Script,
-  kind: Kind,
-  table?: Difference[],
-): Promise<Mismatch | undefined> {
-  const comparison = new Comparison(original, kind, table)
+export async function findMismatch(original: Script, kind: Kind): Promise<Mismatch | undefined> {
+  const comparison = new Comparison(original, kind)
   const { script } = comparison
   const expected = await askOracle(script)
   const mayBeUnsure = kind.layout === 'replicated' || kind.layout === 'independent'
   return play(script, kind, async (take, setup) => {
     for (const [at, step] of script.steps.entries()) {
       let answer = await take(step)
-      if (mayBeUnsure && setup.isNodeDown && cannotTell(answer)) {
+      // Adding must go on beside a node that is down.
+      const isFailedAdd = step.call.startsWith('add') && answer.failure !== undefined
+      if (mayBeUnsure && !isFailedAdd && setup.isNodeDown && cannotTell(answer)) {
         if (UNREPEATABLE.has(step.call)) return undefined
         await take({ call: 'nodeUp' })
         answer = await take(step)
