@@ -16,13 +16,7 @@ import { TempFolder } from '@tsq/testing'
 import { ENTRY_POINTS, root } from './manifests.ts'
 
 /** Additions to the release's types that the upgrade guide lists. They are applied to it, so that they hide no other change. */
-const LISTED_CHANGES: readonly (readonly [from: string, to: string])[] = [
-  [
-    "'running' | 'finished' | 'dead';",
-    "'running' | 'finished' | 'dead' | 'cancelled' | 'replaced' | 'expired' | 'dropped';",
-  ],
-  ["'deferred' | 'in_flight' | 'dead';", "'deferred' | 'in_flight' | 'dead' | 'finished';"],
-]
+const LISTED_CHANGES: readonly (readonly [from: string, to: string])[] = []
 /** The types that programs make. They only read the others. */
 const INPUT =
   /(?:^Job|Options|Handler|Connection|Definition|Declaration|Filter|Change|Changes|Logger|Schema|Tracing|Config)$/
