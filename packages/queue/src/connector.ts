@@ -33,7 +33,7 @@ import {
   stateAfter,
 } from './declaration-state.ts'
 import type { EmbeddedBroker } from './embedded-broker.ts'
-import { declarationOf, DEFAULT_CHANNEL } from './options.ts'
+import { declarationOf, DEFAULT_CHANNEL, refuse } from './options.ts'
 import type { QueueOptions } from './types.ts'
 
 const DEFAULT_ADDRESS = '127.0.0.1:4161'
@@ -177,6 +177,20 @@ export class QueueConnector {
     if (this.#options.orderBy) return this.#options.orderBy
     const orderBy = this.#declared?.settings['order_by']
     return orderBy === 'off' ? undefined : orderBy
+  }
+
+  /**
+   * Refuses a call that does not name its job's key, if nsqd is known to need that. While a node runs
+   * 0.6.0 or earlier, an ordered queue looks for an id only in the partition of the given key.
+   */
+  checkWithoutKey(refusal: string): void {
+    const needsKey = this.#declared?.nodes.some(
+      ({ settings, idsAcrossKeys }) => Number(settings['partitions']) > 0 && !idsAcrossKeys,
+    )
+    if (needsKey !== true) return
+    // The last such node may have been upgraded since, which the next declaration tells.
+    this.#on('doubt')
+    refuse(`${refusal} while a node runs 0.6.0 or earlier`)
   }
 
   /** Whether every nsqd reads the header `##reuse`, which came with the setting `max_dead`. */

@@ -232,6 +232,11 @@ export class Queue<Input = unknown, Output = Input>
     checkNames(options, ['transaction', 'key'])
     const { transaction, key } = options
     if (transaction !== undefined) {
+      const { orderBy } = this.#connector
+      if (orderBy && (orderBy !== 'key' || key === undefined))
+        this.#connector.checkWithoutKey(
+          `with orderBy, a cancellation in a transaction needs orderBy: 'key' and the job's key`,
+        )
       await this.#track(() => this.#write(transaction, [{ action: 'cancel', id, key }]))
       return 'outbox'
     }
@@ -469,6 +474,8 @@ export class Queue<Input = unknown, Output = Input>
     const diverted = await this.#divert(jobs)
     const direct = diverted.size > 0 ? jobs.filter((job) => !diverted.has(job)) : jobs
     const clients = direct.length > 0 && (await this.#connector.ready())
+    // The queue may not have been declared when the jobs were validated.
+    this.#checkKeys(direct)
     await turn
     // The next add can be released early: it resumes only at this function's next await, and
     // `addJobs` has sent its first round by then.
@@ -490,8 +497,15 @@ export class Queue<Input = unknown, Output = Input>
     if (enabling !== undefined) this.#keep(enabling).catch((error: Error) => this.#onError(error))
   }
 
-  /** Checks the jobs against the schema. Returns undefined if they pass without an await. */
+  #checkKeys(jobs: readonly NewJob[]): void {
+    if (this.#connector.orderBy !== 'key') return
+    if (jobs.some(({ action, key }) => action === 'replace' && key === undefined))
+      this.#connector.checkWithoutKey(`with orderBy: 'key', a replacement needs the job's key`)
+  }
+
+  /** Checks the jobs' keys, and their data against the schema. Returns undefined if they pass without an await. */
   #validate(jobs: readonly NewJob[]): Promise<unknown> | undefined {
+    this.#checkKeys(jobs)
     if (!hasSchema(this.#options)) return undefined
     const schemas = jobs.map(({ headers }) => schemaFor(this.#options, headers?.['name'])!)
     const results = jobs.map(({ body }, i) => schemas[i]!['~standard'].validate(JSON.parse(body)))

@@ -23,6 +23,8 @@ export interface Declared {
   readonly changed: boolean
   /** For each node. It changes when the topic is deleted. */
   readonly incarnation?: string
+  /** For each node. Set if the topic is partitioned, and `track_ids` finds an id whatever its key. */
+  readonly idsAcrossKeys?: true
   /** The effective settings of the topic and the channel, as text. */
   readonly settings: Readonly<Record<string, string>>
   /** What the settings and nsqd's flags allow. The total has the lowest of all nodes. */

@@ -70,5 +70,10 @@ export const DECLARED = object(
       'The parts of the declaration that were not applied, each with the reason.',
     ),
   },
-  scoped,
+  {
+    ids_across_keys: boolean(
+      'For a partitioned topic: true if `track_ids` finds an id whatever its key. False or absent while a node runs 0.6.0 or earlier.',
+    ),
+    ...scoped,
+  },
 )

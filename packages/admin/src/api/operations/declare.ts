@@ -107,11 +107,13 @@ async function statsOf(
   return all.map(({ stats }) => stats)
 }
 
-function declaredOf({ changed, incarnation, settings, limits }: TypeOf<typeof DECLARED>): Declared {
+function declaredOf(body: TypeOf<typeof DECLARED>): Declared {
+  const { changed, incarnation, settings, limits } = body
   const values = Object.entries(settings as Record<string, string | number | null>)
   return {
     changed,
     incarnation,
+    ...(body.ids_across_keys === true && { idsAcrossKeys: true }),
     settings: Object.fromEntries(values.map(([name, value]) => [name, String(value ?? '')])),
     limits: {
       maxDelayMs: limits.max_delay,

@@ -110,6 +110,9 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
       max_requeue_delay: Math.floor(maxRequeueMs(flags, maxDelayMs)),
       max_run_time: Math.floor(maxInFlightMs(flags, effective.forChannel(channel).maxRunTimeMs)),
     },
+    ...(effective.isPartitioned && {
+      ids_across_keys: host.replication?.coordinator?.idRequests.areSupported === true,
+    }),
     warnings: [
       ...warnings,
       ...warningsOf({ ...fields.defaults, ...fields.settings }),
