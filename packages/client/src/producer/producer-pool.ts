@@ -8,7 +8,7 @@ import { parseLookupdAddress } from '../lookup/lookup.ts'
 import { Reporter } from '../reporter.ts'
 import type { TypedTopic } from '../schema.ts'
 import { JsonCalls } from './calls/json-calls.ts'
-import { tracedCalls } from './calls/traced-calls.ts'
+import { type PublishCalls, tracedCalls } from './calls/traced-calls.ts'
 import { PoolNodes } from './pool-nodes.ts'
 import { resolvePoolOptions, type GivenPoolOptions } from './pool-options.ts'
 import { PoolRouter } from './pool-router.ts'
@@ -64,6 +64,7 @@ export type ProducerPoolEvents = {
 export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements AsyncDisposable {
   readonly #nodes: PoolNodes
   readonly #queue: SendQueue
+  readonly #calls: PublishCalls
   readonly #json: JsonCalls
 
   /**
@@ -91,7 +92,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
       },
     })
     this.#queue = new SendQueue(settings, reporter, new PoolRouter(settings, this.#nodes, wake))
-    this.#json = new JsonCalls(this.#queue, tracedCalls(this.#queue, undefined))
+    this.#calls = tracedCalls(this.#queue, undefined)
+    this.#json = new JsonCalls(this.#queue, this.#calls)
     this.#nodes.start()
   }
 
@@ -114,7 +116,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * owns the key. Waits up to `queueTimeoutMs` for a connection.
    */
   publish(topic: string, body: Body, options?: PublishOptions): Promise<void> {
-    return this.#json.plainCallsFor(topic).publish(topic, body, options)
+    return this.#calls.publish(topic, body, options)
   }
 
   /**
@@ -122,7 +124,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * {@link Producer.publishForId}, with the pool's failover.
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
-    return this.#json.plainCallsFor(topic).publishForId(topic, body, options)
+    return this.#calls.publishForId(topic, body, options)
   }
 
   /**
@@ -130,7 +132,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * pool's failover.
    */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
-    return this.#json.plainCallsFor(topic).publishMany(topic, bodies, options)
+    return this.#calls.publishMany(topic, bodies, options)
   }
 
   /**
@@ -143,7 +145,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     delayMs: number,
     options?: PublishOptions,
   ): Promise<void> {
-    return this.#json.plainCallsFor(topic).publishDeferred(topic, body, delayMs, options)
+    return this.#calls.publishDeferred(topic, body, delayMs, options)
   }
 
   /**

@@ -8,7 +8,7 @@ import type { AuthInfo, ServerInfo } from '../connection/server-info.ts'
 import { Reporter } from '../reporter.ts'
 import type { TypedTopic } from '../schema.ts'
 import { JsonCalls } from './calls/json-calls.ts'
-import { tracedCalls } from './calls/traced-calls.ts'
+import { type PublishCalls, tracedCalls } from './calls/traced-calls.ts'
 import type { ProducerEvents, ProducerStats } from './producer-events.ts'
 import { resolveProducerOptions, type GivenProducerOptions } from './producer-options.ts'
 import type { PublishManyOptions, PublishOptions } from './publish-options.ts'
@@ -47,6 +47,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   readonly address: string
   readonly #router: SingleRouter
   readonly #queue: SendQueue
+  readonly #calls: PublishCalls
   readonly #json: JsonCalls
 
   /**
@@ -61,7 +62,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     this.#router = new SingleRouter(addressOf(nsqd), settings, new Reporter(this, settings.logger))
     this.#queue = this.#router.queue
     this.address = this.#router.address
-    this.#json = new JsonCalls(this.#queue, tracedCalls(this.#queue, this.address))
+    this.#calls = tracedCalls(this.#queue, this.address)
+    this.#json = new JsonCalls(this.#queue, this.#calls)
   }
 
   /** Whether a publish would be sent at once. */
@@ -100,7 +102,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * Source: NSQ TCP protocol V2, PUB.
    */
   publish(topic: string, body: Body, options?: PublishOptions): Promise<void> {
-    return this.#json.plainCallsFor(topic).publish(topic, body, options)
+    return this.#calls.publish(topic, body, options)
   }
 
   /**
@@ -108,7 +110,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * undefined if the topic deduplicates and dropped the message as a duplicate.
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
-    return this.#json.plainCallsFor(topic).publishForId(topic, body, options)
+    return this.#calls.publishForId(topic, body, options)
   }
 
   /**
@@ -122,7 +124,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * Source: NSQ TCP protocol V2, MPUB.
    */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
-    return this.#json.plainCallsFor(topic).publishMany(topic, bodies, options)
+    return this.#calls.publishMany(topic, bodies, options)
   }
 
   /**
@@ -141,7 +143,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     delayMs: number,
     options?: PublishOptions,
   ): Promise<void> {
-    return this.#json.plainCallsFor(topic).publishDeferred(topic, body, delayMs, options)
+    return this.#calls.publishDeferred(topic, body, delayMs, options)
   }
 
   /**

@@ -85,29 +85,23 @@ test('asynchronous schemas keep the order of publishes, and close() waits for th
   assert.deepEqual(seen, [3, 4])
 })
 
-test('a plain publish waits for a value that is being validated, unless its topic is another', async () => {
+test('an asynchronous schema may await a plain publish to its own topic', async () => {
   await using fixture = await openFixture()
   const { producer } = fixture
-  let accept!: (isValid: boolean) => void
-  const verdict = new Promise<boolean>((resolve) => (accept = resolve))
-  const batch = ['3', '4']
-  const all = Promise.all([
-    producer.publishJson({ topic: 'orders', schema: z.number().refine(() => verdict) }, 1),
-    producer.publish('orders', '2'),
-    producer.publishMany('orders', batch),
-    producer.publishForId('orders', '5'),
-    producer.publishDeferred('orders', '6', 0),
-  ])
-  batch.length = 0
-  await producer.publish('audit', 'passes')
-  accept(true)
-  await all
+  const validate = async (value: unknown) => {
+    // From here on, the producer counts the value as being validated.
+    await Promise.resolve()
+    await producer.publish('orders', 'checked')
+    return { value }
+  }
+  const schema = { '~standard': { version: 1, vendor: 'test', validate } } as const
+  await producer.publishJson({ topic: 'orders', schema }, 1)
   const seen: string[] = []
   for await (const message of fixture.consumer({ maxInFlight: 10 })) {
     message.finish()
-    if (seen.push(message.text()) === 6) break
+    if (seen.push(message.text()) === 2) break
   }
-  assert.equal(seen.join(''), '123456')
+  assert.deepEqual(seen, ['checked', '1'])
 })
 
 test('a value is refused if its JSON is missing or would be invalid', async () => {

@@ -1,5 +1,5 @@
 // Publishes values as JSON. While an asynchronous schema validates one, later ones wait, so that
-// they keep their order. So do later publishes of plain bodies to the same topic.
+// they keep their order.
 
 import { asError } from '@tsq/protocol'
 
@@ -26,8 +26,6 @@ export class JsonCalls {
   readonly #calls: PublishCalls
   /** The calls that have not reached the queue yet, each with the function that rejects it. */
   readonly #waiting = new Set<(error: Error) => void>()
-  /** How many of them each topic has. */
-  readonly #waitingByTopic = new Map<string, number>()
   /** Resolves when they all have. Never rejects. */
   #last: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | undefined
@@ -35,31 +33,6 @@ export class JsonCalls {
   constructor(queue: SendQueue, calls: PublishCalls) {
     this.#queue = queue
     this.#calls = calls
-  }
-
-  /** Hot. Returns the calls for plain bodies, which keep their place among a topic's values. */
-  plainCallsFor(topic: string): PublishCalls {
-    return this.#waiting.size > 0 && this.#waitingByTopic.has(topic)
-      ? this.#queuedCalls
-      : this.#calls
-  }
-
-  readonly #queuedCalls: PublishCalls = {
-    publish: (topic, ...rest) => this.#queuePlain(topic, () => this.#calls.publish(topic, ...rest)),
-    publishForId: (topic, ...rest) =>
-      this.#queuePlain(topic, () => this.#calls.publishForId(topic, ...rest)),
-    publishMany: (topic, bodies, options) => {
-      // The caller may reuse its array as soon as the call has returned.
-      const copy = Array.isArray(bodies) ? bodies.slice() : bodies
-      return this.#queuePlain(topic, () => this.#calls.publishMany(topic, copy, options))
-    },
-    publishDeferred: (topic, ...rest) =>
-      this.#queuePlain(topic, () => this.#calls.publishDeferred(topic, ...rest)),
-  }
-
-  /** A call without values has nothing to validate, and only waits for its turn. */
-  #queuePlain<R>(topic: string, send: () => Promise<R>): Promise<R> {
-    return this.#publish(topic, [], send)
   }
 
   publish(target: Target, value: unknown, options: PublishOptions | undefined): Promise<void> {
@@ -122,33 +95,21 @@ export class JsonCalls {
       const topic = typeof target === 'string' ? target : checked(target).topic
       const validating = typeof target === 'string' ? undefined : validate(target, bodies)
       if (validating === undefined && this.#waiting.size === 0) return send(topic, bodies)
-      return this.#sendInTurn(topic, validating, () => send(topic, bodies))
+      return this.#sendInTurn(validating, () => send(topic, bodies))
     } catch (error) {
       return Promise.reject(asError(error))
     }
   }
 
-  #sendInTurn<R>(
-    topic: string,
-    validating: Promise<void> | undefined,
-    send: () => Promise<R>,
-  ): Promise<R> {
+  #sendInTurn<R>(validating: Promise<void> | undefined, send: () => Promise<R>): Promise<R> {
     return new Promise((resolve, reject) => {
       this.#waiting.add(reject)
-      this.#countWaiting(topic, 1)
       this.#last = Promise.allSettled([validating, this.#last]).then(([validated]) => {
         this.#waiting.delete(reject)
-        this.#countWaiting(topic, -1)
         if (validated.status === 'rejected') return reject(asError(validated.reason))
         return void send().then(resolve, reject)
       })
     })
-  }
-
-  #countWaiting(topic: string, change: number): void {
-    const count = (this.#waitingByTopic.get(topic) ?? 0) + change
-    if (count === 0) this.#waitingByTopic.delete(topic)
-    else this.#waitingByTopic.set(topic, count)
   }
 }
 
