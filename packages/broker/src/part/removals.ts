@@ -185,16 +185,18 @@ export class Removals {
   /** What `topic.json` stores; undefined if there is nothing. */
   state(): StoredRemovals | undefined {
     if (this.omitted.isEmpty && this.freed.isEmpty) return undefined
-    this.#trim()
+    const deleted = this.#deleted()
+    this.#trim(deleted)
     const unsaved = [...this.#unsaved]
     // A message must not be stored as replaced before its replacement is durable.
     const unsynced = new Holes()
     unsynced.addSorted(this.#part.moves.kept().toSorted(([a], [b]) => a - b))
     const omitted = without(this.omitted, unsynced)
     for (const { sequence } of unsaved) omitted.add(sequence, sequence + 1)
-    const freed = without(this.freed, this.#deleted())
-    if (omitted.isEmpty && freed.isEmpty) return undefined
-    return { omitted: encodeRanges(omitted.ranges()), freed: encodeRanges(freed.ranges()), unsaved }
+    // A range stays whole until all of it is deleted, since it may span a million gaps of compaction.
+    const freed = this.freed.ranges().filter(([from, to]) => deleted.skip(from) < to)
+    if (omitted.isEmpty && freed.length === 0) return undefined
+    return { omitted: encodeRanges(omitted.ranges()), freed: encodeRanges(freed), unsaved }
   }
 
   /** Called when {@link state} has been written. */
@@ -222,9 +224,9 @@ export class Removals {
     })
   }
 
-  #trim(): void {
+  #trim(deleted = this.#deleted()): void {
     const { omitted } = this
-    omitted.subtract(this.#deleted())
+    omitted.subtract(deleted)
     omitted.dropBelow(omitted.startOfLast(MAX_RANGES))
   }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { decodeRanges } from '../../src/storage/stored-removals.ts'
 import { MemoryBroker, withSettings } from '../support/memory-broker.ts'
 import { add } from './jobs.ts'
 
@@ -57,4 +58,24 @@ test('a new dedupe_by covers the messages that are only in memory', () => {
   add(broker, 'a', 'x')
   broker.t.changeSettings({ dedupe_by: 'id' })
   assert.ok(!add(broker, 'a', 'x'))
+})
+
+test('raising dedupe_for stores one range, however many gaps compaction has left', () => {
+  const broker = new MemoryBroker({ maxBytesPerFile: 40_000 })
+  broker.t.changeSettings({ dedupe_by: 'id', dedupe_for: '2s' })
+  const consumer = broker.consume()
+  const ids = Array.from({ length: 30 }, (_, i) => `${i}`)
+  for (const id of ids) {
+    add(broker, id, 'kept')
+    broker.mpub(['x'.repeat(20_000)])
+    for (const one of consumer.take()) {
+      if (one.body === 'kept') consumer.requeue(one, 800_000)
+      else consumer.finish(one)
+    }
+  }
+  for (let i = 0; i < 15; i++) broker.advance(1_000)
+  assert.ok(broker.t.own.log.segments!.list.flatMap(({ gaps }) => gaps).length > 10)
+  broker.t.changeSettings({ dedupe_for: '24h' })
+  assert.equal(decodeRanges(broker.t.own.removals.state()!.freed).length, 1)
+  assertRemembered(broker, ids, [])
 })
