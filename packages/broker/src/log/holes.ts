@@ -64,10 +64,19 @@ export class Holes {
 
   /** Removes the numbers that are in `others`. */
   subtract(others: Holes): void {
-    // Allocates nothing per range: dropping dead letters leaves hundreds of thousands of them.
     this.#sizesBefore.length = 0
-    const starts = this.#from.splice(0)
-    const ends = this.#to.splice(0)
+    this.#appendOutside(this.#from.splice(0), this.#to.splice(0), others)
+  }
+
+  /** A copy without the numbers that are in `others`. */
+  without(others: Holes): Holes {
+    const rest = new Holes()
+    rest.#appendOutside(this.#from, this.#to, others)
+    return rest
+  }
+
+  /** Allocates nothing per range: dropping dead letters leaves hundreds of thousands of them. */
+  #appendOutside(starts: readonly number[], ends: readonly number[], others: Holes): void {
     for (let i = 0; i < starts.length; i++) {
       const end = ends[i]!
       for (let at = others.skip(starts[i]!); at < end;) {

@@ -191,12 +191,16 @@ export class Removals {
     // A message must not be stored as replaced before its replacement is durable.
     const unsynced = new Holes()
     unsynced.addSorted(this.#part.moves.kept().toSorted(([a], [b]) => a - b))
-    const omitted = without(this.omitted, unsynced)
+    const omitted = this.omitted.without(unsynced)
     for (const { sequence } of unsaved) omitted.add(sequence, sequence + 1)
     // A range stays whole until all of it is deleted, since it may span a million gaps of compaction.
     const freed = this.freed.ranges().filter(([from, to]) => deleted.skip(from) < to)
     if (omitted.isEmpty && freed.length === 0) return undefined
-    return { omitted: encodeRanges(omitted.ranges()), freed: encodeRanges(freed), unsaved }
+    return {
+      omitted: encodeRanges(omitted.inside(0, Infinity)),
+      freed: encodeRanges(freed),
+      unsaved,
+    }
   }
 
   /** Called when {@link state} has been written. */
@@ -243,11 +247,4 @@ export class Removals {
     }
     return deleted
   }
-}
-
-function without(numbers: Holes, others: Holes): Holes {
-  const rest = new Holes()
-  rest.addSorted(numbers.ranges())
-  rest.subtract(others)
-  return rest
 }
