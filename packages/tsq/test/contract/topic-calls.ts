@@ -81,6 +81,8 @@ export class TopicCalls {
       case 'returnDead':
       case 'dropDead':
         return pick(await admin[`${call.call}Letters`](topic, call.channel), 'count', 'left')
+      default:
+        throw new Error(`unknown step ${JSON.stringify(call satisfies never)}`)
     }
   }
 
@@ -124,8 +126,8 @@ export class TopicCalls {
       trace(error)
       if (error instanceof ServerError) refusal = failureOf(error)
     })
-    void consumer.run((message) => {
-      const data = message.json() as Data
+    consumer.run((message) => {
+      const data = message.json<Data>()
       delivered.push({ data, attempts: message.attempts })
       if (data.does === 'throw') message.requeue(DELAY_MS, { backoff: false })
       if (data.does === 'reject') message.deadLetter('rejected')

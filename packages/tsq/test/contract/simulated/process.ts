@@ -72,7 +72,7 @@ export class Process {
   #installHttp(): void {
     type Request = HttpClient['requestBytes']
     const { loop, http } = this
-    const dial = Reflect.get(HttpClient.prototype, 'requestBytes') as Request
+    const dial: Request = Reflect.get(HttpClient.prototype, 'requestBytes')
     const requestBytes: Request = async function (this: HttpClient, url, query) {
       const machine = http.get(url.hostname)?.()
       if (machine === undefined) return dial.call(this, url, query)
