@@ -16,7 +16,7 @@ import { HTTP } from './http.ts'
 import { MANY_TOPICS } from './many-topics.ts'
 import { ORDINARY } from './ordinary.ts'
 import { ONE_ADDRESS, PARTITIONED } from './partitioned.ts'
-import { QUEUE_ADD_BULK } from './queue.ts'
+import { ORDERED_ADDS, QUEUE_ADD_BULK } from './queue.ts'
 import { SINGLE_NODE } from './single-node.ts'
 import type { GuardedWorkload, Runs } from './workload.ts'
 
@@ -24,6 +24,7 @@ const WORKLOADS = [
   ...SINGLE_NODE,
   ...HTTP,
   QUEUE_ADD_BULK,
+  ...ORDERED_ADDS,
   PARTITIONED,
   ONE_ADDRESS,
   ...ORDINARY,

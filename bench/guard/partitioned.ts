@@ -81,17 +81,22 @@ async function* drainsOn(cluster: ReplicatedCluster): Runs {
   for (;;) yield await drain()
 }
 
+/** @param nsqd the script that starts nsqd. */
+export async function startCluster(nsqd: string, dataFolder: string): Promise<ReplicatedCluster> {
+  return ReplicatedCluster.start({
+    natsServer: await buildNatsServer(),
+    command: [process.execPath, nsqd],
+    hasLookupd: false,
+    dataFolder,
+  })
+}
+
 function onCluster(name: string, runs: (cluster: ReplicatedCluster) => Runs): GuardedWorkload {
   return {
     name,
     needs: 'partitions',
     async *runs(nsqd: string, dataFolder: string): Runs {
-      await using cluster = await ReplicatedCluster.start({
-        natsServer: await buildNatsServer(),
-        command: [process.execPath, nsqd],
-        hasLookupd: false,
-        dataFolder,
-      })
+      await using cluster = await startCluster(nsqd, dataFolder)
       await cluster.createPartitioned(TOPIC, SETTINGS, [CHANNEL])
       await cluster.until('each node leads one partition', async () => {
         return new Set(await cluster.leaders(TOPIC)).size === SETTINGS.partitions

@@ -1,4 +1,4 @@
-// The guard's workload for `Queue.addBulk`. Each side uses its own client.
+// The guard's workloads for adds to a `Queue`. Each side uses its own client.
 
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -6,21 +6,27 @@ import { pathToFileURL } from 'node:url'
 import { NsqdProcess } from '@tsq/testing'
 import type * as Tsq from 'tsq'
 
-import { cpuMeter } from '../partitions/costs.ts'
+import { cpuMeter, startMeter } from '../partitions/costs.ts'
+import { startCluster } from './partitioned.ts'
 import type { GuardedWorkload, Runs } from './workload.ts'
 
 const LIBRARY = '../../../packages/tsq/dist/src/index.js'
 const BULK = 1_000
 const BULKS = 40
 const TEXT = 'x'.repeat(75)
+const KEYS = 500
+const WARM_UP_RUNS = 2
+
+async function libraryOf(nsqd: string): Promise<typeof Tsq> {
+  return (await import(pathToFileURL(path.resolve(path.dirname(nsqd), LIBRARY)).href)) as typeof Tsq
+}
 
 /** Yields the CPU time per job of nsqd and the client together. */
 export const QUEUE_ADD_BULK: GuardedWorkload = {
   name: 'queue-add-bulk',
   needs: 'track_ids',
   async *runs(nsqd: string, dataPath: string): Runs {
-    const library = pathToFileURL(path.resolve(path.dirname(nsqd), LIBRARY)).href
-    const { Queue } = (await import(library)) as typeof Tsq
+    const { Queue } = await libraryOf(nsqd)
     const command = [process.execPath, nsqd]
     await using server = await NsqdProcess.start({ command, dataPath, killsOnDispose: true })
     await using queue = new Queue('jobs', { connection: server.httpAddress })
@@ -34,3 +40,57 @@ export const QUEUE_ADD_BULK: GuardedWorkload = {
     for (;;) yield await run()
   },
 }
+
+interface Adds {
+  /** In each run. */
+  readonly jobs: number
+  readonly callers: number
+  readonly perCall: number
+}
+
+/** Yields the CPU time per job of the nsqds and the NATS servers. Every other job has an id of its own. */
+function orderedAdds(name: string, { jobs, callers, perCall }: Adds): GuardedWorkload {
+  return {
+    name,
+    needs: 'track_ids',
+    async *runs(nsqd: string, dataFolder: string): Runs {
+      const { Queue } = await libraryOf(nsqd)
+      await using cluster = await startCluster(nsqd, dataFolder)
+      const connection = cluster.nodes.map(({ httpAddress }) => httpAddress)
+      await using queue = new Queue('jobs', { connection, orderBy: 'key' })
+      let count = 0
+      const nextOptions = (): { key: string; id?: string } => ({
+        key: `key${++count % KEYS}`,
+        ...(count % 2 === 0 && { id: `job${count}` }),
+      })
+      const addShare = async (): Promise<void> => {
+        for (let added = 0; added < jobs / callers; added += perCall) {
+          if (perCall === 1) await queue.add(TEXT, nextOptions())
+          else
+            await queue.addBulk(
+              Array.from({ length: perCall }, () => ({ data: TEXT, ...nextOptions() })),
+            )
+        }
+      }
+      await queue.add(TEXT, nextOptions())
+      await cluster.until('each node leads a partition', async () => {
+        return new Set(await cluster.leaders('jobs')).size === cluster.nodes.length
+      })
+      for (let run = 0; ; run++) {
+        const costsOf = await startMeter(cluster)
+        await Promise.all(Array.from({ length: callers }, addShare))
+        const { nsqdCpu, natsCpu } = await costsOf(jobs)
+        if (Number.isNaN(nsqdCpu + natsCpu)) throw new Error('cannot read CPU time from /proc')
+        const { waiting } = await queue.counts()
+        if (waiting !== count) throw new Error(`${waiting} of ${count} jobs are waiting`)
+        if (run >= WARM_UP_RUNS) yield nsqdCpu + natsCpu
+      }
+    },
+  }
+}
+
+export const ORDERED_ADDS: readonly GuardedWorkload[] = [
+  orderedAdds('ordered-add-single', { jobs: 500, callers: 1, perCall: 1 }),
+  orderedAdds('ordered-add-concurrent', { jobs: 6_400, callers: 64, perCall: 1 }),
+  orderedAdds('ordered-add-bulk', { jobs: 30_000, callers: 1, perCall: BULK }),
+]
