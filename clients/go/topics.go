@@ -50,7 +50,7 @@ type Message struct {
 // PublishOptions are the options of a message or a job.
 type PublishOptions struct {
 	// ID lets nsqd recognize a repeat; it is random by default. It must be unique in the topic,
-	// not only within a key. Without track_ids, a repeat must have the same key.
+	// not only within a key, and a repeat must have the same key.
 	ID string
 	// Key is the key for the settings order_by and fair_by.
 	Key string

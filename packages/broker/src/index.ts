@@ -202,7 +202,7 @@ export {
   type TimeFlags,
 } from './settings/values/time-limits.ts'
 export { type Intent, IntentReader, withMovedFrom } from './dedupe/intent.ts'
-export { type IdState, idStateIn } from './peek/id-state.ts'
+export { type IdState, holdsId, idStateIn } from './peek/id-state.ts'
 export { readContent, resolvePublishId } from './peek/publish-id.ts'
 export { type Replacement, type ReplaceResult, whenStored } from './log/outcomes.ts'
 export { directiveIn } from './dedupe/directives.ts'

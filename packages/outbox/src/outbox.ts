@@ -18,7 +18,7 @@ export interface OutboxMessageOptions {
   readonly key?: string | undefined
   /**
    * The deduplication id; a random UUID by default.
-   * It must be unique in the topic, not only within a key. Without `track_ids`, a repeat must have the same key.
+   * It must be unique in the topic, not only within a key, and a repeat must have the same key.
    */
   readonly id?: string | undefined
   /** Minimum delay before delivery, counted from this call. */

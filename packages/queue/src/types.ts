@@ -163,7 +163,7 @@ export interface JobOptions {
   /**
    * The job's id, of up to 256 bytes; a random UUID by default. Adding the same id again is a
    * duplicate while the job is pending, and for at least an hour after it was added.
-   * It must be unique in the queue, not only within a key.
+   * It must be unique in the queue, not only within a key, and a repeated add must have the same key.
    */
   readonly id?: string | undefined
   /**

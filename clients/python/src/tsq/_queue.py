@@ -74,8 +74,8 @@ class Queue(_BaseQueue):
         Args:
             data: Any value that JSON can hold.
             id: A job is not added if one with its id is pending, or was added in the last hour.
-                An id must be unique in the queue, not only within a key.
-                It is random by default.
+                An id must be unique in the queue, not only within a key, and a repeat must have
+                the same key. It is random by default.
             key: The key for `order_by` and `fair_by`.
             delay: How long the job waits, or until when.
             priority: The lowest runs first.

@@ -18,7 +18,7 @@ export const AFTER = new HeaderFinder('##after')
 export const EXPECTS = new HeaderFinder('##expects')
 /** A cancellation that stands for a job that was never published, so that it gets a record. */
 export const UNSENT = new HeaderFinder('##unsent')
-/** A cancellation of a message whose replacement is in another partition. */
+/** A cancellation of a message whose replacement has another key. */
 export const MOVED = new HeaderFinder('##moved')
 const TRUE = Buffer.from('true')
 
@@ -49,9 +49,14 @@ export function isSet(flag: HeaderFinder, source: Buffer, headers: number, body:
  */
 export type RecordKind = 'cancelled' | 'freed'
 
-/** For a cancellation by message id, which does not know the publisher's id. */
-export function encodeCancellation(sequence: number, kind: RecordKind): Buffer {
-  return withHeaders(Buffer.from(`{"##cancelled":"${sequence}"}`), Buffer.from(kind))
+/**
+ * For a cancellation by message id, which does not know the publisher's id.
+ *
+ * @param isMoved whether the message has a replacement under another key.
+ */
+export function encodeCancellation(sequence: number, kind: RecordKind, isMoved = false): Buffer {
+  const moved = isMoved ? ',"##moved":"true"' : ''
+  return withHeaders(Buffer.from(`{"##cancelled":"${sequence}"${moved}}`), Buffer.from(kind))
 }
 
 /** Undefined for a record of release 0.6.0 or earlier, which may be of either kind. */

@@ -10,7 +10,7 @@ import type { TopicValues } from '../settings/table.ts'
 import { ValueFinder } from '../json/value-finder.ts'
 import { isRerun } from '../base/repeats.ts'
 import { WarningThreshold } from '../base/warning-threshold.ts'
-import { CANCEL, cancelledBy, directiveIn, recordKindOf } from './directives.ts'
+import { CANCEL, cancelledBy, directiveIn, ONCE, REPLACE, recordKindOf } from './directives.ts'
 import { KeyedIds } from './keyed-ids.ts'
 import { MAX_STAGED, PublishedIds } from './published-ids.ts'
 
@@ -54,6 +54,8 @@ export class Duplicates {
   #released: SequenceSet | undefined
   /** Whether the last message checked has an id. */
   #hasId = false
+  /** The latest message that has the id of the last one checked, under any key; 0 if there is none. */
+  #latest = 0
   /** When the last message was checked. */
   #checkedMs = 0
   /** For each staged message of a batch, the position of its id among the staged ids; -1 if it has none. */
@@ -116,7 +118,26 @@ export class Duplicates {
 
   /** Looks up an id in canonical form. */
   find(id: Buffer): number {
-    return this.#unlessReleased(this.#ids?.find(id, 0, id.length, this.#clock.now()) ?? 0)
+    const latest = this.#ids?.find(id, 0, id.length, this.#clock.now()) ?? 0
+    const found = this.#unlessReleased(latest)
+    return found === latest || this.#keyed === undefined ? found : (this.findAll(id)[0] ?? 0)
+  }
+
+  /** Like {@link find}, followed by the earlier messages that have the id under other keys. */
+  findAll(id: Buffer): number[] {
+    const all: number[] = []
+    const first = this.firstValidSequence()
+    let one = this.#ids?.find(id, 0, id.length, this.#clock.now()) ?? 0
+    for (; one > 0 && one >= first; one = this.#keyed?.previousOf(one) ?? 0)
+      if (this.#unlessReleased(one) > 0) all.push(one)
+    return all
+  }
+
+  /** Where ids count within a key, frees that of the last message checked under all keys. */
+  releaseUnderAllKeys(): void {
+    const keyed = this.#keyed
+    if (keyed === undefined) return
+    for (let one = this.#latest; one > 0; one = keyed.unlink(one)) this.release(one)
   }
 
   /** The message that had the id of the last message checked and the same token, or 0. */
@@ -125,7 +146,8 @@ export class Duplicates {
     token: Pick<HeaderFinder, 'start' | 'end'>,
     nowMs = this.#clock.now(),
   ): number {
-    const { bytes, start, end } = this.#id.value
+    // Adds under different keys are different messages, even if they share a token.
+    const { bytes, start, end } = (token === ONCE ? this.#keyed?.pair : undefined) ?? this.#id.value
     const length = token.end - token.start + 1 + end - start
     if (length > this.#tokenKey.length) this.#tokenKey = Buffer.alloc(2 * length)
     const key = this.#tokenKey
@@ -296,12 +318,14 @@ export class Duplicates {
     const atMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
     // Also if it is known. It was stored again, so a new window began, although the first may not seem to have ended.
     const first = this.#firstOf(source, headers, body, end, atMs)
-    if (isCancellation) this.release(first)
-    else this.#add(sequence, atMs)
     const directive =
       this.#hasId && this.#settings.trackIds === true
         ? directiveIn(source, headers, body)
         : undefined
+    if (directive === REPLACE || (directive === CANCEL && isCancellation))
+      this.releaseUnderAllKeys()
+    if (isCancellation) this.release(first)
+    else this.#add(sequence, atMs)
     if (directive === undefined || (directive === CANCEL && !isCancellation)) return
     this.findToken(source, directive, atMs)
     this.storedToken(sequence, atMs)
@@ -332,7 +356,8 @@ export class Duplicates {
     const orderBy = this.#isPartition ? this.#settings.dedupeWithin : undefined
     if (orderBy === undefined) return this.#unlessReleased(latest)
     this.#keyed ??= new KeyedIds(orderBy, this.#makeIds(), Math.floor(this.#random() * 2 ** 32))
-    this.#keyed.read(id.value, source, headers, body, end)
+    this.#latest = latest
+    this.#keyed.pair.read(id.value, source, headers, body, end)
     return this.#unlessReleased(this.#keyed.find(latest, nowMs))
   }
 
@@ -344,6 +369,6 @@ export class Duplicates {
   #add(sequence: number, nowMs: number): void {
     if (!this.#hasId) return
     this.#ids!.add(sequence, nowMs)
-    this.#keyed?.add(sequence, nowMs)
+    this.#keyed?.add(sequence, nowMs, this.#settings.trackIds === true)
   }
 }

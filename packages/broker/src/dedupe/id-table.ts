@@ -77,8 +77,13 @@ export class IdTable {
 
   /** Returns 0 for an unknown id. The message may be settled. */
   find(bytes: Uint8Array, from: number, to: number): number {
+    murmurHash(bytes, from, to, this.#seed, this.hash)
+    return this.findAgain()
+  }
+
+  /** Repeats the last lookup. */
+  findAgain(): number {
     const { hash } = this
-    murmurHash(bytes, from, to, this.#seed, hash)
     const part = this.#parts[hash[WORDS]! % PARTS]
     return part === undefined ? 0 : Math.max(part.sequences[part.slotOf(hash, 0)]!, 0)
   }

@@ -5,7 +5,7 @@ import { headerEntries, HeaderFinder, HEADERS_LENGTH_BYTES, withHeaders } from '
 
 import { isWithinHeaderLimits } from '../base/repeats.ts'
 import { ValueFinder } from '../json/value-finder.ts'
-import { AFTER, CANCEL, directiveIn, EXPECTS, isSet, REPLACE, REUSE } from './directives.ts'
+import { AFTER, CANCEL, directiveIn, EXPECTS, isSet, REPLACE } from './directives.ts'
 
 const MOVED_FROM_NAME = '##moved_from'
 /** The ids of the messages that one has superseded in other partitions, separated by commas. */
@@ -19,8 +19,6 @@ export interface Intent {
   readonly id: string
   readonly action: 'add' | 'replace' | 'cancel'
   readonly token: string | undefined
-  /** `##reuse` */
-  readonly reusesId: boolean
   /** `##after` */
   readonly waitsForRun: boolean
   /** `##expects` */
@@ -36,6 +34,12 @@ export class IntentReader {
     this.#mayReadBody = dedupeBy !== 'id'
   }
 
+  /** Whether a message is a replacement or a cancellation. Hot: it allocates nothing. */
+  supersedes(source: Buffer, headers: number, body: number): boolean {
+    const directive = directiveIn(source, headers, body)
+    return directive === REPLACE || directive === CANCEL
+  }
+
   /** Undefined for a message without an id. Its headers end where its body begins. */
   read(source: Buffer, headers: number, body: number, end: number): Intent | undefined {
     if (!this.#id.find(source, headers, body, end)) return undefined
@@ -49,7 +53,6 @@ export class IntentReader {
       id: Buffer.from(value.bytes.subarray(value.start, value.end)).toString('latin1'),
       action: replaces ? 'replace' : otherAction,
       token: directive && textOf(directive),
-      reusesId: isSet(REUSE, source, headers, body),
       waitsForRun: replaces && isSet(AFTER, source, headers, body),
       expected: replaces && EXPECTS.find(source, headers, body) ? textOf(EXPECTS) : undefined,
     }

@@ -23,6 +23,7 @@ import {
   CANCELLATION_MARKER,
 } from './directives.ts'
 import { IdTable } from './id-table.ts'
+import { PendingPairs } from './pending-pairs.ts'
 import { RunningIds } from './running-ids.ts'
 import { SharedIds } from './shared-ids.ts'
 import { SAVE_WITHIN_MS } from '../part/removals.ts'
@@ -50,6 +51,8 @@ export interface TrackedPart extends PartState {
 /** The ids of a log's pending messages. Nothing is stored for it: it follows from the log and the checkpoints. */
 export class PendingIds {
   readonly table: IdTable
+  /** Set in a partition whose ids count within a key. */
+  readonly pairs: PendingPairs | undefined
   readonly replacedRuns = new RunningIds((sequence) => this.isRunning(sequence))
   readonly part: TrackedPart
   /** Messages that are delivered although they may not be durable. A publish must not count as their duplicate. */
@@ -68,10 +71,17 @@ export class PendingIds {
   /** While a step of the log is being read: its replacements that were stored to wait for runs. */
   readonly #waiting = new Map<number, readonly number[]>()
 
-  constructor(part: TrackedPart, dedupeBy: string, seed: number) {
+  constructor(part: TrackedPart, dedupeBy: string, seed: number, dedupeWithin?: string) {
     this.part = part
     this.table = new IdTable(seed, (sequence) => this.#isPending(sequence))
     this.#id = new ValueFinder(dedupeBy, '##id')
+    if (dedupeWithin === undefined) return
+    this.pairs = new PendingPairs(
+      dedupeWithin,
+      seed,
+      (sequence) => this.#isPending(sequence),
+      (sequence) => this.#rankOf(sequence),
+    )
   }
 
   /** The pending message with an id in canonical form, or 0. `table.set` may follow. */
@@ -82,6 +92,20 @@ export class PendingIds {
     if (holder > 0) return holder
     // A running message has its id back once its replacement is cancelled.
     return this.replacedRuns.find(this.table.hash).at(-1) ?? 0
+  }
+
+  /** Like {@link find}, with a message for each key that has the id. Those that are running come last. */
+  findAll(bytes: Uint8Array, start: number, end: number): number[] {
+    const { pairs } = this
+    const holder = this.find(bytes, start, end)
+    if (holder === 0) return []
+    if (pairs === undefined) return [holder]
+    const others = this.#shared
+      .findAll(this.table.hash)
+      .filter((one) => one !== holder && pairs.holds(one))
+    return [holder, ...others].toSorted(
+      (a, b) => Number(this.isRunning(a)) - Number(this.isRunning(b)),
+    )
   }
 
   /** The pending message with the id of the last lookup, or 0. @param latest the result of that lookup. */
@@ -119,6 +143,7 @@ export class PendingIds {
     let backlog = log.countBetween(this.part.releasedSequence, log.endSequence)
     for (const { pendingCount } of channels.values()) backlog += pendingCount
     if (this.#shared.count > 2 * backlog) this.#shared.sweep()
+    this.pairs?.sweep(backlog)
   }
 
   #scanBelow(end: number): void {
@@ -166,6 +191,8 @@ export class PendingIds {
     if (!this.#id.find(source, headers, body, end)) return
     const { value } = this.#id
     this.offer(sequence, true, this.table.find(value.bytes, value.start, value.end))
+    this.pairs?.find(value, source, headers, body, end)
+    this.pairs?.add(sequence)
   }
 
   /**
@@ -356,8 +383,11 @@ export class PendingIds {
       ? readSuperseded(frames, headers, body, this.part.idPrefixes, sequence)
       : 0
     if (superseded !== undefined && superseded > 0) this.withdraw(superseded, holder)
-    if (!isCancellation && this.#isPending(sequence))
+    if (!isCancellation && this.#isPending(sequence)) {
       this.offer(sequence, isReturned, holder === superseded ? 0 : holder)
+      this.pairs?.find(value, frames, headers, body, end)
+      this.pairs?.add(sequence)
+    }
     if (!supersedes) return 0
     if (superseded !== undefined) this.#omit(superseded)
     if (isReplay) return superseded ?? 0

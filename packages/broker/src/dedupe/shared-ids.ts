@@ -8,8 +8,9 @@ const MIN_SWEEP_COUNT = 64
 
 /**
  * The pending messages that have the same id as another, by the hash of that id. A replay, a crash,
- * a returned dead letter and a backlog from before `track_ids` can each cause that. `IdTable` has
- * only one of them, and when that one ends, the id passes to the next.
+ * a returned dead letter and a backlog from before `track_ids` can each cause that, and so can
+ * different keys in an ordered partition. `IdTable` has only one of them, and when that one ends,
+ * the id passes to the next.
  *
  * The id belongs to the message with the highest rank. The rank is the sequence number, and its
  * negative for a returned dead letter, which takes the id from no other message.
@@ -34,15 +35,23 @@ export class SharedIds {
     return Math.abs(ranks.at(-1) ?? 0)
   }
 
-  add(hash: Uint32Array, rank: number): void {
-    if (this.count >= MAX_LISTED) return
+  /** All pending messages with an id, highest rank first. */
+  findAll(hash: Uint32Array): number[] {
+    const ranks = this.#ranks.get(keyOf(hash)) ?? []
+    return ranks.filter(this.#isPending).map(Math.abs).toReversed()
+  }
+
+  /** Returns whether the message is new in the list. */
+  add(hash: Uint32Array, rank: number): boolean {
+    if (this.count >= MAX_LISTED) return false
     const ranks = this.#ranks.get(keyOf(hash)) ?? []
     const index = indexFor(ranks, rank)
-    if (ranks[index] === rank) return
+    if (ranks[index] === rank) return false
     ranks.splice(index, 0, rank)
     this.#ranks.set(keyOf(hash), ranks)
     this.count += 1
     if (this.count >= this.#sweepCount) this.sweep()
+    return true
   }
 
   delete(hash: Uint32Array, rank: number): void {

@@ -7,6 +7,7 @@ import {
   AFTER,
   CANCEL,
   directiveIn,
+  encodeCancellation,
   EXPECTS,
   isSet,
   MOVED,
@@ -38,6 +39,7 @@ interface Appender {
   readonly adopted: readonly { readonly tracked: TrackedPublishes | undefined }[]
   store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number
   storeCancellation(source: Buffer, start: number, end: number, flags: number): number
+  appendCancellation(source: Buffer, start: number, end: number): number
   repeated(first: number): number
   idOf(sequence: number): string
 }
@@ -104,13 +106,27 @@ export class TrackedPublishes {
 
     let owner = pending
     let earlier = pending.find(id.bytes, id.start, id.end)
+    // Where ids count within a key, an add meets only its own key's message, and a directive those of all keys.
+    const { pairs } = pending
+    const supersedes = directive === REPLACE || directive === CANCEL
+    let others: number[] | undefined
+    if (pairs !== undefined) {
+      const sameKey = hasHeaders
+        ? pairs.find(id, source, headers, body, end)
+        : pairs.find(id, source, start, start, end)
+      if (!supersedes) earlier = sameKey
+      else if (earlier > 0) {
+        others = pending.findAll(id.bytes, id.start, id.end)
+        earlier = others.shift()!
+      }
+    }
     const { adopted } = this.#intake
     for (let i = 0; earlier === 0 && i < adopted.length; i++) {
       owner = adopted[i]!.tracked?.pending ?? pending
       if (owner.error !== undefined) throw diskFailure(owner.error)
       earlier = owner.find(id.bytes, id.start, id.end)
     }
-    if (directive !== REPLACE && directive !== CANCEL) {
+    if (!supersedes) {
       if (earlier === 0 && recent > 0 && !isSet(REUSE, source, headers, body))
         return this.#repeated(recent)
       if (earlier > 0 && owner !== pending) return this.#repeated(0)
@@ -139,14 +155,10 @@ export class TrackedPublishes {
     if (earlier === 0 && !cancels) this.#checkRoom()
 
     // A directive that comes too late removes nothing, so a restart must not find it named in the log.
-    const isLate =
-      isRunning &&
-      (cancels || directive === REPLACE) &&
-      runs.length === 0 &&
-      !owner.isWaiting(earlier)
+    const isLate = isRunning && supersedes && runs.length === 0 && !owner.isWaiting(earlier)
     const removes = earlier > 0 && !isLate
     let sequence: number
-    if (cancels || directive === REPLACE) {
+    if (supersedes) {
       const superseded = removes && owner === pending ? this.#intake.idOf(earlier) : NO_MESSAGE
       const ids = [superseded, ...runs.map((run) => this.#intake.idOf(run))]
       const message = withSupersededId(source, start, end, ids.join())
@@ -163,6 +175,7 @@ export class TrackedPublishes {
       if (recent === 0 || isSet(REUSE, source, headers, body)) this.#unsent.push(sequence)
     }
     if (cancels) pending.part.removals.omit(sequence)
+    if (supersedes) duplicates.releaseUnderAllKeys()
     if (cancels) duplicates.release(recent)
     else duplicates.stored(sequence)
     if (directive !== undefined) duplicates.storedToken(sequence)
@@ -179,12 +192,36 @@ export class TrackedPublishes {
         runs,
       })
       if (runs.length > 0) pending.replacedRuns.set(pending.table.hash, runs)
-      owner.withdraw(earlier)
+      if (pairs === undefined) owner.withdraw(earlier)
+      else owner.withdraw(earlier, owner.table.findAgain())
+      if (!isRunning) owner.pairs?.withdrawn.add(earlier)
+      if (others !== undefined) this.#removeOthers(others, how)
     }
     if (cancels) return sequence
-    if (isLate && owner === pending) pending.offer(sequence, false, earlier)
+    if (pairs !== undefined) {
+      pending.offer(sequence, false, pending.table.findAgain())
+      pairs.add(sequence)
+    } else if (isLate && owner === pending) pending.offer(sequence, false, earlier)
     else pending.table.set(sequence)
     return sequence
+  }
+
+  /**
+   * Removes the messages that have the id of the last publish under further keys. That names only one
+   * message, so each of these gets a record in the same write, which no limit may refuse any more.
+   */
+  #removeOthers(others: readonly number[], how: Removal): void {
+    const { pending } = this
+    for (const earlier of others) {
+      if (pending.isRunning(earlier) && !pending.isWaiting(earlier)) continue
+      const record = encodeCancellation(earlier, 'cancelled', how === 'replaced')
+      const sequence = this.#intake.appendCancellation(record, 0, record.length)
+      pending.part.removals.omit(sequence)
+      const hash = pending.table.hash.slice()
+      this.#uncommitted.push({ sequence, earlier, how, owner: pending, hash, runs: NO_RUNS })
+      pending.withdraw(earlier, pending.table.findAgain())
+      pending.pairs!.withdrawn.add(earlier)
+    }
   }
 
   /** The message within `dedupe_for` that had this canonical id and this token, or 0. */
@@ -213,6 +250,7 @@ export class TrackedPublishes {
     const all = this.#uncommitted
     const first = all[0]!.sequence
     this.#uncommitted = []
+    pending.pairs?.withdrawn.clear()
     // One write has all messages of a turn.
     if (!pending.part.log.exists(first)) {
       for (const { earlier, owner, hash } of all.toReversed()) {

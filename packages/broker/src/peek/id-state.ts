@@ -30,7 +30,7 @@ export function idStateIn(part: TopicPart, id: Buffer, token?: Buffer): IdState 
   const applied = token === undefined ? 0 : tracked.findApplied(id, token)
   // Only a committed message can be read.
   if (applied >= part.log.committedSequence && applied > 0) part.commit()
-  const sequence = pending.find(id, 0, id.length)
+  const [sequence = 0] = pending.findAll(id, 0, id.length)
   const holder = sequence || intake.findRecent(id)
   if (holder === 0 && applied === 0) return undefined
   return {
@@ -40,6 +40,16 @@ export function idStateIn(part: TopicPart, id: Buffer, token?: Buffer): IdState 
     hasReplacedRun: pending.replacedRuns.find(pending.table.hash).length > 0,
     applied: applied > 0 ? movedFromOf(part, applied) : undefined,
   }
+}
+
+/** Whether a message still has a publish id, under any key. @throws as {@link idStateIn} does. */
+export function holdsId(part: TopicPart, id: Buffer, messageId: string): boolean {
+  const pending = part.intake.tracked?.pending
+  if (pending === undefined) return false
+  if (pending.error !== undefined) throw pending.error
+  const found = pending.findAll(id, 0, id.length)
+  const holders = found.length > 0 ? found : part.intake.findAllRecent(id)
+  return holders.some((sequence) => messageIdOf(part, sequence) === messageId)
 }
 
 function movedFromOf(part: TopicPart, sequence: number): string[] {

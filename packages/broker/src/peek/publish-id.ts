@@ -16,32 +16,31 @@ import { EXACT_TO_MS, publishedMsAt } from '../log/reading/frame-time.ts'
 import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
 
 /**
- * The ids of the pending messages with a publish id, at most one per log. If there is none, those within `dedupe_for`.
+ * The ids of the pending messages with a publish id, at most one per log and key. If there is none, those within `dedupe_for`.
  *
  * @throws if a read fails or has failed, so that the answer is unknown.
  */
 export function resolvePublishId(topic: Topic, publishId: string): string[] {
   const forms = idFormsOf(publishId)
-  const search = (find: (part: TopicPart, id: Buffer) => number | undefined): string[] =>
+  const search = (find: (part: TopicPart, id: Buffer) => number[] | undefined): string[] =>
     topic.parts.flatMap((part) => {
-      const sequence = forms.map((id) => find(part, id)).find(Boolean)
-      return sequence === undefined ? [] : messageIdOf(part, sequence)
+      const sequences = forms.map((id) => find(part, id)).find((found) => found?.length) ?? []
+      return sequences.map((sequence) => messageIdOf(part, sequence))
     })
   for (const part of topic.parts) if (part.intake.isDirty) part.commit()
   for (const { intake } of topic.parts) intake.replayReader?.complete()
-  const pending = search(({ intake }, id) => intake.tracked?.pending.find(id, 0, id.length))
+  const pending = search(({ intake }, id) => intake.tracked?.pending.findAll(id, 0, id.length))
   if (pending.length === 1) return pending
   if (pending.length > 1) {
     // A replacement that came too late for a run may be in another log, and has the id now.
-    const waiting = search(({ intake: { tracked } }, id) => {
-      const sequence = tracked?.pending.find(id, 0, id.length) ?? 0
-      return sequence > 0 && tracked!.pending.isRunning(sequence) ? 0 : sequence
-    })
+    const waiting = search(({ intake: { tracked } }, id) =>
+      tracked?.pending.findAll(id, 0, id.length).filter((one) => !tracked.pending.isRunning(one)),
+    )
     return [...new Set([...waiting, ...pending])]
   }
   for (const { intake } of topic.parts)
     if (intake.tracked?.pending.error) throw intake.tracked.pending.error
-  return search(({ intake }, id) => intake.findRecent(id))
+  return search(({ intake }, id) => [intake.findRecent(id)].filter(Boolean))
 }
 
 /** @throws if a read fails. */

@@ -135,7 +135,8 @@ export abstract class Appender {
     this.messageBytes += bodyBytes
   }
 
-  protected appendCancellation(source: Buffer, start: number, end: number): number {
+  /** Checks no limit. The turn must have been opened by a publish. */
+  appendCancellation(source: Buffer, start: number, end: number): number {
     const { log, saver } = this.#topic
     saver.raiseVersion(HEADERS_FORMAT)
     log.forceWrite()

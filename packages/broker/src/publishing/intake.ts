@@ -169,14 +169,15 @@ export class Intake extends Appender {
           ? undefined
           : new Duplicates(values, clock, random, this.#host.kind === 'partition')
     if (this.#duplicates !== undefined) this.#duplicates.freed = this.#topic.removals.freed
-    if (!isKept || !values.trackIds) {
+    const within = this.#host.kind === 'partition' ? values.dedupeWithin : undefined
+    if (!isKept || !values.trackIds || within !== this.tracked?.pending.pairs?.orderBy) {
       this.tracked?.acked(Infinity)
       this.tracked = undefined
     }
     if (!values.trackIds || this.#duplicates === undefined) return
     if (this.tracked === undefined) {
       const seed = Math.floor(random() * 2 ** 32)
-      const pending = new PendingIds(this.#topic, values.dedupeBy, seed)
+      const pending = new PendingIds(this.#topic, values.dedupeBy, seed, within)
       this.tracked = new TrackedPublishes(pending, this.#duplicates, this)
     }
     this.tracked.maxIds = values.maxTrackedIds
@@ -333,6 +334,11 @@ export class Intake extends Appender {
       if (sequence < ranges[index]![1]) found.push(sequence)
     }
     return found
+  }
+
+  /** Like {@link findRecent}, followed by the earlier messages that have the id under other keys. */
+  findAllRecent(id: Buffer): number[] {
+    return this.#duplicates?.findAll(id) ?? []
   }
 
   /**

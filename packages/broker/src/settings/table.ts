@@ -32,7 +32,7 @@ export const topicTable = {
     name: 'dedupe_by',
     words: ['off', 'id', 'body'],
     default: 'off',
-    doc: 'what identifies a message for deduplication; a duplicate is acknowledged but not stored. An id must be unique in the topic, not only within a key. Without track_ids, a repeat must have the same key',
+    doc: 'what identifies a message for deduplication; a duplicate is acknowledged but not stored. An id must be unique in the topic, not only within a key, and a repeat must have the same key',
   }),
   dedupeForMs: span({
     name: 'dedupe_for',

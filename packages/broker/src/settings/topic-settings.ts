@@ -132,7 +132,7 @@ export class TopicSettings {
 
   forTopic(): TopicValues {
     const values = topicValues(merge(this.#layersOf(undefined)), this.#rules.limits)
-    if (values.partitions <= 1 || values.trackIds) return values
+    if (values.partitions <= 1) return values
     const orderBy = String(this.#topic['order_by'] ?? 'off')
     return orderBy === 'off' ? values : { ...values, dedupeWithin: orderBy }
   }

@@ -110,9 +110,12 @@ export async function releaseDeadId(
     const sequence = sequenceOf(owner, messageId)
     const pending = intake.tracked?.pending
     if (sequence === undefined || pending === undefined || pending.error !== undefined) continue
-    if (pending.find(publishId, 0, publishId.length) > 0) return
+    // The messages of other keys do not keep the id taken under the key of this one.
+    const all = intake.findAllRecent(publishId)
+    const isOneOfSeveral = all.length > 1 && all.includes(sequence)
+    if (!isOneOfSeveral && pending.find(publishId, 0, publishId.length) > 0) return
     // A returned dead letter is a later message than the one in the deduplication window.
-    const recent = intake.findRecent(publishId)
+    const recent = isOneOfSeveral ? sequence : intake.findRecent(publishId)
     if (recent === 0 || recent > sequence) continue
     const record = writeRecord(owner, recent, 'freed')
     if (record === undefined) freeWithoutRecord(owner, recent)

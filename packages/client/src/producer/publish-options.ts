@@ -21,7 +21,7 @@ export interface PublishOptions {
   readonly key?: string | undefined
   /**
    * Identifies the message. A topic with `dedupe_by=id` drops a second one with this id.
-   * It must be unique in the topic, not only within a key. Without `track_ids`, a repeat must have the same key.
+   * It must be unique in the topic, not only within a key, and a repeat must have the same key.
    */
   readonly id?: string | undefined
   /** The message's time to live, in ms. nsqd does not deliver it once that has passed. */

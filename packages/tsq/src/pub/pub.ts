@@ -75,7 +75,7 @@ const pubOptions = defineOptions({
     flag: 'id',
     default: '',
     group: MESSAGE,
-    doc: 'deduplication id of a single message: topics with dedupe_by=id store it once. It must be unique in the topic, not only within a key. Without track_ids, a repeat must have the same key',
+    doc: 'deduplication id of a single message: topics with dedupe_by=id store it once. It must be unique in the topic, not only within a key, and a repeat must have the same key',
   }),
   ttlMs: duration({
     flag: 'ttl',

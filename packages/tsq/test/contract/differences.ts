@@ -64,13 +64,20 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'Partitions with `order_by`',
-    what: "An id must keep its key if the topic lacks `track_ids`, or a repeat is stored. So must a job with `replace: 'after'`, or it may run out of order",
+    what: "An add or a publish is a duplicate only if its id is taken under the same key. With `replace: 'after'`, a job whose key changes may run out of order",
     appliesTo: ({ layout }) => layout === 'partitioned',
     avoid: (script) => {
       if (script.orderBy === undefined) return script
       if (script.settings['track_ids'] === false) return withOneKeyPerId(script)
-      const waiting = script.steps.flatMap(messagesOf).filter(({ replace }) => replace === 'after')
-      return withOneKeyPerId(script, (id) => waiting.some((one) => one.id === id))
+      // An add in a transaction takes effect at a later step, by which its id may have moved.
+      const fixed = script.steps.flatMap((step) =>
+        messagesOf(step).filter(
+          ({ replace }) => replace === 'after' || (step.call === 'addInTransaction' && !replace),
+        ),
+      )
+      return withAddsUnderOneKey(
+        withOneKeyPerId(script, (id) => fixed.some((one) => one.id === id)),
+      )
     },
   },
   {
@@ -118,6 +125,34 @@ function withOneKeyPerId(script: Script, isAffected = (_id: string) => true): Sc
     if ('messages' in step) return { ...step, messages: step.messages.map(rekeyed) }
     if (step.call === 'cancelInTransaction') return { ...step, key: keyOf(step.id, step.key) }
     return step.call === 'update' ? rekeyed(step) : step
+  })
+  return { ...script, steps }
+}
+
+/**
+ * Gives an add the key that its id has had so far, or a new id if that has had several. Replacements,
+ * updates and cancellations keep their keys.
+ */
+function withAddsUnderOneKey(script: Script): Script {
+  const keys = new Map<string, Set<string>>()
+  const note = (id: string, { key }: Data): void => {
+    keys.set(id, (keys.get(id) ?? new Set<string>()).add(key))
+  }
+  const steps = script.steps.map((step): Step => {
+    const adapted = (message: NewMessage): NewMessage => {
+      const { id, data, replace } = message
+      if (replace || step.call === 'replaceMessage' || !keys.has(id)) {
+        note(id, data)
+        return message
+      }
+      const [key, ...others] = keys.get(id)!
+      if (others.length > 0) return { ...message, id: `only-${data.n}` }
+      return { ...message, data: { ...data, key: key! } }
+    }
+    if ('message' in step) return { ...step, message: adapted(step.message) }
+    if ('messages' in step) return { ...step, messages: step.messages.map(adapted) }
+    if (step.call === 'update' && step.data && keys.has(step.id)) note(step.id, step.data)
+    return step
   })
   return { ...script, steps }
 }

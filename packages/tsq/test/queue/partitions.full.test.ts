@@ -34,7 +34,8 @@ test('a job is updated, replaced and cancelled whatever its orderBy value', () =
     queue.on('warning', () => undefined)
     for (const id of IDS) {
       await queue.add({ key: `${id} added` }, { id })
-      assert.equal((await queue.add({ key: `${id} again` }, { id })).status, 'duplicate')
+      for (const status of ['added', 'duplicate'])
+        assert.equal((await queue.add({ key: `${id} again` }, { id })).status, status)
       assert.equal(await queue.update(id, { data: { key: `${id} updated` } }), 'updated')
       await queue.add({ key: `${id} replaced` }, { id, replace: true, transaction: outbox })
     }

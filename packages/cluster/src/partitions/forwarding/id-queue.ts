@@ -1,16 +1,17 @@
-// Hot for topics with `order_by` and `track_ids`, in which any partition may have a message's id.
+// With `order_by` and `track_ids`, any partition may have the message that a replacement or a
+// cancellation is meant for. An add passes through here only to keep its place behind one of those.
 // A connection's publishes go in rounds:
 //
-// 1. Lock their ids on all leaders, and learn which partitions have them.
-// 2. Forward the messages that are not duplicates, in their order.
+// 1. Lock the ids of the replacements and cancellations, and learn which partitions have them.
+// 2. Forward the messages in their order.
 // 3. Remove what those have superseded in other partitions. A crash before this step leaves both
 //    messages, and the publisher's retry completes it.
 // 4. Unlock.
 
 import { type Intent, type IntentReader, PublishFailure, withMovedFrom } from '@tsq/broker'
 
-import type { FoundId } from '../ids/formats.ts'
-import type { IdRequests, Locked, Question } from '../ids/id-requests.ts'
+import type { FoundId, WantedId } from '../ids/formats.ts'
+import type { IdRequests, Locked } from '../ids/id-requests.ts'
 import { type Plan, planFor } from '../ids/plan.ts'
 import type { Target } from '../peers/messages.ts'
 import { DUPLICATE, KIND, type MessageKind, WAS_PENDING } from './batch.ts'
@@ -32,7 +33,7 @@ export interface WaitingPublish {
   readonly message: Buffer
   readonly delayMs: number
   readonly shard: number
-  /** Undefined for a message that waits only to keep its place. */
+  /** Undefined for a message without an id. */
   readonly intent: Intent | undefined
 }
 
@@ -51,11 +52,13 @@ export interface SharedIds {
 export interface QueueOwner extends Sender {
   /** Gives a message to its shard's forwarder. @throws {PublishFailure} */
   release(sender: Sender, publish: WaitingPublish, probesFormer: boolean): void
+  /** Resolves once the messages before this one are stored, or one has failed. One call may wait at a time. */
+  whenSettledBelow(number: number): Promise<void>
 }
 
 type Stored = readonly [result: number, idPrefix: number]
 
-const NO_LOCKS: Locked = { found: [], isComplete: true, unlock: () => undefined }
+const NO_LOCKS: Locked = { found: [], unlock: () => undefined }
 
 /** One connection's publishes, until their ids have been checked. No other connection waits for them. */
 export class IdQueue {
@@ -83,8 +86,9 @@ export class IdQueue {
       )
     shared.waitingBytes += bytesOf(publish)
     if (this.#waiting.push(publish) > 1) return
-    // The other publishes of this read join the round.
-    const running: Promise<void> = Promise.resolve()
+    // The lookup must see the connection's earlier adds. Meanwhile, later publishes join the round.
+    const running: Promise<void> = this.#owner
+      .whenSettledBelow(publish.number)
       .then(() => this.#run())
       .finally(() => shared.running.delete(running))
     shared.running.add(running)
@@ -110,34 +114,31 @@ export class IdQueue {
     const questions = round.flatMap(questionsOf)
     const locked = questions.length > 0 ? await requests.lock(target, shards, questions) : NO_LOCKS
     const steps: Promise<void>[] = []
-    const duplicates: number[] = []
     /** What was found of these ids is outdated once this round has acted on them. */
     const changing = new Set<string>()
     let index = 0
     for (const publish of round) {
       const { intent, shard, kind } = publish
       let plan: Plan = { step: 'forward', shard, superseded: [] }
-      if (intent !== undefined) {
+      if (supersedes(intent)) {
         const found = locked.found[index++]
         if (found === undefined || changing.has(intent.id)) break
         plan = planFor(intent, shard, kind === KIND.replacement, found)
         if (found.some((one) => one.shard !== shard)) changing.add(intent.id)
-        if (plan.step === 'duplicate') duplicates.push(plan.shard)
       }
-      steps.push(this.#carryOut(publish, plan, locked.isComplete))
+      steps.push(this.#carryOut(publish, plan))
     }
     await Promise.all(steps)
-    locked.unlock(duplicates)
+    locked.unlock()
     return steps.length
   }
 
   /** Reaches the forwarder before its first await, which keeps the messages in order. */
-  async #carryOut(publish: WaitingPublish, plan: Plan, isComplete: boolean): Promise<void> {
+  async #carryOut(publish: WaitingPublish, plan: Plan): Promise<void> {
     const { step, superseded } = plan
     try {
-      let [result, idPrefix] = [step === 'running' ? WAS_PENDING : DUPLICATE, 0]
-      if (step === 'forward' || step === 'retry')
-        [result, idPrefix] = await this.#forward(asPlanned(publish, plan), isComplete)
+      let [result, idPrefix] = [WAS_PENDING, 0]
+      if (step !== 'running') [result, idPrefix] = await this.#forward(asPlanned(publish, plan))
       const isStored = Math.floor(result) !== DUPLICATE
       if (superseded.length > 0 && (isStored || step === 'retry'))
         await Promise.all(superseded.map((one) => this.#remove(publish, one)))
@@ -150,12 +151,11 @@ export class IdQueue {
     }
   }
 
-  /** @param isComplete false if a shard has not answered. A former partition of the key still must. */
-  #forward(publish: WaitingPublish, isComplete: boolean): Promise<Stored> {
+  #forward(publish: WaitingPublish): Promise<Stored> {
     return new Promise((resolve, reject) => {
       const sender = new OneMessage(this.#owner, resolve, reject)
       try {
-        this.#owner.release(sender, publish, !isComplete || publish.intent === undefined)
+        this.#owner.release(sender, publish, !supersedes(publish.intent))
       } catch (error) {
         sender.failed(publish.number, failureOf(error))
       }
@@ -210,25 +210,33 @@ class OneMessage implements Sender {
   wake(): void {}
 }
 
-/** An id may repeat within a round only for one shard, which then decides in the order of the messages. */
+/**
+ * An id may repeat within a round only for one shard, which then decides in the order of the messages.
+ * An add shares its id only with adds, since the round's lookup does not see it.
+ */
 function nextRound(waiting: readonly WaitingPublish[]): WaitingPublish[] {
-  const shards = new Map<string, number>()
+  const uses = new Map<string, number | 'add'>()
   let bytes = 0
   let count = 0
   for (; count < Math.min(waiting.length, ROUND_MESSAGES) && bytes < ROUND_ID_BYTES; count++) {
     const { intent, shard } = waiting[count]!
     if (intent === undefined) continue
-    if ((shards.get(intent.id) ?? shard) !== shard) break
-    shards.set(intent.id, shard)
+    const use = intent.action === 'add' ? 'add' : shard
+    if ((uses.get(intent.id) ?? use) !== use) break
+    uses.set(intent.id, use)
     bytes += intent.id.length + (intent.token?.length ?? 0)
   }
   return waiting.slice(0, count)
 }
 
-function questionsOf({ intent, shard }: WaitingPublish): Question[] {
-  if (intent === undefined) return []
+function supersedes(intent: Intent | undefined): intent is Intent {
+  return intent !== undefined && intent.action !== 'add'
+}
+
+function questionsOf({ intent, shard }: WaitingPublish): WantedId[] {
+  if (!supersedes(intent)) return []
   const { id, token, action } = intent
-  return [{ id, token, shard, replaces: action === 'replace', needsAllShards: action !== 'add' }]
+  return [{ id, token, shard, replaces: action === 'replace' }]
 }
 
 function asPlanned(

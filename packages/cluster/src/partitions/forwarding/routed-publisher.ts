@@ -39,7 +39,7 @@ export interface Routes {
   readonly isClosed: boolean
   readonly refusal: PublishFailure | undefined
   readonly target: Buffer
-  /** Set while every partition is asked about the id of a publish. */
+  /** Set while every partition is asked about the id of a replacement or a cancellation. */
   readonly sharedIds: SharedIds | undefined
   forwarderOf(shard: number): Forwarder
   targetFor(channel: ChannelName, isReturn?: boolean): Buffer
@@ -70,6 +70,7 @@ export class RoutedPublisher implements Publisher, QueueOwner {
   #failure: PublishFailure | undefined
   #waiter: AckWaiter | undefined
   #idQueue: IdQueue | undefined
+  #settling: { readonly number: number; readonly resolve: () => void } | undefined
 
   constructor(routes: Routes) {
     this.name = routes.name
@@ -151,8 +152,8 @@ export class RoutedPublisher implements Publisher, QueueOwner {
     const number = this.endSequence
     // A message for one channel is not deduplicated.
     const shared = target === this.#routes.target ? this.#routes.sharedIds : undefined
-    const intent = shared?.intents.read(source, headers, body, end)
-    if (intent !== undefined || this.#idQueue?.isEmpty === false) {
+    if (this.#idQueue?.isEmpty === false || shared?.intents.supersedes(source, headers, body)) {
+      const intent = shared?.intents.read(source, headers, body, end)
       const message = Buffer.from(source.subarray(start, end))
       this.#idQueue ??= new IdQueue(this, shared!)
       this.#idQueue.add({ number, target, kind, message, delayMs, shard: forwarder.shard, intent })
@@ -163,6 +164,21 @@ export class RoutedPublisher implements Publisher, QueueOwner {
     this.#results.push(PENDING)
     this.#idPrefixes.push(PENDING)
     return number
+  }
+
+  whenSettledBelow(number: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#settling = { number, resolve }
+      this.#checkSettled()
+    })
+  }
+
+  #checkSettled(): void {
+    const settling = this.#settling
+    if (settling === undefined) return
+    if (this.#storedNumber < settling.number && this.#failure === undefined) return
+    this.#settling = undefined
+    settling.resolve()
   }
 
   release(sender: Sender, publish: WaitingPublish, probesFormer: boolean): void {
@@ -224,12 +240,14 @@ export class RoutedPublisher implements Publisher, QueueOwner {
     while ((results[this.#storedNumber - this.#firstNumber] ?? PENDING) !== PENDING) {
       this.#storedNumber += 1
     }
+    this.#checkSettled()
   }
 
   failed(number: number, failure: PublishFailure): void {
     if (number >= this.failedNumber) return
     this.failedNumber = number
     this.#failure = failure
+    this.#checkSettled()
   }
 
   wake(): void {

@@ -84,13 +84,10 @@ export const LOCK_RESPONSE = json.object<LockResponse>({
 
 export interface UnlockRequest {
   readonly name: string
-  /** For each duplicate, the shard that has its original and counts it. */
-  readonly duplicates: readonly number[]
 }
 
 export const UNLOCK_REQUEST = json.object<UnlockRequest>({
   name: ['name', json.string],
-  duplicates: ['duplicates', json.array(json.number)],
 })
 
 /** Takes an id from a message whose successor is stored in another shard. It can be repeated. */

@@ -1,6 +1,6 @@
-// The leaders' side of a publish whose id any partition may have. See ADR 85.
+// The leaders' side of a replacement or cancellation, whose id any partition may have. See ADR 85.
 
-import { type Clock, idStateIn, type TopicPart, whenStored } from '@tsq/broker'
+import { type Clock, holdsId, idStateIn, type TopicPart, whenStored } from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
 import type { Target } from '../peers/messages.ts'
@@ -52,7 +52,7 @@ interface Grant {
 }
 
 /**
- * The ids that other nodes are publishing. The locks are only in memory: if one is lost, an id may
+ * The ids that are being replaced or cancelled. The locks are only in memory: if one is lost, an id may
  * be stored twice, but no message is lost. Each publishing connection has at most one request.
  */
 export class IdLocks {
@@ -68,12 +68,7 @@ export class IdLocks {
       json.toBytes(LOCK_RESPONSE, await this.#lock(json.parse(LOCK_REQUEST, body))),
     )
     requests.handle('unlock_ids', async (_, body) => {
-      const { name, duplicates } = json.parse(UNLOCK_REQUEST, body)
-      for (const shard of duplicates) {
-        const intake = this.#grants.get(name)?.parts.get(shard)?.intake
-        if (intake?.deduplicates === true) intake.repeated(0)
-      }
-      this.#unlock(name)
+      this.#unlock(json.parse(UNLOCK_REQUEST, body).name)
     })
     requests.handle('remove_moved', async (shard, body) =>
       this.#remove(shard, json.parse(REMOVE_REQUEST, body)),
@@ -109,7 +104,7 @@ export class IdLocks {
       mustYield = outcome === 'yield' && locked === 0
       if (outcome !== 'locked') break
     }
-    // A duplicate must not be acknowledged, nor a message removed, for one that a failover could lose.
+    // A retry must not be acknowledged, nor a message removed, for one that a failover could lose.
     const reported = found.slice(0, locked).flat()
     const decisive = reported.filter(
       ({ applied, shard, index }) => applied !== undefined || shard !== request.ids[index]!.shard,
@@ -198,7 +193,7 @@ export class IdLocks {
   async #remove(shard: number, { target, id, holder, cancellation }: RemoveRequest): Promise<void> {
     const part = this.#partIn(shard, target)
     if (part === undefined) return
-    if (idStateIn(part, Buffer.from(id, 'latin1'))?.holder === holder) {
+    if (holdsId(part, Buffer.from(id, 'latin1'), holder)) {
       const message = Buffer.from(cancellation, 'base64')
       part.intake.publishWithHeaders(message, 0, message.length, 0, true)
     }

@@ -23,10 +23,6 @@ const RESPONSE_MS = 5_000
 /** The pauses before a shard that gave no answer, or an id that is locked, is asked for again. */
 const MISSING_RETRY_MS = 50
 const LOCKED_RETRY_MS = 5
-/** Adds go on without a shard that has given no answer for this long. An ordinary failover is over by then. */
-const OUTAGE_MS = 5_000
-/** Two failures that are further apart belong to different outages. */
-const OUTAGE_GAP_MS = 30_000
 
 export interface IdRequestsContext {
   readonly clock: Clock
@@ -37,19 +33,11 @@ export interface IdRequestsContext {
   readonly signal: AbortSignal
 }
 
-export interface Question extends WantedId {
-  /** Whether it fails rather than go on without a shard. */
-  readonly needsAllShards: boolean
-}
-
 /** The locks on the first ids of a list, and what the shards know of them. */
 export interface Locked {
   /** One list for each locked id, of which there is at least one. */
   readonly found: readonly (readonly FoundId[])[]
-  /** Whether every shard has answered. */
-  readonly isComplete: boolean
-  /** @param duplicates for each one, the shard that has its original. */
-  unlock(duplicates: readonly number[]): void
+  unlock(): void
 }
 
 /** A name under which locks are asked for, and the nodes that may have some. */
@@ -62,8 +50,6 @@ export class IdRequests {
   /** False while a node runs 0.6.0 or earlier. Each partition then knows only its own ids. */
   areSupported = true
   readonly #context: IdRequestsContext
-  /** By shard, the first and the last failure since it has answered. */
-  readonly #outages = new Map<number, { readonly sinceMs: number; readonly lastMs: number }>()
   #lastAttempt = 0
 
   constructor(context: IdRequestsContext) {
@@ -76,7 +62,7 @@ export class IdRequests {
   }
 
   /** @throws {PublishFailure} if not even the first id is locked within the quorum timeout. */
-  async lock(target: Target, shards: readonly number[], all: readonly Question[]): Promise<Locked> {
+  async lock(target: Target, shards: readonly number[], all: readonly WantedId[]): Promise<Locked> {
     const { clock, peers, quorumTimeoutMs, signal } = this.#context
     const endMs = clock.now() + quorumTimeoutMs
     const request = {
@@ -90,24 +76,15 @@ export class IdRequests {
     for (let ids = all; ; ids = all.slice(0, 1)) {
       const responses = await this.#askAll({ ...request, name: attempt.name, ids }, attempt)
       const missing = new Map(responses.flatMap((one) => one.missing))
-      const areLong = this.#noteOutages(shards, missing)
-      const blocked = ids.findIndex((one) => missing.size > 0 && (one.needsAllShards || !areLong))
-      const count = Math.min(
-        blocked < 0 ? ids.length : blocked,
-        ...responses.map((one) => one.locked),
-      )
+      const count = missing.size > 0 ? 0 : Math.min(...responses.map((one) => one.locked))
       if (count > 0) {
         const byId = Array.from({ length: count }, (): FoundId[] => [])
         for (const one of responses.flatMap(({ found }) => found)) byId[one.index]?.push(one)
-        return {
-          found: byId,
-          isComplete: missing.size === 0,
-          unlock: this.#unlock.bind(this, attempt),
-        }
+        return { found: byId, unlock: this.#unlock.bind(this, attempt) }
       }
       const isOver = clock.now() >= endMs
-      if (isOver || blocked === 0 || responses.some(({ mustYield }) => mustYield)) {
-        this.#unlock(attempt, [])
+      if (isOver || missing.size > 0 || responses.some(({ mustYield }) => mustYield)) {
+        this.#unlock(attempt)
         attempt = this.#newAttempt()
       }
       if (isOver) {
@@ -117,7 +94,7 @@ export class IdRequests {
         )
         throw new PublishFailure('replication', reasons[0] ?? 'another publish has locked the id')
       }
-      await pause(clock, blocked === 0 ? MISSING_RETRY_MS : LOCKED_RETRY_MS, signal)
+      await pause(clock, missing.size > 0 ? MISSING_RETRY_MS : LOCKED_RETRY_MS, signal)
     }
   }
 
@@ -162,24 +139,8 @@ export class IdRequests {
     return Promise.all(Array.from(byNode, ([node, shards]) => ask(node, shards)))
   }
 
-  /** Returns whether all the missing shards have been so for {@link OUTAGE_MS}. */
-  #noteOutages(shards: readonly number[], missing: ReadonlyMap<number, string>): boolean {
-    const lastMs = this.#context.clock.now()
-    let areLong = true
-    for (const shard of shards) {
-      const known = this.#outages.get(shard)
-      this.#outages.delete(shard)
-      if (!missing.has(shard)) continue
-      const sinceMs =
-        known !== undefined && lastMs - known.lastMs < OUTAGE_GAP_MS ? known.sinceMs : lastMs
-      this.#outages.set(shard, { sinceMs, lastMs })
-      areLong &&= lastMs - sinceMs >= OUTAGE_MS
-    }
-    return areLong
-  }
-
-  #unlock({ name, nodes }: Attempt, duplicates: readonly number[]): void {
-    const body = json.toBytes(UNLOCK_REQUEST, { name, duplicates })
+  #unlock({ name, nodes }: Attempt): void {
+    const body = json.toBytes(UNLOCK_REQUEST, { name })
     for (const node of nodes) {
       // If this fails, the locks expire.
       this.#context.requests.send(node, 'unlock_ids', 0, body, RESPONSE_MS).catch(() => undefined)

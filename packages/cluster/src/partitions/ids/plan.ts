@@ -1,4 +1,5 @@
-// The decision of the broker's `TrackedPublishes`, for an id that several partitions may know.
+// The decision of the broker's `TrackedPublishes`, for a replacement or cancellation whose id
+// several partitions may know.
 
 import type { Intent } from '@tsq/broker'
 
@@ -6,10 +7,10 @@ import type { FoundId } from './formats.ts'
 
 export interface Plan {
   /**
-   * `forward` and `retry` leave the result to the shard. The others are results, and store nothing. As
-   * in the response to a batch, `running` also stands for `changed`.
+   * `forward` and `retry` leave the result to the shard. `running` is a result, and stores nothing. As
+   * in the response to a batch, it also stands for `changed`.
    */
-  readonly step: 'forward' | 'retry' | 'duplicate' | 'running'
+  readonly step: 'forward' | 'retry' | 'running'
   readonly shard: number
   /** The messages in other shards that lose the id, once `shard` has their successor. */
   readonly superseded: readonly FoundId[]
@@ -28,7 +29,6 @@ export function planFor(
   found: readonly FoundId[],
 ): Plan {
   const holders = found.filter(({ holder }) => holder !== undefined)
-  const elsewhere = holders.filter(({ shard }) => shard !== keyShard)
   const forwardTo = (shard: number): Plan => ({
     step: 'forward',
     shard,
@@ -41,14 +41,12 @@ export function planFor(
     const superseded = holders.filter(({ holder }) => first.applied!.includes(holder!))
     return { step: 'retry', shard: first.shard, superseded }
   }
-  if (intent.action === 'add') {
-    const original = elsewhere.find(({ isPending }) => isPending || !intent.reusesId)
-    if (original === undefined) return forwardTo(keyShard)
-    return { step: 'duplicate', shard: original.shard, superseded: [] }
-  }
   // A message that was replaced while it ran stays pending beside its replacement, which has the id.
   const pending = holders.filter(({ isPending }) => isPending)
-  const current = pending.find(({ isRunning }) => !isRunning) ?? pending[0]
+  const waiting = pending.filter(({ isRunning }) => !isRunning)
+  // Several keys may have a waiting message. An update has read one of them.
+  const current =
+    waiting.find(({ holder }) => holder === intent.expected) ?? waiting[0] ?? pending[0]
   if (intent.action === 'cancel') return forwardTo((current ?? holders[0])?.shard ?? keyShard)
   // A channel can postpone a message only for a run in its own log.
   const awaited = holders.find(

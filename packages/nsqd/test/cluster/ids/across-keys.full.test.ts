@@ -43,18 +43,99 @@ async function start(values = {}) {
 }
 
 const jobOf = (key: number): Job => ({ id: 'x', key, name: `job${key}` })
+const ADDS = KEYS.map((key): Publish => [jobOf(key)])
+const NAMES = KEYS.map((key) => jobOf(key).name).toSorted()
+const KEYLESS: Job = { id: 'x', key: undefined, name: 'keyless' }
+
+type Setup = Awaited<ReturnType<typeof start>>
+
+/** The calls that act on an id under all keys, with the jobs that they leave. */
+const CALLS: Record<string, [left: string[], call: (setup: Setup) => Promise<unknown>]> = {
+  'a replacement': [['keyless'], ({ client, via }) => client.replace(via, KEYLESS)],
+  'an update': [
+    ['keyless'],
+    async ({ client, via }) =>
+      client.replace(via, KEYLESS, `&if_id=${(await client.find(via, 'x')).id}`),
+  ],
+  'a cancellation': [[], ({ client, via }) => client.cancel(via, 'x')],
+  'a published cancellation': [
+    [],
+    ({ client, via }) => client.publish(via, [KEYLESS, { '##cancel': 'token' }]),
+  ],
+}
 
 describe('one id under several keys, with track_ids', () => {
-  it('is stored once by concurrent adds, and the others count as duplicates', async () => {
-    const { client, cluster, timeline, deliveries } = await start()
-    const adds = KEYS.map((key) => client.publish(cluster.nodes[key % 3]!, [jobOf(key)]))
-    assert.ok((await timeline.wait(Promise.all(adds))).every(Boolean))
-    assert.equal((await deliveries()).length, 1)
-    const parts = cluster.nodes.flatMap(({ broker }) => broker.find(TOPIC)!.parts)
-    assert.equal(
-      parts.reduce((sum, { intake }) => sum + intake.duplicateCount, 0),
-      KEYS.length - 1,
-    )
+  it('is stored once for each key, and no add asks another partition', async (t) => {
+    const { via, publish, deliveries } = await start()
+    const lock = t.mock.method(via.coordinator.idRequests, 'lock')
+    await publish(...KEYS.map((key): Publish => [jobOf(key), { '##once': 'shared' }]), ...ADDS)
+    assert.deepEqual((await deliveries()).toSorted(), NAMES)
+    await publish(...ADDS)
+    assert.deepEqual((await deliveries()).toSorted(), NAMES)
+    assert.equal(lock.mock.callCount(), 0)
+  })
+
+  for (const failsOver of [false, true]) {
+    const suffix = failsOver ? ', through failovers' : ''
+    const disturb = async ({ cluster, timeline, from, to }: Setup, turn: 0 | 1): Promise<void> => {
+      const node = turn === 0 ? from : to
+      if (failsOver) node.kill()
+      await timeline.pass(10_000)
+      if (failsOver) void cluster.restart(node)
+      await timeline.pass(5_000)
+    }
+
+    it(`stays taken under each key after dedupe_for while it is pending${suffix}`, async () => {
+      const setup = await start({ dedupe_for: '1s' })
+      await setup.publish(...ADDS.slice(0, 8))
+      await disturb(setup, 0)
+      await setup.publish(...ADDS)
+      assert.deepEqual((await setup.deliveries()).toSorted(), NAMES)
+    })
+
+    for (const [name, [left, call]] of Object.entries(CALLS)) {
+      it(`loses the jobs of all keys to ${name}, and is then free under them${suffix}`, async () => {
+        const setup = await start()
+        await setup.publish(...ADDS)
+        await disturb(setup, 0)
+        await setup.timeline.wait(call(setup))
+        await disturb(setup, 1)
+        assert.deepEqual(await setup.deliveries(), left)
+        await setup.publish(...ADDS)
+        assert.deepEqual((await setup.deliveries()).toSorted(), [...NAMES, ...left])
+      })
+    }
+  }
+
+  it('is freed under all keys by a cancellation after its jobs have ended', async () => {
+    const { publish, deliveries } = await start()
+    await publish(...ADDS)
+    await deliveries()
+    await publish([KEYLESS, { '##cancel': 'token' }], ...ADDS)
+    assert.equal((await deliveries()).length, 2 * KEYS.length)
+  })
+
+  it('loses its waiting jobs to a replacement although later ones are running', async () => {
+    const { client, timeline, via, publish } = await start()
+    await publish(...KEYS.map((key): Publish => [jobOf(100 + key), { '##defer': '5000' }]), ...ADDS)
+    client.work()
+    await timeline.pass(2_000)
+    assert.equal((await timeline.wait(client.replace(via, KEYLESS))).result, 'replaced')
+    assert.deepEqual((await client.drain()).toSorted(), [...NAMES, 'keyless'])
+  })
+
+  it('counts within a key only once the topic has got several partitions', async () => {
+    const client = await JobClient.start(SEED, { partitions: 1, dedupe_for: '1s' })
+    const { cluster } = client
+    const publish = async (...all: Publish[]) =>
+      assert.ok(await cluster.timeline.wait(client.publish(cluster.listening[0]!, ...all)))
+    await publish(...ADDS)
+    client.work()
+    assert.deepEqual(await client.drain(), ['job0'])
+    await cluster.change({ kind: 'set', values: { partitions: 3 } })
+    await cluster.timeline.pass(5_000)
+    await publish(...ADDS, ...ADDS)
+    assert.deepEqual((await client.drain()).slice(1).toSorted(), NAMES)
   })
 
   it('has one job after concurrent replacements, and lets one concurrent update win', async () => {
@@ -81,14 +162,22 @@ describe('one id under several keys, with track_ids', () => {
   it('applies pipelined publishes in their order, also those without an id', async () => {
     const { publish, later, deliveries } = await start()
     await publish(
+      ...ADDS,
       ...KEYS.map((key): Publish => [jobOf(key), { '##replace': `token${key}` }]),
+      ...ADDS,
       [{ ...later, name: 'cancellation' }, { '##cancel': 'token' }],
       [later],
-      [jobOf(0)],
+      [{ ...later, name: 'duplicate' }],
       [{ ...later, id: '', name: 'without id' }],
       [{ ...later, id: 'y', name: 'last' }],
     )
     assert.deepEqual(await deliveries(), ['later', 'without id', 'last'])
+  })
+
+  it('lets a replacement meet the adds that were pipelined before it', async () => {
+    const { publish, deliveries } = await start()
+    await publish(...ADDS, [KEYLESS, { '##replace': 'token' }])
+    assert.deepEqual(await deliveries(), ['keyless'])
   })
 
   it('neither starts nor cancels a job while its replacement is being stored', async () => {
@@ -178,7 +267,7 @@ describe('one id under several keys, with track_ids', () => {
     assert.deepEqual(await client.drain(), ['earlier', 'last'])
   })
 
-  it('goes on adding during a long outage of another shard, but refuses to replace or cancel', async () => {
+  it('goes on adding during an outage of another shard, but refuses to replace or cancel', async () => {
     const { client, cluster, timeline, via, earlier, later, publish, deliveries } = await start()
     await publish([earlier])
     cluster.nats.elect([String(client.shardOf(0))], 60_000)
@@ -204,7 +293,7 @@ describe('one id under several keys, with track_ids', () => {
     await deliveries()
     await cluster.change({ kind: 'set', values: { partitions: 1 } })
     await cluster.timeline.pass(1_000)
-    await publish(...jobs.map((job): Publish => [{ ...job, key: 0 }]))
+    await publish(...jobs.map((job): Publish => [job]))
     assert.equal((await client.drain()).length, KEYS.length)
   })
 
@@ -214,7 +303,7 @@ describe('one id under several keys, with track_ids', () => {
       feature === 'id_locks' ? ['old:4151'] : [],
     )
     await timeline.pass(1_000)
-    await publish([earlier], [later], [earlier])
+    await publish([earlier], [later, { '##replace': 'token' }], [earlier])
     assert.deepEqual((await deliveries()).toSorted(), ['earlier', 'later'])
   })
 })

@@ -76,7 +76,7 @@ export const MESSAGES = {
       delay,
       key: anyText('The key by which `order_by` and `fair_by` group messages.'),
       id: anyText(
-        'The publish id, by which `dedupe_by` recognizes duplicates. It must be unique in the topic, not only within a key. Without `track_ids`, a repeat must have the same key.',
+        'The publish id, by which `dedupe_by` recognizes duplicates. It must be unique in the topic, not only within a key, and a repeat must have the same key.',
       ),
       ttl,
       priority,

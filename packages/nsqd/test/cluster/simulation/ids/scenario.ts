@@ -53,6 +53,38 @@ function scriptOf(random: Random, hasFaults: boolean): Step[] {
   })
 }
 
+/**
+ * Partitions store an add whose id another key has, and one node does not. So an add gets the key
+ * that has its id. If that depends on which jobs have started, it becomes a replacement.
+ */
+function withAddsUnderOneKey(script: readonly Step[], hasWorker: boolean): Step[] {
+  const keys = new Map<string, Job['key'] | 'unknown'>()
+  const replaced = ({ id, key }: Job): void => {
+    keys.set(id, hasWorker && keys.has(id) && keys.get(id) !== key ? 'unknown' : key)
+  }
+  const cancelled = ({ id }: Job): void => {
+    if (!hasWorker) keys.delete(id)
+  }
+  const adapted = (publish: Publish): Publish => {
+    const [job, headers] = publish
+    if (headers?.['##cancel']) cancelled(job)
+    else if (headers?.['##replace'] || !keys.has(job.id)) replaced(job)
+    else {
+      const key = keys.get(job.id)
+      if (key === 'unknown') return [job, { '##replace': job.name }]
+      return headers ? [{ ...job, key }, headers] : [{ ...job, key }]
+    }
+    return publish
+  }
+  return script.map((step): Step => {
+    if (step.kind === 'publish') return { ...step, publishes: step.publishes.map(adapted) }
+    if (step.kind === 'cancel') cancelled(step.job)
+    if (step.kind === 'replace' || (step.kind === 'update' && keys.has(step.job.id)))
+      replaced(step.job)
+    return step
+  })
+}
+
 async function untilAnswered(
   { cluster }: JobClient,
   call: (node: SimulatedNode) => Promise<Response>,
@@ -131,7 +163,7 @@ function restart(cluster: JobClient['cluster'], node: SimulatedNode): void {
 /** Resolves to the violations. */
 export async function runIds(seed: number, hasFaults: boolean): Promise<string[]> {
   const random = new Random(seed)
-  const script = scriptOf(random, hasFaults)
+  const script = withAddsUnderOneKey(scriptOf(random, hasFaults), !hasFaults)
   const expected = await run(await JobClient.start(seed, {}), script, hasFaults, 0)
   const client = await JobClient.start(seed, { partitions: random.pick([2, 3, 5]) })
   const actual = await run(client, script, hasFaults, hasFaults ? 0.4 : 0)
