@@ -82,11 +82,15 @@ async function* drainsOn(cluster: ReplicatedCluster): Runs {
 }
 
 /** @param nsqd the script that starts nsqd. */
-export async function startCluster(nsqd: string, dataFolder: string): Promise<ReplicatedCluster> {
+export async function startCluster(
+  nsqd: string,
+  dataFolder: string,
+  hasLookupd = false,
+): Promise<ReplicatedCluster> {
   return ReplicatedCluster.start({
     natsServer: await buildNatsServer(),
     command: [process.execPath, nsqd],
-    hasLookupd: false,
+    hasLookupd,
     dataFolder,
   })
 }

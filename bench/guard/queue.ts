@@ -55,8 +55,8 @@ function orderedAdds(name: string, { jobs, callers, perCall }: Adds): GuardedWor
     needs: 'track_ids',
     async *runs(nsqd: string, dataFolder: string): Runs {
       const { Queue } = await libraryOf(nsqd)
-      await using cluster = await startCluster(nsqd, dataFolder)
-      const connection = cluster.nodes.map(({ httpAddress }) => httpAddress)
+      await using cluster = await startCluster(nsqd, dataFolder, true)
+      const connection = cluster.lookupd.httpAddress
       await using queue = new Queue('jobs', { connection, orderBy: 'key' })
       let count = 0
       const nextOptions = (): { key: string; id?: string } => ({
