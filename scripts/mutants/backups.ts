@@ -56,8 +56,8 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   restore(
     'forgets the ids to deduplicate',
     'broker/dist/src/publishing/intake.js',
-    "this.#host.kind === 'partition'",
-    'false',
+    "|| kind === 'partition'",
+    '',
   ),
   restore(
     'lets an earlier deletion win',
