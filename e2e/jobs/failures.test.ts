@@ -23,7 +23,7 @@ test('a blocked event loop is the reported cause, also in the dead letter', asyn
   // A job is dead a moment before its dead letter, which has the error, is stored.
   await until('the dead letter', async () => (await queue.find('x'))?.error !== undefined)
   assert.match((await queue.find('x'))!.error!, /event loop was blocked/)
-  assert.equal(reports.length, 5)
+  assert.equal(reports.length, 5, reports.join('\n'))
   for (const report of reports)
     assert.match(report, /^x .*the event loop was blocked for \d+ ms.*worker thread$/)
 })

@@ -39,6 +39,17 @@ void suite('an HTTP request', () => {
     assert.equal(firstBytes[0], 22, 'a TLS handshake')
   })
 
+  void test('has connected although the event loop was blocked past the connect timeout', async (t) => {
+    const url = await start(t, (_, response) => response.end('ok'))
+    const prompt = new HttpClient({ connectTimeoutMs: 20, requestTimeoutMs: 20_000 })
+    // From this phase of the event loop, timers run before sockets are polled.
+    await new Promise((resolve) => setImmediate(resolve))
+    const response = prompt.request(url, { method: 'GET' })
+    await new Promise((resolve) => process.nextTick(resolve))
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50)
+    assert.deepEqual(await response, { status: 200, text: 'ok' })
+  })
+
   void test('returns a 403 that names no HTTPS port', async (t) => {
     for (const body of ['', '{}', '[]', 'null', '{"https_port":0}', '{"https_port":"1"}']) {
       const url = await start(t, (_, response) => response.writeHead(403).end(body))

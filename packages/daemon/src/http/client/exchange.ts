@@ -89,10 +89,11 @@ function exchangeOnce<T>(
     })
     request.on('socket', (socket: Socket) => {
       if (!socket.connecting) return
-      const timer = setTimeout(
-        () => request.destroy(new Error(`no connection within ${connectTimeoutMs} ms`)),
-        Math.min(connectTimeoutMs, MAX_TIMER_MS),
-      )
+      const giveUp = (): void => {
+        if (!isAccepted) request.destroy(new Error(`no connection within ${connectTimeoutMs} ms`))
+      }
+      // After a blocked event loop, Node runs this timer before it notices that the socket has connected.
+      const timer = setTimeout(() => setImmediate(giveUp), Math.min(connectTimeoutMs, MAX_TIMER_MS))
       socket.once('connect', () => (isAccepted = true))
       socket.once('connect', () => clearTimeout(timer)).once('close', () => clearTimeout(timer))
     })
