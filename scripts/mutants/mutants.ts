@@ -22,6 +22,7 @@ import { OPERATION_MUTANTS } from './operations.ts'
 import { PADDING_MUTANTS } from './padding.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
 import { QUEUE_MUTANTS } from './queue.ts'
+import { SETUP_MUTANTS } from './setups.ts'
 import { RECEIVE_MUTANTS } from './receive.ts'
 import { RECORD_MUTANTS } from './records.ts'
 import { REMOTE_DELIVERY_MUTANTS } from './remote-delivery.ts'
@@ -42,6 +43,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_MUTANTS,
   ...ATTEMPT_MUTANTS,
   ...QUEUE_MUTANTS,
+  ...SETUP_MUTANTS,
   ...HTTP_MUTANTS,
   ...REPLAY_MUTANTS,
   ...FEEDS_MUTANTS,

@@ -1,0 +1,15 @@
+// Seeds whose scripts meet a situation that the first few do not. After a change to the generator,
+// the mutants named "setups" show whether they still do.
+
+import { test } from 'node:test'
+
+import { expectNoDifference } from './simulated/child.ts'
+
+void test('a schedule runs before its queue is declared', () =>
+  expectNoDifference(31, 1, 'partitioned'))
+
+void test("a new consumer's history exceeds max_depth", () =>
+  expectNoDifference(51, 1, 'partitioned'))
+
+void test('a channel is created in the past through one address', () =>
+  expectNoDifference(86, 1, 'partitioned'))
