@@ -83,8 +83,9 @@ export async function findMismatch(original: Script, kind: Kind): Promise<Mismat
   return play(script, kind, async (take, setup) => {
     for (const [at, step] of script.steps.entries()) {
       let answer = await take(step)
-      // Adding must go on beside a node that is down.
-      const isFailedAdd = step.call.startsWith('add') && answer.failure !== undefined
+      // Adding must go on beside a node that is down. Only a replacement depends on that node.
+      const isFailedAdd =
+        step.call === 'add' && !step.message.replace && answer.failure !== undefined
       if (mayBeUnsure && !isFailedAdd && setup.isNodeDown && cannotTell(answer)) {
         if (UNREPEATABLE.has(step.call)) return undefined
         await take({ call: 'nodeUp' })
