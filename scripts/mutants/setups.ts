@@ -28,6 +28,13 @@ export const SETUP_MUTANTS: readonly Mutant[] = [
     caughtBy: ORACLE,
   },
   {
+    name: 'setups: sends the jobs of one orderBy value through several nodes',
+    file: 'queue/dist/src/routing.js',
+    text: 'return JSON.stringify(value);',
+    replacement: '',
+    caughtBy: ORACLE,
+  },
+  {
     name: 'setups: fails a change in the catalog while a machine is down',
     file: 'admin/dist/src/api/operations/absent-nodes.js',
     text: 'if (ABSENT.has(one.code))',

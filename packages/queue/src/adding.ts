@@ -3,11 +3,13 @@
 import { randomUUID } from 'node:crypto'
 
 import { AdminError } from '@tsq/admin/api'
+import { ROUTING_KEY } from '@tsq/client'
 
 import { withJobOptionNames } from './arguments/option-names.ts'
 import { replaceJob } from './by-id.ts'
 import type { Clients, QueueConnector } from './connector.ts'
 import type { NewJob } from './new-job.ts'
+import { routingKeyOf } from './routing.ts'
 import type { AddResult } from './types.ts'
 
 /**
@@ -29,15 +31,22 @@ export async function addJobs(
 ): Promise<AddResult[]> {
   const publish = async (job: NewJob): Promise<AddResult> => {
     const { id, key, delayMs, body } = job
+    const options = {
+      id,
+      key,
+      delayMs,
+      headers: job.headers,
+      [ROUTING_KEY]: routingKeyOf(connector, job),
+    }
     if (job.hasGeneratedId) {
-      await producer.publish(topic, body, { id, key, delayMs, headers: job.headers })
+      await producer.publish(topic, body, options)
       return { id, status: 'added' }
     }
     // nsqd applies a `##once` token only once. Without it, the producer's retry could bring back a
     // job that was cancelled after the first attempt.
-    const headers = { ...job.headers, '##once': randomUUID() }
-    const stored = await producer.publishForId(topic, body, { id, key, delayMs, headers })
-    if (stored === undefined && '##reuse' in headers && !connector.knowsReuse)
+    options.headers = { ...job.headers, '##once': randomUUID() }
+    const stored = await producer.publishForId(topic, body, options)
+    if (stored === undefined && '##reuse' in options.headers && !connector.knowsReuse)
       throw new AdminError('NOT_SUPPORTED', `job ${id} was not added: upgrade nsqd to use reuseId`)
     return { id, status: stored === undefined ? 'duplicate' : 'added' }
   }

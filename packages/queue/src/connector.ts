@@ -193,6 +193,11 @@ export class QueueConnector {
     refuse(`${refusal} while a node runs 0.6.0 or earlier`)
   }
 
+  /** False until the queue is declared. */
+  get isPartitioned(): boolean {
+    return Number(this.#declared?.settings['partitions']) > 0
+  }
+
   /** Whether every nsqd reads the header `##reuse`, which came with the setting `max_dead`. */
   get knowsReuse(): boolean {
     return this.#declared?.nodes.every(({ settings }) => 'max_dead' in settings) !== false
@@ -235,8 +240,7 @@ export class QueueConnector {
   /** Whether a node without replication is known to have left discovery with this queue. */
   async hasStoppedNode(): Promise<boolean> {
     await this.ready()
-    const isPartitioned = Number(this.#declared!.settings['partitions']) > 0
-    if (this.#nodes === undefined || isPartitioned) return false
+    if (this.#nodes === undefined || this.isPartitioned) return false
     // The request that follows reports a failure of discovery, if it depends on that.
     return this.#nodes.departed(this.#topic).then(
       ({ size }) => size > 0,

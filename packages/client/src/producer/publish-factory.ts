@@ -7,6 +7,8 @@ import { withIds } from './batch-ids.ts'
 import { headerBytes, headersOf, type PublishHeaders, traceContexts } from './publish-headers.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import {
+  ROUTING_KEY,
+  type RoutedOptions,
   warnOfUnknownOptions,
   type PublishManyOptions,
   type PublishOptions,
@@ -106,7 +108,7 @@ export class PublishFactory {
     verb: ExtendedVerb,
     plain: Publish,
     headers: PublishHeaders['values'],
-    options: PublishOptions | undefined,
+    options: RoutedOptions | undefined,
   ): Publish {
     const { maxMessageBytes } = this.#options
     const { topic, bodies } = plain
@@ -123,7 +125,7 @@ export class PublishFactory {
     else extended = withIds(bodies, ids, headers, options?.delayMs).map(checked)
     const publish = new Publish(topic, this.#head(verb, topic), extended)
     publish.hasHeaders = true
-    publish.key = options?.key ?? options?.id
+    publish.key = options?.key ?? options?.[ROUTING_KEY] ?? options?.id
     publish.hasKey = options?.key !== undefined
     return verb === 'MPUB_EXT' ? this.#checkedBatch(publish) : publish
   }

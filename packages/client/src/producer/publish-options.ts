@@ -48,6 +48,15 @@ export type PublishManyOptions = Omit<PublishOptions, 'id'> & {
  */
 export const TRACE_HEADERS = Symbol('trace headers')
 
+/**
+ * The option by which `Queue` makes a pool choose the node. Unlike `key`, it is not sent.
+ *
+ * @internal
+ */
+export const ROUTING_KEY = Symbol('routing key')
+
+export type RoutedOptions = PublishOptions & { readonly [ROUTING_KEY]?: string | undefined }
+
 const KNOWN: Readonly<Record<keyof PublishOptions, true>> = {
   signal: true,
   key: true,

@@ -13,3 +13,6 @@ void test("a new consumer's history exceeds max_depth", () =>
 
 void test('a channel is created in the past through one address', () =>
   expectNoDifference(86, 1, 'partitioned'))
+
+void test('a bulk is ordered by its data, and goes through a pool', () =>
+  expectNoDifference(238, 1, 'discovered'))

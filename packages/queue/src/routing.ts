@@ -1,0 +1,23 @@
+// A pool chooses a job's node by its key, or else by its id. If the order comes from the job's data,
+// adds that are in flight together would then reach their partition through different nodes, in any order.
+
+import type { QueueConnector } from './connector.ts'
+import type { NewJob } from './new-job.ts'
+
+const POINTER_PREFIX = 'json:/'
+
+/**
+ * The value of `orderBy` in a job's data, if the pool must route by that. Without partitions it must
+ * not, because only the node of an id knows that id.
+ */
+export function routingKeyOf(connector: QueueConnector, { key, body }: NewJob): string | undefined {
+  const { orderBy } = connector
+  if (key !== undefined || !orderBy?.startsWith(POINTER_PREFIX) || !connector.isPartitioned)
+    return undefined
+  let value: unknown = JSON.parse(body)
+  for (const token of orderBy.slice(POINTER_PREFIX.length).split('/')) {
+    const name = token.replaceAll('~1', '/').replaceAll('~0', '~')
+    value = (value as Record<string, unknown> | null | undefined)?.[name]
+  }
+  return JSON.stringify(value)
+}
