@@ -34,8 +34,24 @@ export class UnreleasedLimit {
         : bytes < Infinity && this.#bytes.upperBound(from) > bytes
     if (!mayExceed || !this.#scan(from, to)) return from
     return messages < Infinity
-      ? this.#log.countBack(to, messages + this.#deferred.count)
+      ? this.#firstOfNewest(from, to, messages)
       : this.#bytes.firstWithin(from, to, bytes)
+  }
+
+  /**
+   * Where the newest `messages` that are not deferred begin. The first step back allows for every
+   * deferred message of the range. Those that turn out to lie before it need no room, which moves the
+   * start forward, perhaps past further ones.
+   */
+  #firstOfNewest(from: number, to: number, messages: number): number {
+    let count = messages + this.#deferred.count
+    for (let start = from; ;) {
+      const next = this.#log.countBack(to, count)
+      const passed = next > start ? this.#deferred.countIn(start, next) : 0
+      if (passed === 0) return next
+      count -= passed
+      start = next
+    }
   }
 
   /**

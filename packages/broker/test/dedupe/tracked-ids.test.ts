@@ -67,6 +67,17 @@ test('a cancellation counts neither in the depth of a paused topic nor towards m
     assert.deepEqual([one.t.stats().depth, add(one, 'b', 'new')], [0, true])
 })
 
+test('a paused topic drops down to max_depth at once, past a cancellation', () => {
+  const broker = withSettings({ ...TRACKED, max_depth: 2, when_full: 'drop_oldest' })
+  broker.channel('t', 'c')
+  broker.t.setPaused(true)
+  add(broker, 'a', 'old')
+  add(broker, 'a', '-', 0, { '##cancel': '1' })
+  for (const id of ['b', 'c', 'd']) add(broker, id, id)
+  broker.run()
+  assert.equal(broker.t.stats().depth, 2)
+})
+
 test('a replacement that cannot be written leaves the earlier message', () => {
   const { broker, faulty } = faultyBroker({ topics: [{ match: 't', ...TRACKED }] })
   broker.channel('t', 'c')
