@@ -8,6 +8,8 @@ import type { Data } from './script.ts'
 /** A message or job, as it was found, listed or delivered. */
 export interface Seen {
   readonly id?: string | undefined
+  /** The option `key`, which an update of the data does not change. */
+  readonly key?: string | undefined
   readonly data?: Data | undefined
   readonly state?: string | undefined
   readonly attempts?: number | undefined
@@ -34,9 +36,9 @@ export function publishIdOf(id: string | undefined): string | undefined {
 }
 
 export function seenOf(job: FoundJob<Data>): Seen {
-  const { id, data, state, attempts, outcome, error, finished } = job
+  const { id, key, data, state, attempts, outcome, error, finished } = job
   const hasRecord = finished !== undefined
-  return { id: publishIdOf(id), data, state, attempts, outcome, error, hasRecord }
+  return { id: publishIdOf(id), key, data, state, attempts, outcome, error, hasRecord }
 }
 
 export function failureOf(error: unknown): Answer {

@@ -244,7 +244,8 @@ class Generator {
     const random = this.#random
     const usual = this.#mixesKeys ? undefined : this.#keys[IDS.indexOf(id) % this.#keys.length]
     const does = this.#sometimes(0.3, random.pick(['throw', 'reject', 'reject'] as const))
-    return { n: ++this.#count, key: usual ?? random.pick(this.#keys), does }
+    // In alphabetical order, as Go writes them.
+    return { does, key: usual ?? random.pick(this.#keys), n: ++this.#count }
   }
 
   #onChannel<Call extends string>(...calls: Call[]): { call: Call; channel: string } {

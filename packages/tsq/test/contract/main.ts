@@ -16,7 +16,7 @@ const MAX_SHRINK_TRIES = 30
 const trace = process.env['TSQ_TRACE']
 delete process.env['TSQ_TRACE']
 
-async function shortestReport(kind: Kind, { call, script }: Mismatch): Promise<string> {
+async function shortestReport(kind: Kind, { call, script, report }: Mismatch): Promise<string> {
   const opens = script.steps.findIndex((step) => /^(declare|createChannel)$/.test(step.call)) + 1
   const playWith = (steps: readonly Step[]): Promise<Mismatch | undefined> =>
     findMismatch(
@@ -27,7 +27,7 @@ async function shortestReport(kind: Kind, { call, script }: Mismatch): Promise<s
     (await playWith(steps))?.call === call
   const steps = await shrink(script.steps.slice(opens, -1), stillFails, MAX_SHRINK_TRIES)
   if (trace !== undefined) process.env['TSQ_TRACE'] = trace
-  return (await playWith(steps))?.report ?? 'the difference has not occurred again'
+  return (await playWith(steps))?.report ?? report
 }
 
 const [first = longRunSeed(), count = 1] = process.argv.slice(2, 4).map(parseNumber)

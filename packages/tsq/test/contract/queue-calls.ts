@@ -117,8 +117,8 @@ export class QueueCalls {
     const delivered: Seen[] = []
     let end!: () => void
     const ended = new Promise<void>((resolve) => (end = resolve))
-    const handler = async ({ id, data, attempts, deadLetter }: Job<Data>): Promise<void> => {
-      delivered.push({ id: publishIdOf(id), data, attempts })
+    const handler = async ({ id, key, data, attempts, deadLetter }: Job<Data>): Promise<void> => {
+      delivered.push({ id: publishIdOf(id), key, data, attempts })
       if (keepsRunning) await ended
       if (data.does === 'throw') throw new Error('failed')
       if (data.does === 'reject') deadLetter('rejected')

@@ -128,7 +128,11 @@ export class TopicCalls {
     })
     consumer.run((message) => {
       const data = message.json<Data>()
-      delivered.push({ data, attempts: message.attempts })
+      delivered.push({
+        key: message.headers['##key'] as string | undefined,
+        data,
+        attempts: message.attempts,
+      })
       if (data.does === 'throw') message.requeue(DELAY_MS, { backoff: false })
       if (data.does === 'reject') message.deadLetter('rejected')
     })
@@ -152,8 +156,9 @@ export class TopicCalls {
   async #list(channel: string): Promise<Answer> {
     const page = await this.#admin.listMessages(this.#setup.topic, channel, { limit: 100 })
     if (!page.complete) return { failure: 'INCOMPLETE', text: page.warnings.join('; ') }
-    const listed = page.messages.map(({ publishId, body, state, attempts }) => ({
+    const listed = page.messages.map(({ publishId, headers, body, state, attempts }) => ({
       id: publishIdOf(publishId),
+      key: headers['##key'] as string | undefined,
       data: JSON.parse(body.toString()) as Data,
       state,
       attempts,
