@@ -58,6 +58,8 @@ export class ReusedIds {
     const reader = new LogReader(log, Infinity)
     for (let at = log.holes.skip(from); at < log.committedSequence; at = log.holes.skip(at + 1)) {
       if (at < releasedSequence && !channel.admin.isPending(at)) continue
+      // A replayed message is not a later one. The record with its id may be its own.
+      if (channel.admin.history.has(at)) continue
       const found = reader.find(at)
       if (found.kind === 'frame')
         this.#checkFrame(records, found.bytes, found.start, found.hasHeaders, found.dueMs)

@@ -80,6 +80,12 @@ export class Fanout {
     const waiting = this.#unreplicated.findIndex(([sequence]) => sequence >= end)
     const deferred = this.#unreplicated.splice(0, waiting === -1 ? Infinity : waiting)
     this.#release(this.#part.log.countBetween(this.releasedSequence, end), deferred)
+    this.limitUnreleased()
+  }
+
+  /** Call after {@link committed}, once replaced messages are gone and no longer count towards `max_depth`. */
+  limitUnreleased(): void {
+    if (this.#isBlocked()) this.dropOldest()
   }
 
   /**
@@ -95,7 +101,6 @@ export class Fanout {
     if (this.#isBlocked()) {
       if (isEphemeral) this.#dropUnread()
       else if (channels.size === 0) log.dropDrained(Infinity)
-      this.dropOldest()
       return
     }
     this.releasedSequence = this.endSequence

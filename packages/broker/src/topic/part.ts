@@ -231,6 +231,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.fanout.committed(log.countBetween(before, log.committedSequence), deferred)
     this.reusedIds?.committed(before)
     this.intake.tracked?.committed()
+    this.fanout.limitUnreleased()
   }
 
   /**
@@ -391,9 +392,13 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     if (target === undefined) return undefined
     return {
       log: target.log,
-      append: (record, sequence, frame) => {
+      append: (record, sequence, frame, ending) => {
         target.intake.publishRecord(record)
-        if (this.reusedIds?.hasSuccessor(channel, sequence, frame) === true)
+        // A replaced message has a successor, even if that is in another partition.
+        if (
+          ending === 'replaced' ||
+          this.reusedIds?.hasSuccessor(channel, sequence, frame) === true
+        )
           target.kept!.markOutdated(target.log.endSequence - 1)
       },
       commit: () => {

@@ -78,6 +78,18 @@ test('a paused topic drops down to max_depth at once, past a cancellation', () =
   assert.equal(broker.t.stats().depth, 2)
 })
 
+test('a replacement in a full, paused topic drops no other message', () => {
+  const broker = withSettings({ ...TRACKED, max_depth: 2, when_full: 'drop_oldest' })
+  broker.channel('t', 'c')
+  broker.t.setPaused(true)
+  for (const id of ['a', 'b']) add(broker, id, id)
+  broker.run()
+  add(broker, 'b', 'new', 0, { '##replace': '1' })
+  broker.run()
+  broker.t.setPaused(false)
+  assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['a', 'new'])
+})
+
 test('a replacement that cannot be written leaves the earlier message', () => {
   const { broker, faulty } = faultyBroker({ topics: [{ match: 't', ...TRACKED }] })
   broker.channel('t', 'c')

@@ -1,6 +1,13 @@
 // The changes by which a script avoids an intended difference.
 
-import { type Data, messagesOf, type NewMessage, type Script, type Step } from './script.ts'
+import {
+  type Data,
+  isDelivery,
+  messagesOf,
+  type NewMessage,
+  type Script,
+  type Step,
+} from './script.ts'
 import type { Traits } from './setup.ts'
 
 /** Gives every use of an id the key of its first use. */
@@ -52,6 +59,11 @@ export function withAddsUnderOneKey(script: Script): Script {
 export function startsAtId(step: Step): boolean {
   if (step.call === 'seek') return step.position.startsWith('id:')
   return step.call === 'createChannel' && step.from?.startsWith('id:') === true
+}
+
+export function discardsAfterDelivery({ steps }: Script): boolean {
+  const lastDiscard = steps.findLastIndex(({ call }) => call === 'emptyChannel' || call === 'seek')
+  return lastDiscard > steps.findIndex(isDelivery)
 }
 
 export function withoutBulks(script: Script): Script {

@@ -3,6 +3,7 @@
 
 import type { Answer, Seen } from './answers.ts'
 import {
+  discardsAfterDelivery,
   startsAtId,
   withAddsUnderOneKey,
   withAllNodesUp,
@@ -71,11 +72,12 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'Partitions with `order_by`',
-    what: "An add or a publish is a duplicate only if its id is taken under the same key. With `replace: 'after'`, a job whose key changes may run out of order",
+    what: "An add or a publish is a duplicate only if its id is taken under the same key. If an id's key changes, `replace: 'after'` may run out of order, and after a discard `find` may show the job that ran under the earlier key",
     appliesTo: ({ layout }) => layout === 'partitioned',
     avoid: (script) => {
       if (script.orderBy === undefined) return script
-      if (script.settings['track_ids'] === false) return withOneKeyPerId(script)
+      if (script.settings['track_ids'] === false || discardsAfterDelivery(script))
+        return withOneKeyPerId(script)
       // An add in a transaction takes effect at a later step, by which its id may have moved.
       const fixed = script.steps.flatMap((step) =>
         messagesOf(step).filter(

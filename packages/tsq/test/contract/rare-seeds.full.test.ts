@@ -16,3 +16,9 @@ void test('a channel is created in the past through one address', () =>
 
 void test('a bulk is ordered by its data, and goes through a pool', () =>
   expectNoDifference(238, 1, 'discovered'))
+
+void test('a replacement in another partition is discarded', () =>
+  expectNoDifference(1339, 1, 'node-down'))
+
+void test('a node is killed during a replay of recorded jobs', () =>
+  expectNoDifference(1876, 1, 'restarting'))

@@ -62,7 +62,7 @@ export class TopicCalls {
           ? pick(await admin.setTopicSettings(topic, call.settings))
           : pick(await admin.setChannelSettings(topic, call.channel, call.settings))
       case 'createChannel':
-        return startOf(await admin.createChannel(topic, call.channel, { from: call.from }))
+        return this.#createChannel(call.channel, call.from)
       case 'copyChannel':
         return startOf(await admin.copyChannel(topic, MAIN_CHANNEL, call.channel))
       case 'seek': {
@@ -91,6 +91,16 @@ export class TopicCalls {
     const { settings, orderBy = 'off', partitions = 1 } = this.#script
     const all = { ...settings, order_by: orderBy, ...(layout === 'partitioned' && { partitions }) }
     return pick(await this.#admin.setTopicSettings(topic, all))
+  }
+
+  /** The catalog takes the channel to a stopped node, but the count warns that it lacks that node's backlog. */
+  async #createChannel(channel: string, from: string | undefined): Promise<Answer> {
+    const { topic, layout } = this.#setup
+    const result = await this.#admin.createChannel(topic, channel, { from })
+    const text = result.warnings.find((one) => one.endsWith('its messages were not reached'))
+    return layout === 'replicated' && text !== undefined
+      ? { failure: 'INCOMPLETE', text }
+      : startOf(result)
   }
 
   async #runSchedule(): Promise<Answer> {

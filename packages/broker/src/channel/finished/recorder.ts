@@ -19,7 +19,7 @@ const WARN_INTERVAL_MS = 60_000
 export interface RecordLog {
   readonly log: TopicLog
   /** Appends the record of the message with this sequence number and frame. @throws {PublishFailure} */
-  append(record: Buffer, sequence: number, frame: FoundFrame): void
+  append(record: Buffer, sequence: number, frame: FoundFrame, ending: Ending): void
   /** Writes what was appended. */
   commit(): void
   /** Notes that records are missing up to this time, in Unix ms. */
@@ -216,7 +216,7 @@ export class Recorder {
         const record = this.isForDeadLetters
           ? encodeDroppedRecord(found)
           : encodeRecord(found, this.#details[next]!)
-        target.append(record, sequence, found)
+        target.append(record, sequence, found, this.#details[next]!.ending)
         bytes += record.length
       }
     } catch (error) {
