@@ -52,4 +52,3 @@ export type {
 export { ProducerPool } from './producer/producer-pool.ts'
 export type { ProducerPoolEvents, ProducerPoolOptions } from './producer/producer-pool.ts'
 export type { AuthInfo, ServerInfo } from './connection/server-info.ts'
-export { ROUTING_KEY } from './producer/publish-options.ts'

@@ -3,13 +3,12 @@
 import { randomUUID } from 'node:crypto'
 
 import { AdminError } from '@tsq/admin/api'
-import { ROUTING_KEY } from '@tsq/client'
 
 import { withJobOptionNames } from './arguments/option-names.ts'
 import { replaceJob } from './by-id.ts'
 import type { Clients, QueueConnector } from './connector.ts'
 import type { NewJob } from './new-job.ts'
-import { routingKeyOf } from './routing.ts'
+import { ROUTING_KEY, routingKeyOf } from './routing.ts'
 import type { AddResult } from './types.ts'
 
 /**

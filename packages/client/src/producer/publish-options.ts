@@ -50,10 +50,9 @@ export const TRACE_HEADERS = Symbol('trace headers')
 
 /**
  * The option by which `Queue` makes a pool choose the node. Unlike `key`, it is not sent.
- *
- * @internal
+ * The symbol is registered, so that it need not be among the public exports.
  */
-export const ROUTING_KEY = Symbol('routing key')
+export const ROUTING_KEY = Symbol.for('tsq.routingKey')
 
 export type RoutedOptions = PublishOptions & { readonly [ROUTING_KEY]?: string | undefined }
 
