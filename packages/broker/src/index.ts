@@ -96,7 +96,12 @@ export type { LogFiles, OpenMode } from './log/files.ts'
 export { unreadable, UnreadableFile } from './log/files.ts'
 export type { Lender } from './log/memory/chunk.ts'
 export type { Run } from './log/memory/tail.ts'
-export { isIdle, totalInFlight } from './channel/consumers/subscriber.ts'
+export {
+  hasConnection,
+  isIdle,
+  POLLING_WORKER,
+  totalInFlight,
+} from './channel/consumers/subscriber.ts'
 export type { Subscriber } from './channel/consumers/subscriber.ts'
 export type { AlarmTarget } from './time/alarms.ts'
 export { summarize } from './channel/sources/remote.ts'

@@ -39,6 +39,7 @@ export const RESPONSES = {
   Dropped: messages.DROPPED,
   Discarded: messages.DISCARDED,
   MessageStatus: messages.MESSAGE_STATUS,
+  PublishedBatch: messages.PUBLISHED_BATCH,
   Replaced: messages.REPLACED,
   Cancelled: messages.CANCELLED,
   Promoted: messages.PROMOTED,

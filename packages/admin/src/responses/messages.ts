@@ -204,6 +204,16 @@ export const MESSAGE_STATUS = object(
   },
 )
 
+export const PUBLISHED_BATCH = object({
+  results: list(
+    object(
+      { duplicate: boolean('Whether the message was discarded as a duplicate.') },
+      { id: text('The id of the stored message.') },
+    ),
+    'The result of each message, in the order given.',
+  ),
+})
+
 export const REPLACED = object(
   {
     result: choice(

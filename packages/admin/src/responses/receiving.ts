@@ -1,6 +1,6 @@
 // nsqd's responses to consumers over HTTP.
 
-import { choice, exactText, integer, list, map, object, ref, text } from './fields.ts'
+import { boolean, choice, exactText, integer, list, map, object, ref, text } from './fields.ts'
 
 export const RECEIVED_MESSAGE = object(
   {
@@ -13,6 +13,7 @@ export const RECEIVED_MESSAGE = object(
   {
     publish_id: exactText('The id that its publisher gave it, such as the id of a job.'),
     key: exactText('The key that its publisher gave it.'),
+    suspect: boolean('With `X-Tsq-Worker`: the job may have crashed its earlier workers.'),
     body: exactText('The body, if it is valid UTF-8.'),
     body_base64: exactText('The body in Base64, if `body` is absent.'),
   },
@@ -32,6 +33,10 @@ export const TOKEN_RESULT = object(
 const results = (description: string): ReturnType<typeof list> =>
   list(ref('TokenResult', TOKEN_RESULT), description)
 
+const runLimit = integer(
+  'With `X-Tsq-Worker`, from `/receive` and `/extend`: how long a handler may run.',
+)
+
 export const RECEIVED = object(
   {
     messages: list(ref('ReceivedMessage', RECEIVED_MESSAGE), 'Empty if none came in time.'),
@@ -41,6 +46,7 @@ export const RECEIVED = object(
     max_run_time_ms: integer(
       "The channel's `max_run_time`, if it is shorter than the lease. It is then the worker's to enforce.",
     ),
+    run_limit_ms: runLimit,
     results: results('With `finish`: the outcome of each token, in the order given.'),
     scope: text(
       '`node` if this node is replicated and the topic is not partitioned, so other nodes may have more.',
@@ -48,6 +54,9 @@ export const RECEIVED = object(
   },
 )
 
-export const TOKEN_RESULTS = object({
-  results: results('The outcome of each token, in the order given.'),
-})
+export const TOKEN_RESULTS = object(
+  {
+    results: results('The outcome of each token, in the order given.'),
+  },
+  { run_limit_ms: runLimit },
+)

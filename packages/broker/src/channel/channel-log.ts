@@ -307,7 +307,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
       case 'requeue lease':
         return this.leases.requeue(source, offset, response.delayMs, response.how)
       case 'renew lease':
-        if (by === undefined) return this.leases.renewFor(source, offset, response.renewer)
+        if (by === undefined) return this.leases.renewFor(source, offset, response)
         return this.leases.renew(source, offset, by)
       case 'check lease':
         return this.leases.check(source, offset)

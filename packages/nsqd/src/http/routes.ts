@@ -15,6 +15,7 @@ import { promoteRoute } from './jobs/promote-route.ts'
 import { rerunRoute } from './jobs/rerun-route.ts'
 import { replaceRoute } from './jobs/replace-route.ts'
 import { peekRoutes } from './peek-routes.ts'
+import { batchRoute } from './publish/batch-route.ts'
 import { publishRoutes } from './publish/publish-routes.ts'
 import { consumerRoutes } from './receive/receive-route.ts'
 import { inputOf, strict } from './spec/strict.ts'
@@ -36,6 +37,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...unregisterRoutes(nsqd),
     ...(nsqd.options.debugEndpoints ? debugRoutes() : []),
     ...publishRoutes(nsqd),
+    batchRoute(nsqd),
     ...peekRoutes(nsqd),
     messageRoute(nsqd),
     ...adminRoutes(nsqd).map((route) => oncePerRequestId(withTombstones(route, nsqd))),

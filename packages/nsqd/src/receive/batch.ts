@@ -46,7 +46,7 @@ export class Batch {
    * @param frames in the format with headers; borrowed for the call.
    * @param digits the token of its lease.
    */
-  add(frames: Buffer, at: number, digits: string): number {
+  add(frames: Buffer, at: number, digits: string, isSuspect: boolean): number {
     const end = at + frameBytesAt(frames, at)
     const idAt = at + MESSAGE_ID_OFFSET
     const id = frames.toString('latin1', idAt, idAt + MESSAGE_ID_BYTES)
@@ -61,7 +61,8 @@ export class Batch {
         : '"headers":{}'
     const lease = id + digits
     const comma = this.leases.length > 0 ? ',' : ''
-    this.json += `${comma}{"token":"${lease}${this.#suffix}","id":"${id}","attempts":${attempts},"published_ms":${Math.floor(timeNs / NS_PER_MS)},${headers},${this.#bodyField(frames, bodyAt, end)}}`
+    const suspect = isSuspect ? '"suspect":true,' : ''
+    this.json += `${comma}{"token":"${lease}${this.#suffix}","id":"${id}","attempts":${attempts},"published_ms":${Math.floor(timeNs / NS_PER_MS)},${suspect}${headers},${this.#bodyField(frames, bodyAt, end)}}`
     this.leases.push(lease)
     return end
   }

@@ -8,6 +8,7 @@ import {
   type HoldingSender,
   type LeaseHolder,
   type Lender,
+  POLLING_WORKER,
   type Topic,
   totalInFlight,
 } from '@tsq/broker'
@@ -45,6 +46,8 @@ export interface ConsumerContext {
   readonly origin: Origin
   readonly client: HttpClientInfo
   readonly leaseMs: number
+  /** Whether it stands for one worker, which renews its leases and keeps suspects apart. */
+  readonly isWorker: boolean
   /** Called when the number of its waiting requests has changed by `change`. */
   onWaiting(change: number): void
   onClosed(): void
@@ -128,6 +131,8 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
   #closing: Wait | undefined
   #reserved = 0
   #digits = ''
+  /** Whether the next message is a suspect. */
+  #isSuspect = false
   #turnLength = 0
   #isDirty = false
   #isClosed = false
@@ -142,7 +147,10 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
     this.id = origin.consumer
     this.name = `${client.clientId} (HTTP ${client.address})`
     this.msgTimeoutMs = context.leaseMs
-    this.holder = { id: randomHolderId(broker), connection: 1, graceMs: Infinity }
+    const id = randomHolderId(broker)
+    this.holder = context.isWorker
+      ? { id, connection: 1, graceMs: POLLING_WORKER, separatesSuspects: true }
+      : { id, connection: 1, graceMs: Infinity }
     this.channel = channel
     this.origin = origin
     this.client = client
@@ -224,6 +232,10 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
     this.#digits = formatToken(token)
   }
 
+  announceSuspect(): void {
+    this.#isSuspect = this.#context.isWorker
+  }
+
   deliver(frames: Uint8Array, count: number, lender: Lender | undefined): void {
     const bytes = Buffer.from(frames.buffer, frames.byteOffset, frames.length)
     let left = count
@@ -232,7 +244,7 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
       const { batch } = wait
       const taken = Math.min(left, wait.room)
       const lengthBefore = batch.json.length
-      for (let i = 0; i < taken; i++) at = batch.add(bytes, at, this.#digits)
+      for (let i = 0; i < taken; i++) at = batch.add(bytes, at, this.#digits, this.#isSuspect)
       this.#turnLength += batch.json.length - lengthBefore
       // The size is checked after the run, since `room` has promised to take all of it.
       this.#setRoom(wait, batch.json.length < FULL_RESPONSE_LENGTH ? wait.room - taken : 0)
@@ -241,6 +253,7 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
       if (left === 0) break
     }
     lender?.release()
+    this.#isSuspect = false
     this.messageCount += count
     this.#flushSoon()
   }

@@ -23,13 +23,15 @@ import { type GivenPosition, startOfChannel } from '../positions.ts'
 
 export const RETRY_SOON = { 'Retry-After': '1' }
 
-/** Requests that agree in the first five fields share a consumer. */
+/** Requests that agree in the first six fields share a consumer. */
 export interface ConsumerRequest {
   readonly topic: TopicName
   readonly channel: ChannelName
   readonly leaseMs: number
   readonly host: string
   readonly clientId: string
+  /** Empty unless the client has asked to be treated as a worker. */
+  readonly workerId: string
   /** Where the channel begins if it has to be created. */
   readonly from: GivenPosition | undefined
   /** Called only for a new consumer. */
@@ -75,8 +77,8 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
    * @throws {HttpError}, which the promise also rejects with.
    */
   open(request: ConsumerRequest): HttpConsumer | Promise<void> {
-    const { topic: topicName, channel, leaseMs, host, clientId } = request
-    const key = `${topicName} ${channel} ${leaseMs} ${host} ${clientId}`
+    const { topic: topicName, channel, leaseMs, host, clientId, workerId } = request
+    const key = `${topicName} ${channel} ${leaseMs} ${host} ${workerId} ${clientId}`
     this.#checkAdmission()
     try {
       const topic = this.host.broker.topicForClient(topicName)
@@ -130,6 +132,7 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
       origin: { topic: topic.name, channel: channel.name, consumer: id, node: this.host.address() },
       client: request.describe(),
       leaseMs: request.leaseMs,
+      isWorker: request.workerId !== '',
       onWaiting: (change) => void (this.waitingCount += change),
       onClosed: () => {
         this.#byKey.delete(key)

@@ -29,15 +29,15 @@ function setUp(settings: Record<string, unknown> = {}, host: Partial<ReceiveHost
   topic.changeSettings(settings)
   const channel = topic.channel(CHANNEL)
   /** `reply` is set once the response has come. */
-  const begin = (fields: object = {}, path = '/receive') => {
+  const begin = (fields: object = {}, path = '/receive', headers = {}) => {
     const target = path === '/receive' ? { topic: 't', channel: CHANNEL } : {}
-    const call = server.post(path, { ...target, ...fields })
+    const call = server.post(path, { ...target, ...fields }, undefined, headers)
     const open = { ...call, reply: undefined as Reply | undefined }
     void call.response.then((reply) => (open.reply = reply))
     return open
   }
-  const post = async (path: string, fields: object): Promise<Reply> => {
-    const call = begin(fields, path)
+  const post = async (path: string, fields: object, headers = {}): Promise<Reply> => {
+    const call = begin(fields, path, headers)
     assert.ok(await time.until(() => call.reply !== undefined, 1_000, 1))
     return call.reply!
   }
@@ -50,6 +50,11 @@ function setUp(settings: Record<string, unknown> = {}, host: Partial<ReceiveHost
     post,
     pass: (ms: number) => time.pass(ms),
     receive: (fields: object = {}) => post('/receive', { wait: 0, ...fields }),
+    /** The requests of one worker process. */
+    worker: (id: string) => {
+      const send = (path: string, fields: object) => post(path, fields, { 'x-tsq-worker': id })
+      return { send, receive: () => send('/receive', { wait: 0, max: 9, lease: '10s' }) }
+    },
     publish: async (...bodies: string[]) => {
       for (const body of bodies) topic.intake.publish(Buffer.from(body), 0, body.length, 0)
       await time.pass(0)
@@ -236,4 +241,66 @@ test('clients that keep changing their names displace only idle consumers', asyn
   assert.equal(consumers.size, MAX_CONSUMERS)
   await publish('a')
   assert.deepEqual(seenIn(waiting.reply!), ['a/1'])
+})
+
+for (const [end, limit] of [
+  ['crashes', 5],
+  ['is killed while stopping', 20],
+  ['gives it back', 20],
+] as const) {
+  test(`a job whose worker ${end} uses no attempt, and dies after ${limit} runs`, async () => {
+    const { worker, publish, pass } = setUp({ max_attempts: 1 })
+    await publish('a')
+    for (let run = 1; run <= limit; run++) {
+      const { receive, send } = worker(`w${run}`)
+      const reply = await receive()
+      assert.deepEqual(seenIn(reply), ['a/1'], `run ${run}`)
+      assert.equal(reply.messages[0]!.suspect ?? false, end === 'crashes' && run > 2)
+      const tokens = tokensIn(reply)
+      if (end === 'gives it back') await send('/postpone', { tokens, reason: 'interrupted' })
+      else await send('/extend', { tokens, stopping: `${end !== 'crashes'}` })
+      await pass(11_000)
+    }
+    assert.deepEqual(seenIn(await worker('last').receive()), [])
+  })
+}
+
+test("a worker's lost batch uses no attempt, but a run up to max_run_time does", async () => {
+  const { worker, publish, pass } = setUp({ max_attempts: 5, max_run_time: '20s' })
+  const { receive, send } = worker('w')
+  await publish('running')
+  const tokens = tokensIn(await receive())
+  await publish('lost')
+  assert.equal((await receive()).run_limit_ms, 20_000)
+  for (let second = 0; second < 21; second++) {
+    assert.equal((await send('/extend', { tokens })).run_limit_ms, 20_000)
+    await pass(1_000)
+  }
+  assert.deepEqual(seenIn(await receive()), ['lost/1', 'running/2'])
+})
+
+test('a job without a handler is passed on for a day', async () => {
+  const { worker, publish, pass } = setUp({ max_attempts: 1 })
+  const { receive, send } = worker('w')
+  await publish('a')
+  for (const waitMs of [1_100, 86_400_000, 61_000]) {
+    const reply = await receive()
+    assert.deepEqual(seenIn(reply), ['a/1'])
+    await send('/postpone', { tokens: tokensIn(reply), reason: 'unhandled', error: 'no handler' })
+    assert.deepEqual(seenIn(await receive()), [])
+    await pass(waitMs)
+  }
+  assert.deepEqual(seenIn(await receive()), [])
+})
+
+test("a worker's parameters that would have no effect are refused", async () => {
+  const { worker } = setUp()
+  assert.match((await worker('a b').receive()).message!, /^INVALID_HEADER X-Tsq-Worker/)
+  for (const [path, fields, code] of [
+    ['/extend', { lease: '5s' }, 'INVALID_ARG_LEASE'],
+    ['/postpone', { reason: 'tired' }, 'INVALID_ARG_REASON'],
+    ['/postpone', { reason: 'unhandled', delay: '5s' }, 'INVALID_ARG_DELAY'],
+    ['/postpone', { error: 'x' }, 'INVALID_ARG_ERROR'],
+  ] as const)
+    assert.equal((await worker('w').send(path, { tokens: [], ...fields })).message, code)
 })

@@ -23,6 +23,7 @@ export interface Reply {
   readonly status: number
   readonly messages: readonly Received[]
   readonly results: readonly TokenResult[]
+  readonly run_limit_ms?: number
   /** The code and the detail of an error. */
   readonly message?: string
   readonly detail?: string
@@ -62,13 +63,13 @@ export class Socketless {
     this.#open.clear()
   }
 
-  post(path: string, fields: object, onClosed = (): void => {}): Call {
+  post(path: string, fields: object, onClosed = (): void => {}, headers = {}): Call {
     const socket = Object.assign(new EventEmitter(), {
       remoteAddress: '10.0.0.1',
       remotePort: 1,
       readableEnded: false,
     })
-    const raw = { method: 'POST', url: path, headers: {}, socket } as unknown as IncomingMessage
+    const raw = { method: 'POST', url: path, headers, socket } as unknown as IncomingMessage
     const request = new HttpRequest(raw, {}, Buffer.from(JSON.stringify(fields)))
     const response = this.#handle(path, request)
     const forget = (): void => void this.#open.delete(onClosed)

@@ -48,6 +48,7 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
     again(PUBLISHERS, NEW, { body: 'x', status: 404 }),
   ],
   'POST /mpub': [again(PUBLISHERS, TOPIC, { body: 'x' })],
+  'POST /pub/batch': [again(PUBLISHERS, TOPIC, { body: '{"messages":[{"body":"x"}]}' })],
   'GET /peek': [
     row(CONSUMERS, MINE, { reveals: CONTENT }),
     row(['all_channels'], TOPIC, { status: 400 }),

@@ -8,8 +8,9 @@ export interface LeaseHolder {
   /** Rises each time that the holder connects. */
   readonly connection: number
   /**
-   * How long its leases last at most once the connection has closed. Infinity if it has no
-   * connection. 0 if it stands for a plain connection, whose messages are then requeued as such.
+   * How long its leases last at most once the connection has closed. Infinity or
+   * {@link POLLING_WORKER} if it has no connection. 0 if it stands for a plain connection, whose
+   * messages are then requeued as such.
    */
   readonly graceMs: number
   /**
@@ -17,6 +18,16 @@ export interface LeaseHolder {
    * it. Its connection is then not reserved for a suspect. Absent for no.
    */
   readonly separatesSuspects?: boolean | undefined
+}
+
+/**
+ * The `graceMs` of one worker that polls over HTTP, and renews its leases for as long as it runs. It is
+ * finite so that 0.6.0, as a partition's leader or from a checkpoint, also takes the holder for a worker.
+ */
+export const POLLING_WORKER = 2 ** 40
+
+export function hasConnection({ graceMs }: LeaseHolder): boolean {
+  return graceMs < POLLING_WORKER
 }
 
 /** Has messages in flight: a subscriber, or the grant of some leases. */

@@ -1,7 +1,7 @@
 // Decides what a lease that ends without a response means for its message.
 
 import type { Clock } from '../../time/clock.ts'
-import type { Owner, Subscriber } from '../consumers/subscriber.ts'
+import { hasConnection, type Owner, type Subscriber } from '../consumers/subscriber.ts'
 import type { ChannelState } from '../state.ts'
 import type { ReportedFailure } from '../../window/outcomes.ts'
 import type { Departure, Grant } from './holder.ts'
@@ -9,6 +9,8 @@ import type { Crash } from './interruptions.ts'
 
 const SILENT =
   'the worker stopped renewing its lease but did not disconnect: its event loop was blocked, or its machine or network was down'
+const NOT_RENEWED =
+  'the worker stopped renewing its lease: it crashed, was killed or frozen, or its network was down'
 const TOO_LONG = 'the handler ran longer than max_run_time'
 
 export interface LostWorker {
@@ -103,8 +105,9 @@ export class LeaseEndings {
   }
 
   #timedOut(sequence: number, grant: Grant, error: string | undefined): void {
-    if (error === SILENT) {
-      const worker = { crash: crashOf(grant), sinceMs: this.#clock.now(), silence: error }
+    if (error === SILENT || error === NOT_RENEWED) {
+      const crash = grant.holder.isClosing ? undefined : crashOf(grant)
+      const worker = { crash, sinceMs: this.#clock.now(), silence: error }
       this.#retries.workerLost(sequence, grant, worker)
     } else {
       this.#retries.failed(sequence, 'timed out', grant, 0, true, { isRejected: false, error })
@@ -121,8 +124,13 @@ export class LeaseEndings {
     const isSilent = now - Math.max(holder.renewedAtMs, deliveredAtMs) > holder.periodMs / 2
     // It does so in real time, so it cannot while a test advances the clock.
     const isJumping = (this.#clock.jumpLeftMs?.() ?? 0) > 0
-    if (holder.isWorker && isSilent && !isJumping) return SILENT
-    return now >= deliveredAtMs + longestMs ? TOO_LONG : undefined
+    const isTooLong = now >= deliveredAtMs + longestMs
+    if (holder.isWorker && !isJumping) {
+      if (isSilent) return hasConnection(holder) ? SILENT : NOT_RENEWED
+      // It renews its other leases, so the response with this one has not reached it.
+      if (!hasConnection(holder) && !isTooLong) return NOT_RENEWED
+    }
+    return isTooLong ? TOO_LONG : undefined
   }
 }
 

@@ -36,6 +36,8 @@ export class Holder implements LeaseHolder {
   renewedAtMs = -Infinity
   /** Set once its connection has closed. */
   departure: Departure | undefined
+  /** Whether a renewal has announced that it is stopping, so that its silence is no crash. */
+  isClosing = false
   /** Set once it has been given up as lost, until it gets or renews a lease. */
   crash: Crash | undefined
   /** Whether it is known only from a checkpoint, which may list leases that have ended. */
@@ -49,7 +51,7 @@ export class Holder implements LeaseHolder {
     this.name = `holder ${id}`
   }
 
-  /** Whether it is a worker's connection, which renews its leases for as long as it can run. */
+  /** Whether it is one worker, which renews its leases for as long as it can run. */
   get isWorker(): boolean {
     return this.graceMs > 0 && this.graceMs < Infinity
   }

@@ -6,11 +6,16 @@ import type { SavedLeases } from '../../checkpoint/format/leases.ts'
 import type { Clock } from '../../time/clock.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import { maxInFlightMs } from '../../settings/values/time-limits.ts'
-import { type LeaseHolder, type Subscriber, totalInFlight } from '../consumers/subscriber.ts'
+import {
+  hasConnection,
+  type LeaseHolder,
+  type Subscriber,
+  totalInFlight,
+} from '../consumers/subscriber.ts'
 import type { Leadership } from '../../storage/leadership.ts'
 import type { ChannelContext, ChannelLimits } from '../host.ts'
 import type { Responses } from '../responses/responses.ts'
-import type { Renewer } from '../responses/verbs.ts'
+import type { Renewal } from '../responses/verbs.ts'
 import type { ChannelState } from '../state.ts'
 import { isGrantId } from '../../window/cells.ts'
 import type { LeaseOutcome, RequeueKind } from '../../window/outcomes.ts'
@@ -174,7 +179,11 @@ export class Leases {
   }
 
   /** Like {@link renew}, for a connection to any node. */
-  renewFor(source: Buffer, offset: number, by: Renewer | undefined): LeaseOutcome {
+  renewFor(source: Buffer, offset: number, { renewer: by, isClosing }: Renewal): LeaseOutcome {
+    if (isClosing === true) {
+      const sequence = this.#find(source, offset)
+      if (sequence >= 0) this.#grantOf(sequence).holder.isClosing = true
+    }
     return this.#renew(source, offset, by?.holder, (named) => {
       const holder = this.#table.holder(named, by!.msgTimeoutMs)
       this.#table.name(holder, by!.name)
@@ -315,7 +324,7 @@ export class Leases {
     wasAlone: boolean,
     { isSilent = false, isClosing = false }: Leaving,
   ): void {
-    if (holder.count === 0 || holder.graceMs === Infinity || holder.departure !== undefined) return
+    if (holder.count === 0 || !hasConnection(holder) || holder.departure !== undefined) return
     const { window, times } = this.#state
     const atMs = this.#clock.now()
     holder.departure = { atMs, wasAlone, wasSilent: isSilent, wasClosing: isClosing }

@@ -24,7 +24,7 @@ export type LeaseResponse =
   | { readonly verb: 'finish lease' }
   | ({ readonly verb: 'requeue lease' } & Requeue)
   /** If a subscriber sends the renewal, it takes the lease over instead of `renewer`. */
-  | { readonly verb: 'renew lease'; readonly renewer?: Renewer | undefined }
+  | ({ readonly verb: 'renew lease' } & Renewal)
   /** Changes nothing. Its outcome tells whether the lease is valid. */
   | { readonly verb: 'check lease' }
 
@@ -32,6 +32,12 @@ export type AnyResponse = PlainResponse | LeaseResponse
 export type AnyOutcome = ResponseOutcome | LeaseOutcome
 
 // The responses without arguments are constants, so that sending one allocates nothing.
+export interface Renewal {
+  readonly renewer?: Renewer | undefined
+  /** Whether the lease's holder, which has no connection to send CLS on, is stopping. */
+  readonly isClosing?: boolean | undefined
+}
+
 export const FINISH: PlainResponse = { verb: 'finish' }
 export const TOUCH: PlainResponse = { verb: 'touch' }
 export const FINISH_LEASE: LeaseResponse = { verb: 'finish lease' }

@@ -30,6 +30,8 @@ interface Renewal {
   readonly by?: Renewer | undefined
   /** Whether the call lists all that the holder has, so that its other leases end. */
   readonly reclaims: boolean
+  /** Whether their holder, a worker that polls over HTTP, is stopping. 0.6.0 ignores it. */
+  readonly isClosing?: boolean | undefined
 }
 
 interface Renewer {
@@ -102,6 +104,7 @@ const RENEWER = json.object<Renewer>({
 const RENEWAL = json.object<Renewal>({
   by: ['by', json.optional(RENEWER)],
   reclaims: ['reclaims', json.boolean],
+  isClosing: ['isClosing', json.optional(json.boolean)],
 })
 
 const DISCONNECT = json.object<Disconnect>({

@@ -3,6 +3,7 @@
 import {
   type AlarmTarget,
   type Dispatchable,
+  hasConnection,
   type HoldingSender,
   type LeaseRoute,
   type RequeueKind,
@@ -99,7 +100,7 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
 
   #hold(lease: string, isListed: boolean, plain?: PlainSource): void {
     // A holder without a connection has no RDY, and its responses may go through any node.
-    if (this.#sender.holder.graceMs === Infinity) return
+    if (!hasConnection(this.#sender.holder)) return
     const { alarms, clock } = this.#context.broker
     const deadline = clock.now() + this.#sender.msgTimeoutMs
     if (!this.#held.delete(lease) && plain === undefined) this.#sender.inFlightElsewhere += 1

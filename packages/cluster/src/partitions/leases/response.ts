@@ -9,5 +9,6 @@ export function responseOf({ finish, requeue, renew }: LeaseAction): LeaseRespon
   if (finish !== undefined) return FINISH_LEASE
   if (requeue !== undefined)
     return { verb: 'requeue lease', delayMs: requeue.delayMs, how: requeue.how }
-  return renew === undefined ? { verb: 'check lease' } : { verb: 'renew lease', renewer: renew.by }
+  if (renew === undefined) return { verb: 'check lease' }
+  return { verb: 'renew lease', renewer: renew.by, isClosing: renew.isClosing }
 }

@@ -2,19 +2,18 @@ import { randomUUID } from 'node:crypto'
 
 import type { ResponseBody } from '@tsq/admin/responses'
 import { PublishFailure, type Topic, TopicFull, whenStored } from '@tsq/broker'
-import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import { isObject, MAX_HEADERS_BYTES } from '@tsq/protocol'
+import { HttpError, type Route } from '@tsq/daemon'
 
 import type { HttpHost } from '../host.ts'
 import { paramsOf, topicOf } from '../params.ts'
 import { extMessage } from '../publish/headers.ts'
+import { contentOf, encodeHeaders, parseBody } from '../publish/json-message.ts'
 import { checkDefer, limitsOf } from '../publish/publish-routes.ts'
 
 /** The most that JSON's escapes enlarge a body by. */
 const ESCAPE_FACTOR = 6
 /** They would contradict the parameters. */
 const RESERVED = ['##id', '##replace', '##cancel', '##once', '##defer', '##expects']
-const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{')
 const params = paramsOf('POST /message/replace')
 
 type ReplaceHost = Pick<HttpHost, 'broker' | 'options'> &
@@ -40,7 +39,7 @@ export function replaceRoute(host: ReplaceHost): Route {
       }
       const delayMs = params.defer(request)
       checkDefer(delayMs, limits.maxDeferMs(topic.name))
-      const { body, headers } = contentOf(request)
+      const { body, headers } = contentOf(parseBody(request.body), RESERVED)
       const given = Object.entries(own).filter(([, value]) => value !== undefined)
       const json = encodeHeaders({ ...headers, ...Object.fromEntries(given) })
       const message = extMessage(json, body, limits, topic.name)
@@ -85,68 +84,4 @@ function checkTracked(
   const old = router && replication?.coordinator?.peers.lacking(feature).join(', ')
   if (old)
     throw new HttpError(409, 'IDS_NOT_TRACKED', {}, `upgrade every nsqd first; too old: ${old}`)
-}
-
-function encodeHeaders(headers: object): Buffer {
-  let json: Buffer
-  try {
-    json = Buffer.from(JSON.stringify(headers))
-  } catch {
-    throw new HttpError(400, 'INVALID_HEADER headers nested too deeply')
-  }
-  if (json.length > MAX_HEADERS_BYTES) throw tooBig()
-  return json
-}
-
-function tooBig(): HttpError {
-  return new HttpError(400, 'INVALID_HEADER headers too big')
-}
-
-/**
- * Whether JSON text has more values than valid headers have bytes. Parsing takes far longer for a
- * value than for a byte, so this is checked first. Every value but the outermost follows a comma or
- * an opening bracket that is outside a string.
- */
-function hasTooManyValues(json: Buffer): boolean {
-  let count = 0
-  let isInString = false
-  for (let at = 0; at < json.length && count <= MAX_HEADERS_BYTES; at++) {
-    const byte = json[at]
-    if (byte === BACKSLASH) at++
-    else if (byte === QUOTE) isInString = !isInString
-    else if (!isInString && (byte === COMMA || byte === BRACKET || byte === BRACE)) count++
-  }
-  return count > MAX_HEADERS_BYTES
-}
-
-function contentOf(request: HttpRequest): { body: Buffer; headers: object } {
-  if (hasTooManyValues(request.body)) throw tooBig()
-  let fields: unknown
-  try {
-    fields = JSON.parse(request.body.toString())
-  } catch {
-    // Refused below.
-  }
-  const {
-    body: text,
-    body_base64: base64,
-    headers = {},
-    ...others
-  } = isObject(fields) ? fields : {}
-  let body: Buffer | undefined
-  if (typeof text === 'string' && base64 === undefined) body = Buffer.from(text)
-  if (typeof base64 === 'string' && text === undefined && /^[\w+/-]*={0,2}$/.test(base64))
-    body = Buffer.from(base64, 'base64')
-  if (body === undefined || !isObject(headers) || Object.keys(others).length > 0)
-    throw new HttpError(
-      400,
-      'INVALID_BODY',
-      {},
-      'expected a JSON object with the string body or body_base64, and optionally the object headers',
-    )
-  if (body.length === 0) throw new HttpError(400, 'MSG_EMPTY')
-  const reserved = RESERVED.find((name) => Object.hasOwn(headers, name))
-  if (reserved !== undefined)
-    throw new HttpError(400, `INVALID_HEADER header ${reserved} is not allowed here`)
-  return { body, headers }
 }

@@ -47,12 +47,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
   const { options } = nsqd
   const limits = limitsOf(nsqd)
   const warnings = new PublishWarnings(nsqd.logger)
-  const onError = (request: HttpRequest, status: number, message: string): void => {
-    // `refusal` records the failures of nsqd, with their causes.
-    if (status >= 500) return
-    const reason = status === 401 || status === 403 ? 'unauthorized' : 'invalid'
-    nsqd.flow.refusals.rejected(requestedTopic(request), reason, message)
-  }
+  const onError = refusalRecorder(nsqd)
   return [
     {
       method: 'POST',
@@ -118,6 +113,15 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
   ]
 }
 
+export function refusalRecorder(nsqd: HttpHost): NonNullable<Route['onError']> {
+  return (request, status, message) => {
+    // `refusal` records the failures of nsqd, with their causes.
+    if (status >= 500) return
+    const reason = status === 401 || status === 403 ? 'unauthorized' : 'invalid'
+    nsqd.flow.refusals.rejected(requestedTopic(request), reason, message)
+  }
+}
+
 /**
  * Reads `defer`, or else `delay`, which is what the consumers' routes and `tsq pub` call it. NSQ ignores `delay`,
  * so a value that is not a duration is only logged. A duration is applied or refused like `defer`.
@@ -176,11 +180,11 @@ export function checkDefer(delayMs: number, limitMs: number): void {
 }
 
 /** Creates the topic if necessary. If that fails on disk, the publish is refused. */
-function topicFor(nsqd: HttpHost, name: TopicName): Publisher {
+export function topicFor(nsqd: HttpHost, name: TopicName): Publisher {
   return orRefuse(nsqd, name, () => nsqd.broker.topicForClient(name).openPublisher())
 }
 
-function orRefuse<T>(nsqd: HttpHost, topic: TopicName, publish: () => T): T {
+export function orRefuse<T>(nsqd: HttpHost, topic: TopicName, publish: () => T): T {
   try {
     return publish()
   } catch (error) {
@@ -267,7 +271,7 @@ function extBatch(headers: Buffer, batch: Batch, limits: PublishLimits, topic: s
  *
  * @param idSequence the sequence number of the message whose id replaces `OK`.
  */
-function acknowledged(
+export function acknowledged(
   nsqd: HttpHost,
   topic: Publisher,
   from: number,

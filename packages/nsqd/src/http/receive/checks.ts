@@ -11,6 +11,8 @@ import { invalidArg } from '../spec/parameter.ts'
 /** Room for the most tokens with the longest names. */
 const MAX_BODY_BYTES = 1024 * 1024
 
+const WORKER_ID = /^[\w-]{1,64}$/
+
 /** What all routes of a consumer declare. */
 export const CONSUMER_ROUTE = {
   method: 'POST',
@@ -50,4 +52,27 @@ export function checkLease(
   if (leaseMs <= limitMs) return
   const cause = "see the channel's max_run_time and nsqd's --max-msg-timeout"
   throw invalidArg('lease', `at most ${formatDuration(limitMs)} (${cause})`)
+}
+
+/**
+ * The id by which a client asks to be treated as a worker; empty if it does not. It is a header
+ * because 0.6.0 refuses unknown parameters, and a load balancer may lead to either release.
+ *
+ * @throws {HttpError} 400
+ */
+export function workerIdOf({ headers }: HttpRequest): string {
+  const id = headers['x-tsq-worker']
+  if (id === undefined) return ''
+  if (typeof id === 'string' && WORKER_ID.test(id)) return id
+  throw new HttpError(400, 'INVALID_HEADER X-Tsq-Worker must be 1 to 64 letters, digits, _ and -')
+}
+
+/** The JSON field that tells a worker how long a handler may run, with a leading comma. */
+export function workerLimitField(
+  { broker, options }: ReceiveHost,
+  { topic, channel }: Target,
+): string {
+  const settings = broker.find(topic)?.settings.forChannel(channel)
+  if (settings === undefined) return ''
+  return `,"run_limit_ms":${Math.floor(maxInFlightMs(options, settings.maxRunTimeMs))}`
 }

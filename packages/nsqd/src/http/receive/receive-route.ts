@@ -16,7 +16,13 @@ import { grantOf } from '../middleware/require-auth.ts'
 import { checkDeclared, checkExisting, paramsOf } from '../params.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 import { acceptedBy, Arguments, tokensOf } from './arguments.ts'
-import { checkLease, checkPermitted, CONSUMER_ROUTE } from './checks.ts'
+import {
+  checkLease,
+  checkPermitted,
+  CONSUMER_ROUTE,
+  workerIdOf,
+  workerLimitField,
+} from './checks.ts'
 import { applyAll } from './results.ts'
 import { FINISH, GIVE_BACK, tokenRoutes } from './token-routes.ts'
 
@@ -92,7 +98,8 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   const isPartial =
     host.replication !== undefined && host.broker.find(wanted.topic)?.router === undefined
   const scope = isPartial ? ',"scope":"node"' : ''
-  const end = `],"lease_ms":${wanted.leaseMs}${runLimitField(host, wanted)}${scope}${finished ? `,${finished.field}` : ''}}`
+  const limit = wanted.workerId === '' ? '' : workerLimitField(host, wanted)
+  const end = `],"lease_ms":${wanted.leaseMs}${runLimitField(host, wanted)}${limit}${scope}${finished ? `,${finished.field}` : ''}}`
   if (batch === undefined || batch.leases.length === 0) return replyWith('', end)
   // If this fails too, the leases time out.
   const giveBack = (): void =>
@@ -145,7 +152,16 @@ function consumerRequestOf({ options, broker }: ReceiveHost, request: Arguments)
     const host = request.remoteAddress
     const clientId = givenId || host
     const describe = (): HttpClientInfo => clientOf(request, clientId)
-    return { topic, channel, leaseMs, host, clientId, from, describe }
+    return {
+      topic,
+      channel,
+      leaseMs,
+      host,
+      clientId,
+      workerId: workerIdOf(request),
+      from,
+      describe,
+    }
   } catch (error) {
     if (!(error instanceof HttpError) || !Object.hasOwn(DETAILS, error.message)) throw error
     throw new HttpError(400, error.message as `INVALID_ARG_${string}`, {}, DETAILS[error.message])

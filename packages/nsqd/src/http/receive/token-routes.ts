@@ -3,7 +3,7 @@
 import { maxRequeueMs, type RequeueKind } from '@tsq/broker'
 import type { LeaseAction } from '@tsq/cluster'
 import { HttpError, HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
-import { formatDuration } from '@tsq/protocol'
+import { formatDuration, truncateReqError } from '@tsq/protocol'
 
 import type { HttpConsumers } from '../../receive/consumers.ts'
 import type { ReceiveHost } from '../../receive/host.ts'
@@ -13,7 +13,13 @@ import { paramsOf } from '../params.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 import { invalidArg } from '../spec/parameter.ts'
 import { acceptedBy, Arguments, tokensOf } from './arguments.ts'
-import { checkLease, checkPermitted, CONSUMER_ROUTE } from './checks.ts'
+import {
+  checkLease,
+  checkPermitted,
+  CONSUMER_ROUTE,
+  workerIdOf,
+  workerLimitField,
+} from './checks.ts'
 import { applyAll } from './results.ts'
 
 export const FINISH: LeaseAction = { finish: true }
@@ -30,7 +36,10 @@ const ACTIONS: Readonly<Record<string, (request: Arguments) => LeaseAction>> = {
   '/finish': () => FINISH,
   '/extend': (request) => {
     const leaseMs = extend.lease(request)
-    if (leaseMs === undefined) return { renew: { reclaims: false } }
+    const isClosing = extend.stopping(request)
+    if (leaseMs === undefined) return { renew: { reclaims: false, isClosing } }
+    if (isClosing === true || workerIdOf(request) !== '')
+      throw invalidArg('lease', 'omitted by a worker, whose leases keep the time of their /receive')
     // A lease's period is its holder's, so all leases that are given this one share a holder.
     const holder = { id: leaseMs.toString(16).padStart(16, '0'), connection: 1, graceMs: Infinity }
     const by = { holder, name: 'HTTP consumer', msgTimeoutMs: leaseMs }
@@ -44,6 +53,15 @@ const ACTIONS: Readonly<Record<string, (request: Arguments) => LeaseAction>> = {
   },
   '/postpone': (request) => {
     const delayMs = postpone.delay(request) ?? 0
+    const excuse = postpone.reason(request)
+    const error = truncateReqError(postpone.error(request) ?? '') || undefined
+    if (error !== undefined && excuse !== 'unhandled')
+      throw invalidArg('error', 'omitted unless reason is unhandled')
+    if (excuse !== undefined) {
+      if (delayMs > 0)
+        throw invalidArg('delay', 'omitted with a reason, since nsqd then chooses it')
+      return { requeue: { delayMs, how: { isRejected: false, error, excuse } } }
+    }
     return delayMs === 0 ? GIVE_BACK : { requeue: { delayMs, how: 'postponed' } }
   },
   '/reject': (request) => ({ requeue: { delayMs: 0, how: failureOf(request, reject, true) } }),
@@ -76,8 +94,11 @@ export function tokenRoutes(consumers: HttpConsumers): Route[] {
           checkPermitted(host, request, origin)
           checkTimes(host, origin, action)
         }
+        const first = tokens.groups[0]?.origin
+        const isWorkerRenewal = action.renew !== undefined && workerIdOf(request) !== ''
+        const limit = isWorkerRenewal && first ? workerLimitField(host, first) : ''
         const { field, failure } = await applyAll(consumers, tokens, action)
-        return failure ?? new HttpReply({ contentType: JSON_TYPE, body: `{${field}}` })
+        return failure ?? new HttpReply({ contentType: JSON_TYPE, body: `{${field}${limit}}` })
       },
     }
   })

@@ -16,6 +16,25 @@ const REQUESTS = {
     description: 'Any parameter of the route may be a field too.',
     examples: [{ tokens: [] }],
   }),
+  PublishBatch: annotated(
+    object({
+      messages: list(
+        object(
+          {},
+          {
+            body: text('The body as text. Give either `body` or `body_base64`.'),
+            body_base64: text('The body in Base64.'),
+            headers: map('Message headers, such as `name` and `##priority`.'),
+            id: text('As for `/pub`.'),
+            key: text('As for `/pub`.'),
+            defer: text('As for `/pub`.'),
+          },
+        ),
+        'Up to 1,000 messages.',
+      ),
+    }),
+    { examples: [{ messages: [{ body: 'hello', id: 'greeting-1', defer: '30s' }] }] },
+  ),
   Replacement: annotated(
     object(
       {},

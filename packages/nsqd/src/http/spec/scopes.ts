@@ -48,6 +48,7 @@ export const SCOPES = {
   routed: [
     'POST /pub',
     'POST /mpub',
+    'POST /pub/batch',
     'POST /receive',
     'POST /finish',
     'POST /extend',

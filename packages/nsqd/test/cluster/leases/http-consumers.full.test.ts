@@ -17,10 +17,15 @@ const seenIn = ({ messages }: Reply): string[] =>
 async function setUp(values: object = {}) {
   const staged = await stage(values)
   const { timeline } = staged.cluster
-  const post = async (node: SimulatedNode, path: string, fields: object): Promise<Reply> => {
+  const post = async (
+    node: SimulatedNode,
+    path: string,
+    fields: object,
+    headers = {},
+  ): Promise<Reply> => {
     let reply: Reply | undefined
     void serverOf(node)
-      .post(path, fields)
+      .post(path, fields, undefined, headers)
       .response.then((one) => (reply = one))
     assert.ok(await timeline.until(() => reply !== undefined, 60_000, 1))
     return reply!
@@ -117,4 +122,26 @@ test('a receive names the nodes that are too old for leases', async () => {
   const { status, message, detail } = await receive(relay)
   assert.deepEqual([status, message], [503, 'NOT_DELIVERING'])
   assert.equal(detail, `upgrade every nsqd first; too old: ${leader.name}`)
+})
+
+test("a worker's crashes and stops are told apart through other nodes, and across a handover", async () => {
+  const { cluster, relay, other, publish, pass, post } = await setUp({ max_attempts: 1 })
+  await publish([0])
+  const suspected: boolean[] = []
+  for (const [run, stopping] of ['true', 'true', 'false', 'false', 'false'].entries()) {
+    const headers = { 'x-tsq-worker': `w${run}` }
+    const reply = await post(
+      relay,
+      '/receive',
+      { topic: TOPIC, channel: CHANNEL, lease: '10s' },
+      headers,
+    )
+    assert.deepEqual(seenIn(reply), ['1/1'])
+    suspected.push(reply.messages[0]!.suspect === true)
+    if (run === 3) await moveTo(cluster, other)
+    const renewed = await post(other, '/extend', { tokens: tokensIn(reply), stopping }, headers)
+    assert.deepEqual(outcomesIn(renewed), ['ok'])
+    await pass(15_000)
+  }
+  assert.deepEqual(suspected, [false, false, false, false, true])
 })

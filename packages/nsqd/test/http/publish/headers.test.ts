@@ -41,6 +41,33 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     assert.deepEqual(await stored(nsqd, 't'), [[{ Trace_ID: 'é', '##key': 'k' }, 'body']])
   })
 
+  void test('/pub/batch stores each message with its own options, or none if one is invalid', async (t) => {
+    const nsqd = await runNsqd(t)
+    await fetch(`http://${nsqd.httpAddress}/channel/declare?topic=t&channel=c&queue=true`, {
+      method: 'PUT',
+      body: '{}',
+    })
+    const send = (...messages: unknown[]): Promise<string> =>
+      publish(nsqd, '/pub/batch?topic=t', JSON.stringify({ messages }))
+    for (const [invalid, code] of [
+      [null, 'INVALID_BODY'],
+      [{ body: '' }, 'MSG_EMPTY'],
+      [{ body: 'x', delay: '1s' }, 'INVALID_BODY'],
+      [{ body: 'x', id: 7 }, 'INVALID_BODY'],
+      [{ body: 'x', id: '' }, 'INVALID_HEADER'],
+      [{ body: 'x', defer: 'soon' }, 'INVALID_DEFER'],
+      [{ body: 'x', headers: { '##cancel': 'a' } }, 'INVALID_HEADER'],
+    ] as const)
+      assert.match(await send({ body: 'valid' }, invalid), new RegExp(`^400 .*${code}`))
+    const first = { body: 'é', id: 'a', key: 'k', headers: { '##once': 'token' } }
+    const reply = await send(first, { body: 'other', id: 'a', key: 'k' }, first, { body: 'plain' })
+    assert.deepEqual(reply.match(/true|false/g), ['false', 'true', 'false', 'false'])
+    assert.deepEqual(await stored(nsqd, 't&channel=c'), [
+      [{ '##once': 'token', '##key': 'k', '##id': 'a' }, 'é'],
+      [undefined, 'plain'],
+    ])
+  })
+
   void test('/pub takes headers from the request and its parameters', async (t) => {
     const nsqd = await runNsqd(t)
     const target = '/pub?topic=t&key=c%C3%A97&id=order-17&ttl=1m30s'

@@ -56,6 +56,8 @@ const VALUES: Record<string, string> = {
   lease: '1s',
   delay: '1s',
   encoding: 'auto',
+  stopping: 'false',
+  reason: 'unhandled',
   after_run: 'false',
   headers_json: '{}',
   declared: 'false',
@@ -82,6 +84,8 @@ test('every declared parameter is read through its parser in the table', async (
         parameters.map(([one]) => [one, VALUES[one]!] as [string, string]),
       )
       if (route.path === '/channel/create') query.set('channel', `new${checked}`)
+      // A reason excludes a delay.
+      if (route.path === '/postpone') query.set('delay', '0')
       if (name === 'unlisted') query.delete('channel')
       // A position belongs to one node, unless the topic is partitioned.
       if (name === 'cluster' || name === 'request_id') query.delete('from')

@@ -136,6 +136,24 @@ export const MESSAGES = {
       ...PUBLISH_REFUSED,
     },
   },
+  'POST /pub/batch': {
+    summary: 'Publish messages that each have their own id, key, delay and headers',
+    notes:
+      'They are stored in order. If one is invalid, none is stored. After status 503 some may be, so give each an `id` and repeat the request.',
+    permission: 'publish',
+    required: { topic },
+    optional: { declared: flag(DECLARED_ONLY), existing: anyText(EXISTING_ONLY) },
+    refuses: 'all',
+    body: 'PublishBatch',
+    returns: ['PublishedBatch'],
+    errors: {
+      400: 'MSG_EMPTY INVALID_BODY INVALID_DEFER INVALID_HEADER',
+      ...NO_CHANNEL,
+      409: 'IDS_NOT_TRACKED',
+      413: 'MSG_TOO_BIG',
+      ...PUBLISH_REFUSED,
+    },
+  },
   'GET /peek': {
     summary: 'Show messages without consuming them',
     permission: 'subscribe',

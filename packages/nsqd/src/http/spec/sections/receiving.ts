@@ -47,7 +47,7 @@ export const RECEIVING = {
   'POST /receive': {
     summary: 'Wait for messages, and lease them',
     notes:
-      'It responds as soon as it has a message, and creates the topic and the channel if necessary. The routes of this section also read their parameters from a JSON or form body, and refuse unknown ones.',
+      'It responds as soon as it has a message, and creates the topic and the channel if necessary. The routes of this section also read their parameters from a JSON or form body, and refuse unknown ones. The request header `X-Tsq-Worker` asks for the rules of a job worker, under which an expired lease uses no attempt.',
     permission: 'subscribe',
     isCheckedByHandler: true,
     required: { topic: topicOfChannel, channel },
@@ -91,7 +91,7 @@ export const RECEIVING = {
     isBodyOptional: true,
     returns: ['Received'],
     errors: {
-      400: 'CHANNEL_FULL',
+      400: 'CHANNEL_FULL INVALID_HEADER',
       404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND MESSAGE_NOT_FOUND',
       409: `${UNSETTLED[409]} IDS_NOT_TRACKED`,
       503: `${UNSETTLED[503]} TOO_MANY_RECEIVES CHANNEL_FULL NOT_DELIVERING EXITING`,
@@ -106,7 +106,11 @@ export const RECEIVING = {
     optional: {
       ...withTokens.optional,
       lease: duration('A new lease time, for this and later renewals.', MIN_LEASE_MS),
+      stopping: yesOrNo(
+        'Whether the worker is shutting down. If it is then killed, its jobs are not suspected of crashing it.',
+      ),
     },
+    errors: { 400: 'INVALID_HEADER', ...UNSETTLED },
   },
   'POST /requeue': {
     summary: 'Report that messages have failed, and retry them',
@@ -127,6 +131,17 @@ export const RECEIVING = {
     optional: {
       ...withTokens.optional,
       delay: duration('When to deliver them again. By default at once, ahead of the backlog.'),
+      reason: checked(
+        {
+          ...text(
+            '`interrupted`: the worker has stopped the handler. `unhandled`: it has no handler for the job. nsqd then chooses the delay, and limits the repeats.',
+          ).schema,
+          enum: ['interrupted', 'unhandled'],
+        },
+        (given) => (given === 'interrupted' || given === 'unhandled' ? given : undefined),
+        'interrupted or unhandled',
+      ),
+      error: textIfAny('With `reason=unhandled`: which handler is missing.'),
     },
   },
   'POST /reject': {

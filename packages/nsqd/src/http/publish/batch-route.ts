@@ -1,0 +1,89 @@
+import type { ResponseBody } from '@tsq/admin/responses'
+import { storedSequenceOf } from '@tsq/broker'
+import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+import { isObject } from '@tsq/protocol'
+
+import { publishExtMessage } from '../../session/ext-message.ts'
+import type { HttpHost } from '../host.ts'
+import { checkDeclared, checkExisting, paramsOf } from '../params.ts'
+import { defer as deferParameter } from '../spec/parameters.ts'
+import { extMessage, type PublishLimits } from './headers.ts'
+import { contentOf, encodeHeaders, parseBody } from './json-message.ts'
+import {
+  acknowledged,
+  checkDefer,
+  limitsOf,
+  orRefuse,
+  refusalRecorder,
+  topicFor,
+} from './publish-routes.ts'
+
+const MAX_MESSAGES = 1_000
+/** These have fields of their own, or results that this route cannot report. */
+const RESERVED = ['##id', '##defer', '##replace', '##cancel', '##expects']
+const params = paramsOf('POST /pub/batch')
+
+/** `POST /pub/batch`: what several requests to `/pub` would do, with one wait for the disk. */
+export function batchRoute(nsqd: HttpHost): Route {
+  const limits = limitsOf(nsqd)
+  return {
+    method: 'POST',
+    path: '/pub/batch',
+    quiet: true,
+    maxBodyBytes: limits.maxBodySize,
+    bodyTooBig: { status: 413, message: 'BODY_TOO_BIG' },
+    onError: refusalRecorder(nsqd),
+    handle: async (request): Promise<ResponseBody<'PublishedBatch'>> => {
+      const name = params.topic(request)
+      if (params.declared(request)) checkDeclared(nsqd, name)
+      checkExisting(nsqd, name, params.existing(request))
+      const messages = entriesOf(request).map((entry) => messageOf(request, entry, limits, name))
+      if (messages.length === 0) return { results: [] }
+      const topic = topicFor(nsqd, name)
+      let from = Infinity
+      const sequences = orRefuse(nsqd, name, () =>
+        messages.map(({ bytes, delayMs }) => {
+          const next = topic.endSequence
+          from = Math.min(from, publishExtMessage(topic, bytes, 0, bytes.length, delayMs))
+          return storedSequenceOf(topic, next)
+        }),
+      )
+      await acknowledged(nsqd, topic, from)
+      const results = sequences.map((sequence) => {
+        const id = sequence === undefined ? undefined : topic.receiptOf(sequence)?.id
+        return { duplicate: id === undefined, id }
+      })
+      return { results }
+    },
+  }
+}
+
+function entriesOf(request: HttpRequest): Readonly<Record<string, unknown>>[] {
+  const fields = parseBody(request.body)
+  const { messages, ...others } = isObject(fields) ? fields : {}
+  if (!Array.isArray(messages) || !messages.every(isObject) || Object.keys(others).length > 0)
+    throw invalidBody('expected {"messages":[{"body":"..."}]}')
+  if (messages.length > MAX_MESSAGES)
+    throw invalidBody(`too many messages: ${messages.length} > ${MAX_MESSAGES}`)
+  return messages
+}
+
+function messageOf(
+  request: HttpRequest,
+  { id, key, defer = 0, ...content }: Readonly<Record<string, unknown>>,
+  limits: PublishLimits,
+  topic: string,
+): { bytes: Buffer; delayMs: number } {
+  if ([id, key].some((one) => one !== undefined && typeof one !== 'string'))
+    throw invalidBody("a message's id and key must be strings")
+  const isScalar = typeof defer === 'string' || typeof defer === 'number'
+  const delayMs = isScalar ? deferParameter.parse(`${defer}`, 'defer', request) : Number.NaN
+  if (delayMs !== 0) checkDefer(delayMs, limits.maxDeferMs(topic))
+  const { body, headers } = contentOf(content, RESERVED)
+  const json = encodeHeaders({ ...headers, ...(key !== undefined && { '##key': key }), '##id': id })
+  return { bytes: extMessage(json, body, limits, topic), delayMs }
+}
+
+function invalidBody(detail: string): HttpError {
+  return new HttpError(400, 'INVALID_BODY', {}, detail)
+}
