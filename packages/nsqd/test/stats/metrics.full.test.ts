@@ -84,8 +84,8 @@ describe('/metrics', () => {
       [diskBytes, undefined],
       [1, undefined],
       [0, undefined],
-      [2, undefined],
-      [0, undefined],
+      [2, 0],
+      [0, 0],
     ])
   })
 

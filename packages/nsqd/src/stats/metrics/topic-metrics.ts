@@ -7,7 +7,8 @@ import { BoundedReadings, type Reading } from './bounded.ts'
 
 /**
  * A metric of every topic or channel: name, help, and how it is read. NaN means unknown. If it belongs to a setting, it
- * is shown only where that is on.
+ * is shown only where that is on. A counter that can grow without a setting is always shown, because
+ * `increase()` misses the first events of a series that does not start at 0.
  */
 type MetricDefinition<T, S> = readonly [
   name: string,
@@ -155,8 +156,6 @@ const channelCounters: readonly MetricDefinition<Channel, ChannelStats>[] = [
     'nsqd_channel_expired_total',
     'messages not delivered because they were older than their ttl',
     (stats) => stats.expiredCount,
-    // Messages may have a ttl of their own.
-    (channel, count) => channel.own.usage.ttlMs < Infinity || count > 0,
   ],
   [
     'nsqd_channel_missing_key_total',
@@ -164,12 +163,7 @@ const channelCounters: readonly MetricDefinition<Channel, ChannelStats>[] = [
     (stats) => stats.missingKeyCount,
     (channel) => channel.own.scheduler !== undefined,
   ],
-  [
-    'nsqd_channel_dead_total',
-    'messages that failed max_attempts times',
-    (stats) => stats.deadCount,
-    (channel, count) => channel.settings.maxAttempts > 0 || count > 0,
-  ],
+  ['nsqd_channel_dead_total', 'messages that became dead letters', (stats) => stats.deadCount],
 ]
 
 interface TopicMetricsOptions {
