@@ -21,7 +21,7 @@ import type {
   Rerun,
 } from './job-types.ts'
 import { incomplete, Operation } from './operation.ts'
-import { declare } from './operations/declare.ts'
+import { declare, startDeclared } from './operations/declare.ts'
 import { drainNode } from './operations/drain.ts'
 import { forgetNode } from './operations/forget.ts'
 import { channelKeys } from './operations/keys.ts'
@@ -40,7 +40,7 @@ import {
   listSchedules,
   setSchedule,
 } from './operations/schedules.ts'
-import { changeSettings, readSettings } from './operations/settings.ts'
+import { changeSettings, readSettings, trySettings } from './operations/settings.ts'
 import { stats } from './operations/stats.ts'
 import { deliverStranded, dropStranded, listStranded } from './operations/stranded.ts'
 import type { Schedule, ScheduleChange, ScheduleDefinition } from './schedule-types.ts'
@@ -83,6 +83,15 @@ const OPTIONS = [
   'requestTimeoutMs',
   'allowPartial',
   'wholeCluster',
+] as const
+const DECLARE_OPTIONS = [
+  'settings',
+  'defaults',
+  'schedules',
+  'from',
+  'version',
+  'appliedOn',
+  'holdForMs',
 ] as const
 const PAGE_OPTIONS = [
   'state',
@@ -249,15 +258,26 @@ export class Admin implements Disposable {
    * Creates a channel with its topic, settings and schedules on every nsqd. Every instance of an application may call it at every
    * start. What an operator has set is kept, and named in `warnings`.
    */
-  declare(
+  async declare(
     topic: string,
     channel: string,
     declaration: Declaration = {},
   ): Promise<TotalResult<Declared>> {
+    const given = { topic, channel, options: declaration }
+    if (declaration?.from !== undefined) {
+      const started = await this.#run(
+        given,
+        DECLARE_OPTIONS,
+        (op) => startDeclared(op, topic, channel, declaration),
+        this.#onEachNode(topic, 'if reachable'),
+      )
+      // Even with `allowPartial`: the declaration would create the channel without its position.
+      if (!started.ok) throw incomplete(started)
+    }
     return this.#runOnAll(
       'repeat',
-      { topic, channel, options: declaration },
-      ['settings', 'defaults', 'schedules', 'version', 'appliedOn', 'holdForMs'],
+      given,
+      DECLARE_OPTIONS,
       (op) => declare(op, topic, channel, declaration),
       this.#perNode(undefined),
       // An application declares again when a node returns, but does not repeat a hold.
@@ -399,8 +419,11 @@ export class Admin implements Disposable {
     return this.#runOnAll(
       'provision',
       { topic, settings, options },
-      ['maxPauseMs'],
-      (op) => changeSettings(op, settings, topic, undefined, options),
+      ['maxPauseMs', 'dryRun'],
+      (op) =>
+        options.dryRun
+          ? trySettings(op, settings, topic)
+          : changeSettings(op, settings, topic, undefined, options),
       this.#onEachNode(topic, 'if reachable'),
     )
   }

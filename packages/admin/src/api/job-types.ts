@@ -1,4 +1,4 @@
-import type { FinishedRecord, SettingsChange } from './types.ts'
+import type { FinishedRecord, Position, SettingsChange } from './types.ts'
 
 /** What an application needs of its channel. */
 export interface Declaration {
@@ -11,6 +11,8 @@ export interface Declaration {
   readonly defaults?: SettingsChange | undefined
   /** By name, with the fields of `PUT /schedule`. If given, those that were declared earlier and are missing are deleted. */
   readonly schedules?: Readonly<Record<string, Readonly<Record<string, unknown>>>> | undefined
+  /** Where the channel starts if it is new. An existing channel does not move. */
+  readonly from?: Position | undefined
   /** The version of the application; 0 by default. What a higher one has declared is not changed. */
   readonly version?: number | undefined
   /** The time left until `settings.hold_until`, with which nsqd corrects that for a wrong clock. nsqd 0.5.0 does not. */

@@ -138,6 +138,8 @@ export interface ChannelSummary {
 }
 
 export interface TopicSettingsOptions {
+  /** Only check that every nsqd accepts the values. Those that cannot check, up to 0.6.0, are in `absent`. */
+  readonly dryRun?: boolean | undefined
   /** How long a change of `partitions` may pause publishes: 1 s to 1 h, 5 s by default. `requestTimeoutMs` must be longer. */
   readonly maxPauseMs?: number | undefined
 }
@@ -194,6 +196,8 @@ export interface EffectiveSettings {
   readonly settings: Readonly<Record<string, string>>
   /** The overrides on this topic or channel itself. */
   readonly own: Readonly<Record<string, string>>
+  /** The names in `own` whose values an application has declared. Absent if there are none, and up to nsqd 0.6.0. */
+  readonly declared?: readonly string[]
   /** The source of each inherited value. */
   readonly from: Readonly<Record<string, string>>
   /** The overrides on the topic's channels. */

@@ -13,7 +13,11 @@ export const SETTINGS = object(
     channels: map("The overrides on the topic's channels, by channel name."),
     warnings: list(text(), 'Warnings about values that were accepted but may be mistakes.'),
   },
-  { damaged, ...scoped },
+  {
+    declared: list(text(), 'The names in `own` whose values an application has declared.'),
+    damaged,
+    ...scoped,
+  },
 )
 
 /** All overrides of a topic and its channels, as one node passes them to another. */

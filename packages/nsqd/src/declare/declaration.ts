@@ -6,6 +6,7 @@ import {
   encodeDeclared,
   HOLD_UNTIL,
   type RawValue,
+  SETTINGS,
   type Topic,
 } from '@tsq/broker'
 import {
@@ -57,6 +58,8 @@ export class Declaration {
   readonly #version: number
   /** The declared values before this declaration, if one was in effect. */
   #earlier: Values | undefined
+  /** Whether any channel had declared a setting of the topic before this declaration. */
+  #wasTopicDeclared = false
   /** The declared values as last read. They grow with the schedules, and are consulted for each. */
   #decoded: { readonly raw?: RawValue | undefined; readonly values: Values } = { values: {} }
 
@@ -83,10 +86,13 @@ export class Declaration {
 
   /** Whether an earlier declaration of the channel is in effect. */
   get isPresent(): boolean {
-    const { settings, channels } = this.topic
+    return this.topic.settings.isDeclared && this.#hasRecord
+  }
+
+  /** Whether the channel has declared values or versions. Unlike `isPresent`, it needs no queue. */
+  get #hasRecord(): boolean {
     return (
-      settings.isDeclared &&
-      channels.has(this.#channel) &&
+      this.topic.channels.has(this.#channel) &&
       Object.keys(this.#declared).some((name) => name !== HOLD_UNTIL)
     )
   }
@@ -105,10 +111,28 @@ export class Declaration {
 
   /** Why this declaration may not change a setting or the schedules, if so. */
   #veto(name: string): string | undefined {
-    const highest = versionOf(this.#declared, name)
+    const ofChannel = versionOf(this.#declared, name)
+    const other = this.#highestOfOthers(name)
+    const highest = Math.max(ofChannel, other.version)
     if (highest <= this.#version) return undefined
     const own = this.#version === 0 ? 'no version' : `version ${this.#version}`
-    return `version ${highest} has declared ${name}, and this declaration has ${own}`
+    const owner = highest === ofChannel ? '' : ` of channel ${other.channel}`
+    return `version ${highest}${owner} has declared ${name}, and this declaration has ${own}`
+  }
+
+  /** A setting of the topic has one version: the highest with which any channel has stated it. */
+  #highestOfOthers(name: string): { version: number; channel?: string } {
+    if (!isForTopic(name)) return { version: 0 }
+    const { own, channels } = this.topic.settings.view()
+    const ofTopic = decodeDeclared(own[DECLARED])
+    let highest: { version: number; channel?: string } = { version: 0 }
+    for (const [channel, overrides] of Object.entries(channels)) {
+      if (channel === this.#channel) continue
+      const declared = withVersionsByName(decodeDeclared(overrides[DECLARED]), ofTopic)
+      const version = versionOf(declared, name)
+      if (version > highest.version) highest = { version, channel }
+    }
+    return highest
   }
 
   /** @param names what this declaration states. */
@@ -127,8 +151,10 @@ export class Declaration {
 
   /** Without a higher version, nsqd cannot tell a deploy from old code that undoes one. */
   #report(name: string, effect: string): void {
-    if (this.#earlier === undefined) return
-    const isNewer = this.#version > versionOf(this.#earlier, name)
+    if (this.#earlier === undefined && !(this.#wasTopicDeclared && isForTopic(name))) return
+    const isNewer =
+      this.#version >
+      Math.max(versionOf(this.#earlier ?? {}, name), this.#highestOfOthers(name).version)
     const text = `channel(${this.#channel}): a declaration has ${effect}`
     this.topic.logger[isNewer ? 'info' : 'warn'](text)
     if (isNewer) return
@@ -151,10 +177,11 @@ export class Declaration {
     return { change, warnings, effects }
   }
 
-  /** Also creates the channel. */
-  async applySettings(given: Wanted): Promise<void> {
+  /** Also creates the channel. A dry run only throws what would be refused. */
+  async applySettings(given: Wanted, isDryRun = false): Promise<void> {
     const stated = Object.keys(given.settings)
-    this.#earlier = this.isPresent ? this.#versions : undefined
+    this.#earlier = this.#hasRecord ? this.#versions : undefined
+    this.#wasTopicDeclared = DECLARED in this.topic.settings.view().own
     if (!this.#isReplicated && given.settings['partitions'])
       this.warnings.push('partitions is not applied: the topic is not replicated')
     // A default must not partition a queue that is in use.
@@ -168,7 +195,7 @@ export class Declaration {
     const isForChannel = (name: string): boolean =>
       name === 'order_by'
         ? !wantsPartitions && !this.topic.settings.isPartitioned
-        : !FOR_ALL_CHANNELS.has(name) && CHANNEL_SETTINGS.some((row) => row.name === name)
+        : name !== DECLARED && !isForTopic(name)
     const planTopic = ({ settings }: Topic): Plan => {
       const view = settings.view()
       if (settings.isPartitioned)
@@ -198,15 +225,20 @@ export class Declaration {
     const values = { ...planChannel(this.topic).change, ...planTopic(this.topic).change }
     if (this.#isReplicated)
       this.#host.replication!.coordinator?.operations.checkSettings(this.#name, values)
+    if (isDryRun) return
     // First, so that older code on another node cannot undo the changes below. This also converts
     // the record of nsqd 0.5.0, so a declaration without a version needs it too.
-    if (this.isPresent || this.#versions !== this.#declared) await this.#recordVersion(stated)
+    if (this.#hasRecord || this.#versions !== this.#declared) await this.#recordVersion(stated)
     // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
     if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))
       await this.#write(this.#channel, () => ({ change: {}, warnings: [] }))
     await this.#write(undefined, planTopic)
     await this.#write(this.#channel, planChannel)
-    if (this.#version > 0) await this.#recordVersion(stated)
+    if (this.#version > 0) {
+      await this.#recordVersion(stated)
+      // Until its version was recorded, another channel may have changed the topic on another node.
+      await this.#write(undefined, (topic) => ({ change: planTopic(topic).change, warnings: [] }))
+    }
     const { settings } = this.topic
     const hasKeysOrIds = ['order_by', 'dedupe_by'].some(
       (name) => (given.settings[name] ?? 'off') !== 'off',
@@ -289,6 +321,12 @@ export class Declaration {
     const { settingsError } = topic.own.saver
     if (settingsError !== undefined) throw settingsError
   }
+}
+
+/** Whether all channels share what one of them declares under this name. */
+function isForTopic(name: string): boolean {
+  const isIn = (rows: typeof SETTINGS): boolean => rows.some((row) => row.name === name)
+  return FOR_ALL_CHANNELS.has(name) || (isIn(SETTINGS) && !isIn(CHANNEL_SETTINGS))
 }
 
 function select({ settings, defaults }: Wanted, isSelected: (name: string) => boolean): Wanted {

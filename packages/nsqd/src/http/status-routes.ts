@@ -34,6 +34,7 @@ export const FEATURES = [
   'find_message',
   'jobs',
   'hold_for',
+  'declare_dry_run',
   'queues',
   'settings_copy',
   'settings_dry_run',

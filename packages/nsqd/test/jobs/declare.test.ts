@@ -164,7 +164,15 @@ test('concurrent declarations on three nodes all take effect, and none looks lik
         [...names, 'order_by'].map((name) => settings[name]),
         [value, value, value, 'key'],
       )
-      assert.deepEqual([topic.router !== undefined, warnings], [true, []])
+      assert.deepEqual(
+        [topic.router !== undefined, warnings],
+        [
+          true,
+          [
+            'this declaration has changed rate from 2 to 3. To keep older code from doing that, give the newer code a higher version',
+          ],
+        ],
+      )
     }
   }
 })
@@ -180,4 +188,30 @@ test('nodes without replication are told how many of them share a rate', async (
   assert.deepEqual(await declare(2, { rate: 10, rate_scope: 'cluster' }), ['2', '2'])
   // An application that was given one address does not know of the other nodes.
   assert.deepEqual(await declare(1), ['2', '2'])
+})
+
+test('a setting of the topic has one version, whichever channel declares it', async (t) => {
+  const { admin } = await withAdmin(t)
+  const declare = async (channel: string, history: string | null, version?: number) => {
+    const given = { settings: { retain_for: history, rate: 5 }, version }
+    const { settings, warnings } = await admin.declare('t', channel, given)
+    assert.equal(settings['rate'], '5')
+    return [settings['retain_for'], ...warnings].join(' | ')
+  }
+  assert.equal(await declare('orders', '7d', 5), '7d')
+  assert.match(await declare('mail', '1h'), /^7d .*version 5 of channel orders has declared/)
+  assert.match(await declare('mail', null, 4), /^7d .*this declaration has version 4$/)
+  assert.equal(await declare('audit', '7d'), '7d')
+  assert.match(await declare('search', '2d', 5), /^2d .*changed retain_for from 7d to 2d/)
+  assert.equal(await declare('mail', '9d', 6), '9d')
+  assert.match(await declare('orders', '7d', 5), /^9d .*version 6 of channel mail/)
+})
+
+test('a change without a higher version is named, also on a topic that is no queue', async (t) => {
+  const { admin } = await withAdmin(t)
+  const declare = async (channel: string, settings = {}) =>
+    (await admin.declare('t', channel, { settings })).warnings.join()
+  assert.equal(await declare('a', { retain_for: '7d', rate: 5 }), '')
+  assert.match(await declare('a', { rate: 6 }), /changed rate from 5 to 6/)
+  assert.match(await declare('b', { retain_bytes: '1GB' }), /changed retain_bytes from unset/)
 })

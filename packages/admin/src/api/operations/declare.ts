@@ -5,8 +5,10 @@ import { statsIn } from '../../responses/stats/index.ts'
 import type { Declaration, Declared } from '../job-types.ts'
 import type { OnNode, Operation } from '../operation.ts'
 import { statsParams } from '../transport.ts'
-import type { TotalResult } from '../types.ts'
+import type { AdminResult, TotalResult } from '../types.ts'
 import { excuseAbsent } from './absent-nodes.ts'
+import { createChannel } from './positions.ts'
+import { takeRefusals } from './refusals.ts'
 import { nodesForSchedules } from './schedules.ts'
 import { portableSettings } from './settings.ts'
 
@@ -14,7 +16,7 @@ export async function declare(
   operation: Operation,
   topic: string,
   channel: string,
-  { schedules, appliedOn = {}, holdForMs, ...given }: Declaration,
+  { schedules, appliedOn = {}, holdForMs, from: _, ...given }: Declaration,
 ): Promise<TotalResult<Declared>> {
   const values = {
     ...given,
@@ -65,6 +67,50 @@ export async function declare(
       maxRunTimeMs: lowest('maxRunTimeMs'),
     },
   }
+}
+
+/**
+ * Creates a missing channel at the position of its declaration, unless a node would refuse that
+ * declaration. A topic that does not exist has no past, so its channel needs no position.
+ */
+export async function startDeclared(
+  operation: Operation,
+  topic: string,
+  channel: string,
+  { from, settings, defaults, schedules, version }: Declaration,
+): Promise<AdminResult> {
+  const all = await statsOf(operation, await operation.discover(topic), topic)
+  const hasChannel = all.flatMap(({ topics }) =>
+    (topics ?? []).map(({ channels }) => channels.some((one) => one.channel_name === channel)),
+  )
+  if (hasChannel.length === 0) return operation.result([])
+  // The declaration itself decides whether it can do without the nodes that did not respond.
+  const step = operation.nextStep()
+  if (!hasChannel.includes(false)) return step.result([])
+
+  const trial = operation.nextStep()
+  const features = await trial.features(await trial.discover(topic))
+  const able = [...features.keys()].filter((node) =>
+    features.get(node)!.includes('declare_dry_run'),
+  )
+  const request = {
+    method: 'PUT',
+    path: '/channel/declare',
+    params: { topic, channel, dry_run: 'true' },
+    body: JSON.stringify({
+      settings: settings && portableSettings(settings),
+      defaults: defaults && portableSettings(defaults),
+      schedules,
+      version,
+    }),
+  } as const
+  await trial.each(able, (node) => trial.transport.request(node, request))
+  if (takeRefusals(step, trial)) return step.result([])
+
+  const { nodes } = await createChannel(step, topic, channel, { from })
+  // Another instance of the application was faster there.
+  step.takeFailed('CHANNEL_EXISTS')
+  return step.result(nodes)
 }
 
 function isInCatalog({ incarnation }: { readonly incarnation?: string | undefined }): boolean {

@@ -4,7 +4,12 @@
 import type { Operation } from '../operation.ts'
 import type { NodeFailure } from '../types.ts'
 
-const REFUSALS = new Set(['CHANNEL_FULL', 'INVALID_SETTING', 'SETTINGS_DAMAGED'])
+const REFUSALS = new Set([
+  'CHANNEL_FULL',
+  'INVALID_SCHEDULE',
+  'INVALID_SETTING',
+  'SETTINGS_DAMAGED',
+])
 
 /** Whether a node has rejected the change itself, as opposed to failing to make it. */
 export function isRefusal({ kind, code, isDenied }: NodeFailure): boolean {

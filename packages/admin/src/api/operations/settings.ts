@@ -5,7 +5,7 @@ import { map, readAs, text } from '../../responses/fields.ts'
 import { SETTINGS } from '../../responses/settings.ts'
 import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
-import { type OnNode, Operation } from '../operation.ts'
+import { type OnNode, Operation, refusal } from '../operation.ts'
 import { type Params, targetParams } from '../transport.ts'
 import type {
   AdminResult,
@@ -75,6 +75,24 @@ export async function changeSettings(
   }
 }
 
+/** Asks all nodes, since any of them may get the topic. Returns their unchanged settings. */
+export async function trySettings(
+  operation: Operation,
+  change: SettingsChange,
+  topic: string,
+): Promise<SettingsResult> {
+  const body = JSON.stringify(portableSettings(change))
+  const request = { method: 'PUT', path: PATH, params: { topic, dry_run: 'true' }, body } as const
+  const features = await operation.features(await operation.allNodes())
+  operation.absentCodes.add('NOT_SUPPORTED')
+  const nodes = await operation.each([...features.keys()], async (node) => {
+    if (!features.get(node)!.includes('settings_dry_run'))
+      throw refusal(node, 'NOT_SUPPORTED', `${node} does not support a dry run of settings`)
+    return settingsIn(await operation.transport.request(node, request), operation)
+  })
+  return operation.result(nodes)
+}
+
 /**
  * Nodes can differ in what they accept, by their flags, users and release. Those that have no dry run
  * get the change first, since an older release is the one to refuse a setting.
@@ -115,12 +133,21 @@ export function portableSettings<Values extends SettingsChange>(values: Values):
 
 /** Also passes the node's warnings on. */
 function settingsIn(json: Json, operation: Operation): EffectiveSettings {
-  const { settings, own, from, channels, damaged = false, warnings } = readAs(SETTINGS, json)
+  const {
+    settings,
+    own,
+    declared,
+    from,
+    channels,
+    damaged = false,
+    warnings,
+  } = readAs(SETTINGS, json)
   operation.warnings.push(...warnings)
   const names = Object.keys(channels).filter(isValidName)
   return {
     settings: asText(settings),
     own: asText(own),
+    ...(declared && { declared }),
     from: asText(from),
     channels: Object.fromEntries(
       names.map((name) => [name, asText(map().read(channels[name], name))]),

@@ -210,7 +210,9 @@ function settingsView(topic: Topic, channel: ChannelName | undefined): ResponseB
   const view = settings.view(channel)
   const channels = Object.entries(view.channels).map(([name, own]) => [name, shown(own)] as const)
   const overrides = { own: shown(view.own), channels: Object.fromEntries(channels) }
-  return { ...view, ...overrides, ...state }
+  const record = decodeDeclared(view.own[DECLARED])
+  const declared = Object.keys(overrides.own).filter((name) => view.own[name] === record[name])
+  return { ...view, ...overrides, ...(declared.length > 0 && { declared }), ...state }
 }
 
 function shown(overrides: Values): Values {

@@ -29,7 +29,7 @@ import { checkSaved } from '../admin/save-timeout.ts'
 import { httpErrorOf } from '../admin/schedule-routes.ts'
 import { settingsIn } from '../admin/settings-routes.ts'
 import { grantOf } from '../middleware/require-auth.ts'
-import { type AdminHost, paramsOf } from '../params.ts'
+import { type AdminHost, paramsOf, topicOf } from '../params.ts'
 import { checkChange, warningsAfter } from '../setting-checks.ts'
 
 const MAX_BODY_BYTES = 1024 * 1024
@@ -87,17 +87,21 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   // Before anything is changed.
   for (const [name, given] of Object.entries(fields.schedules ?? {}))
     await schedules!.check(name, { ...given, topic })
-  if (host.replication?.isReplicated(topic) !== true) {
+  const isDryRun = params.dry_run(request)
+  // The declaration would create a missing topic.
+  if (isDryRun) topicOf(host, topic)
+  else if (host.replication?.isReplicated(topic) !== true) {
     // Its consumers must be connected before the first message, wherever that arrives.
     declaration.topic.list()
     await host.lookupds?.pendingSettings?.(declaration.topic)
   }
   if (repeat !== declaration.incarnation || !declaration.isPresent) {
-    await declaration.applySettings({ settings, defaults })
-    if (schedules !== undefined) await declaration.applySchedules(schedules, fields.schedules!)
+    await declaration.applySettings({ settings, defaults }, isDryRun)
+    if (schedules !== undefined && !isDryRun)
+      await declaration.applySchedules(schedules, fields.schedules!)
   }
   // The catalog has the channel of a replicated topic.
-  if (host.replication?.isReplicated(topic) !== true)
+  if (host.replication?.isReplicated(topic) !== true && !isDryRun)
     checkSaved(declaration.topic.own.saver.creationError(channel))
   const effective = declaration.topic.settings
   const { maxDelayMs } = effective.forTopic()

@@ -214,6 +214,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'find_message',
       'jobs',
       'hold_for',
+      'declare_dry_run',
       'queues',
       'settings_copy',
       'settings_dry_run',

@@ -47,7 +47,7 @@ export const CHANNELS = {
   'PUT /channel/declare': {
     summary: 'Declare a channel with its settings and schedules',
     notes:
-      'Applications call this at every start. It creates the topic and the channel, and writes only the values that differ; with replication it writes them to the catalog. A value that an operator has set, by a request or in the configuration file, is kept and named in `warnings` until the operator unsets it. Of two values of `hold_until`, the later time wins, whoever has set it. A schedule that an operator has edited is also kept and named there. A declaration does not change pauses, or the partition count of a partitioned topic. If two declarations conflict, the one with the higher `version` wins. With equal versions the later one wins, and `warnings` names what it has changed. With `--http-auth`, creating the channel also needs `subscribe_only` for it, unless it is the first channel of the topic.',
+      'Applications call this at every start. It creates the topic and the channel, and writes only the values that differ; with replication it writes them to the catalog. A value that an operator has set, by a request or in the configuration file, is kept and named in `warnings` until the operator unsets it. Of two values of `hold_until`, the later time wins, whoever has set it. A schedule that an operator has edited is also kept and named there. A declaration does not change pauses, or the partition count of a partitioned topic. If two declarations conflict, the one with the higher `version` wins, also if they are of different channels. With equal versions the later one wins, and `warnings` names what it has changed. With `--http-auth`, creating the channel also needs `subscribe_only` for it, unless it is the first channel of the topic.',
     permission: 'declare',
     required: topicAndChannel,
     optional: {
@@ -56,6 +56,9 @@ export const CHANNELS = {
       ),
       queue: flag(
         "Declare a job queue: adds `dedupe_by=id` and `track_ids=yes` to `settings`, and uses a `Queue`'s `defaults` if the body has none. Needs the feature `queues`.",
+      ),
+      dry_run: flag(
+        'Check that this node accepts the declaration, and return the unchanged settings. The topic must exist. Needs the feature `declare_dry_run`.',
       ),
       hold_for: duration(
         "Sets `hold_until` to this long from now, by nsqd's clock. A `hold_until` in the body is kept if it is within 2 s of that. Needs the feature `hold_for`.",
@@ -66,6 +69,7 @@ export const CHANNELS = {
     returns: ['Declared'],
     errors: {
       400: 'INVALID_SETTING INVALID_SCHEDULE',
+      404: 'TOPIC_NOT_FOUND',
       409: 'SETTINGS_DAMAGED',
       503: 'NOT_SAVED NOT_REPLICATED',
     },
