@@ -9,6 +9,7 @@ export type {
   BatchOptions,
   CloseOptions,
   ConsumerOptions,
+  ReadyOptions,
   RunOptions,
 } from './consumer/consumer-options.ts'
 export {

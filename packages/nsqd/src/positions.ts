@@ -1,8 +1,15 @@
 // Positions as clients give them, which may name a message by its publish id.
 
-import { parsePosition, type Position, resolvePublishId, type Topic } from '@tsq/broker'
+import {
+  doAll,
+  parsePosition,
+  type Position,
+  resolvePosition,
+  resolvePublishId,
+  type Topic,
+} from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
-import { type ChannelName, zoneWarning } from '@tsq/protocol'
+import { type ChannelName, isEphemeralName, zoneWarning } from '@tsq/protocol'
 
 const PUBLISH_ID = 'id:'
 /** No message has this id. */
@@ -49,4 +56,29 @@ export function startOfChannel(
       about: 'input',
     })
   return positionInTopic(topic, given)
+}
+
+/**
+ * Whether a consumer asks for stored messages that its channel has never had, because something else
+ * created the channel later than `from`. That is logged. A consumer that only restarts with the same
+ * option misses nothing. Where a channel began is known until it moves or its log is reopened.
+ */
+export function checkMissedStart(topic: Topic, channel: ChannelName, from: Position): boolean {
+  if (isEphemeralName(channel)) return false
+  const late = topic.parts
+    .map((part) => ({ part, end: part.channels.get(channel)?.admin.history.createdAt ?? 0 }))
+    .filter(({ part, end }) => end > part.log.firstSequence)
+  if (late.length === 0) return false
+  try {
+    const start = doAll(resolvePosition(topic, from))
+    if (start === undefined || late.every(({ part, end }) => start.sequenceIn(part) >= end))
+      return false
+  } catch {
+    // An unreadable message must not keep the consumer from subscribing. It may be a missed one.
+  }
+  topic.logger.warn(
+    `channel(${channel}): a consumer's "from" has no effect, because the channel was created without it. To deliver the earlier messages, run "tsq channel seek --keep-unread ${topic.name} ${channel} <position>"`,
+    { about: 'input' },
+  )
+  return true
 }

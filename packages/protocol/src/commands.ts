@@ -31,8 +31,14 @@ export function encodeAuth(secret: string): Buffer {
  *
  * @param from start position of the channel, if nsqd does not have it yet; without spaces.
  */
-export function encodeSub(topic: TopicName, channel: ChannelName, from?: string): Buffer {
-  return line(`SUB ${topic} ${channel}${from === undefined ? '' : ` from=${from}`}`)
+export function encodeSub(
+  topic: TopicName,
+  channel: ChannelName,
+  from?: string,
+  wantsReport = false,
+): Buffer {
+  const start = from === undefined ? '' : ` from=${from}`
+  return line(`SUB ${topic} ${channel}${start}${wantsReport ? ' report' : ''}`)
 }
 
 /** PUB topic LF size(int32) body */

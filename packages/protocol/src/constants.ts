@@ -33,3 +33,5 @@ export const MAX_ATTEMPTS = 65_535
 export const RESPONSE_OK = 'OK'
 export const RESPONSE_HEARTBEAT = '_heartbeat_'
 export const RESPONSE_CLOSE_WAIT = 'CLOSE_WAIT'
+/** Followed by a JSON object. It may take the place of the `OK` for a SUB that asks for a `report`. */
+export const RESPONSE_SUBSCRIBED = 'SUBSCRIBED '

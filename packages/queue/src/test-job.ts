@@ -59,6 +59,7 @@ function messageOf<Data>(
     signal,
     headersText,
     headers: JSON.parse(headersText),
+    userHeaders: name === undefined ? {} : { name },
     get body() {
       return Buffer.from(text())
     },

@@ -51,6 +51,7 @@ export type {
   PublishManyOptions,
   PublishOptions,
   RequeueOptions,
+  ReadyOptions,
   RunOptions,
   Schema,
   SchemaIssue,

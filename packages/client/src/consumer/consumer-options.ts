@@ -224,6 +224,16 @@ export interface CloseOptions {
   readonly except?: Message | undefined
 }
 
+/** @category Consumer */
+export interface ReadyOptions {
+  /** How long to wait; 30 s by default. */
+  readonly timeoutMs?: number | undefined
+  /** Ends the wait when it is aborted. The consumer stays open. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export const readyOptions = { timeoutMs: integer({ default: 30_000, min: 1, max: HOUR_MS }) }
+
 export const batchOptions = {
   size: integer({ default: 100, min: 1 }),
   waitMs: integer({ default: 100, min: 0 }),

@@ -17,11 +17,13 @@ import { Reporter } from '../reporter.ts'
 import type { ConsumerEvents, ConsumerStats } from './consumer-events.ts'
 import {
   batchOptions,
+  readyOptions,
   resolveConsumerOptions,
   type BatchOptions,
   type CloseOptions,
   type ConsumerOptions,
   type ConsumerSettings,
+  type ReadyOptions,
   type RunOptions,
 } from './consumer-options.ts'
 import { Deliveries } from './deliveries.ts'
@@ -101,7 +103,7 @@ export class Consumer<Data = unknown>
   #isFullOfAbandoned = false
 
   /**
-   * Does not connect until {@link run} is called or a `for await` loop starts.
+   * Does not connect until {@link run} or {@link ready} is called or a `for await` loop starts.
    *
    * @throws {OptionError | ArgumentError} for invalid options, names or addresses.
    */
@@ -311,6 +313,23 @@ export class Consumer<Data = unknown>
     return stream
   }
 
+  /**
+   * Resolves when the channel exists wherever a message can arrive, so that it misses nothing that is
+   * published from then on. It creates a topic that no nsqd has yet. Before {@link run} or a loop, it
+   * connects, and up to `maxInFlight` messages wait for the handler.
+   *
+   * @throws {ConnectionError} `ERR_NOT_CONNECTED` after `timeoutMs`, with what is missing. The
+   *   consumer keeps running.
+   * @throws {ClosedError} when the consumer is closed.
+   */
+  async ready(options: ReadyOptions = {}): Promise<void> {
+    const { signal, ...given } = options
+    const { timeoutMs } = resolveOptions(readyOptions, given, () => [])
+    signal?.throwIfAborted()
+    this.#checkOpen()
+    await this.#subscriptions.untilSubscribed(timeoutMs, signal)
+  }
+
   /** Stops receiving new messages until {@link resume}. Running handlers continue. */
   pause(): void {
     this.#subscriptions.ready.pause()
@@ -461,7 +480,7 @@ export class Consumer<Data = unknown>
           }
         : undefined,
     })
-    // After addNsqd(), messages may be waiting already.
+    // After addNsqd() or ready(), messages may be waiting already.
     this.#handlers.schedule()
     this.#subscriptions.start()
     // Without autoTouch, a test may advance the clock in order to time a message out.

@@ -257,6 +257,16 @@ export class Message<Data = unknown> {
     return JSON.parse(this.headersText)
   }
 
+  /**
+   * The {@link headers} without nsqd's own, whose names begin with `##`. Pass these on to a message
+   * that follows from this one, so that it does not inherit the id, delay and TTL.
+   */
+  get userHeaders(): MessageHeaders {
+    return Object.fromEntries(
+      Object.entries(this.headers).filter(([name]) => !name.startsWith('##')),
+    )
+  }
+
   /** The {@link headers} as JSON text, in which numbers above 2^53 keep their digits. */
   get headersText(): string {
     const at = this.start + MESSAGE_HEADER_BYTES

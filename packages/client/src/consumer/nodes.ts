@@ -69,6 +69,16 @@ export class Nodes<C extends NodeConnection> {
    */
   setListed(keys: readonly string[]): void {
     this.#listed = new Set(keys)
+    this.connectTo(keys)
+  }
+
+  /** The nodes that the program has named. */
+  get configured(): string[] {
+    return [...this.#nodes].filter(([, node]) => node.isConfigured).map(([key]) => key)
+  }
+
+  /** Connects to nodes that it does not know yet. They are retried only if they become listed. */
+  connectTo(keys: readonly string[]): void {
     for (const key of keys) {
       if (this.#nodes.has(key) || this.#isClosing) continue
       let address: Address

@@ -12,6 +12,7 @@ import {
   RESPONSE_MAX_ATTEMPTS,
   RESPONSE_RENEWED,
   RESPONSE_STOPPING,
+  RESPONSE_SUBSCRIBED,
   RESPONSE_SUSPECT,
   RESPONSE_DEAD,
   type RequeueFlag,
@@ -29,6 +30,7 @@ import {
   type NsqError,
   type ServerError,
 } from '../errors.ts'
+import { parseObject } from '../json.ts'
 import type { Clock } from './clock.ts'
 import type { ConsumerSettings } from './consumer-options.ts'
 import { describeFailure, stackOf } from './failure-text.ts'
@@ -110,6 +112,10 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   isDrained = false
   /** Whether it has sent CLS. */
   isClosing = false
+  /** Whether nsqd has reported that the channel exists for its whole cluster. */
+  coversCluster = false
+  /** Whether nsqd has reported that the channel lacks messages that `from` asks for. */
+  hasMissedStart = false
   /** Set if its messages are leases. */
   link: Link<Lease> | undefined
   /** The token of the messages that arrive next. */
@@ -168,12 +174,14 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
    *
    * @param from start position of the channel, if nsqd does not have it yet.
    * @param signal closes the connection.
+   * @param wantsReport whether `coversCluster` and `hasMissedStart` are needed.
    */
   async subscribe(
     topic: TopicName,
     channel: ChannelName,
     from: string | undefined,
     signal: AbortSignal,
+    wantsReport = false,
   ): Promise<void> {
     const connection = this.#connection
     const stopListening = onAbort(signal, () => this.destroy())
@@ -190,7 +198,9 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
           else reject(error)
         }
         connection.attach(this)
-        connection.commandBuffer.bytes(encodeSub(topic, channel, from && withLocalZone(from)))
+        // Only tsq reports its limits. Forks of NSQ give a third parameter other meanings.
+        const asks = wantsReport && connection.server?.limits !== undefined
+        connection.commandBuffer.bytes(encodeSub(topic, channel, from && withLocalZone(from), asks))
       })
       connection.recordRoundTrip(sentAt)
     } catch (error) {
@@ -455,6 +465,13 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   }
 
   onExtension(text: string, data: Buffer): boolean {
+    if (this.#onSubscribed !== undefined && text.startsWith(RESPONSE_SUBSCRIBED)) {
+      const report = parseObject(text.slice(RESPONSE_SUBSCRIBED.length))
+      this.coversCluster = report?.['cluster'] === true
+      this.hasMissedStart = report?.['missed'] === true
+      this.#onSubscribed()
+      return true
+    }
     const { link } = this
     if (link === undefined) return false
     const value = text.slice(text.indexOf(' ') + 1)

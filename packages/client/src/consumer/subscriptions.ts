@@ -1,13 +1,14 @@
 // All connections of a consumer: finds nsqd, subscribes at each, and keeps ReadyControl and the
 // counters up to date.
 
-import { asError, type ChannelName, type TopicName } from '@tsq/protocol'
+import { asError, type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
+import { onAbort } from '../abort.ts'
 import { exponentialBackoff, fullJitterBackoff, type BackoffStrategy } from '../backoff.ts'
 import type { Address } from '../connection/address.ts'
 import { Connection } from '../connection/connection.ts'
 import { disconnectChannel } from '../diagnostics.ts'
 import { ClosedError, type NsqError, ServerError } from '../errors.ts'
-import { lookUpTopic } from '../lookup/lookup.ts'
+import { type LookupRequest, lookUpTopic } from '../lookup/lookup.ts'
 import { LookupPoller } from '../lookup/lookup-poller.ts'
 import type { Reporter } from '../reporter.ts'
 import { type Clock, systemClock } from './clock.ts'
@@ -16,8 +17,12 @@ import type { ConsumerSettings } from './consumer-options.ts'
 import { Holder } from './leases/holder.ts'
 import type { Message } from './message.ts'
 import { Nodes } from './nodes.ts'
+import { Readiness } from './readiness.ts'
 import { ReadyControl } from './ready-control.ts'
 import { Subscription, type SubscriptionEvents } from './subscription.ts'
+
+/** How long a new consumer may find no nsqd before the program is warned. */
+const UNSUBSCRIBED_WARNING_MS = 5_000
 
 export interface SubscriptionsSettings {
   readonly topic: TopicName
@@ -59,6 +64,9 @@ export class Subscriptions {
   readonly #positioned = new Set<string>()
   readonly #events: SubscriptionEvents
   readonly #holder: Holder | undefined
+  /** The calls of `ready()` that are waiting. */
+  readonly #waiting = new Set<Readiness>()
+  #startedAtMs: number | undefined
   #reservedForLeases = 0
   #isSuspended = false
   #isClosing = false
@@ -111,10 +119,37 @@ export class Subscriptions {
     this.ready.setReserved(isSuspended ? Infinity : this.#reservedForLeases)
   }
 
+  /** Idempotent. */
   start(): void {
+    if (this.#startedAtMs !== undefined) return
+    this.#startedAtMs = performance.now()
     // onConnectFailed reports failures, and connecting is tried again.
     for (const address of this.#settings.named) this.nodes.add(address).catch(() => {})
     if (this.poller.addresses.length > 0) this.poller.start()
+  }
+
+  /** Starts, and resolves when the channel misses no new message. */
+  async untilSubscribed(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const { topic, channel, options } = this.#settings
+    const readiness = new Readiness({
+      topic,
+      channel,
+      request: lookupRequestOf(options),
+      filter: options.discoveryFilter,
+      subscriptions: this.#open,
+      configured: () => this.nodes.configured,
+      lookupds: (aborted) => this.poller.targets(aborted),
+      connectTo: (addresses) => this.nodes.connectTo(addresses),
+    })
+    const stopListening = onAbort(signal, () => readiness.abort(signal!.reason))
+    this.#waiting.add(readiness)
+    try {
+      this.start()
+      await readiness.wait(timeoutMs)
+    } finally {
+      this.#waiting.delete(readiness)
+      stopListening()
+    }
   }
 
   /**
@@ -122,6 +157,7 @@ export class Subscriptions {
    */
   drain(): void {
     this.#isClosing = true
+    for (const readiness of this.#waiting) readiness.abort(new ClosedError('consumer is closed'))
     this.ready.stop()
     this.poller.stop()
     this.#holder?.drain()
@@ -192,7 +228,11 @@ export class Subscriptions {
     return new Nodes<Subscription>({
       reconnectMinMs,
       reconnectMaxMs,
-      connect: (address, signal) => this.#connect(address, signal),
+      connect: (address, signal) =>
+        this.#connect(address, signal).catch((error: unknown) => {
+          for (const readiness of this.#waiting) readiness.onError(asError(error))
+          throw error
+        }),
       onConnectFailed: (_address, error) => this.#reporter.error(error),
       needOf: (address) => this.#holder?.needOf(address) ?? 'none',
       onDiscoveredNodeLost: () => this.poller.pollAfterLoss(),
@@ -201,11 +241,7 @@ export class Subscriptions {
 
   #makePoller(): LookupPoller {
     const { topic, lookupds, options } = this.#settings
-    const request = {
-      timeoutMs: options.lookupdPollTimeoutMs,
-      authSecret: options.lookupdAuthorization ? options.authSecret : '',
-      tls: options.lookupdTls,
-    }
+    const request = lookupRequestOf(options)
     return new LookupPoller(lookupds, {
       intervalMs: options.lookupdPollIntervalMs,
       jitter: options.lookupdPollJitter,
@@ -213,10 +249,22 @@ export class Subscriptions {
       lookUp: (lookupd, signal) => lookUpTopic(lookupd, topic, { ...request, signal }),
       onNodes: (addresses) => {
         this.nodes.setListed(addresses)
-        if (addresses.length === 0 && this.#open.size === 0) this.poller.pollSoon()
+        if (addresses.length > 0 || this.#open.size > 0) return
+        this.poller.pollSoon()
+        this.#warnIfNeverSubscribed()
       },
       onError: (error) => this.#reporter.error(error),
     })
+  }
+
+  /** The first channel of a new topic takes its messages, so those that come later miss them. */
+  #warnIfNeverSubscribed(): void {
+    const { topic, channel } = this.#settings
+    if (this.#positioned.size > 0 || this.#waiting.size > 0 || isEphemeralName(channel)) return
+    if (performance.now() - (this.#startedAtMs ?? Infinity) < UNSUBSCRIBED_WARNING_MS) return
+    this.#reporter.warnOnce(
+      `${topic}/${channel} is not subscribed, because no nsqd is known to have the topic, and may miss its first messages; create the channel with consumer.ready() or "tsq channel create ${topic} ${channel}"`,
+    )
   }
 
   #makeEvents(): SubscriptionEvents {
@@ -270,7 +318,8 @@ export class Subscriptions {
       throw error
     })
     const subscription = new Subscription(connection, this.#events)
-    await subscription.subscribe(topic, channel, from, signal)
+    const wantsReport = from !== undefined || this.#waiting.size > 0
+    await subscription.subscribe(topic, channel, from, signal, wantsReport)
     // From here to `add` nothing may be awaited, or a close in between would be missed.
     subscription.activate(signal)
     this.#open.add(subscription)
@@ -283,6 +332,12 @@ export class Subscriptions {
       const text = `${address.key} limits RDY to ${subscription.maxRdyCount}, less than maxInFlight`
       this.#reporter.warnOnce(`${text} ${this.ready.maxInFlight}`)
     }
+    if (subscription.hasMissedStart) {
+      this.#reporter.warnOnce(
+        `from: '${from}' has no effect, because ${topic}/${channel} was created without it; give it to the declaration or the file that creates the channel. To get the earlier messages now, run "tsq channel seek --keep-unread ${topic} ${channel} ${from}"`,
+      )
+    }
+    for (const readiness of this.#waiting) readiness.onSubscribed()
     this.#reporter.emit('connect', address.key)
     return subscription
   }
@@ -310,6 +365,14 @@ export class Subscriptions {
     this.nodes.onClosed(subscription)
     this.#reporter.emit('disconnect', address, error)
     this.#settings.onDisconnected()
+  }
+}
+
+function lookupRequestOf(options: ConsumerSettings): LookupRequest {
+  return {
+    timeoutMs: options.lookupdPollTimeoutMs,
+    authSecret: options.lookupdAuthorization ? options.authSecret : '',
+    tls: options.lookupdTls,
   }
 }
 

@@ -73,6 +73,12 @@ export class LookupPoller {
     return [...this.#lookupds.keys()]
   }
 
+  /** Every nsqlookupd behind the addresses, for a query besides the polls. */
+  async targets(signal: AbortSignal): Promise<LookupTarget[]> {
+    const all = [...this.#lookupds.values()].map((url) => this.#names.targetsOf(url, signal))
+    return (await Promise.all(all)).flat()
+  }
+
   add(lookupd: URL): void {
     this.#lookupds.set(lookupd.href, lookupd)
   }

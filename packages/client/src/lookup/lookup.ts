@@ -67,17 +67,36 @@ export interface LookupRequest {
  *
  * @throws {LookupError} with status 404 for an unknown topic, which is normal for a new one.
  */
-export function lookUpTopic(
+export async function lookUpTopic(
   lookupd: LookupTarget,
   topic: string,
   request: LookupRequest,
 ): Promise<string[]> {
+  return (await lookUpListing(lookupd, topic, request)).nodes
+}
+
+/** What an nsqlookupd knows of a topic. */
+export interface Listing {
+  readonly nodes: string[]
+  /** Undefined if the URL is that of a route without channels. */
+  readonly channels: readonly unknown[] | undefined
+}
+
+/** Like {@link lookUpTopic}, with the channels that a node will create when it gets the topic. */
+export function lookUpListing(
+  lookupd: LookupTarget,
+  topic: string,
+  request: LookupRequest,
+): Promise<Listing> {
   return queryNodes(lookupd, '/lookup', topic, request)
 }
 
 /** Queries one nsqlookupd for the addresses of all nsqd. */
-export function lookUpNodes(lookupd: LookupTarget, request: LookupRequest): Promise<string[]> {
-  return queryNodes(lookupd, '/nodes', undefined, request)
+export async function lookUpNodes(
+  lookupd: LookupTarget,
+  request: LookupRequest,
+): Promise<string[]> {
+  return (await queryNodes(lookupd, '/nodes', undefined, request)).nodes
 }
 
 async function queryNodes(
@@ -85,7 +104,7 @@ async function queryNodes(
   path: string,
   topic: string | undefined,
   request: LookupRequest,
-): Promise<string[]> {
+): Promise<Listing> {
   const url = new URL(lookupd.url)
   if (url.pathname === '' || url.pathname === '/') url.pathname = path
   // A consumer that is given this route wants every node, and nsqlookupd warns of a parameter that
@@ -104,7 +123,11 @@ async function queryNodes(
   if (!Array.isArray(nodes)) {
     throw new LookupError(`${shownUrl(url)} returned no list of producers`, { address, status })
   }
-  return nodes.flatMap((node: unknown) => (isObject(node) ? nodeAddress(node) : []))
+  const channels = data?.['channels']
+  return {
+    nodes: nodes.flatMap((node: unknown) => (isObject(node) ? nodeAddress(node) : [])),
+    channels: Array.isArray(channels) ? channels : undefined,
+  }
 }
 
 /** The URL for error messages, without credentials or other query parameters. */

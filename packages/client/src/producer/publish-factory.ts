@@ -9,6 +9,7 @@ import type { ProducerSettings } from './producer-options.ts'
 import {
   ROUTING_KEY,
   type RoutedOptions,
+  warnOfInheritedHeaders,
   warnOfUnknownOptions,
   type PublishManyOptions,
   type PublishOptions,
@@ -81,6 +82,7 @@ export class PublishFactory {
     if (options === undefined && inject === undefined && !wantsReceipt) return plain
     if (options !== undefined) warnOfUnknownOptions(options, verb === 'MPUB_EXT')
     let own = headersOf(options, inject, wantsReceipt, verb === 'MPUB_EXT')
+    if (options?.headers !== undefined) warnOfInheritedHeaders(plain.topic, options)
     if (idsOf(verb, plain, options) !== undefined)
       own = { values: own?.values ?? {}, isNeeded: true }
     let untraced = plain

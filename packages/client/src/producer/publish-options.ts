@@ -82,3 +82,32 @@ export function warnOfUnknownOptions(options: object, isBatch = false): void {
     process.emitWarning(text, { type: 'TsqWarning' })
   }
 }
+
+/** The headers of a received message that decide the fate of the next one, if they are copied to it. */
+const INHERITED = [
+  {
+    header: '##id',
+    option: 'id',
+    effect: 'is dropped as a duplicate if the topic deduplicates and has seen that id',
+  },
+  { header: '##defer', option: 'delayMs', effect: 'is delayed' },
+  { header: '##ttl', option: 'ttlMs', effect: 'can expire' },
+] as const
+const MAX_WARNED_TOPICS = 100
+const warnedTopics = INHERITED.map(() => new Set<string>())
+
+/**
+ * Warns once per topic of headers that were probably forwarded by accident. They stay in effect,
+ * because a program that relays messages depends on them.
+ */
+export function warnOfInheritedHeaders(topic: string, options: PublishOptions): void {
+  for (let i = 0; i < INHERITED.length; i++) {
+    const { header, option, effect } = INHERITED[i]!
+    if (typeof options.headers?.[header] !== 'string' || options[option] !== undefined) continue
+    const topics = warnedTopics[i]!
+    if (topics.has(topic) || topics.size >= MAX_WARNED_TOPICS) continue
+    topics.add(topic)
+    const text = `a message for ${topic} has ${header} among its headers, so it ${effect}; forward message.userHeaders instead of message.headers, or give the option ${option} (printed once)`
+    process.emitWarning(text, { type: 'TsqWarning' })
+  }
+}

@@ -35,9 +35,22 @@ export interface CommandContext {
   handOverToCluster(): boolean
   identify(identity: Identity, bytes: number): void
   upgrade(response: Buffer, upgrades: Upgrades): void
-  subscribe(topicName: TopicName, channelName: ChannelName, from?: GivenPosition): boolean
+  /** Returns undefined if the command must wait. */
+  subscribe(
+    topicName: TopicName,
+    channelName: ChannelName,
+    from?: GivenPosition,
+  ): SubscriptionReport | undefined
   beginClosing(): void
   reply(frame: Buffer): void
   replyError(text: Buffer): void
   replyWhenAcked(command: PublishCommand, from?: number, receipt?: () => Buffer): void
+}
+
+/** What a consumer can ask to be told about its subscription. */
+export interface SubscriptionReport {
+  /** Whether the channel now exists for the whole cluster, as that of a partitioned topic does. */
+  readonly cluster: boolean
+  /** Whether the channel lacks messages that `from` asks for. */
+  readonly missed: boolean
 }

@@ -32,7 +32,7 @@ import { SessionAuth } from '../auth/session-auth.ts'
 import type { Refusals } from '../flow/refusals.ts'
 import type { NsqdOptions } from '../options/options.ts'
 import { localityOf } from '../topology.ts'
-import type { CommandContext, SessionState } from './command-context.ts'
+import type { CommandContext, SessionState, SubscriptionReport } from './command-context.ts'
 import { CommandReader } from './command-reader.ts'
 import { execute, executeWithoutTls } from './commands.ts'
 import { type PublishCommand, recordRefusal } from './commands/publishing.ts'
@@ -46,7 +46,7 @@ import { OK_FRAME, SendBuffer } from './send-buffer.ts'
 import { PublishTargets } from './publish-targets.ts'
 import { type SubscriberConnection, SessionSubscriber } from './session-subscriber.ts'
 import type { Transport, Upgrades } from './transport.ts'
-import { type GivenPosition, startOfChannel } from '../positions.ts'
+import { checkMissedStart, type GivenPosition, startOfChannel } from '../positions.ts'
 
 const STALLED = encodeError('E_STALLED nsqd was paused and has not read the later commands')
 const HEARTBEAT = encodeResponse(RESPONSE_HEARTBEAT)
@@ -384,7 +384,11 @@ export class Session
    * @returns false if the cluster must create the channel first. The command then runs again.
    * @throws {ChannelFull | TopicFull}
    */
-  subscribe(topicName: TopicName, channelName: ChannelName, given?: GivenPosition): boolean {
+  subscribe(
+    topicName: TopicName,
+    channelName: ChannelName,
+    given?: GivenPosition,
+  ): SubscriptionReport | undefined {
     const isWatching = subscribesEverywhere(this.identity.userAgent)
     const topic = this.#openTopic(topicName, isWatching)
     // Other consumers must find the topic too, or this channel alone would get its first messages.
@@ -397,7 +401,7 @@ export class Session
         ({ message }: Error) =>
           this.#refuse(new ProtocolError('E_SUB_FAILED', `SUB failed ${message}`)),
       )
-      return false
+      return undefined
     }
     const refusal = topic.refusalOfChannel(channelName)
     if (refusal !== undefined) throw new ProtocolError('E_SUB_FAILED', `SUB failed ${refusal}`)
@@ -411,7 +415,10 @@ export class Session
     topic.router?.subscribed(channelName, isNew ? from : undefined)
     this.state = 'subscribed'
     if (this.#phase === 'open') this.#phase = 'subscribing'
-    return true
+    return {
+      cluster: topic.router !== undefined && !isEphemeralName(channelName),
+      missed: from !== undefined && checkMissedStart(topic, channelName, from),
+    }
   }
 
   #find(topic: Topic, position: Position): ResolvedPosition {

@@ -1,13 +1,20 @@
 import { ChannelFull, POSITION_SYNTAX, PublishFailure } from '@tsq/broker'
-import { parseChannelName, parseTopicName, ProtocolError, quoteBytes } from '@tsq/protocol'
+import {
+  encodeResponse,
+  parseChannelName,
+  parseTopicName,
+  ProtocolError,
+  quoteBytes,
+  RESPONSE_SUBSCRIBED,
+} from '@tsq/protocol'
 
-import type { CommandContext } from '../command-context.ts'
+import type { CommandContext, SubscriptionReport } from '../command-context.ts'
 import { type Input, WAIT } from '../input.ts'
 import { OK_FRAME } from '../send-buffer.ts'
 import { type GivenPosition, parseGivenPosition } from '../../positions.ts'
 
 /**
- * SUB topic channel [from=position] LF: subscribes the connection to a channel. A channel that does
+ * SUB topic channel [from=position] [report] LF: subscribes the connection to a channel. A channel that does
  * not exist is created at that position.
  */
 export function sub(session: CommandContext, input: Input): number {
@@ -29,8 +36,9 @@ export function sub(session: CommandContext, input: Input): number {
     throw new ProtocolError('E_BAD_CHANNEL', `SUB channel name ${quoted} is not valid`)
   }
   if (session.auth !== undefined && !session.auth.maySubscribe(topicName, channelName)) return WAIT
+  let report: SubscriptionReport | undefined
   try {
-    if (!session.subscribe(topicName, channelName, positionIn(session, input))) return WAIT
+    report = session.subscribe(topicName, channelName, positionIn(session, input))
   } catch (error) {
     if (error instanceof PublishFailure) {
       throw new ProtocolError('E_SUB_FAILED', `SUB failed ${error.message}`, { cause: error })
@@ -39,14 +47,19 @@ export function sub(session: CommandContext, input: Input): number {
     const where = `consumers for ${topicName}:${channelName}`
     throw new ProtocolError('E_SUB_FAILED', `SUB failed ${where} ${error.message}`)
   }
-  session.reply(OK_FRAME)
+  if (report === undefined) return WAIT
+  const wantsReport = [3, 4].some((at) => input.params >= at && input.text(at) === 'report')
+  const isReported = wantsReport && (report.cluster || report.missed)
+  session.reply(
+    isReported ? encodeResponse(RESPONSE_SUBSCRIBED + JSON.stringify(report)) : OK_FRAME,
+  )
   return input.next
 }
 
 const FROM = 'from='
 
 /**
- * Parses SUB's optional `from=` parameter. Any other text after the channel is ignored, as in nsqd
+ * Parses SUB's optional `from=` parameter. Unknown text after the channel is ignored, as in nsqd
  * 1.3.0.
  */
 function positionIn(session: CommandContext, input: Input): GivenPosition | undefined {
