@@ -8,6 +8,7 @@ const local = from(() => import('./up/commands.ts'))
 const cluster = from(() => import('./cluster/verbs.ts'))
 const status = from(() => import('./status/status.ts'))
 const okToStop = from(() => import('./status/ok-to-stop.ts'))
+const topology = from(() => import('./apply/verbs.ts'))
 const drain = from(() => import('./drain/drain.ts'))
 const drill = from(() => import('./drill/drill.ts'))
 const pub = from(() => import('./pub/pub.ts'))
@@ -77,6 +78,12 @@ export const commands: readonly CommandEntry[] = [
     row('tsq stat', 'watch the statistics of a channel', tools('stat')),
     row('tsq drain', 'retire an nsqd, and move its schedules to another', drain('drain')),
     row('tsq forget', 'stop waiting for an nsqd that is gone for good', drain('forget')),
+    row(
+      'tsq apply',
+      'create and update topics, channels and schedules from a file',
+      topology('apply'),
+    ),
+    row('tsq export', 'print what is running as a file for "tsq apply"', topology('exportFile')),
     row('tsq topic', 'manage topics and their settings'),
     row('tsq topic list', 'list topics', topic('list')),
     row('tsq topic create', 'create a topic on every nsqd', topic('create')),

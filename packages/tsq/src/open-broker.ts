@@ -50,6 +50,8 @@ interface BrokerLimits extends Readonly<Partial<Record<NumericOption, number>>> 
   readonly topics?: readonly TopicSettings[]
   /** Schedules that exist as long as they are listed here. `Admin` can add others. */
   readonly schedules?: readonly ScheduleTable[]
+  /** The path of a file of topics, channels and schedules. It is applied at every start, as by `tsq apply --yes`. */
+  readonly topology?: string | URL
   readonly runSchedules?: 'auto' | 'yes' | 'no'
   readonly blockingSync?: boolean
   readonly e2eLatencyPercentiles?: readonly number[]
@@ -127,6 +129,10 @@ export async function openBroker(
   // Loaded here, so that programs that only use the client load no broker.
   const { openDurable, openInMemory } = await import('@tsq/nsqd/embedded')
   // Programs in plain JavaScript may also give `inMemory: false`, both options, or nothing.
-  const { inMemory, ...others }: Partial<DurableOptions> = { ...options }
-  return inMemory === true ? openInMemory(others) : openDurable(others)
+  const { inMemory, topology, ...others }: Partial<DurableOptions> = { ...options }
+  const open = (): Promise<EmbeddedBroker> =>
+    inMemory === true ? openInMemory(others) : openDurable(others)
+  if (topology === undefined) return open()
+  const { openWithTopology } = await import('./apply/embedded.ts')
+  return openWithTopology(open, topology)
 }

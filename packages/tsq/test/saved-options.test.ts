@@ -21,7 +21,9 @@ const GIVEN = {
     { match: 'orders', max_attempts: 5, count_requeues: false },
   ],
   schedules: [{ name: 'job', topic: 'orders', cron: '@yearly', body: '{"a":\n1}' }],
-} as const satisfies Required<Omit<DurableOptions, 'dataPath' | 'inMemory' | keyof typeof TUNING>>
+} as const satisfies Required<
+  Omit<DurableOptions, 'dataPath' | 'topology' | 'inMemory' | keyof typeof TUNING>
+>
 const TUNING = {
   maxMsgTimeoutMs: 7200000,
   shutdownGraceMs: 3000,

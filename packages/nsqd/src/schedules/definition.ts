@@ -20,6 +20,8 @@ import { ScheduleError } from './error.ts'
 import { HEADER_FIELDS, headersOf, type HeaderValues, parseJobOptions } from './headers.ts'
 import { cronTimetable, intervalTimetable, type Timetable } from './timetable.ts'
 
+export { doubtsOf } from './doubts.ts'
+
 /** The body is written with every run. */
 const MAX_BODY_BYTES = 16 * 1024
 const MAX_PATTERN_LENGTH = 256

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { hostPort } from '@tsq/daemon'
 import { alignColumns, defineVerb, print, UsageError } from '@tsq/daemon/command'
 
+import { printable } from '../common/output.ts'
 import { packageFolder } from '../package-folder.ts'
 import { addressesOf } from './addresses.ts'
 import { Cluster } from './cluster.ts'
@@ -14,6 +15,7 @@ import { readNsqdConfig } from './nsqd-config.ts'
 import { type UpOptions, upOptions } from './options.ts'
 import { Screen } from './screen.ts'
 import { readState } from './state.ts'
+import type { Provision } from './topology.ts'
 
 /**
  * Routine lines that would flood the log: successful polls by nsqadmin and consumers, the archiver's lines about each
@@ -29,7 +31,7 @@ const DOWN_POLL_MS = 100
 
 export const up = defineVerb({
   options: upOptions,
-  examples: ['', '--nsqd=3 --replicated', '--config=nsqd.cfg'],
+  examples: ['', '--nsqd=3 --replicated', '--config=nsqd.cfg', '--topology=topology.toml'],
   notes: [
     'It starts nsqlookupd, nsqd and nsqadmin, restarts them if they crash, and merges their logs, omitting routine polling. Ctrl-C or `tsq down` shuts down gracefully; a second Ctrl-C kills the processes.',
     'With `--replicated` all replicas are on this machine, so it only demonstrates failover; see `tsq drill`. Each NATS server may grow by a fifth of the free disk space. The first listens on port 4183, and also on 4180 until `tsq feeds` needs that.',
@@ -51,11 +53,20 @@ export const up = defineVerb({
     delete process.env['TSQ_CLI_CONNECTION_FILE']
     const { flags, warnings } = await readNsqdConfig(options)
     warnings.forEach(warn)
-    return supervise(options, flags)
+    // Loaded on demand, since it needs the broker's code.
+    const provision =
+      options.topology === ''
+        ? undefined
+        : (await import('./topology.ts')).provisionFrom(options.topology)
+    return supervise(options, flags, provision)
   },
 })
 
-async function supervise(options: UpOptions, nsqdFlags: readonly string[]): Promise<void> {
+async function supervise(
+  options: UpOptions,
+  nsqdFlags: readonly string[],
+  provision: Provision | undefined,
+): Promise<void> {
   const screen = new Screen()
   const stop = new AbortController()
   const kill = new AbortController()
@@ -85,6 +96,14 @@ async function supervise(options: UpOptions, nsqdFlags: readonly string[]): Prom
     { stop: stop.signal, kill: kill.signal },
   )
   if (cluster === undefined) return
+  try {
+    for (const text of (await provision?.(cluster, stop.signal)) ?? [])
+      screen.text(printable(`warning: ${text}`))
+  } catch (error) {
+    await cluster.close()
+    if (stop.signal.aborted) return
+    throw error
+  }
   const instructions = instructionsFor(cluster)
   if (!screen.isTerminal) screen.text(startupSummary(cluster, instructions))
   screen.show(cluster.processes, instructions)

@@ -93,6 +93,12 @@ export const upOptions = {
   ...clusterOptions,
   // Undefined unless it is given, so that its default does not override the configuration file.
   ackAfter: { ...ackAfter, default: undefined, problem: () => undefined } as typeof ackAfter,
+  topology: text({
+    flag: 'topology',
+    default: '',
+    group: CLUSTER,
+    doc: 'file of topics, channels and schedules to apply at every start, as by "tsq apply --yes"',
+  }),
   // `defineOptions` reserves this flag for a daemon's own file.
   config: text({
     flag: 'config',

@@ -1,0 +1,88 @@
+// Reads what a cluster has, for a comparison with the topology file or for an export.
+
+import type { Admin, AdminResult, EffectiveSettings, Schedule, TopicSummary } from '@tsq/admin/api'
+import { isKeptTopic, KEPT } from '@tsq/broker'
+import { isEphemeralName } from '@tsq/protocol'
+
+export type NodeSettings = EffectiveSettings & { readonly node: string }
+
+/** Applications and operators change these while they run, so they are not part of a topology. */
+const TRANSIENT = new Set(['hold_until', 'rate_nodes'])
+
+/** Calls Admin, collects its warnings, and takes no partial answer for a whole one. */
+export class RunningCluster {
+  readonly admin: Admin
+  readonly warnings = new Set<string>()
+  /** The nsqds that have listed their topics. */
+  nodes: readonly string[] = []
+  /** False if a node that keeps its own topology has stopped. The warnings name it. */
+  isWhole = true
+
+  /** @param admin with `allowPartial`. */
+  constructor(admin: Admin) {
+    this.admin = admin
+  }
+
+  /** @param harmless the code of a failure that leaves nothing to do. @throws if a node has failed otherwise. */
+  async complete<R extends AdminResult>(call: Promise<R>, harmless?: string): Promise<R> {
+    const result = await call
+    for (const text of result.warnings) this.warnings.add(text)
+    if (result.departed !== undefined) this.isWhole = false
+    const failed = result.failed.filter(({ code }) => code !== harmless)
+    if (failed.length === 0) return result
+    throw new Error(
+      failed.map(({ kind, node, message }) => `${kind} ${node} failed: ${message}`).join('; '),
+    )
+  }
+
+  /** The durable topics with their durable channels. */
+  async topics(): Promise<TopicSummary[]> {
+    const { topics, nodes } = await this.complete(this.admin.listTopics())
+    if (nodes.length === 0) throw new Error('no nsqd was found')
+    this.nodes = nodes.map(({ node }) => node)
+    return topics
+      .filter(isDurable)
+      .map((one) => ({ ...one, channels: one.channels.filter(isDurable) }))
+  }
+
+  async settings(topic: string, channel?: string): Promise<AdminResult<EffectiveSettings>> {
+    const { admin } = this
+    const result = await this.complete(
+      channel === undefined ? admin.topicSettings(topic) : admin.channelSettings(topic, channel),
+    )
+    const damaged = result.nodes.find((one) => one.damaged)
+    if (damaged === undefined) return result
+    throw new Error(`${damaged.node}: topic ${topic}: ${damaged.warnings.join('; ')}`)
+  }
+
+  async schedules(): Promise<readonly Schedule[]> {
+    return (await this.complete(this.admin.listSchedules())).schedules
+  }
+
+  /** With `--http-auth`, a list of schedules lacks their bodies. */
+  async withBody(schedule: Schedule): Promise<Schedule> {
+    return schedule.body === undefined
+      ? this.complete(this.admin.schedule(schedule.name))
+      : schedule
+  }
+}
+
+function isDurable({ name }: { readonly name: string }): boolean {
+  return !isEphemeralName(name)
+}
+
+/** Whether nsqd itself creates this topic or channel, for dead letters or records. */
+export function isAutomatic(topic: string, channel: string = KEPT): boolean {
+  return isKeptTopic(topic) && channel === KEPT
+}
+
+/** The lasting overrides of a topic or channel that one party has set, sorted by name. */
+export function overridesOf(
+  { own, declared = [] }: EffectiveSettings,
+  setBy: 'operator' | 'application',
+): [name: string, value: string][] {
+  return Object.keys(own)
+    .filter((name) => !TRANSIENT.has(name) && declared.includes(name) === (setBy === 'application'))
+    .toSorted()
+    .map((name) => [name, own[name]!])
+}

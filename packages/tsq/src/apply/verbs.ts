@@ -1,0 +1,128 @@
+// `tsq apply` and `tsq export`
+
+import type { AdminResult } from '@tsq/admin/api'
+import { boolean } from '@tsq/daemon'
+import { argument, defineVerb, print, UsageError } from '@tsq/daemon/command'
+
+import { clusterOptions, onCluster } from '../common/nodes.ts'
+import { counted, printable } from '../common/output.ts'
+import { confirm, isInteractive } from '../common/safety.ts'
+import { allWarnings, carryOut, type CheckedPlan, prepare, REQUEST_TIMEOUT_MS } from './apply.ts'
+import { exportTopology } from './export.ts'
+import { settingsOf } from './plan.ts'
+import { RunningCluster } from './running.ts'
+import { changeLines, extraLine } from './text.ts'
+import { readTopology, type Topology } from './topology.ts'
+
+const REFERENCE = 'See [the topology file](../topology.md).'
+
+export const apply = defineVerb({
+  options: {
+    dryRun: boolean({
+      flag: 'dry-run',
+      default: false,
+      doc: 'show the difference and change nothing; exit code 1 if there is one',
+    }),
+    strict: boolean({
+      flag: 'strict',
+      default: false,
+      doc: 'exit code 1 also if the cluster has anything that the file lacks',
+    }),
+    yes: boolean({
+      flag: 'yes',
+      default: false,
+      doc: 'do not ask; without a terminal, allow a change that skips messages or shortens history',
+    }),
+    ...clusterOptions,
+  },
+  args: { file: argument('a TOML file of topics, channels and schedules') },
+  isDestructive: true,
+  examples: ['topology.toml --dry-run', 'topology.toml'],
+  notes: [
+    `It checks the whole file first, and can be repeated. It never deletes or moves a channel, and only names what the file lacks. ${REFERENCE}`,
+  ],
+  run(call) {
+    const { dryRun, strict, yes, json } = call.options
+    const topology = readArgument(call.args.file)
+    return onCluster(
+      call,
+      async (admin) => {
+        const cluster = new RunningCluster(admin)
+        const plan = await prepare(cluster, topology)
+        const { changes, extras, losses, notes } = plan
+        if (!json) for (const line of planLines(plan)) print(printable(line))
+        if (!dryRun && !yes) await approve(plan)
+        if (!dryRun) await carryOut(cluster, plan)
+        const hasDrift = changes.length > 0 || extras.some(({ setting }) => setting !== undefined)
+        const ok = cluster.isWhole && !(dryRun && hasDrift) && !(strict && extras.length > 0)
+        const warnings = allWarnings(cluster, topology)
+        return { ...resultOf(cluster), ok, warnings, dryRun, changes, extras, losses, notes }
+      },
+      ({ changes, extras }) => {
+        const done = `${counted(changes.length, 'change')} ${dryRun ? 'to make' : 'made'}`
+        const lacking = extras.length === 0 ? '' : `; ${extras.length} not in the file`
+        return [(changes.length === 0 ? 'no changes' : done) + lacking]
+      },
+      topology.topics.some(({ settings }) => 'partitions' in settings)
+        ? REQUEST_TIMEOUT_MS
+        : undefined,
+    )
+  },
+})
+
+export const exportFile = defineVerb({
+  options: clusterOptions,
+  examples: ['> topology.toml'],
+  notes: [`It prints the topics, channels, settings and schedules, but no messages. ${REFERENCE}`],
+  run: (call) =>
+    onCluster(
+      call,
+      async (admin) => {
+        const cluster = new RunningCluster(admin)
+        const text = (await exportTopology(cluster)).join('\n')
+        return { ...resultOf(cluster), text }
+      },
+      ({ text }) => text.split('\n'),
+    ),
+})
+
+function readArgument(path: string): Topology {
+  try {
+    return readTopology(path)
+  } catch (error) {
+    throw new UsageError((error as Error).message.split('\n').map(printable).join('\n'))
+  }
+}
+
+function planLines({ changes, extras, losses, notes }: CheckedPlan): string[] {
+  return [
+    ...changes.flatMap(changeLines),
+    ...extras.map((one) => `? ${extraLine(one)}`),
+    ...losses.map((text) => `! ${text}`),
+    ...notes.map((text) => `note: ${text}`),
+  ]
+}
+
+/** @throws unless the plan is harmless, or the user agrees. */
+async function approve({ changes, losses }: CheckedPlan): Promise<void> {
+  const loss = losses.join('; ')
+  if (!isInteractive()) {
+    if (loss !== '') throw new Error(`${loss}. Nothing was changed; add --yes to accept that`)
+  } else if (loss !== '') {
+    await confirm(`${loss}. Apply the file?`)
+  } else if (changes.some((one) => one.action === 'update' && 'partitions' in settingsOf(one))) {
+    await confirm(
+      'Partitioning fixes order_by, dedupe_by and dedupe_count, and a change of the count pauses publishes. Apply the file?',
+    )
+  }
+}
+
+function resultOf({ nodes, warnings, isWhole }: RunningCluster): AdminResult {
+  return {
+    ok: isWhole,
+    nodes: nodes.map((node) => ({ node })),
+    failed: [],
+    absent: [],
+    warnings: [...warnings],
+  }
+}

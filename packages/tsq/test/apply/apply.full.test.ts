@@ -1,0 +1,172 @@
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { test, type TestContext } from 'node:test'
+
+import { Admin, type ChannelSummary } from '@tsq/admin/api'
+import { TempFolder } from '@tsq/testing'
+
+import { openBroker } from '../../src/open-broker.ts'
+import { NatsWorld } from '../matrix/nats-world.ts'
+import { PlainWorld } from '../matrix/plain-world.ts'
+import { type Mode, MODES, type World } from '../matrix/world.ts'
+
+const SHOP = `
+[topics.shop]
+retain_for = "7d"
+order_by = "json:/order"
+partitions = 2
+[topics.shop.channels.billing]
+max_attempts = 5
+[topics.shop.channels.mail]
+[topics."shop.eu"]
+[schedules.yearly]
+topic = "shop.eu"
+cron = "0 2 1 JUL *"
+body = { kind = "report" }
+`
+
+function fileWith(t: TestContext, text: string): string {
+  const folder = new TempFolder('apply')
+  t.after(() => folder[Symbol.dispose]())
+  writeFileSync(folder.at('topology.toml'), text)
+  return folder.at('topology.toml')
+}
+
+function start(t: TestContext, mode: Mode): Promise<World> {
+  return mode === 'without NATS' ? PlainWorld.start(t) : NatsWorld.start(t, mode)
+}
+
+/** Four messages, through both nodes. */
+async function publish(world: World): Promise<void> {
+  for (const [i, type] of ['a', 'b', 'b', 'b'].entries())
+    await world.http(
+      world.nodes[i % 2]!,
+      'POST',
+      '/pub?topic=shop',
+      JSON.stringify({ order: i, type }),
+    )
+  await world.settle()
+}
+
+async function depths(world: World): Promise<Record<string, number>> {
+  await world.settle()
+  const { channels } = (await world.json<{ channels: ChannelSummary[] }>('channel list shop'))!
+  return Object.fromEntries(channels.map(({ name, depth }) => [name, depth]))
+}
+
+async function expectFailure(world: World, line: string, message: RegExp): Promise<void> {
+  const { code, text } = await world.run(line)
+  assert.match(text, message)
+  assert.equal(code, 1)
+}
+
+for (const mode of MODES) {
+  const shop = mode === 'replicated' ? SHOP.replace('partitions = 2', '') : SHOP
+
+  test(`${mode}: a file is applied once, drift shows, and an export rebuilds it`, async (t) => {
+    const world = await start(t, mode)
+    const file = fileWith(t, shop)
+    await expectFailure(
+      world,
+      `apply --dry-run ${file}`,
+      /\+ channel shop\/mail[^]*5 changes to make/,
+    )
+    assert.equal((await world.must('export')).trim(), '')
+    await world.must(`apply ${file}`)
+    await publish(world)
+    assert.match(await world.must(`apply --dry-run --strict ${file}`), /^no changes$/m)
+
+    await world.must('channel set shop billing max_attempts=2')
+    await world.must('channel create shop other')
+    await expectFailure(world, `apply --dry-run ${file}`, /max_attempts: 2 -> 5/)
+    assert.match(await world.must(`apply ${file}`), /shop\/other is not in the file/)
+    await world.must(`apply --dry-run ${file}`)
+    await expectFailure(world, `apply --dry-run --strict ${file}`, /1 not in the file/)
+    await world.must('channel set shop mail rate=1')
+    await expectFailure(world, `apply --dry-run ${file}`, /tsq channel unset shop mail rate/)
+
+    const late = ['late', 'other'].map(
+      (name) => `[topics.shop.channels.${name}]\nfrom = "beginning"\n`,
+    )
+    await world.must(`apply ${fileWith(t, late.join(''))}`)
+    assert.deepEqual(await depths(world), { billing: 4, mail: 4, other: 0, late: 4 })
+
+    const { out } = await world.run('export')
+    assert.equal(out.includes('partitions = 2'), mode === 'partitioned')
+    await world.must(`apply --dry-run --strict ${fileWith(t, out)}`)
+    const second = await start(t, mode)
+    await second.must(`apply ${fileWith(t, out)}`)
+    assert.equal((await second.run('export')).out, out)
+  })
+
+  test(`${mode}: all channels get the messages that came before the file`, async (t) => {
+    const world = await start(t, mode)
+    await publish(world)
+    await world.must(`apply ${fileWith(t, shop)}`)
+    assert.deepEqual(await depths(world), { billing: 4, mail: 4 })
+  })
+
+  test(`${mode}: a declaration starts its channel in the past, once`, async (t) => {
+    const world = await start(t, mode)
+    const nsqd = world.nodes.map(({ address }) => address).slice(0, mode === 'partitioned' ? 1 : 2)
+    using admin = new Admin({ nsqd, wholeCluster: true })
+    await admin.declare('new', 'c', { from: '7d' })
+    await world.must(`apply ${fileWith(t, shop)}`)
+    await publish(world)
+    const declare = (settings = {}) => admin.declare('shop', 'fraud', { settings, from: '7d' })
+    await assert.rejects(declare({ rat: 1 }), /did you mean rate/)
+    assert.deepEqual(await depths(world), { billing: 4, mail: 4 })
+    await Promise.all([declare(), declare(), declare()])
+    assert.equal((await depths(world))['fraud'], 4)
+    await world.must('channel empty shop fraud')
+    await declare({ rate: 5 })
+    assert.equal((await depths(world))['fraud'], 0)
+    assert.match(await world.must('export'), /^# rate = 5 # declared/m)
+  })
+}
+
+test('what the cluster would refuse, or what discards messages, changes nothing', async (t) => {
+  const world = await start(t, 'partitioned')
+  await world.must(`apply ${fileWith(t, SHOP)}`)
+  await world.http(world.first, 'POST', '/pub?topic=early', 'x')
+  const before = await world.must('export')
+  const refusals: Record<string, RegExp> = {
+    '[topics.shop]\norder_by = "key"': /order_by cannot change/,
+    '[topics.shop]\npartitions = 0': /partitions cannot change/,
+    '[topics.shop]\nretain_for = "1h"': /deletes any older history.*--yes/,
+    '[topics.shop.channels.c]\norder_by = "key"': /its partitioned topic has order_by/,
+    '[topics.shop.channels.c]\nfrom = "channel:none"': /no such channel/,
+    '[topics.early.channels.c]\nfrom = "end"': /skips 1 message.*--yes/,
+    '[schedules.yearly]\ntopic = "shop"\nevery = "1h"\nbody = "x"': /it publishes to shop.eu/,
+  }
+  for (const [text, message] of Object.entries(refusals))
+    await expectFailure(world, `apply ${fileWith(t, `[topics.first]\n${text}`)}`, message)
+  assert.equal(await world.must('export'), before)
+  await world.must(`apply --yes ${fileWith(t, '[topics.shop]\nretain_for = "1h"\npartitions = 3')}`)
+})
+
+test('a node that does not answer is not taken for one without drift', async (t) => {
+  const world = await PlainWorld.start(t)
+  const file = fileWith(t, SHOP)
+  await world.must(`apply ${file}`)
+  await world.stop(world.first)
+  const all = `--nsqd-http-address=${world.nodes.map(({ address }) => address).join()}`
+  for (const flag of [all, ''])
+    await expectFailure(world, `apply --dry-run ${file} ${flag}`, new RegExp(world.first.address))
+})
+
+test('openBroker applies the file, and releases its folder if a limit refuses it', async (t) => {
+  using folder = new TempFolder('apply')
+  const topology = fileWith(t, `${SHOP}[topics.slow]\nretry = "1s..1h"`)
+  const dataPath = folder.path
+  await assert.rejects(
+    openBroker({ dataPath, topology, maxReqTimeoutMs: 1_000 }),
+    /nothing was changed[^]*retry/,
+  )
+  await using broker = await openBroker({ dataPath, topology })
+  using admin = new Admin({ nsqd: broker })
+  assert.deepEqual((await admin.channelSettings('shop', 'billing')).nodes[0]!.own, {
+    max_attempts: '5',
+  })
+  assert.equal((await admin.schedule('yearly')).body, '{"kind":"report"}')
+})
