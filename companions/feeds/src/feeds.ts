@@ -16,6 +16,7 @@ import {
 import { Stamps } from './activity/ids.ts'
 import { OlderMembers } from './aggregate/older-members.ts'
 import type { Coordinator, Term } from './cluster/coordinator.ts'
+import { HEAD_KEY } from './cluster/head.ts'
 import type { Owner } from './commands/command.ts'
 import { Enricher } from './enrich/enricher.ts'
 import { Stats, metricsOf } from './stats.ts'
@@ -229,7 +230,10 @@ export class Feeds implements AsyncDisposable {
     await claimPort(httpAddress)
     this.#http = await HttpServer.start({
       address: httpAddress,
-      routes: [...feedsRoutes(this.#context, () => this.#readiness()), metrics.route()],
+      routes: [
+        ...feedsRoutes(this.#context, (needsWrites) => this.#readiness(needsWrites)),
+        metrics.route(),
+      ],
       allowsCrossSite: ({ headers }) => cors.allows(headers.origin),
       gate: (request) => cors.preflight(request),
       finish: (request, reply) =>
@@ -256,15 +260,29 @@ export class Feeds implements AsyncDisposable {
     logger.info(`HTTP: listening on ${this.httpAddress}`)
   }
 
-  #readiness(): Readiness {
-    const problems = [
+  async #readiness(needsWrites: boolean): Promise<Readiness> {
+    const problems = needsWrites ? this.#writeProblems() : await this.#readProblems()
+    return { problems, writer: this.#coordinator.isWriter, realtime_address: this.realtimeAddress }
+  }
+
+  /** Reads need only the store: neither nsqd nor a writer. */
+  async #readProblems(): Promise<string[]> {
+    try {
+      await this.#coordinator.store.get([HEAD_KEY])
+      return []
+    } catch (error) {
+      return [`the store cannot be read: ${(error as Error).message}`]
+    }
+  }
+
+  #writeProblems(): string[] {
+    return [
       !this.#claim.isConnected && 'not connected to nsqd',
       this.#coordinator.problem,
       this.#coordinator.isWriter &&
         this.#outage.isOngoing &&
         'writes to nsqd or the store are failing',
     ].filter((problem) => typeof problem === 'string')
-    return { problems, writer: this.#coordinator.isWriter, realtime_address: this.realtimeAddress }
   }
 
   async #campaign(): Promise<undefined> {

@@ -26,6 +26,8 @@ test('without nsqd, writes fail and reads work', async () => {
   ])
   assert.deepEqual(existing.data, { age: 7 })
   assert.equal((await feed.get()).results.length, 1)
+  assert.equal((await api.fetch('GET /ready')).status, 503)
+  assert.equal((await api.fetch('GET /ready?for=reads')).status, 200)
 })
 
 test('the log names the flag of an nsqd limit that a write exceeds', async (t) => {

@@ -1,4 +1,4 @@
-import { HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
+import { HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
 
 import { withPathAliases } from './clients/spellings.ts'
 import { activityRoutes } from './feeds/activity-routes.ts'
@@ -14,7 +14,7 @@ import type { Context } from './route.ts'
 
 /** The body of `/ready`. */
 export interface Readiness {
-  /** Why the process cannot serve reads and writes; empty if it can. */
+  /** Why the process cannot serve reads and writes, or with `for=reads` only reads; empty if it can. */
   readonly problems: readonly string[]
   readonly writer: boolean
   /** As bound; empty if realtime is off. */
@@ -22,9 +22,12 @@ export interface Readiness {
 }
 
 /** Version 1.0 of Stream's API, and the health checks. */
-export function feedsRoutes(context: Context, readiness: () => Readiness): Route[] {
-  const ready = (): HttpReply => {
-    const state = readiness()
+export function feedsRoutes(
+  context: Context,
+  readiness: (needsWrites: boolean) => Promise<Readiness>,
+): Route[] {
+  const ready = async ({ query }: HttpRequest): Promise<HttpReply> => {
+    const state = await readiness(query.get('for') !== 'reads')
     const isReady = state.problems.length === 0
     const body = JSON.stringify({ ready: isReady, ...state })
     return new HttpReply({ status: isReady ? 200 : 503, contentType: JSON_TYPE, body })

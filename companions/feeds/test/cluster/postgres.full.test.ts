@@ -288,5 +288,16 @@ test(
     )
     await apis[1].ok('POST feed/user/ann/', ACTIVITY)
     assert.equal((await apis[1].read('timeline/bob/')).length, 2)
+
+    await service.stopNsqd()
+    await until(
+      'no process writes',
+      async () => !((await (await apis[1].fetch('GET /ready')).json()) as Json).writer,
+      { timeoutMs: 60_000 },
+    )
+    assert.equal((await apis[1].fetch('GET /ready?for=reads')).status, 200)
+    assert.equal((await apis[1].read('timeline/bob/')).length, 2)
+    await withClient(url, (owner) => owner.query('REVOKE SELECT ON tsq_feeds FROM limited'))
+    assert.equal((await apis[1].fetch('GET /ready?for=reads')).status, 503)
   },
 )
