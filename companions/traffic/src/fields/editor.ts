@@ -2,17 +2,20 @@
 
 import { createHash } from 'node:crypto'
 
-import { isJsonObject, isLosslessNumber, parseJson, stringifyJson } from '@tsq/daemon/json'
+import { isJsonObject, isLosslessNumber, parseJson } from '@tsq/daemon/json'
 
 import { decodedBody, textOf } from '../http/content.ts'
 import { type Header, headerOf, type HttpMessage } from '../http/exchange.ts'
 import { editEmbedded } from './embedded.ts'
-import { type Field, pathOfName, percentDecoded, percentEncoded, type Visit } from './field.ts'
+import { encodedLike, type Field, pathOfName, percentDecoded, type Visit } from './field.ts'
 import { editHtml } from './html.ts'
+import { Replacement, withReplacements } from './json-text.ts'
 import { editMultipart } from './multipart.ts'
-import { isIdLike, isUrl, secretPairOf, secretVariablesOf } from './names.ts'
+import { isIdLike, isUrl, SECRET_HINT, secretPairOf, secretVariablesOf } from './names.ts'
 import { nameOf, pathText, type Step } from './paths.ts'
+import { MASK } from './redaction.ts'
 import { originalKey, withDistinctKeys, withOriginalKeys } from './repeated-keys.ts'
+import { editXml, isXml, readXml, type XmlValue } from './xml.ts'
 
 /** The query or the fragment of a URL, as in a Link header. */
 const URL_PARAMETERS = /(?<=[?#])[^\s#>"]+/g
@@ -20,7 +23,6 @@ const URL_PARTS = /^((?:[a-z]+:)?\/\/[^/?#]*)?([^?#]*)(.*)$/is
 const URL_HEADERS: ReadonlySet<string> = new Set(['location', 'content-location', 'referer'])
 const SCHEME = /^(?:Bearer|Basic|Token|JWT|DPoP|Api-?Key) +/i
 const FORM = /^[^\s<>{}"=&]*(?:=[^&]*)?$/
-const JSON_NUMBER = /^-?(?:0|[1-9]\d*)$/
 /** URLs and JSON inside values are followed this deep. */
 const MAX_NESTING = 4
 /** The place of each segment has the shape of its path, so a longer one is hashed. */
@@ -36,6 +38,8 @@ export interface EditedBody {
   readonly format: 'fields' | 'html' | 'text' | 'opaque'
   /** Decompressed; undefined if nothing was replaced. */
   readonly body: Buffer | undefined
+  /** For XML, the text without the secrets that were visited as fields. */
+  readonly rest?: string | undefined
 }
 
 export class FieldEditor {
@@ -43,6 +47,8 @@ export class FieldEditor {
   readonly #places = new Map<string, number>()
   /** The names of secrets by the GraphQL variable that holds them. */
   #variables: ReadonlyMap<Step, string> | undefined
+  /** Unless a key is repeated, the paths of JSON are unique without being counted. */
+  #hasRepeatedKey = false
   #changes = 0
   #nesting = 0
   #within: readonly Step[] | undefined
@@ -69,7 +75,7 @@ export class FieldEditor {
       const place = this.#unique(`${outer} ${shape} ${i}`)
       const value = percentDecoded(stem)
       const changed = this.#field({ kind: 'segment', place, name, path: [name], value })
-      return changed === undefined ? all : percentEncoded(changed) + ending
+      return changed === undefined ? all : encodedLike(stem, changed) + ending
     })
     const tail = rest.replace(/[^?#][^#]*/g, (query) =>
       this.#parameters(query, `${outer} ?`, 'query', path),
@@ -122,8 +128,17 @@ export class FieldEditor {
     }
     if (text === undefined) return { format: 'opaque', body: undefined }
     if (/event-stream/i.test(type)) return edited('text', this.#events(text))
-    const whole = this.#field({ kind: 'text', place: 'body', name: '', path: [], value: text })
-    return edited('text', whole ?? text)
+    const hasFields = isXml(text, type) && (SECRET_HINT.test(text) || text.includes(MASK))
+    const xml = hasFields ? readXml(text) : undefined
+    const value = xml ? editXml(text, xml.values, (one) => this.#xmlValue(one)) : text
+    const whole = this.#field({ kind: 'text', place: 'body', name: '', path: [], value })
+    return { ...edited('text', whole ?? value), rest: xml?.rest }
+  }
+
+  #xmlValue({ path, value, isSecret }: XmlValue): string | undefined {
+    if (!isSecret && value !== MASK) return undefined
+    const place = this.#unique(`xml ${path.join('/').slice(-MAX_SHAPE_CHARS)}`)
+    return this.#field({ kind: 'xml', place, name: nameOf(path), path, value })
   }
 
   #field(field: Field): string | undefined {
@@ -201,7 +216,9 @@ export class FieldEditor {
         owner,
         action,
       })
-      return changed === undefined ? parameter : `${key}=${percentEncoded(changed)}`
+      return changed === undefined
+        ? parameter
+        : `${key}=${encodedLike(parameter.slice(key.length + 1), changed)}`
     })
   }
 
@@ -266,9 +283,12 @@ export class FieldEditor {
     if (value === undefined) return undefined
     const before = this.#changes
     const distinct = withDistinctKeys(text)
+    this.#hasRepeatedKey ||= distinct !== undefined
     const edited = this.#json(distinct === undefined ? value : parseJson(distinct), outer, path)
     if (this.#changes === before) return text
-    return distinct === undefined ? stringifyJson(edited) : withOriginalKeys(stringifyJson(edited))
+    return distinct === undefined
+      ? withReplacements(text, edited)
+      : withOriginalKeys(withReplacements(distinct, edited))
   }
 
   #json(
@@ -280,17 +300,17 @@ export class FieldEditor {
   ): unknown {
     const isNumber = typeof value === 'number' || isLosslessNumber(value)
     const type = isNumber ? 'number' : typeof value === 'string' ? 'string' : 'other'
+    const place = outer + pathText(path, true)
     const changed = this.#nested({
       kind: 'json',
-      place: outer + pathText(path, true),
+      place: this.#hasRepeatedKey ? this.#unique(place) : place,
       name,
       path,
       value: type === 'other' ? '' : String(value),
       type,
       owner,
     })
-    if (changed !== undefined)
-      return isNumber && JSON_NUMBER.test(changed) ? parseJson(changed) : changed
+    if (changed !== undefined) return new Replacement(value, changed)
     if (!Array.isArray(value) && !isJsonObject(value)) return value
     const fields = value as Record<Step, unknown>
     const pair = secretPairOf(value, path.at(-1))

@@ -10,6 +10,8 @@ export type FieldKind =
   | 'query'
   | 'form'
   | 'json'
+  /** A text or an attribute of XML that is secret or masked. The others are not fields. */
+  | 'xml'
   /** What a page has for its next request: a hidden input, a meta tag, or a string that a script assigns. */
   | 'hidden'
   /** Any other input of a page. */
@@ -58,4 +60,12 @@ export function percentDecoded(text: string): string {
 
 export function percentEncoded(text: string): string {
   return encodeURIComponent(Buffer.from(text).toString())
+}
+
+/** A URL may have some characters with or without an escape, such as the colons of a time. They stay as the old value has them. */
+export function encodedLike(old: string, value: string): string {
+  return percentEncoded(value).replace(/%(?:2C|2F|3A|3D|40)/g, (escape) => {
+    const char = percentDecoded(escape)
+    return old.includes(char) && !old.toUpperCase().includes(escape) ? char : escape
+  })
 }

@@ -61,6 +61,8 @@ export function snakeCase(name: string): string {
 /** A secret that a person knows. No response supplies it, and it can be guessed. */
 export function isPassword(field: Field): boolean {
   const { path } = field
+  if (field.kind === 'xml')
+    return path.some((step) => isPasswordName(String(step))) && !isSwitch(field)
   const name = ownName(field)
   return isPasswordName(PART.test(name) ? nameOf(path.slice(0, -1)) : name) && !isSwitch(field)
 }
@@ -135,6 +137,7 @@ export function isSecret(field: Field): boolean {
   if (value === '' || kind === 'text') return false
   if (JWT.test(value)) return true
   if (kind === 'segment' || isSwitch(field)) return false
+  if (kind === 'xml') return true
   if (type === 'number') return isPassword(field)
   // OAuth's authorization code has a name that many harmless fields have too.
   if (field.name === 'code' && kind !== 'json') return value.length >= 16 && isDistinctive(value)

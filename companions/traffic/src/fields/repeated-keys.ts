@@ -3,7 +3,7 @@
 
 const SUFFIX = '\0#'
 const WRITTEN_SUFFIX = String.raw`\u0000#`
-const WRITTEN_SUFFIXES = /\\u0000#\d+(?=":)/g
+const WRITTEN_SUFFIXES = /\\u0000#\d+(?="\s*:)/g
 
 /** Returns undefined if no object repeats a key. @param json must be valid */
 export function withDistinctKeys(json: string): string | undefined {
@@ -35,7 +35,7 @@ export function originalKey(key: string): string {
   return at === -1 ? key : key.slice(0, at)
 }
 
-/** Undoes {@link withDistinctKeys} in JSON without indentation. */
+/** Undoes {@link withDistinctKeys}. */
 export function withOriginalKeys(json: string): string {
   return json.replace(WRITTEN_SUFFIXES, '')
 }

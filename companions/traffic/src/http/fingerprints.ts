@@ -28,12 +28,18 @@ interface Seen {
 }
 
 export class Fingerprints {
-  readonly #key = randomBytes(32)
+  readonly #key: Buffer
+  readonly #firstPass: Fingerprints | undefined
   readonly #seen = new RecentMap<Seen>(REMEMBERED_BYTES)
   readonly #onLeak: (name: string) => void
 
-  /** @param onLeak called with a field that has in clear text what is masked elsewhere */
-  constructor(onLeak: (name: string) => void) {
+  /**
+   * @param onLeak called with a field that has in clear text what is masked elsewhere
+   * @param firstPass has seen the same exchanges, and so knows the values that later ones mask
+   */
+  constructor(onLeak: (name: string) => void, firstPass?: Fingerprints) {
+    this.#key = firstPass === undefined ? randomBytes(32) : firstPass.#key
+    this.#firstPass = firstPass
     this.#onLeak = onLeak
   }
 
@@ -65,7 +71,7 @@ export class Fingerprints {
   /** The one that {@link ofMasked} has returned for this value. */
   ofRepeated(value: string): string | undefined {
     const seen = this.#seen.get(value)
-    return seen?.isMasked === true ? seen.fingerprint : undefined
+    return seen?.isMasked === true ? seen.fingerprint : this.#firstPass?.ofRepeated(value)
   }
 
   /** Whether the value of this field was masked as a secret elsewhere. */

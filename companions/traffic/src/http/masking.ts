@@ -2,6 +2,7 @@
 
 import { Echoes } from '../fields/echoes.ts'
 import { FieldEditor, withBody } from '../fields/editor.ts'
+import { editEmbedded } from '../fields/embedded.ts'
 import type { Field } from '../fields/field.ts'
 import {
   isDistinctive,
@@ -32,6 +33,7 @@ import {
 } from './exchange.ts'
 import { Fingerprints, valueOf } from './fingerprints.ts'
 import { GeneratedWords } from './generated-words.ts'
+import { mentionedSecrets } from './mentioned-secrets.ts'
 import { PasswordInputs } from './password-inputs.ts'
 import { type RouteOf, routesWith } from './route.ts'
 import { searchableText, unlocatedSecret } from './unlocated-secrets.ts'
@@ -67,6 +69,13 @@ export interface MaskingOptions {
   readonly routes?: readonly string[]
 }
 
+interface MaskingSetup {
+  /** Whether the exchanges may be replayed, which needs fingerprints, rather than only shown. */
+  readonly isStored?: boolean
+  /** Has masked the same exchanges. Its values are then masked from the first exchange on. */
+  readonly firstPass?: Masking
+}
+
 type Writable<T> = { -readonly [K in keyof T]: T[K] }
 
 /** What is known while one message is masked. */
@@ -78,6 +87,8 @@ interface Pass {
   readonly fingerprints: Fingerprint[]
   /** Set while the fields of a header are visited that is masked whole. */
   isAllMasked: boolean
+  /** Whether the report names one of its fields as a secret in clear text. */
+  hasNamedSecret: boolean
 }
 
 export class Masking {
@@ -89,11 +100,13 @@ export class Masking {
   readonly #redaction: Redaction
   readonly #routeOf: RouteOf
   readonly #isStored: boolean
-  readonly #fingerprints = new Fingerprints((name) => note(this.#leaks, name))
+  readonly #fingerprints: Fingerprints
   /** The names of fields that look like secrets and were kept, and of those that repeat a masked value. */
   readonly #clearNames = new Set<string>()
   readonly #leaks = new Set<string>()
   readonly #keyNames = new Set<string>()
+  /** By a secret's name, the routes whose bodies have it without a masked value. */
+  readonly #mentions = new Map<string, Set<string>>()
   /** Set if a flag asks for more than the default masking, which changes no body. */
   readonly #echoes: Echoes | undefined
   /** Those that were masked because they look like secrets. */
@@ -113,8 +126,7 @@ export class Masking {
   #opaqueBodies = 0
   #hasSeenCredentials = false
 
-  /** @param isStored whether the exchanges may be replayed, which needs fingerprints, rather than only shown */
-  constructor(options: MaskingOptions, { isStored = false } = {}) {
+  constructor(options: MaskingOptions, { isStored = false, firstPass }: MaskingSetup = {}) {
     const { keepsCredentials, redactedHeaders, redacted, redactsSecrets = false } = options
     const named = redactedHeaders.flatMap((names) => names.toLowerCase().split(','))
     this.#options = { keepsCredentials, redactedHeaders, redacted, redactsSecrets }
@@ -126,7 +138,17 @@ export class Masking {
     this.#keepsUsers =
       isStored && !this.#unusedHeaders.has('authorization') && redacted.length === 0
     if (redactsSecrets && isStored) this.#words = new GeneratedWords()
-    if (redactsSecrets || redacted.length + named.length > 0) this.#echoes = new Echoes()
+    if (redactsSecrets || redacted.length + named.length > 0)
+      this.#echoes = firstPass === undefined ? new Echoes() : firstPass.#echoes
+    this.#fingerprints = new Fingerprints(
+      (name) => note(this.#leaks, name),
+      firstPass && firstPass.#fingerprints,
+    )
+  }
+
+  /** Whether it masks a value wherever that is repeated. */
+  get masksRepeats(): boolean {
+    return this.#echoes !== undefined
   }
 
   /** What was masked, and what was not although the user may think so. One line each. */
@@ -157,6 +179,10 @@ export class Masking {
     }
     return [
       ...Object.entries(counts).flatMap(([text, n]) => (n > 0 ? [`${text}: ${whole(n)}`] : [])),
+      ...[...this.#mentions].map(
+        ([name, routes]) =>
+          `read these bodies before you share them, since they mention "${name}": ${[...routes].join(', ')}`,
+      ),
       ...this.#redaction.warnings,
       ...[...this.#unusedHeaders].map((name) => `--redact-header=${name} matched no header`),
       ...Object.entries(names).flatMap(([text, set]) =>
@@ -184,7 +210,19 @@ export class Masking {
       response: masked.response && this.#echoes.mask(masked.response, fingerprintOf),
     }
     this.#nameWordsIn(result)
+    for (const message of [result.request, result.response]) {
+      const body = message === undefined || isAsset(message) ? undefined : decodedBody(message)
+      if (body !== undefined) this.#nameMentionsIn(searchableText(body), result.request)
+    }
     return result
+  }
+
+  #nameMentionsIn(text: string, request: RequestHead): void {
+    for (const found of mentionedSecrets(text)) {
+      const name = this.#mentions.size < MAX_NAMES || this.#mentions.has(found) ? found : 'secret'
+      if (!this.#mentions.has(name)) this.#mentions.set(detached(name), new Set())
+      note(this.#mentions.get(name)!, this.#labelOf(request))
+    }
   }
 
   /** Looks at what is left after all masking, so that no place of a text is passed over. */
@@ -221,7 +259,14 @@ export class Masking {
     route: string,
     mayIssueTokens: boolean,
   ): M {
-    const pass: Pass = { request, route, mayIssueTokens, fingerprints: [], isAllMasked: false }
+    const pass: Pass = {
+      request,
+      route,
+      mayIssueTokens,
+      fingerprints: [],
+      isAllMasked: false,
+      hasNamedSecret: false,
+    }
     const editor = new FieldEditor((field) => this.#visit(field, pass))
     const names: string[] = []
     const mask = (header: Header): Header => {
@@ -315,6 +360,7 @@ export class Masking {
     }
     if (!this.#isStored || field.value === '' || this.#echoes?.has(field.value)) return undefined
     const isKey = !looksSecret && isKeyLike(field)
+    pass.hasNamedSecret ||= looksSecret
     if (looksSecret) note(this.#clearNames, this.#nameOf(field, pass))
     else if (isKey) note(this.#keyNames, this.#nameOf(field, pass))
     if (isKey || (field.kind !== 'segment' && isPublicName(field.name)))
@@ -406,13 +452,18 @@ export class Masking {
     const edited = editor.body(withBody(message, plain))
     const name = unlocatedSecret(edited, text, type)
     if (name === undefined) {
+      if (this.#echoes === undefined && !pass.hasNamedSecret)
+        this.#nameMentionsIn(text, pass.request)
       if (!redactsSecrets) return undefined
       if (OPAQUE.test(type.split(';', 1)[0]!) || edited.format === 'opaque') this.#opaqueBodies += 1
       return this.#withoutRepeats(edited.body, plain, pass)
     }
-    if (redactsSecrets) return this.#maskAll()
-    note(this.#clearNames, name)
-    return undefined
+    if (!redactsSecrets) {
+      note(this.#clearNames, name)
+      return undefined
+    }
+    editEmbedded(textOf(plain) ?? text, (_, value) => void this.#echoes!.add(value, false))
+    return this.#maskAll()
   }
 
   /** A masked value may also stand in running text, or in that of a link, which is part of the link's place. */

@@ -1,4 +1,4 @@
-// Finds signs of a secret in a body whose fields are unknown, such as XML, CSV, MessagePack or truncated JSON.
+// Finds signs of a secret in a body whose fields are unknown, such as CSV, MessagePack or truncated JSON.
 
 import type { EditedBody } from '../fields/editor.ts'
 import { editEmbedded } from '../fields/embedded.ts'
@@ -17,6 +17,7 @@ const NAME_IN_TEXT = anyOf(
 )
 /** Binary formats put a length or a type around a name. A shorter one would occur by chance. */
 const NAME_IN_BINARY = /(?<![\w-])[\w-]{6,64}(?![ -~])/g
+const MASKED_VALUE = /"\s*(?:,\s*"value"\s*)?:\s*"\*{3}"/y
 const COLUMN = /[\w -]{2,64}/g
 const GZIP = [['content-encoding', 'gzip']] as const
 
@@ -30,12 +31,12 @@ export function searchableText(body: Buffer): string {
 
 /** Returns the secret's name. @param original the body's {@link searchableText} */
 export function unlocatedSecret(
-  { format, body }: EditedBody,
+  { format, body, rest }: EditedBody,
   original: string,
   contentType: string,
 ): string | undefined {
   if (format === 'fields' || format === 'html') return undefined
-  const text = body?.toString('latin1') ?? original
+  const text = rest ?? body?.toString('latin1') ?? original
   for (const { 0: name, index } of text.matchAll(NAME_IN_TEXT)) {
     if (isSecretName(name) && !isMaskedAt(text, index + name.length)) return name
   }
@@ -53,7 +54,8 @@ export function unlocatedSecret(
 
 /** The JSON of an event stream has been masked field by field. */
 function isMaskedAt(text: string, at: number): boolean {
-  return [`":"${MASK}"`, `","value":"${MASK}"`].some((masked) => text.startsWith(masked, at))
+  MASKED_VALUE.lastIndex = at
+  return MASKED_VALUE.test(text)
 }
 
 function anyOf(...patterns: RegExp[]): RegExp {

@@ -8,7 +8,6 @@ import { Input } from '../capture/input.ts'
 import { filesAndFilter, inputArgument } from '../command/request.ts'
 import { compileExchangeFilter, type ExchangeFilter } from '../filter/exchange-filter.ts'
 import { compileFilter, type Filter } from '../filter/filter.ts'
-import { Masking } from '../http/masking.ts'
 import { routesWith } from '../http/route.ts'
 import { lossesIn } from '../pipeline/account-report.ts'
 import { ignoreOtherProtocol, ignoreOtherSources } from '../pipeline/options.ts'
@@ -19,6 +18,7 @@ import { counted, size, whole } from '../show/units.ts'
 import type { Listener } from '../sniffer.ts'
 import { ExchangeRecorder } from './http/exchange-recorder.ts'
 import { exchangeWriter, formatOf, onlyForHttp } from './http/exchange-writer.ts'
+import { maskingFor } from './http/file-masking.ts'
 import { whyNoPublishes } from './no-publishes.ts'
 import { HTTP_OUTPUT, recordOptions } from './options.ts'
 import { MAX_BODY_BYTES, Recorder, type SizeLimit } from './recorder.ts'
@@ -30,6 +30,7 @@ type AnyFilter = Filter | ExchangeFilter
 
 interface Setup<F> {
   readonly values: RecordValues
+  readonly files: readonly string[]
   readonly write: (piece: Buffer) => void
   readonly filter: F | undefined
   readonly hosts: readonly string[]
@@ -71,7 +72,7 @@ export const record = defineVerb({
     ignoreOtherProtocol(values.protocol, ignore)
     const run = <F extends AnyFilter>(
       compile: (text: string) => F,
-      recordingFor: (setup: Setup<F>) => Recording,
+      recordingFor: (setup: Setup<F>) => Recording | Promise<Recording>,
     ): Promise<boolean> => {
       const input = filesAndFilter(args.input, compile)
       ignoreOtherSources(input.files, values.proxy, ignore)
@@ -86,7 +87,7 @@ export const record = defineVerb({
 async function runRecord<F extends AnyFilter>(
   { files, filter }: { readonly files: readonly string[]; readonly filter: F | undefined },
   values: RecordValues,
-  recordingFor: (setup: Setup<F>) => Recording,
+  recordingFor: (setup: Setup<F>) => Recording | Promise<Recording>,
   warn: (text: string) => void,
 ): Promise<boolean> {
   const { redacted, maxBytes, maxAgeMs, maxTotalBytes } = values
@@ -113,8 +114,9 @@ async function runRecord<F extends AnyFilter>(
     room: () => maxTotalBytes - file.totalBytes - (maxBytes + maxAgeMs > 0 ? file.headerBytes : 0),
     onReached: () => stop('reached --max-total-size'),
   }
-  const recording = recordingFor({
+  const recording = await recordingFor({
     values,
+    files,
     write: file.write,
     filter,
     hosts: files.length === 0 ? externalAddresses() : [],
@@ -177,11 +179,16 @@ function nsqRecording({ values, write, ...options }: Setup<Filter>): Recording {
   }
 }
 
-function httpRecording({ values, write, ...options }: Setup<ExchangeFilter>): Recording {
+async function httpRecording({
+  values,
+  files,
+  write,
+  ...options
+}: Setup<ExchangeFilter>): Promise<Recording> {
   const writer = exchangeWriter(formatOf(values.output), write)
   return new ExchangeRecorder(writer, {
     ...options,
-    masking: new Masking(values, { isStored: true }),
+    masking: await maskingFor(values, files),
   })
 }
 

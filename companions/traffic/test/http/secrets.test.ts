@@ -413,3 +413,45 @@ test('a UUID in a link is named, unless it is the public id of a row', () => {
   assert.ok(isNamed('/a', { ping: `https://monitor.example/${id}` }))
   assert.ok(!isNamed(`/orders/${id}`, { id, url: `https://shop.example/orders/${id}` }))
 })
+
+test("a body that has a secret's name without a masked value is named", () => {
+  for (const response of [
+    json({ columns: ['name', 'password'], rows: [['anna', 'a b']] }),
+    json({ fields: [{ name: 'smtpPassword' }], rows: [['a b']] }),
+    json({ password: { anna: 'a b' } }),
+    json({ file: 'export\npassword,name\na b,anna' }),
+    typed('text/html', '<tr><th><a href="?sort=2">API key</a><th>Name<tr><td>a b<td>anna'),
+    typed('text/plain', 'name\tpassword_hash\nanna\ta b'),
+    typed('application/sql', "INSERT INTO users (name, passwd) VALUES ('anna', 'a b')"),
+    typed('text/xml', '<table><column>password</column><cell>a b</cell></table>'),
+    typed(FORM, 'file=name%2Cpassword%0Aanna%2Ca'),
+    binary(gzipSync('name;pwd\nanna;a b'), ['Content-Encoding', 'gzip']),
+  ]) {
+    for (const redactsSecrets of [true, false]) {
+      const { report } = mask({ redactsSecrets }, exchange('GET /members', 0, { response }))
+      assert.match(report, /mention "(?:p\w+|api_key)": GET \/members/, JSON.stringify(response))
+    }
+  }
+})
+
+test('a body is not named for the secrets that are masked in it', () => {
+  for (const response of [
+    json({ password: 'a', token: null, has_password: true, tokens: ['b'], author: 'passenger' }),
+    typed(FORM, 'user%5Bpassword%5D=a'),
+    typed('text/html', '<input type=hidden name=csrf value=a>'),
+    typed('text/xml', '<a><d:token>a</d:token><sync-token/></a>'),
+  ]) {
+    const { report } = mask({ redactsSecrets: true }, exchange('GET /', 0, { response }))
+    assert.doesNotMatch(report, /mention/)
+  }
+})
+
+test('a value from XML, or from a body that is masked entirely, is masked where it is repeated', () => {
+  for (const request of [
+    typed('text/xml', '<password><string>SECRET-77!</string></password>'),
+    typed('text/plain', 'password=SECRET-77!'),
+  ]) {
+    const given = exchange('POST /', 0, { request, response: json(['SECRET-77!']) })
+    assert.doesNotMatch(mask({ redactsSecrets: true }, given).text, /SECRET|fingerprints/)
+  }
+})

@@ -4,18 +4,19 @@ import { currentIo, print, tableLines } from '@tsq/daemon/command'
 
 import type { HttpValues } from '../../command/options.ts'
 import { Printer } from '../../command/printer.ts'
-import { Masking } from '../../http/masking.ts'
 import { routesWith } from '../../http/route.ts'
 import { Routes } from '../../measure/routes.ts'
 import { ExchangeClock, isInWindow } from '../../replay/clock.ts'
 import type { Exchanges } from '../../replay/source/exchange-order.ts'
 import type { ExchangeSource } from '../../replay/source/exchange-source.ts'
+import type { SourceOptions } from '../../replay/source/input-source.ts'
 import { routeColumns, routeJson } from '../../show/http/route-table.ts'
 import { safe, safeJson } from '../../show/safe-text.ts'
 import { counted, duration } from '../../show/units.ts'
 import { RecordingFile } from '../recording-file.ts'
 import { exchangeLine } from './exchange-json.ts'
 import { exchangeWriter, formatOf } from './exchange-writer.ts'
+import { maskingFor } from './file-masking.ts'
 
 interface Values extends HttpValues {
   readonly redacted: readonly string[]
@@ -28,14 +29,19 @@ interface Values extends HttpValues {
 export interface ExchangeInput {
   readonly exchanges: Exchanges
   readonly source: ExchangeSource
-  readonly values: Values
+  readonly values: Values & SourceOptions['values']
   readonly paths: readonly string[]
   readonly warn: (text: string) => void
 }
 
-export async function catExchanges({ exchanges, values, warn }: ExchangeInput): Promise<void> {
+export async function catExchanges({
+  exchanges,
+  values,
+  paths,
+  warn,
+}: ExchangeInput): Promise<void> {
   const printer = new Printer(currentIo().stdout)
-  const masking = new Masking(values, { isStored: true })
+  const masking = await maskingFor(values, paths)
   for await (const batch of exchanges) {
     for (const exchange of batch) printer.line(safeJson(exchangeLine(masking.apply(exchange))))
     await printer.flush()
@@ -73,6 +79,7 @@ export async function copyExchanges(input: ExchangeInput): Promise<void> {
   const { exchanges, source, values, paths, warn } = input
   const { output, skipMs, lengthMs, redacted } = values
   const format = formatOf(output)
+  const masking = await maskingFor(values, paths)
   const file = new RecordingFile({
     path: output,
     source: paths.join(' '),
@@ -83,7 +90,6 @@ export async function copyExchanges(input: ExchangeInput): Promise<void> {
     maxAgeMs: 0,
   })
   const writer = exchangeWriter(format, file.write)
-  const masking = new Masking(values, { isStored: true })
   const clock = new ExchangeClock()
   try {
     for await (const batch of exchanges) {
