@@ -11,13 +11,14 @@ import { decodedBody } from '../../http/content.ts'
 import {
   type Exchange,
   headerOf,
+  hostOf,
   type HttpRequest,
   type HttpResponse,
   MASKED_BODY,
 } from '../../http/exchange.ts'
 import { type CompareOptions, Comparer } from '../compare/comparer.ts'
 import type { Difference } from '../compare/difference.ts'
-import type { Site } from '../compare/location.ts'
+import type { Site } from '../compare/origins.ts'
 import { Correlator, type Pairing } from '../correlate/correlator.ts'
 import { CorrelationTally } from '../correlate/tally.ts'
 import type { Plan } from '../http/planner.ts'
@@ -126,7 +127,7 @@ export class BaselineComparison {
           : (): Pairing =>
               withSignatures(correlated?.() ?? { expected: own.response, doubts: [] }, renewed)
       const hosts = [...site.hosts, ...first.site.hosts]
-      const both = { hosts, prefix: site.prefix, basePrefix: first.site.prefix }
+      const both = { ...site, hosts, baseline: first.site }
       const found = by.compare(own, route, result, both, pair)
       if (result.kind !== 'answered' || result.reply.status !== reply.status) return found
       return [
@@ -136,7 +137,7 @@ export class BaselineComparison {
     }
     const otherResult = second?.result ?? resultOf(recorded)
     const other = replyIn(otherResult)
-    const otherSite = second?.site ?? { hosts: [], prefix: '' }
+    const otherSite = second?.site ?? { hosts: [hostOf(exchange.request)], prefix: '' }
     const otherRun = compare(
       this.#comparer,
       second?.job.target ?? RECORDING,

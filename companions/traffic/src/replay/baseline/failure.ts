@@ -11,7 +11,8 @@ import { pageOf, statusDifference } from '../compare/comparer.ts'
 import type { Concealer } from '../compare/concealer.ts'
 import { type Difference, difference, reported } from '../compare/difference.ts'
 import { documentsIn } from '../compare/documents.ts'
-import { locationDifferences, type Site } from '../compare/location.ts'
+import { locationDifferences } from '../compare/location.ts'
+import type { Site } from '../compare/origins.ts'
 import type { Reply } from '../send/reply.ts'
 
 /** Ends the place of a difference from the recording that both servers have. */
@@ -46,7 +47,7 @@ export function failureOf(
     return failure(statusDifference(response.status, reply.status, SHARED))
   }
   if (one !== undefined && other !== undefined && one !== MASK) {
-    const both = { ...site, hosts: [...site.hosts, hostOf(request)] }
+    const both = { prefix: site.prefix, hosts: [...site.hosts, hostOf(request)] }
     const isMoved = locationDifferences(one, other, path, both).some(({ name }) => name === '')
     const [before, after] = [one, other].map((url) => readable(concealer.url(url)))
     if (isMoved && pageOf(before!.replaceAll(MASK, '0')) !== pageOf(after!.replaceAll(MASK, '0')))

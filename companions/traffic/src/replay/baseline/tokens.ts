@@ -11,7 +11,7 @@ import { type Comparer, toleranceOf } from '../compare/comparer.ts'
 import { ABSENT, type Difference, difference } from '../compare/difference.ts'
 import { documentsIn } from '../compare/documents.ts'
 import { findDifferences } from '../compare/json-differences.ts'
-import { type Site, withoutOrigins } from '../compare/location.ts'
+import { type Site, withoutAddresses } from '../compare/origins.ts'
 
 const MAX_TOKENS = 100
 const MAX_CLAIMS_CHARS = 8_192
@@ -94,8 +94,13 @@ export function tokenDifferences(
       onOrder: () => {},
       onDifference: (inner, one, other) => {
         const shown = (claim: unknown): string =>
-          claim === undefined ? ABSENT : withoutOrigins(concealer.json(inner, claim), site)
-        add(token, inner, shown(one), shown(other), toleranceOf(inner, one, other))
+          claim === undefined ? ABSENT : concealer.json(inner, claim)
+        add(
+          token,
+          inner,
+          ...withoutAddresses(shown(one), shown(other), site),
+          toleranceOf(inner, one, other),
+        )
       },
     })
   }

@@ -29,8 +29,9 @@ import { ALL_HEADERS, comparableNames, headerDifferences } from './headers.ts'
 import { pageDifferences } from './html-differences.ts'
 import { IgnoredPaths } from './ignored-paths.ts'
 import { findDifferences, typeOf } from './json-differences.ts'
-import { locationDifferences, matches, type Site, withoutOrigins } from './location.ts'
+import { locationDifferences, matches } from './location.ts'
 import { Omissions } from './omissions.ts'
+import { type Site, withoutAddresses } from './origins.ts'
 
 /** Further differences in one body are reported as one. */
 const MAX_PLACES = 10_000
@@ -189,9 +190,10 @@ export class Comparer {
       const shown = (value: string | undefined): string =>
         value === undefined ? ABSENT : this.concealer.header(name, value)
       for (const found of headerDifferences(name, response.headers, reply.headers)) {
-        const [before, after] = [found.recorded, found.replayed].map((value) =>
-          value !== undefined && this.#hasBaseline ? withoutOrigins(value, siteOf(sides)) : value,
-        )
+        const [before, after] =
+          found.recorded === undefined || found.replayed === undefined
+            ? [found.recorded, found.replayed]
+            : this.#shown(found.recorded, found.replayed, sides)
         if (before === after && found.recorded !== found.replayed) continue
         if (this.ignored.coversOutsideBody(route, ['header', ...found.path], after === undefined))
           continue
@@ -216,9 +218,9 @@ export class Comparer {
       one === undefined || other === undefined
         ? [{ name: '', isAbsent: other === undefined }]
         : locationDifferences(one, other, pathOf(exchange.request), siteOf(sides))
-    const [recorded, replayed] = [one, other].map((url) =>
-      url === undefined ? ABSENT : readable(this.concealer.url(url)),
-    ) as [string, string]
+    const concealed = (url: string | undefined): string =>
+      url === undefined ? ABSENT : readable(this.concealer.url(url))
+    const [recorded, replayed] = this.#shown(concealed(one), concealed(other), sides)
     return parts.slice(0, MAX_PLACES).flatMap(({ name, isAbsent }) => {
       const path = name === '' ? LOCATION : [...LOCATION, name]
       if (this.ignored.coversOutsideBody(route, path, isAbsent)) return []
@@ -311,10 +313,7 @@ export class Comparer {
           one === editEmbedded(other, () => MASK))
       )
         return true
-      return (
-        isCorrelated &&
-        matches(withoutOrigins(one, siteOf(sides)), withoutOrigins(other, siteOf(sides)))
-      )
+      return isCorrelated && matches(...withoutAddresses(one, other, siteOf(sides)))
     }
     for (let i = 0; i < Math.min(recorded.length, replayed.length); i++) {
       const suffix = format === 'json' ? '' : ` of ${format} ${i + 1}`
@@ -339,8 +338,11 @@ export class Comparer {
           const group = pathText(path, false)
           if (!this.#hasBaseline && found.has(group)) return
           const place = pathText(path, true) + suffix
-          const before = shown(path, one, recorded[i])
-          const after = shown(otherPath, other, replayed[i])
+          const [before, after] = this.#shown(
+            shown(path, one, recorded[i]),
+            shown(otherPath, other, replayed[i]),
+            sides,
+          )
           const evidence = { tolerance: toleranceOf(path, one, other) }
           found.set(
             this.#hasBaseline ? place : group,
@@ -356,6 +358,13 @@ export class Comparer {
       ...found.values(),
       difference(`number of ${format}s`, `${recorded.length}`, `${replayed.length}`),
     ]
+  }
+
+  /** The addresses of two baselines differ too, so they would make any other host look like noise. */
+  #shown(recorded: string, replayed: string, sides: Sides): [string, string] {
+    return this.#hasBaseline
+      ? withoutAddresses(recorded, replayed, siteOf(sides))
+      : [recorded, replayed]
   }
 
   #noteIgnored(route: string, path: readonly Step[], one: unknown, other: unknown): void {
@@ -374,8 +383,11 @@ export class Comparer {
 
   #inText(sides: Sides): Difference[] {
     const { response, reply, route } = sides
-    const recorded = this.#textOf(response, sides)
-    const replayed = reply.isWhole ? this.#textOf(reply, sides) : '(longer than --max-body)'
+    const one = this.#textOf(response, sides)
+    const other = reply.isWhole ? this.#textOf(reply, sides) : '(longer than --max-body)'
+    const [recorded, replayed] = sides.isCorrelated
+      ? withoutAddresses(one, other, siteOf(sides))
+      : [one, other]
     if (recorded === replayed || this.ignored.covers(route, [])) return []
     const isMasked = response.masked.includes(MASKED_BODY)
     const type = headerOf(response.headers, 'content-type') ?? ''
@@ -426,6 +438,8 @@ export class Comparer {
   /** Without what is masked, and with hidden fields escaped alike. */
   #textOf(message: Message, sides: Sides): string {
     const edited = editMessage(message, (field) => {
+      // A baseline has the unmasked value, so it is compared here and concealed afterwards.
+      if (field.kind === 'xml' && this.#hasBaseline) return undefined
       if (field.value !== '' && this.concealer.hidesField(field)) return MASK
       return sides.isCorrelated && field.kind === 'hidden' ? field.value : undefined
     })
@@ -436,11 +450,12 @@ export class Comparer {
       body.length === 0
         ? '(empty)'
         : (textOf(body) ?? (isText ? body.toString('latin1') : `(hex) ${body.toString('hex')}`))
-    return sides.isCorrelated ? withoutOrigins(text, siteOf(sides)).replace(NONCE, MASK) : text
+    return sides.isCorrelated ? text.replace(NONCE, MASK) : text
   }
 
   /** Another value is a difference unless a later request carries it. An absent one is, if one does. */
-  #inDoubt({ field, replayed, isUsed }: Doubt, { route }: Sides): Difference[] {
+  #inDoubt({ field, replayed, isUsed }: Doubt, sides: Sides): Difference[] {
+    const { route } = sides
     const { kind, name, place } = field
     const isInLocation = place.startsWith('header location')
     if (replayed === undefined) {
@@ -462,13 +477,15 @@ export class Comparer {
       if (this.concealer.hidesField(field)) return MASK
       return field.type === 'number' ? value : this.concealer.json(path, value)
     }
+    const [one, other] = this.#shown(field.value, replayed, sides)
+    if (one === other) return []
     const label = isInLocation ? 'header location' : labelOf(field)
     const [exact, group] = [true, false].map((hasIndexes) =>
       path.length > 0 ? pathText(path, hasIndexes) : label,
     )
     return [
       {
-        ...difference(exact!, shown(field.value), shown(replayed), group, { key: place }),
+        ...difference(exact!, shown(one), shown(other), group, { key: place }),
         holds: negated(isUsed),
       },
     ]
@@ -510,5 +527,6 @@ function negated(test: () => boolean): () => boolean {
 }
 
 function siteOf({ site, exchange }: Sides): Site {
+  if (site.baseline !== undefined) return site
   return { ...site, hosts: [...site.hosts, hostOf(exchange.request)] }
 }

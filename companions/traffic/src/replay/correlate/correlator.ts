@@ -532,6 +532,8 @@ export function labelOf({ kind, name, path, place }: Field): string {
       : ''
   if (kind === 'segment') return `/${name.slice(0, 100)}/:id${where}`
   const what =
-    { hidden: 'hidden field', form: 'form field', query: 'parameter' }[kind as string] ?? kind
+    { hidden: 'hidden field', form: 'form field', query: 'parameter', xml: 'XML field' }[
+      kind as string
+    ] ?? kind
   return `${what} ${name.slice(0, 100)}${where}`
 }

@@ -2,17 +2,10 @@
 
 import { filterFrom } from '../../command/request.ts'
 import { compileExchangeFilter, type ExchangeFilter } from '../../filter/exchange-filter.ts'
-import { fieldsOf } from '../../fields/editor.ts'
 import type { Field } from '../../fields/field.ts'
 import { detached } from '../../fields/recent-map.ts'
 import { MASK } from '../../fields/redaction.ts'
-import {
-  type Exchange,
-  type HttpRequest,
-  isWriting,
-  MASKED_BODY,
-  MASKED_QUERY,
-} from '../../http/exchange.ts'
+import { type Exchange, type HttpRequest, isWriting } from '../../http/exchange.ts'
 import { type RouteOf, routesWith } from '../../http/route.ts'
 import { ExchangeClock, isInWindow } from '../clock.ts'
 import { type ReplayValues, scheduleOptionsOf } from '../options.ts'
@@ -20,6 +13,7 @@ import { isKeySampled, shareOf } from '../sampling.ts'
 import { Schedule } from '../schedule.ts'
 import { targetsFor } from '../target/targets.ts'
 import { isFailedLogin } from './failed-login.ts'
+import { hasMaskedBody, maskedFieldsIn } from './masked-fields.ts'
 import { isRefusedWrite, Rewriter, type Rewritten, UNSENDABLE } from './rewriter.ts'
 import { type RequestKey, requestKeyFor } from './sample-key.ts'
 import { SuppliedFields } from './supplied-fields.ts'
@@ -54,6 +48,7 @@ export class PlanCounts {
   readonly reasons = new Map<string, number>()
   unsendable = 0
   withoutCredentials = 0
+  withMaskedBody = 0
   withMaskedFields = 0
   /** The names of those fields. */
   readonly unfilled = new Set<string>()
@@ -124,17 +119,20 @@ export class Planner {
   }
 
   /** Counts what a request lacks as it is sent. */
-  countMasked({ request: { masked, headers } }: Exchange, request: Rewritten, copies = 1): void {
+  countMasked(exchange: Exchange, request: Rewritten, copies = 1): void {
     const { counts } = this
     if (request.lacksCredentials) counts.withoutCredentials += copies
-    const isInBody = masked.includes(MASKED_BODY) && request.body.includes(MASK)
-    if (!isInBody && !(masked.includes(MASKED_QUERY) && request.path.includes(MASK))) return
+    if (hasMaskedBody(exchange, request)) {
+      counts.withMaskedBody += copies
+      return
+    }
+    const fields = maskedFieldsIn(exchange, request)
+    if (fields === undefined) return
     counts.withMaskedFields += copies
     const { unfilled } = counts
-    const types = headers.filter(([name]) => /^content-type$/i.test(name))
-    for (const field of fieldsOf({ target: request.path, headers: types, body: request.body })) {
-      const name = field.name.slice(0, 100) || 'a whole body'
-      if (field.value !== MASK || unfilled.has(name)) continue
+    for (const field of fields) {
+      const name = field.name.slice(0, 100) || 'one without a name'
+      if (unfilled.has(name)) continue
       unfilled.add(unfilled.size < MAX_UNFILLED_NAMES ? detached(name) : 'and others')
     }
   }

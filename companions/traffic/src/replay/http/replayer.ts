@@ -7,7 +7,7 @@ import { CappedSet } from '@tsq/daemon'
 import { type Exchange, weightOf } from '../../http/exchange.ts'
 import { BaselineComparison } from '../baseline/comparison.ts'
 import type { CompareOptions } from '../compare/comparer.ts'
-import type { Site } from '../compare/location.ts'
+import type { Site } from '../compare/origins.ts'
 import { Correlator } from '../correlate/correlator.ts'
 import { CorrelationTally } from '../correlate/tally.ts'
 import {
@@ -22,7 +22,7 @@ import type { Sleeper } from '../sleeper.ts'
 import type { Exchanges } from '../source/exchange-order.ts'
 import type { Plan, Planner } from './planner.ts'
 import type { Results } from './results.ts'
-import { hostAt, type Rewritten } from './rewriter.ts'
+import { hostAt, isForwardedTls, type Rewritten } from './rewriter.ts'
 import type { HttpTarget } from './targets.ts'
 import { Verdicts } from './verdicts.ts'
 
@@ -268,7 +268,8 @@ export class HttpReplayer {
     this.#senders.get(job.target)!.send(job)
   }
 
-  #prepare({ plan, target, step }: Job): Rewritten | string {
+  #prepare(job: Job): Rewritten | string {
+    const { plan, target, step } = job
     const { planner } = this.#options
     const { exchange, route } = plan
     const correlated = this.#correlators
@@ -278,6 +279,7 @@ export class HttpReplayer {
     const request = planner.rewrite(exchange, route, correlated)
     if (typeof request === 'string') return 'a value of the target is not valid in a header'
     if (!this.#isBaseline(target)) planner.countMasked(exchange, request)
+    job.correlated = request
     return request
   }
 
@@ -300,7 +302,9 @@ export class HttpReplayer {
 
   #siteOf({ plan, target: address }: Job): Site {
     const target = this.#targets.get(address)!
-    return { hosts: [hostAt(plan.request, target)], prefix: target.prefix }
+    const [scheme] = target.origin.split(':', 1)
+    const isBehindTls = scheme === 'http' && isForwardedTls(plan.request)
+    return { hosts: [hostAt(plan.request, target)], prefix: target.prefix, scheme, isBehindTls }
   }
 
   #setOf({ plan }: Job): Set<Job> {

@@ -34,6 +34,7 @@ export function requestsLine({ requests, writing }: PlanCounts, rounds = 1): str
 export function changeLines(counts: PlanCounts, rounds = 1): string[] {
   const changes: readonly (readonly [string, number])[] = [
     ['without their masked headers (--set-header supplies others)', counts.withoutCredentials],
+    ['with *** in place of a body that was masked entirely', counts.withMaskedBody],
     [
       'with *** in place of masked fields (--credentials and --set-field supply values)',
       counts.withMaskedFields,

@@ -150,7 +150,7 @@ export class Results {
     }
     if (differences !== undefined && differences.length > 0)
       this.#addDifferences({ route, differences, example: exampleOf(plan), advice: advice ?? [] })
-    if (differences === undefined && advice !== undefined) this.#advise(advice)
+    if (differences === undefined && advice !== undefined) this.advise(advice)
     if (result.kind === 'answered') return
     const what = result.kind === 'unsent' ? 'not sent' : 'sent without a response, and not retried'
     this.#addError(what, result.error)
@@ -171,7 +171,7 @@ export class Results {
     this.uncertainCount += Number(!isCertain)
   }
 
-  #advise(advice: readonly string[]): void {
+  advise(advice: readonly string[]): void {
     for (const one of advice)
       if (this.advice.size < MAX_ERRORS || this.advice.has(one)) increase(this.advice, one, 1)
   }
@@ -214,7 +214,7 @@ export class Results {
         `not compared, because it may be noise or changed data (--second-baseline tells which): ${route.route} ${group}`,
       )
     if (groups.size === 0) return
-    this.#advise(advice)
+    this.advise(advice)
     route.differing += 1
     this.total.differing += 1
     addFindings(route.findings, groups.values(), example)

@@ -14,7 +14,7 @@ import {
   pathAndQueryOf,
 } from '../../http/exchange.ts'
 import { splitAddress } from '../../tcp/address.ts'
-import { isOwn } from '../compare/location.ts'
+import { isOwn } from '../compare/origins.ts'
 import { parseHeaderRule, parseParameter, Substitution } from './rules.ts'
 import type { HttpTarget } from './targets.ts'
 
@@ -33,6 +33,7 @@ const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'transfer-encoding',
   'upgrade',
 ])
+const FORWARDED_TLS = /^(?:x-forwarded-proto: |forwarded: [^,]*proto="?)https/i
 const ABSOLUTE_URL = /^(https?):\/\/([^/?#]+)(.*)$/is
 
 /** Why a request cannot be sent. */
@@ -198,6 +199,11 @@ export function isRefusedWrite({ request, response }: Exchange): boolean {
 /** The Host header that a target gets. */
 export function hostAt({ headers }: Rewritten, { origin }: HttpTarget): string {
   return headers[0] === 'host' ? headers[1]! : origin.slice(origin.indexOf('//') + 2)
+}
+
+/** Whether a proxy's header says that the client uses TLS. */
+export function isForwardedTls({ headers }: Rewritten): boolean {
+  return headers.some((name, i) => i % 2 === 0 && FORWARDED_TLS.test(`${name}: ${headers[i + 1]}`))
 }
 
 /** The headers for one target, with its name in Origin and Referer. */

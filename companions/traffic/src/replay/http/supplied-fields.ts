@@ -9,7 +9,8 @@ import type { Field } from '../../fields/field.ts'
 import { isPassword, isSecret, isSecretName } from '../../fields/names.ts'
 import { covers, nameOf, parseRules, type PathRule } from '../../fields/paths.ts'
 import { MASK, REFUSED } from '../../fields/redaction.ts'
-import { type Exchange, type HttpRequest, MASKED_BODY } from '../../http/exchange.ts'
+import { isXml, readXml } from '../../fields/xml.ts'
+import { type Exchange, headerOf, type HttpRequest, MASKED_BODY } from '../../http/exchange.ts'
 import { isFailedLogin } from './failed-login.ts'
 import { isRefusedWrite } from './rewriter.ts'
 import { SignUps } from './sign-ups.ts'
@@ -118,7 +119,9 @@ export class SuppliedFields {
 
   /** Those that agree with the request's unmasked fields, such as its user name. The best match is first. */
   #accountsOf(request: HttpRequest): Account[] {
-    const fields = fieldsOf(request).filter((field) => isParameter(field) && field.value !== MASK)
+    const fields = [...fieldsOf(request).filter(isParameter), ...xmlValuesOf(request)].filter(
+      ({ value }) => value !== MASK,
+    )
     const scored = this.#accounts.flatMap((account) => {
       const shared = fields.filter((field) => valueIn(account, field) !== undefined)
       if (shared.some((field) => valueIn(account, field) !== field.value)) return []
@@ -136,7 +139,9 @@ function refusedIn(exchange: Exchange): ((field: Field) => boolean) | undefined 
   return isFailedLogin(exchange) ? isPassword : undefined
 }
 
-function isParameter({ kind }: Field): boolean {
+/** Whether a flag can supply it. */
+export function isParameter({ kind, value }: Field): boolean {
+  if (kind === 'xml') return value === MASK
   return kind === 'json' || kind === 'form' || kind === 'query'
 }
 
@@ -147,7 +152,16 @@ function isAt({ text, route: only, pattern }: Setting, field: Field, route: stri
   return covers(pattern, path, true)
 }
 
-function valueIn(account: Account, { name, path }: Field): string | undefined {
+type NamedValue = Pick<Field, 'name' | 'path' | 'value'>
+
+/** A user's name in XML is not a field, since it is no secret. */
+function xmlValuesOf({ headers, body }: HttpRequest): NamedValue[] {
+  const text = body.toString()
+  const xml = isXml(text, headerOf(headers, 'content-type') ?? '') ? readXml(text) : undefined
+  return (xml?.values ?? []).map(({ path, value }) => ({ name: nameOf(path), path, value }))
+}
+
+function valueIn(account: Account, { name, path }: NamedValue): string | undefined {
   return account.get(name) ?? account.get(nameOf(path))
 }
 

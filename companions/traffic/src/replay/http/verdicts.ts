@@ -4,11 +4,12 @@ import { headerOf, hostOf } from '../../http/exchange.ts'
 import type { Answer, BaselineComparison } from '../baseline/comparison.ts'
 import { failureOf, SHARED } from '../baseline/failure.ts'
 import type { Difference } from '../compare/difference.ts'
-import { isOwn, type Site } from '../compare/location.ts'
+import { isOwn, type Site } from '../compare/origins.ts'
 import type { EarlierSession } from '../correlate/binding.ts'
 import type { Pairing } from '../correlate/correlator.ts'
 import { isRefusal } from '../correlate/credentials.ts'
 import type { Job, Result } from '../send/sender.ts'
+import { maskingAdvice } from './masked-fields.ts'
 import type { Plan } from './planner.ts'
 import type { Results } from './results.ts'
 import type { SuppliedLogins } from './supplied-logins.ts'
@@ -68,12 +69,13 @@ export class Verdicts {
     if (earlier !== undefined && isRefusal(status, job.plan)) {
       // A credential that was sent may be a valid key, which only the new version refuses.
       results.addNotReplayable(earlier.label, earlier.isMasked)
+      results.advise(maskingAdviceFor(job))
       left = []
     } else if (isRefusedAsExpected(answer)) {
       // The reason for the refusal is not the recorded one.
       left = []
     }
-    results.add(job, result, left, isWrong ? adviceFor(answer) : [])
+    results.add(job, result, left, isWrong ? [...maskingAdviceFor(job), ...adviceFor(answer)] : [])
   }
 
   /** A request that fails on both servers has not tested the new version, so it is never equal. */
@@ -120,6 +122,8 @@ export class Verdicts {
     const isMissing = own.isMissing && !isApart
     const group = own.difference.group.replace(SHARED, isApart ? CREATED + SHARED : SHARED)
     if (isCreated && !isApart) results.unfollowedCount += 1
+    const masking = maskingAdviceFor(job)
+    results.advise(masking)
     // Many servers hide a private row behind 404.
     if (earlier !== undefined && (!isMissing || acceptsUnreplayable))
       results.addNotReplayable(earlier.label, true)
@@ -130,7 +134,8 @@ export class Verdicts {
       results.coverage.addMissing(route, acceptsUnreplayable)
       results.missingCount += 1
       const reason = isCreated ? 'a generated name was not followed' : 'the snapshot lacks it'
-      const line = `not tested, because ${reason}: ${route} ${group}`
+      const cause = masking.length > 0 ? `the request is masked, or ${reason}` : reason
+      const line = `not tested, because ${cause}: ${route} ${group}`
       if (acceptsUnreplayable) omissions.note(line)
       else omissions.add(line)
     } else {
@@ -160,6 +165,10 @@ function hasSucceeded({ exchange: { response } }: Plan): boolean {
 
 function statusOf(result: Result): number | undefined {
   return result.kind === 'answered' ? result.reply.status : undefined
+}
+
+function maskingAdviceFor({ plan, correlated }: Job): string[] {
+  return maskingAdvice(plan.exchange, correlated ?? plan.request)
 }
 
 function adviceFor({ job: { plan, step }, result, site }: Answer): string[] {

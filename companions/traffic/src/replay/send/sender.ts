@@ -31,6 +31,8 @@ export interface Job {
   readonly target: string
   /** Set with `--correlate`. */
   readonly step: Step | undefined
+  /** With `--correlate`, the request as it was sent. */
+  correlated?: Rewritten
   /** On the clock of `performance.now()`. */
   readonly dueMs: number
   /** The next one of its recorded connection. */

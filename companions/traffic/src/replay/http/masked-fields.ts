@@ -1,0 +1,42 @@
+// What is still masked in a request as it is sent, and how the user can supply it.
+
+import { fieldsOf } from '../../fields/editor.ts'
+import type { Field } from '../../fields/field.ts'
+import { pathText } from '../../fields/paths.ts'
+import { MASK } from '../../fields/redaction.ts'
+import { type Exchange, MASKED_BODY, MASKED_QUERY } from '../../http/exchange.ts'
+import type { Rewritten } from './rewriter.ts'
+import { isParameter } from './supplied-fields.ts'
+
+const UNMASKED = 'a recording made without --redact and --redact-secrets'
+/** A path is printed for a shell, and comes from the traffic. */
+const PRINTABLE_PATH = /^[^'=]{1,200}$/
+
+export function hasMaskedBody({ request }: Exchange, { body }: Rewritten): boolean {
+  return request.masked.includes(MASKED_BODY) && body.length === MASK.length && body.includes(MASK)
+}
+
+/** Returns undefined if nothing is masked. The list is empty if what is masked is not a whole field. */
+export function maskedFieldsIn({ request }: Exchange, sent: Rewritten): Field[] | undefined {
+  const { masked, headers } = request
+  const isInBody = masked.includes(MASKED_BODY) && sent.body.includes(MASK)
+  if (!isInBody && !(masked.includes(MASKED_QUERY) && sent.path.includes(MASK))) return undefined
+  const types = headers.filter(([name]) => /^content-type$/i.test(name))
+  const fields = fieldsOf({ target: sent.path, headers: types, body: sent.body })
+  return fields.filter(({ value }) => value === MASK)
+}
+
+/** For a request that has failed. Each completes a sentence that begins with "try". */
+export function maskingAdvice(exchange: Exchange, sent: Rewritten): string[] {
+  if (hasMaskedBody(exchange, sent))
+    return [`--filter='body != "${MASK}"' or ${UNMASKED}, since masking replaced the whole body`]
+  const advice = maskedFieldsIn(exchange, sent)?.map(adviceFor)
+  return advice?.length === 0 ? [adviceFor(undefined)] : [...new Set(advice)]
+}
+
+function adviceFor(field: Field | undefined): string {
+  const path = field !== undefined && isParameter(field) ? pathText(field.path, false) : ''
+  return PRINTABLE_PATH.test(path)
+    ? `--set-field='${path}=VALUE' or ${UNMASKED}, since masking replaced that field`
+    : `${UNMASKED}, since masking replaced a part of the request`
+}
