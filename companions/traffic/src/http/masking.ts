@@ -462,7 +462,10 @@ export class Masking {
       note(this.#clearNames, name)
       return undefined
     }
-    editEmbedded(textOf(plain) ?? text, (_, value) => void this.#echoes!.add(value, false))
+    editEmbedded(textOf(plain) ?? text, (_, value) => {
+      this.#echoes!.add(value, false)
+      return undefined
+    })
     return this.#maskAll()
   }
 

@@ -55,6 +55,7 @@ export interface Key {
 }
 
 export const keyOfToken = (token: string): string => `value ${token}`
+export const keyOfFingerprint = (fingerprint: string): string => `masked ${fingerprint}`
 
 /** The keys of the fields in one exchange. */
 export class Keys {
@@ -145,7 +146,7 @@ export class Keys {
       const text = `cookie ${name} ${isMasked ? fingerprint : value}`
       keys.push({ text, kind: 'renewed', isRaw: true })
     }
-    if (fingerprint !== undefined) keys.push({ text: `masked ${fingerprint}`, kind: general })
+    if (fingerprint !== undefined) keys.push({ text: keyOfFingerprint(fingerprint), kind: general })
     if (isMasked || isUrl(value)) return keys
     if (kind === 'header' && Object.hasOwn(VALIDATORS, name)) {
       const isUnique = VALIDATORS[name] === 'etag' && value.length >= 12

@@ -5,6 +5,8 @@ import type { Field } from '../../fields/field.ts'
 import { pathText } from '../../fields/paths.ts'
 import { MASK } from '../../fields/redaction.ts'
 import { type Exchange, MASKED_BODY, MASKED_QUERY } from '../../http/exchange.ts'
+import { keyOfFingerprint } from '../correlate/keys.ts'
+import type { Job } from '../send/sender.ts'
 import type { Rewritten } from './rewriter.ts'
 import { isParameter } from './supplied-fields.ts'
 
@@ -27,11 +29,22 @@ export function maskedFieldsIn({ request }: Exchange, sent: Rewritten): Field[] 
 }
 
 /** For a request that has failed. Each completes a sentence that begins with "try". */
-export function maskingAdvice(exchange: Exchange, sent: Rewritten): string[] {
+export function maskingAdvice({ plan, step, correlated: sent = plan.request }: Job): string[] {
+  const { exchange } = plan
   if (hasMaskedBody(exchange, sent))
     return [`--filter='body != "${MASK}"' or ${UNMASKED}, since masking replaced the whole body`]
-  const advice = maskedFieldsIn(exchange, sent)?.map(adviceFor)
-  return advice?.length === 0 ? [adviceFor(undefined)] : [...new Set(advice)]
+  const fields = maskedFieldsIn(exchange, sent)
+  if (fields === undefined) return []
+  if (fields.length === 0) return [adviceFor(undefined)]
+  // If a recorded response gives the value, as with a CSRF token, the cause is that the target's response lacked it.
+  const fingerprints = new Map(exchange.request.fingerprints)
+  const unknown = fields.filter(
+    ({ place }) => step?.carried.get(keyOfFingerprint(fingerprints.get(place) ?? '')) === undefined,
+  )
+  const advice = new Set(unknown.map(adviceFor))
+  if (step === undefined && fields.some(({ place }) => fingerprints.has(place)))
+    advice.add('--correlate, since a response may give what masking replaced')
+  return [...advice]
 }
 
 function adviceFor(field: Field | undefined): string {

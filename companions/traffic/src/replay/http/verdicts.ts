@@ -69,13 +69,18 @@ export class Verdicts {
     if (earlier !== undefined && isRefusal(status, job.plan)) {
       // A credential that was sent may be a valid key, which only the new version refuses.
       results.addNotReplayable(earlier.label, earlier.isMasked)
-      results.advise(maskingAdviceFor(job))
+      results.advise(maskingAdviceFor(job, earlier))
       left = []
     } else if (isRefusedAsExpected(answer)) {
       // The reason for the refusal is not the recorded one.
       left = []
     }
-    results.add(job, result, left, isWrong ? [...maskingAdviceFor(job), ...adviceFor(answer)] : [])
+    results.add(
+      job,
+      result,
+      left,
+      isWrong ? [...maskingAdviceFor(job, earlier), ...adviceFor(answer)] : [],
+    )
   }
 
   /** A request that fails on both servers has not tested the new version, so it is never equal. */
@@ -122,7 +127,7 @@ export class Verdicts {
     const isMissing = own.isMissing && !isApart
     const group = own.difference.group.replace(SHARED, isApart ? CREATED + SHARED : SHARED)
     if (isCreated && !isApart) results.unfollowedCount += 1
-    const masking = maskingAdviceFor(job)
+    const masking = maskingAdviceFor(job, earlier)
     results.advise(masking)
     // Many servers hide a private row behind 404.
     if (earlier !== undefined && (!isMissing || acceptsUnreplayable))
@@ -167,8 +172,9 @@ function statusOf(result: Result): number | undefined {
   return result.kind === 'answered' ? result.reply.status : undefined
 }
 
-function maskingAdviceFor({ plan, correlated }: Job): string[] {
-  return maskingAdvice(plan.exchange, correlated ?? plan.request)
+/** No value of a field helps a request that lacks its session. */
+function maskingAdviceFor(job: Job, earlier: EarlierSession | undefined): string[] {
+  return /^(?:cookie|header) /.test(earlier?.label ?? '') ? [] : maskingAdvice(job)
 }
 
 function adviceFor({ job: { plan, step }, result, site }: Answer): string[] {

@@ -1,7 +1,7 @@
 // Only what differs between the addresses of two servers is set aside in their links.
 
 import assert from 'node:assert/strict'
-import { randomUUID } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import type { ServerResponse } from 'node:http'
 import { test } from 'node:test'
 
@@ -9,6 +9,8 @@ import { withoutAddresses } from '../../../src/replay/compare/origins.ts'
 import { JSON_TYPE, line, replay, serve } from '../http/support.ts'
 import { gate } from './support.ts'
 
+let ids = 0
+const nextId = () => createHash('md5').update(`${ids++}`).digest('hex')
 const page = (body: string) => ({ status: 200, headers: [['Content-Type', 'text/html']], body })
 const json = (body: string) => ({ status: 200, headers: JSON_TYPE, body })
 const header = (status: number, ...pair: string[]) => ({ status, headers: [pair], body: '' })
@@ -16,8 +18,8 @@ const ANSWERS: Readonly<Record<string, (origin: string) => ReturnType<typeof pag
   '/json': (origin) => json(`{"next":"${origin}/orders?page=2"}`),
   '/redirect': (origin) => header(302, 'Location', `${origin}/home`),
   '/return': (origin) => header(302, 'Location', `/in?next=${encodeURIComponent(`${origin}/a`)}`),
-  '/random': (origin) => json(`{"file":"${origin}/files/${randomUUID()}"}`),
-  '/created': (origin) => header(303, 'Location', `${origin}/files/${randomUUID()}`),
+  '/random': (origin) => json(`{"file":"${origin}/files/${nextId()}"}`),
+  '/created': (origin) => header(303, 'Location', `${origin}/files/${nextId()}`),
   '/header': (origin) => header(200, 'Link', `<${origin}/a>; rel=next`),
   '/page': (origin) => page(`<form action="${origin}/pay"></form>`),
   '/hidden': (origin) => page(`<input type=hidden name=next value="${origin}/pay">`),

@@ -114,3 +114,14 @@ test('a value is masked before the field that shows it to be a secret, and is st
   })
   assert.equal(code, 0, all)
 })
+
+test('masking is not blamed for a token that the server failed to give, or for an earlier session', async () => {
+  const lines = await masked(
+    line('GET /a', 0, { response: xml(sync('SECRET1')) }),
+    line('POST /a', 1, { request: xml(sync('SECRET1')) }),
+    line('POST /b', 2, { request: { headers: [XML, ['Cookie', 'sid=1']], body: sync('SECRET2') } }),
+  )
+  const { all } = await gateByBody(lines, (sent) => (sent.includes('***') ? undefined : '<a/>'))
+  assert.match(all, /1 different, 1 not replayable/)
+  assert.doesNotMatch(all, /masking replaced/)
+})
