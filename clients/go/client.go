@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -46,6 +47,9 @@ type Config struct {
 	Timeout time.Duration
 	// Logger gets failed requests and handlers, and lost leases; [slog.Default] by default.
 	Logger *slog.Logger
+	// Transport replaces the library's own, for tracing, a proxy or a test. It cannot be combined
+	// with CAFile or TLS. It should keep as many idle connections as there are concurrent calls.
+	Transport http.RoundTripper
 }
 
 // Client publishes to and consumes any topic.
@@ -80,6 +84,9 @@ func NewClient(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	if tlsConfig != nil && config.Transport != nil {
+		return nil, errors.New("tsq: with a Transport, configure TLS there instead of in CAFile or TLS")
+	}
 	c := &Client{
 		calls:       make(chan struct{}, maxCalls),
 		log:         cmp.Or(config.Logger, slog.Default()),
@@ -97,6 +104,7 @@ func NewClient(config Config) (*Client, error) {
 		if err != nil {
 			return nil, err
 		}
+		n.custom = config.Transport
 		c.nodes = append(c.nodes, n)
 	}
 	return c, nil
@@ -152,9 +160,16 @@ func (c *Client) pick(n *node) *node {
 // probe lets a node prove that it is healthy again, so that no job has to wait for a silent one.
 func (c *Client) probe(n *node) {
 	time.AfterFunc(c.interval, func() { n.probing.Store(false) })
-	ctx, cancel := context.WithTimeoutCause(context.Background(), c.requestTimeout, errSilent)
-	defer cancel()
+	ctx := context.WithValue(context.Background(), timeoutKey{}, c.requestTimeout)
 	_, _ = n.send(ctx, "GET", "/delivering", nil, nil) // the node records the outcome
+}
+
+// isDown reports whether no nsqd seems to be running that could end a lease from this address.
+func (c *Client) isDown(origin *node) bool {
+	if origin.isReplicated() {
+		return !slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.down.Load() })
+	}
+	return origin.down.Load()
 }
 
 // An attempt sends the requests of a call to one node.
@@ -175,7 +190,7 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 		defer func() { <-c.calls }()
 	case <-limited.Done():
 	}
-	var err error = &Error{Code: "TIMEOUT", Detail: "the request was not sent", temporary: true}
+	var err error = &Error{Code: CodeTimeout, Detail: "the request was not sent", temporary: true}
 	for failures := 0; limited.Err() == nil; failures++ {
 		n := only
 		if n == nil {
@@ -184,7 +199,7 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 		if err = n.try(limited, timeout, send); !c.mayRetry(err) {
 			return err
 		}
-		if hasCode(err, "TIMEOUT") {
+		if hasCode(err, CodeTimeout) {
 			timeout += timeout / 2 // nsqd may be slow rather than gone
 		}
 		sleep(limited, c.pause(failures))
@@ -196,7 +211,7 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 }
 
 func (c *Client) mayRetry(err error) bool {
-	if hasCode(err, "BAD_CERTIFICATE", "NOT_SUPPORTED") {
+	if hasCode(err, CodeBadCertificate, CodeNotSupported) {
 		return slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.failing.Load() })
 	}
 	return errors.Is(err, ErrUnavailable)
@@ -209,7 +224,7 @@ func (c *Client) scopes(ctx context.Context) ([]*node, error) {
 		return scopes, nil
 	}
 	err := c.call(ctx, nil, func(_ context.Context, n *node) error {
-		if n.info.Load().Peers == nil {
+		if !n.isReplicated() {
 			i := slices.Index(c.nodes, n)
 			scopes = slices.Concat(c.nodes[i:], c.nodes[:i])
 		}

@@ -15,6 +15,26 @@ var (
 	ErrUnavailable = errors.New("tsq: nsqd is unavailable")
 	// ErrLeaseLost is the [context.Cause] of a handler's context once another worker may get its job.
 	ErrLeaseLost = errors.New("tsq: lease lost")
+	// ErrShutdown is the [context.Cause] of a handler's context at its worker's ShutdownTimeout.
+	ErrShutdown = errors.New("tsq: the worker is shutting down")
+)
+
+// The library's values of [Error.Code], and the most common of nsqd's.
+const (
+	CodeUnreachable     = "UNREACHABLE"      // no connection could be made
+	CodeDisconnected    = "DISCONNECTED"     // the connection broke
+	CodeTimeout         = "TIMEOUT"          // no response came in time
+	CodeBadResponse     = "BAD_RESPONSE"     // the response is not nsqd's
+	CodeBadCertificate  = "BAD_CERTIFICATE"  // the server's certificate is not trusted
+	CodeNotSupported    = "NOT_SUPPORTED"    // the address is not that of a recent nsqd
+	CodeOutcomeUnknown  = "OUTCOME_UNKNOWN"  // a cancellation may have taken effect
+	CodeAuthFailed      = "AUTH_FAILED"      // the secret is wrong
+	CodeUnauthorized    = "UNAUTHORIZED"     // the user lacks a permission
+	CodeMessageTooBig   = "MSG_TOO_BIG"      // see nsqd's --max-msg-size
+	CodeTopicFull       = "TOPIC_FULL"       // see the setting max_depth
+	CodeInvalidDelay    = "INVALID_DEFER"    // see the setting max_delay
+	CodeInvalidSetting  = "INVALID_SETTING"  // a declared setting was refused
+	CodeInvalidSchedule = "INVALID_SCHEDULE" // a declared schedule was refused
 )
 
 // Error is the failure of a request. Unless it matches [ErrUnavailable], the request was refused,

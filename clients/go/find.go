@@ -124,6 +124,10 @@ func (q *Queue[T]) status(ctx context.Context, scope *node, by, id string) (*mes
 	query := q.messageQuery(scope, by, id)
 	query.Set("channel", q.channel)
 	query.Set("max_bytes", strconv.Itoa(maxBodyBytes))
+	return q.lookUp(ctx, scope, query)
+}
+
+func (q *Queue[T]) lookUp(ctx context.Context, scope *node, query url.Values) (*messageStatus, error) {
 	var status messageStatus
 	err := q.ask(ctx, scope, q.client.requestTimeout, func(ctx context.Context, n *node) error {
 		return n.sendJSON(ctx, "GET", "/message", query, nil, &status)
@@ -142,7 +146,7 @@ func (q *Queue[T]) cancel(ctx context.Context, scope *node, by, id string) (bool
 	// nsqd may wait for a silent node, and giving up would leave the outcome in doubt.
 	err := q.ask(ctx, scope, 3*q.client.requestTimeout, func(ctx context.Context, n *node) error {
 		err := n.sendJSON(ctx, "POST", "/message/cancel", q.messageQuery(scope, by, id), nil, &reply)
-		hadNoEffect := hasCode(err, "UNREACHABLE", "INCOMPLETE", "UPGRADE_PENDING", "TOO_MANY_ATTEMPTS")
+		hadNoEffect := hasCode(err, CodeUnreachable, "INCOMPLETE", "UPGRADE_PENDING", "TOO_MANY_ATTEMPTS")
 		if errors.Is(err, ErrUnavailable) && !hadNoEffect {
 			doubt = err
 		}
@@ -153,7 +157,7 @@ func (q *Queue[T]) cancel(ctx context.Context, scope *node, by, id string) (bool
 		return cancelled, err
 	}
 	detail := "the job is not waiting, but it is unknown whether this call has cancelled it, after "
-	return false, &Error{Code: "OUTCOME_UNKNOWN", Detail: detail + doubt.Error(), temporary: true}
+	return false, &Error{Code: CodeOutcomeUnknown, Detail: detail + doubt.Error(), temporary: true}
 }
 
 // ask makes a call about one message. It is no error if nsqd does not know the message.

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -19,8 +18,11 @@ import (
 	"time"
 )
 
-// errSilent is the cause of the library's own timeouts.
-var errSilent = errors.New("no response in time")
+// The context of a request carries these.
+type (
+	timeoutKey  struct{} // how long the request may go without progress
+	workerIDKey struct{} // the id of the worker that sends it, if any
+)
 
 // A node is one address: an nsqd, or a load balancer in front of several.
 type node struct {
@@ -28,9 +30,11 @@ type node struct {
 	header  http.Header
 	log     *slog.Logger
 	pool    atomic.Pointer[http.Transport]
+	custom  http.RoundTripper        // used instead of pool, if set
 	info    atomic.Pointer[nodeInfo] // set before the first attempt
 	failing atomic.Bool
 	probing atomic.Bool
+	down    atomic.Bool // from a sign that nsqd is not running, until it responds
 }
 
 type nodeInfo struct {
@@ -52,23 +56,16 @@ func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duratio
 	if secret != "" {
 		n.header.Set("Authorization", "Bearer "+secret)
 	}
-	n.pool.Store(&http.Transport{
-		// A dial can outlive its request, and so needs limits of its own.
-		DialContext:         (&net.Dialer{Timeout: 2 * timeout}).DialContext,
-		TLSHandshakeTimeout: 2 * timeout,
-		TLSClientConfig:     tlsConfig,
-		MaxIdleConnsPerHost: maxConcurrency,
-		IdleConnTimeout:     15 * time.Second,
-		DisableCompression:  true,
-	})
+	n.pool.Store(newTransport(tlsConfig, 2*timeout))
 	return n, nil
 }
+
+func (n *node) isReplicated() bool { return n.info.Load().Peers != nil }
 
 // try makes one attempt. Before the first, it checks that this is an nsqd that ignores none of the
 // library's parameters.
 func (n *node) try(ctx context.Context, timeout time.Duration, send attempt) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errSilent)
-	defer cancel()
+	ctx = context.WithValue(ctx, timeoutKey{}, timeout)
 	if n.info.Load() == nil {
 		var info nodeInfo
 		if err := n.sendJSON(ctx, "GET", "/info", nil, nil, &info); err != nil {
@@ -76,7 +73,7 @@ func (n *node) try(ctx context.Context, timeout time.Duration, send attempt) err
 		}
 		if !slices.Contains(info.Features, "queues") {
 			detail := n.url + " is not the HTTP port of an nsqd of tsq after 0.5.0"
-			return n.failed(&Error{Code: "NOT_SUPPORTED", Detail: detail})
+			return n.failed(&Error{Code: CodeNotSupported, Detail: detail})
 		}
 		n.info.Store(&info)
 	}
@@ -96,7 +93,7 @@ func (n *node) sendJSON(ctx context.Context, method, path string, query url.Valu
 	}
 	if err := json.Unmarshal(body, reply); err != nil {
 		detail := fmt.Sprintf("%s%s: %v", n.url, path, err)
-		return n.failed(&Error{Code: "BAD_RESPONSE", Detail: detail, temporary: true, cause: err})
+		return n.failed(&Error{Code: CodeBadResponse, Detail: detail, temporary: true, cause: err})
 	}
 	return nil
 }
@@ -108,37 +105,45 @@ func (n *node) send(ctx context.Context, method, path string, query url.Values, 
 		return nil, fmt.Errorf("tsq: %w", err)
 	}
 	request.URL.RawQuery = query.Encode()
-	request.Header = n.header
-	response, err := n.pool.Load().RoundTrip(request)
+	request.Header = n.header.Clone()
+	if id, ok := ctx.Value(workerIDKey{}).(string); ok {
+		request.Header.Set("X-Tsq-Worker", id)
+	}
+	transport := n.custom
+	if transport == nil {
+		transport = n.pool.Load()
+	}
+	status, reply, err := exchange(transport, request, body, ctx.Value(timeoutKey{}).(time.Duration))
 	if err != nil {
 		return nil, n.networkError(ctx, path, err)
 	}
-	defer response.Body.Close()
-	reply, err := io.ReadAll(response.Body)
-	if err != nil {
-		return nil, n.networkError(ctx, path, err)
+	if status != http.StatusOK {
+		err := n.statusError(path, status, reply)
+		n.down.Store(hasCode(err, "EXITING", "HTTP_502", "HTTP_503"))
+		return nil, err
 	}
-	if response.StatusCode != http.StatusOK {
-		return nil, n.statusError(path, response.StatusCode, reply)
-	}
+	n.down.Store(false)
 	n.failing.Store(false)
 	return reply, nil
 }
 
 func (n *node) networkError(ctx context.Context, path string, cause error) error {
 	detail := fmt.Sprintf("%s%s: %v", n.url, path, cause)
-	e := &Error{Code: "DISCONNECTED", Detail: detail, temporary: true, cause: cause}
+	e := &Error{Code: CodeDisconnected, Detail: detail, temporary: true, cause: cause}
 	var certificate *tls.CertificateVerificationError
 	var operation *net.OpError
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled):
 		return e // says nothing about the node
-	case ctx.Err() != nil:
-		e.Code = "TIMEOUT"
+	case ctx.Err() != nil, cause == errSilent:
+		e.Code = CodeTimeout
 	case errors.As(cause, &certificate):
-		e.Code, e.temporary = "BAD_CERTIFICATE", false
+		e.Code, e.temporary = CodeBadCertificate, false
 	case errors.As(cause, &operation) && operation.Op == "dial":
-		e.Code = "UNREACHABLE"
+		e.Code = CodeUnreachable
+	}
+	if isAbsent(cause) {
+		n.down.Store(true)
 	}
 	return n.failed(e)
 }
@@ -157,7 +162,7 @@ func (n *node) statusError(path string, status int, body []byte) error {
 	e := &Error{Code: code, Detail: fmt.Sprintf("%s (%s%s)", detail, n.url, path), results: reply.Results}
 	isBusy := status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
 	// A full topic is reported at once, so that the application can slow down.
-	e.temporary = reply.Results != nil || isBusy && code != "TOPIC_FULL"
+	e.temporary = reply.Results != nil || isBusy && code != CodeTopicFull
 	if e.temporary {
 		return n.failed(e)
 	}
@@ -175,5 +180,8 @@ func (n *node) failed(e *Error) error {
 
 // disconnect makes later requests use new connections. Requests in progress continue.
 func (n *node) disconnect() {
+	if custom, ok := n.custom.(interface{ CloseIdleConnections() }); ok {
+		custom.CloseIdleConnections()
+	}
 	n.pool.Swap(n.pool.Load().Clone()).CloseIdleConnections()
 }

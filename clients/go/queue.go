@@ -3,9 +3,9 @@ package tsq
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
+	"errors"
 	"maps"
+	"sync"
 	"sync/atomic"
 )
 
@@ -22,16 +22,13 @@ type QueueOptions struct {
 	OrderBy string
 	// Settings are other settings, such as "rate". The fields above take precedence.
 	Settings Settings
-}
-
-// AddOptions are the options of a job.
-type AddOptions = PublishOptions
-
-// Added is the result of adding a job.
-type Added struct {
-	ID string
-	// Duplicate reports that nsqd already had this id from another call.
-	Duplicate bool
+	// Schedules are the queue's schedules by name. Unless this is nil, schedules that were declared
+	// earlier and are missing from it are deleted.
+	Schedules map[string]Schedule
+	// Version is the application's version. A program changes nothing that a higher one has declared.
+	Version int
+	// OutboxTable is the table that [Queue.AddTx] writes to; "tsq_outbox" by default.
+	OutboxTable string
 }
 
 // Job is a message whose body has been decoded from JSON.
@@ -46,93 +43,68 @@ type Queue[T any] struct {
 	client      *Client
 	topic       string
 	channel     string
-	settings    Settings
+	outboxTable string
+	wanted      declaration
+	needed      []string     // the settings that its schedules need
+	invalid     error        // what is wrong with its options
+	declaring   sync.Map     // see declareInBackground
 	incarnation atomic.Value // a string that identifies the topic, from the last declaration
 	states      map[*node]*queueState
 }
 
 // queueState is what a queue has declared at one address.
-type queueState struct{ declared, prioritized atomic.Bool }
+type queueState struct {
+	declared atomic.Bool
+	enabled  sync.Map // by the names of the settings that jobs have needed
+}
 
 // NewQueue returns a queue, which its first call declares to nsqd. The options may be nil.
 func NewQueue[T any](client *Client, name string, options *QueueOptions) *Queue[T] {
 	given := orZero(options)
 	q := &Queue[T]{
-		client:   client,
-		topic:    name,
-		channel:  cmp.Or(given.Channel, "workers"),
-		settings: Settings{},
-		states:   map[*node]*queueState{},
+		client:      client,
+		topic:       name,
+		channel:     cmp.Or(given.Channel, "workers"),
+		outboxTable: cmp.Or(given.OutboxTable, "tsq_outbox"),
+		wanted:      declaration{Settings: Settings{}, Version: given.Version},
+		states:      map[*node]*queueState{},
 	}
-	maps.Copy(q.settings, given.Settings)
+	maps.Copy(q.wanted.Settings, given.Settings)
 	named := Settings{"max_attempts": given.Attempts, "retry": given.Retry, "order_by": given.OrderBy}
-	for setting, value := range named {
-		if value != 0 && value != "" {
-			q.settings[setting] = value
-		}
-	}
+	maps.Copy(q.wanted.Settings, withoutZeros(named))
+	q.wanted.Schedules, q.needed, q.invalid = encodeSchedules(name, given.Schedules)
 	for _, n := range client.nodes {
 		q.states[n] = &queueState{}
 	}
 	return q
 }
 
-// Add adds a job, and returns once nsqd has stored it. The options may be nil.
-//
-// A job is not added if one with its id is pending, or was added in the last hour. After
-// [ErrUnavailable] the job may be stored, and it is safe to add it again with the returned id.
-func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added, error) {
-	body, err := json.Marshal(data)
-	if err != nil {
-		return Added{}, fmt.Errorf("tsq: %w", err)
-	}
-	given, headers := orZero(options), Headers{}
-	if given.ID != "" {
-		// Without this, a retry could bring back a job that was cancelled after the first request.
-		headers["##once"] = randomID()
-	}
-	query, err := publishQuery(q.topic, given, headers)
-	if err != nil {
-		return Added{}, err
-	}
-	query.Set("declared", "true")
-	query.Set("existing", q.channel)
-	query.Set("answer", "id")
-	added := Added{ID: query.Get("id")}
-	err = q.client.call(ctx, nil, q.whileDeclared(func(ctx context.Context, n *node) error {
-		if given.Priority != 0 {
-			if err := q.prioritize(ctx, n); err != nil {
-				return err
-			}
-		}
-		reply, err := n.send(ctx, "POST", "/pub", query, body)
-		added.Duplicate = given.ID != "" && string(reply) == "OK"
-		return err
-	}))
-	return added, err
+// Declare creates the queue with its settings and schedules. Calling it is optional, since any
+// other call does so first. It lets a program find a wrong address or setting when it starts.
+func (q *Queue[T]) Declare(ctx context.Context) error {
+	return q.declareEverywhere(ctx, nil)
 }
 
-// Work runs jobs until ctx ends, and returns nil when the running ones have ended too.
-// The options may be nil.
-//
-// A job is finished if its handler returns nil. It is retried after a panic, and after an error
-// that is not from [Reject] or [Postpone]. The handler's context has the values of ctx, but is
-// cancelled only if the job's lease is lost.
-//
-// Work returns an error if nsqd refuses its first request. Later failures are logged and retried.
-func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[T]) error, options *WorkOptions) error {
-	if handler == nil {
-		return errNoHandler
+func (q *Queue[T]) declareEverywhere(ctx context.Context, settings []string) error {
+	scopes, err := q.client.scopes(ctx)
+	if err != nil {
+		return err
 	}
-	handle := func(ctx context.Context, message *Message) error {
-		job := &Job[T]{Message: *message, Name: message.Headers["name"]}
-		// This is retried like any failure, since a newer worker may accept the data.
-		if err := json.Unmarshal(message.Body, &job.Data); err != nil {
-			return fmt.Errorf("cannot decode the job's JSON: %w", err)
+	send := q.whileEnabled(settings, func(context.Context, *node) error { return nil })
+	for _, scope := range scopes {
+		err = errors.Join(err, q.client.call(ctx, scope, send))
+	}
+	return err
+}
+
+// whileEnabled is like whileDeclared, and also turns some settings on.
+func (q *Queue[T]) whileEnabled(settings []string, send attempt) attempt {
+	return q.whileDeclared(func(ctx context.Context, n *node) error {
+		if err := q.enable(ctx, n, settings); err != nil {
+			return err
 		}
-		return handler(ctx, job)
-	}
-	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared}, handle, orZero(options))
+		return send(ctx, n)
+	})
 }
 
 // whileDeclared declares the queue before an address is first used, and again after a deletion.
@@ -147,7 +119,9 @@ func (q *Queue[T]) whileDeclared(send attempt) attempt {
 			q.incarnation.Store("")
 			for _, state := range q.states {
 				state.declared.Store(false)
-				state.prioritized.Store(false)
+				for _, setting := range settingForHeader {
+					state.enabled.Delete(setting)
+				}
 			}
 			asError(err).temporary = true
 		}
@@ -156,36 +130,44 @@ func (q *Queue[T]) whileDeclared(send attempt) attempt {
 }
 
 func (q *Queue[T]) declare(ctx context.Context, n *node) error {
-	if q.states[n].declared.Load() {
-		return nil
+	if q.states[n].declared.Load() || q.invalid != nil {
+		return q.invalid
 	}
 	query := channelQuery(q.topic, q.channel)
 	query.Set("queue", "true")
 	if incarnation, _ := q.incarnation.Load().(string); incarnation != "" {
 		query.Set("repeat", incarnation) // keeps what newer code has declared in the meantime
 	}
-	reply, err := n.declare(ctx, query, declaration{Settings: q.settings})
+	wanted := q.wanted
+	if !q.client.keepsSchedules(n) {
+		wanted.Schedules = nil
+	}
+	reply, err := n.declare(ctx, query, wanted)
 	if err != nil {
 		return err
 	}
 	q.incarnation.Store(reply.Incarnation)
+	if err := q.enable(ctx, n, q.needed); err != nil {
+		return err
+	}
 	q.states[n].declared.Store(true)
 	return nil
 }
 
-// prioritize turns priorities on. They have a cost, so that is left to the first job that has one.
-func (q *Queue[T]) prioritize(ctx context.Context, n *node) error {
-	if q.states[n].prioritized.Load() {
-		return nil
+// enable turns settings on that have a cost, and so are left to the first job that needs them.
+func (q *Queue[T]) enable(ctx context.Context, n *node, settings []string) error {
+	for _, setting := range settings {
+		if _, isEnabled := q.states[n].enabled.Load(setting); isEnabled {
+			continue
+		}
+		reply, err := n.declare(ctx, channelQuery(q.topic, q.channel), declaration{Defaults: Settings{setting: "yes"}})
+		if err != nil {
+			return err
+		}
+		if reply.Settings[setting] != "yes" {
+			q.client.log.Warn("tsq: an option of a job has no effect with "+setting+"=no", "topic", q.topic)
+		}
+		q.states[n].enabled.Store(setting, true)
 	}
-	wanted := declaration{Defaults: Settings{"priorities": "yes"}}
-	reply, err := n.declare(ctx, channelQuery(q.topic, q.channel), wanted)
-	if err != nil {
-		return err
-	}
-	if reply.Settings["priorities"] != "yes" {
-		q.client.log.Warn("tsq: Priority has no effect with priorities=no", "topic", q.topic)
-	}
-	q.states[n].prioritized.Store(true)
 	return nil
 }

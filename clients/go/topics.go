@@ -6,15 +6,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"maps"
 	"net/url"
-	"strconv"
 	"time"
 )
-
-// Settings are settings of a topic and a channel by name, such as "max_attempts".
-type Settings map[string]any
 
 // Headers travel beside a body. Names that begin with "##" are tsq's own.
 type Headers map[string]string
@@ -60,15 +54,15 @@ type PublishOptions struct {
 	At time.Time
 	// Priority orders the waiting messages: the lowest is delivered first.
 	Priority int
-	// Name is the kind of job, by which a worker in Node chooses its handler.
+	// Name is the kind of job, by which a worker chooses its handler.
 	Name    string
 	Headers Headers
-}
-
-// WorkOptions are the options of a worker.
-type WorkOptions struct {
-	// Concurrency is how many handlers run at a time: 1 by default, and up to 1,000.
-	Concurrency int
+	// Attempts and Retry override those of [QueueOptions] for this job.
+	// A topic that is not a queue needs the setting message_retries.
+	Attempts int
+	Retry    string
+	// Replace lets a job take the place of the pending one with its ID. Only a queue takes it.
+	Replace Replace
 }
 
 // Declare creates a topic and a channel, with settings that may be nil.
@@ -95,10 +89,14 @@ func (c *Client) Declare(ctx context.Context, topic, channel string, settings Se
 // Publish returns once nsqd has stored the message. The options may be nil.
 // A repeated request is stored once only if the topic has dedupe_by=id.
 func (c *Client) Publish(ctx context.Context, topic string, body []byte, options *PublishOptions) error {
-	query, err := publishQuery(topic, orZero(options), Headers{})
+	message, err := newOutgoing(body, orZero(options))
 	if err != nil {
 		return err
 	}
+	if message.replace != "" {
+		return errors.New("tsq: Replace needs a Queue")
+	}
+	query := message.publishQuery(topic)
 	send := func(ctx context.Context, n *node) error {
 		_, err := n.send(ctx, "POST", "/pub", query, body)
 		return err
@@ -118,43 +116,11 @@ func (c *Client) Consume(ctx context.Context, topic, channel string, handler fun
 	return c.work(ctx, source{topic: topic, channel: channel}, handler, orZero(options))
 }
 
-// publishQuery returns the parameters of /pub. It adds the options' headers to the given ones.
-func publishQuery(topic string, options PublishOptions, headers Headers) (url.Values, error) {
-	if options.ID == "" {
-		options.ID = randomID()
-	}
-	query := url.Values{"topic": {topic}, "id": {options.ID}}
-	maps.Copy(headers, options.Headers)
-	if !options.At.IsZero() {
-		if options.Delay != 0 {
-			return nil, errors.New("tsq: give either Delay or At")
-		}
-		if options.Delay = time.Until(options.At); options.Delay > 0 {
-			headers["##due"] = strconv.FormatInt(options.At.UnixMilli(), 10)
-		}
-	}
-	if options.Delay > 0 {
-		query.Set("defer", formatDuration(options.Delay))
-	}
-	if options.Key != "" {
-		query.Set("key", options.Key)
-	}
-	if options.Priority != 0 {
-		query.Set("priority", strconv.Itoa(options.Priority))
-	}
-	if options.Name != "" {
-		headers["name"] = options.Name
-	}
-	if len(headers) > 0 {
-		text, _ := json.Marshal(headers) // strings cannot fail
-		query.Set("headers_json", string(text))
-	}
-	return query, nil
-}
-
 type declaration struct {
-	Settings Settings `json:"settings,omitempty"`
-	Defaults Settings `json:"defaults,omitempty"`
+	Settings  Settings        `json:"settings,omitempty"`
+	Defaults  Settings        `json:"defaults,omitempty"`
+	Schedules json.RawMessage `json:"schedules,omitempty"`
+	Version   int             `json:"version,omitempty"`
 }
 
 type declared struct {
@@ -175,10 +141,6 @@ func (n *node) declare(ctx context.Context, query url.Values, wanted declaration
 
 func channelQuery(topic, channel string) url.Values {
 	return url.Values{"topic": {topic}, "channel": {channel}}
-}
-
-func formatDuration(d time.Duration) string {
-	return fmt.Sprint((d + time.Millisecond - 1).Milliseconds(), "ms")
 }
 
 func randomID() string {

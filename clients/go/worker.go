@@ -7,20 +7,35 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"runtime/debug"
 	"sync"
 	"time"
 )
 
 const (
-	// maxConcurrency is the most messages that nsqd puts in one response.
+	// maxConcurrency is the most messages that nsqd puts in one response, and the most tokens that
+	// it takes in one request.
 	maxConcurrency = 1000
 	// linger is how long the next request waits for the handlers of a batch, to finish their
-	// messages with it.
+	// messages with it. A message that succeeds later waits as long for others.
 	linger = time.Millisecond
+	// backlogLinger replaces that second wait while there is a backlog, since the open request is
+	// then about to return.
+	backlogLinger = 20 * time.Millisecond
+	// cleanupTime is how long handlers have to return once ShutdownTimeout has cancelled them.
+	cleanupTime = time.Second
 )
 
 var errNoHandler = errors.New("tsq: the handler is nil")
+
+// WorkOptions are the options of a worker.
+type WorkOptions struct {
+	// Concurrency is how many handlers run at a time: 1 by default, and up to 1,000.
+	Concurrency int
+	// ShutdownTimeout is how long running handlers may continue after the worker's context has
+	// ended; without a limit by default. Their contexts are then cancelled with [ErrShutdown], and
+	// within a second their jobs go back to the queue, without using an attempt.
+	ShutdownTimeout time.Duration
+}
 
 // A source is the channel that a worker consumes.
 type source struct {
@@ -30,62 +45,48 @@ type source struct {
 
 // A worker asks for as many messages as it has free slots, with one request at a time.
 //
-// Messages that succeed between two requests are finished by the second, so a busy worker needs one
-// request per batch. Any other response is sent by itself, and keeps its slot until nsqd confirms it.
+// Messages that succeed are finished by its next request, so a busy worker needs one request per
+// batch. If that request does not come soon, they are finished together by one of their own. Such a
+// response, like any other, keeps its slots until nsqd confirms it.
 type worker struct {
 	source
-	client       *Client
-	log          *slog.Logger
-	clientID     string
-	handler      func(context.Context, *Message) error
-	concurrency  int
-	running      context.Context // ends when the worker is to stop
-	values       context.Context // never ends
-	inbox        chan *lease
-	changed      chan struct{}
-	scopeWarning sync.Once
+	client      *Client
+	log         *slog.Logger
+	clientID    string
+	handler     Handler
+	concurrency int
+	running     context.Context // ends when the worker is to stop
+	requests    context.Context // ends when it gives up on nsqd
+	values      context.Context // for the handlers; never ends
+	inbox       chan *lease
+	changed     chan struct{}
 
-	mu       sync.Mutex
-	held     map[*lease]struct{} // the leases to renew
-	batch    map[*lease]struct{} // the last batch's leases whose handlers are running
-	busy     int                 // the slots in use
-	finished []*lease            // the leases that the next request will finish
-	nextNode *node               // nil unless that request is about to be sent
+	scopeWarning, nameWarning sync.Once
+
+	mu         sync.Mutex
+	held       map[*lease]struct{} // the leases to renew
+	runs       map[*lease]struct{} // the leases whose handlers are waited for
+	busy       int                 // the slots in use
+	abandoned  int                 // the handlers that still run, but have no slot
+	batch      int                 // the number of the last batch
+	batchRuns  int                 // how many of runs are from that batch
+	hasBacklog bool                // whether that batch was full
+	finished   []*lease            // the leases that the next request will finish
+	flushTimer *time.Timer         // finishes them if it does not come
+	runLimit   time.Duration       // max_run_time; 0 with nsqd 0.6.0, which does not report it
 }
 
-type receiveRequest struct {
-	Topic    string   `json:"topic"`
-	Channel  string   `json:"channel"`
-	ClientID string   `json:"client_id"`
-	Max      int      `json:"max"`
-	Wait     string   `json:"wait"`
-	Lease    string   `json:"lease"`
-	Finish   []string `json:"finish,omitempty"`
-	Declared bool     `json:"declared,omitempty,string"`
-	Existing string   `json:"existing,omitempty"`
-}
-
-type receiveReply struct {
-	Messages []struct {
-		Token     string  `json:"token"`
-		ID        string  `json:"id"`
-		PublishID string  `json:"publish_id"`
-		Key       string  `json:"key"`
-		Attempts  int     `json:"attempts"`
-		Headers   Headers `json:"headers"`
-		Text      string  `json:"body"`
-		Bytes     []byte  `json:"body_base64"`
-	} `json:"messages"`
-	Results      []tokenResult `json:"results"`
-	Scope        string        `json:"scope"`
-	MaxRunTimeMs int64         `json:"max_run_time_ms"`
-}
-
-func (c *Client) work(ctx context.Context, from source, handler func(context.Context, *Message) error, options WorkOptions) error {
+func (c *Client) work(ctx context.Context, from source, handler Handler, options WorkOptions) error {
 	concurrency := cmp.Or(options.Concurrency, 1)
 	if concurrency < 1 || concurrency > maxConcurrency {
 		return fmt.Errorf("tsq: Concurrency must be from 1 to %d, but is %d", maxConcurrency, concurrency)
 	}
+	if options.ShutdownTimeout != 0 && options.ShutdownTimeout < time.Millisecond {
+		return fmt.Errorf("tsq: ShutdownTimeout must be 0 or at least 1ms, but is %v", options.ShutdownTimeout)
+	}
+	values := context.WithoutCancel(ctx)
+	requests, giveUp := context.WithCancel(context.WithValue(values, workerIDKey{}, randomID()))
+	defer giveUp()
 	host, _ := os.Hostname() // only a label in statistics
 	w := &worker{
 		source:      from,
@@ -95,26 +96,44 @@ func (c *Client) work(ctx context.Context, from source, handler func(context.Con
 		handler:     handler,
 		concurrency: concurrency,
 		running:     ctx,
-		values:      context.WithoutCancel(ctx),
+		requests:    requests,
+		values:      context.WithValue(values, stoppingKey{}, ctx.Done()),
 		inbox:       make(chan *lease, concurrency),
 		changed:     make(chan struct{}, 1),
 		held:        map[*lease]struct{}{},
-		batch:       map[*lease]struct{}{},
+		runs:        map[*lease]struct{}{},
 	}
 	defer close(w.inbox)
 	for range concurrency {
 		go w.serve()
 	}
-	renewing, stopRenewing := context.WithCancel(w.values)
-	defer stopRenewing()
-	go w.keepRenewing(renewing)
+	go w.keepRenewing()
+	defer context.AfterFunc(ctx, func() { w.shutDown(options.ShutdownTimeout, giveUp) })()
 
 	err := w.poll()
-	finished, _ := w.takeFinished()
-	w.respondAll(finished, finish)
-	w.until(nil, func() bool { return w.busy == 0 })
+	w.until(nil, func() bool { return w.busy == 0 && len(w.finished) == 0 })
 	return err
 }
+
+// shutDown runs beside the worker's last jobs. Its waits end early when the worker has returned.
+func (w *worker) shutDown(timeout time.Duration, giveUp func()) {
+	w.notify()
+	w.renewOlderThan(0) // tells nsqd that a kill would be no crash
+	if timeout == 0 {
+		return
+	}
+	sleep(w.requests, timeout)
+	w.forEachRun(func(l *lease) {
+		w.log.Warn("tsq: interrupting a job at ShutdownTimeout", "id", l.id)
+		l.cancel(ErrShutdown)
+	})
+	sleep(w.requests, cleanupTime)
+	w.forEachRun(func(l *lease) { w.abandon(l, interrupted) })
+	sleep(w.requests, w.client.requestTimeout)
+	giveUp()
+}
+
+func (w *worker) isStopping() bool { return w.running.Err() != nil }
 
 func (w *worker) poll() error {
 	c := w.client
@@ -125,17 +144,22 @@ func (w *worker) poll() error {
 		moveAt               time.Time
 	)
 	for {
-		w.until(nil, func() bool { return w.busy < w.concurrency })
-		if w.running.Err() != nil {
+		w.until(nil, func() bool { return w.freeSlots() > 0 || w.isStopping() })
+		if w.isStopping() {
 			return nil
 		}
 		n = c.pick(n)
+		finished, free := w.takeFinished(n)
+		if free == 0 {
+			continue
+		}
 		// Without partitions each node has its own messages, so wait only if all were empty.
+		// The outcome of a finish must be known in time to repeat it.
 		var wait time.Duration
-		if emptyPolls >= len(c.nodes)-1 {
+		if emptyPolls >= len(c.nodes)-1 && len(finished) == 0 {
 			wait = c.interval / time.Duration(len(c.nodes))
 		}
-		leases, err := w.receive(n, wait)
+		leases, err := w.receive(n, wait, free, finished)
 		switch {
 		case err == nil:
 			hasReceived, failures = true, 0
@@ -145,7 +169,7 @@ func (w *worker) poll() error {
 			if len(leases) == 0 || time.Now().After(moveAt) {
 				n, moveAt = c.after(n), time.Now().Add(c.interval)
 			}
-			w.dispatch(leases, n)
+			w.dispatch(leases, len(leases) == free)
 		case c.mayRetry(err):
 			sleep(w.running, c.pause(failures))
 			failures++
@@ -159,89 +183,26 @@ func (w *worker) poll() error {
 	}
 }
 
-func (w *worker) receive(n *node, wait time.Duration) ([]*lease, error) {
-	finished, free := w.takeFinished()
-	if len(finished) > 0 {
-		wait = 0 // their outcome must be known in time to repeat them
+// freeSlots needs the lock.
+func (w *worker) freeSlots() int {
+	if w.abandoned >= w.maxAbandoned() {
+		return 0
 	}
-	request := receiveRequest{
-		Topic:    w.topic,
-		Channel:  w.channel,
-		ClientID: w.clientID,
-		Max:      free,
-		Wait:     formatDuration(wait),
-		Lease:    formatDuration(w.client.lease),
-		Finish:   tokensOf(finished),
-		Declared: w.whileDeclared != nil,
-	}
-	var reply receiveReply
-	send := func(ctx context.Context, n *node) error {
-		return n.sendJSON(ctx, "POST", "/receive", nil, request, &reply)
-	}
-	if w.whileDeclared != nil {
-		send = w.whileDeclared(send)
-	} else if known := w.client.declaredTopic(w.topic); known != nil {
-		request.Existing = known.channelNames()
-		send = known.whileDeclared(send)
-	}
-	// Stopping does not abort the request, since a batch on its way would wait for its lease.
-	if err := n.try(w.values, wait+w.client.requestTimeout, send); err != nil {
-		w.respondAll(finished, response{path: finish.path, isRepeat: true})
-		return nil, err
-	}
-	if reply.Scope == "node" && len(reply.Messages) == 0 {
-		w.lookElsewhere(n)
-	}
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for i, l := range finished {
-		delete(w.held, l)
-		if outcomeAt(reply.Results, i) != "ok" {
-			w.warnUnconfirmed(l, errLeaseEnded)
-		}
-	}
-	now := time.Now()
-	leases := make([]*lease, len(reply.Messages))
-	for i, m := range reply.Messages {
-		l := &lease{id: cmp.Or(m.PublishID, m.ID), token: m.Token, node: n, renewedAt: now}
-		l.message = Message{ID: l.id, Key: m.Key, Attempts: m.Attempts, Headers: m.Headers, Body: m.Bytes}
-		if m.Bytes == nil {
-			l.message.Body = []byte(m.Text)
-		}
-		l.ctx, l.cancel = context.WithCancelCause(w.values)
-		if reply.MaxRunTimeMs > 0 {
-			l.limitRun(time.Duration(reply.MaxRunTimeMs) * time.Millisecond)
-		}
-		w.held[l] = struct{}{}
-		leases[i] = l
-	}
-	return leases, nil
+	return max(w.concurrency-w.busy, 0)
 }
 
-// lookElsewhere is called if other nodes may have messages. A load balancer may choose one of them
-// for a new connection.
-func (w *worker) lookElsewhere(n *node) {
-	if len(w.client.nodes) > len(n.info.Load().Peers) {
-		return
-	}
-	n.disconnect()
-	w.scopeWarning.Do(func() {
-		w.log.Warn("tsq: each node has its own messages of this topic; partition it, or list the address of every node")
-	})
-}
-
-func (w *worker) dispatch(leases []*lease, next *node) {
-	if w.running.Err() != nil {
-		w.respondAll(leases, giveBack)
-		return
-	}
+func (w *worker) dispatch(leases []*lease, isFull bool) {
 	w.mu.Lock()
-	w.nextNode = next
+	if w.isStopping() {
+		w.respond(leases, giveBack)
+		leases = nil
+	}
 	w.busy += len(leases)
-	clear(w.batch)
+	w.batch++
+	w.batchRuns, w.hasBacklog = len(leases), isFull
 	for _, l := range leases {
-		w.batch[l] = struct{}{}
+		l.batch = w.batch
+		w.runs[l] = struct{}{}
 	}
 	w.mu.Unlock()
 	for _, l := range leases {
@@ -249,55 +210,11 @@ func (w *worker) dispatch(leases []*lease, next *node) {
 	}
 	timer := time.NewTimer(linger)
 	defer timer.Stop()
-	w.until(timer.C, func() bool { return len(w.batch) == 0 })
-}
-
-// serve runs one handler at a time. If that panics or calls runtime.Goexit, its job fails and a new
-// goroutine takes over.
-func (w *worker) serve() {
-	var current *lease
-	defer func() {
-		if current != nil {
-			err := fmt.Errorf("panic: %v", recover())
-			w.handled(current, w.responseTo(current, err, string(debug.Stack())))
-			go w.serve()
-		}
-	}()
-	for l := range w.inbox {
-		current = l
-		r := w.responseTo(l, w.handler(l.ctx, &l.message), "")
-		current = nil
-		w.handled(l, r)
-	}
-}
-
-func (w *worker) handled(l *lease, r response) {
-	l.cancel(nil)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	delete(w.batch, l)
-	switch _, isHeld := w.held[l]; {
-	case !isHeld:
-		w.busy--
-	case r.path == finish.path && l.node == w.nextNode:
-		w.busy--
-		w.finished = append(w.finished, l)
-	default:
-		go w.respond(l, r)
-	}
-	w.notify()
-}
-
-// takeFinished returns the leases that are to be finished, and the number of free slots.
-func (w *worker) takeFinished() ([]*lease, int) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	finished := w.finished
-	w.finished, w.nextNode = nil, nil
-	return finished, w.concurrency - w.busy
+	w.until(timer.C, func() bool { return w.batchRuns == 0 })
 }
 
 // until waits for a condition, which it checks under the lock, or for the timeout if there is one.
+// Only the goroutine that polls may call it.
 func (w *worker) until(timeout <-chan time.Time, condition func() bool) {
 	for {
 		w.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	tsq "tsq.invalid/tsq.git/clients/go"
 )
@@ -27,7 +28,8 @@ func main() {
 		log.Fatal(err)
 	}
 	mail := tsq.NewQueue[Mail](client, "mail", nil)
-	if err := mail.Work(ctx, sendMail, &tsq.WorkOptions{Concurrency: 10}); err != nil {
+	options := &tsq.WorkOptions{Concurrency: 10, ShutdownTimeout: 25 * time.Second}
+	if err := mail.Work(ctx, sendMail, options); err != nil {
 		log.Fatal(err)
 	}
 }

@@ -23,12 +23,19 @@ var config struct {
 	tsq.QueueOptions
 	URLs                         []string
 	Topic, Secret, CA, Cert, Key string
-	LeaseMs, TimeoutMs           time.Duration
-	Concurrency                  int
+	Names                        []string
+	Schedules                    map[string]struct {
+		Cron, Every, Name string
+		Data              any
+	}
+	ShutdownMs         time.Duration
+	LeaseMs, TimeoutMs time.Duration
+	Concurrency        int
 }
 
 type testJob struct {
 	To, Error, Reject, Panic string
+	Crash                    bool
 	Ms, BlockMs, PostponeMs  time.Duration
 }
 
@@ -38,6 +45,8 @@ type command struct {
 	Data               any
 	Settings           tsq.Settings
 	DelayMs            time.Duration
+	Replace            any
+	Jobs               []command
 	AtMs               int64
 }
 
@@ -52,12 +61,11 @@ func runJob(ctx context.Context, job *tsq.Job[testJob]) error {
 	data := job.Data
 	say("begin", data.To, object{"id": job.ID, "key": job.Key, "name": job.Name, "attempts": job.Attempts})
 	time.Sleep(data.BlockMs * time.Millisecond)
-	select {
-	case <-time.After(data.Ms * time.Millisecond):
-	case <-ctx.Done():
-		if context.Cause(ctx) == tsq.ErrLeaseLost {
-			say("lost", data.To, object{})
-		}
+	if data.Crash {
+		check(syscall.Kill(os.Getpid(), syscall.SIGKILL))
+		select {}
+	}
+	if data.Ms > 0 && !workUnlessStopped(ctx, data) {
 		return nil
 	}
 	say("end", data.To, object{})
@@ -74,20 +82,75 @@ func runJob(ctx context.Context, job *tsq.Job[testJob]) error {
 	return nil
 }
 
+func workUnlessStopped(ctx context.Context, data testJob) bool {
+	done, stopping := time.After(data.Ms*time.Millisecond), tsq.Stopping(ctx)
+	for {
+		select {
+		case <-done:
+			return true
+		case <-stopping:
+			say("stopping", data.To, object{})
+			stopping = nil
+		case <-ctx.Done():
+			if cause := context.Cause(ctx); cause == tsq.ErrLeaseLost || cause == tsq.ErrShutdown {
+				say("lost", data.To, object{})
+			}
+			return false
+		}
+	}
+}
+
 func show(_ context.Context, m *tsq.Message) error {
 	say("message", hex.EncodeToString(m.Body), object{"id": m.ID, "key": m.Key, "headers": m.Headers})
 	return nil
 }
 
-func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c command) (any, error) {
-	c.Delay = c.DelayMs * time.Millisecond
+func (c command) options() *tsq.AddOptions {
+	options := c.AddOptions
+	options.Delay = c.DelayMs * time.Millisecond
 	if c.AtMs != 0 {
-		c.At = time.UnixMilli(c.AtMs)
+		options.At = time.UnixMilli(c.AtMs)
 	}
+	options.Replace = map[any]tsq.Replace{true: tsq.ReplaceWaiting, "after": tsq.ReplaceAfterRun}[c.Replace]
+	return &options
+}
+
+func (c command) result(added tsq.Added) object {
+	result := object{"id": added.ID, "duplicate": added.Duplicate}
+	if c.Replace != nil {
+		result["status"] = added.Status
+	}
+	return result
+}
+
+// statements stands for a transaction. The test runs them, so that the driver needs no dependency.
+type statements []object
+
+func (s *statements) Exec(_ context.Context, text string, values ...any) (any, error) {
+	*s = append(*s, object{"text": text, "values": values})
+	return nil, nil
+}
+
+func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c command) (any, error) {
 	switch c.Call {
 	case "add":
-		added, err := queue.Add(ctx, c.Data, &c.AddOptions)
-		return object{"id": added.ID, "duplicate": added.Duplicate}, err
+		added, err := queue.Add(ctx, c.Data, c.options())
+		return c.result(added), err
+	case "addBulk":
+		jobs := make([]tsq.NewJob[any], len(c.Jobs))
+		for i, job := range c.Jobs {
+			jobs[i] = tsq.NewJob[any]{Data: job.Data, Options: *job.options()}
+		}
+		all, err := queue.AddBulk(ctx, jobs)
+		results := make([]object, len(all))
+		for i, added := range all {
+			results[i] = c.Jobs[i].result(added)
+		}
+		return results, err
+	case "addInTransaction":
+		var tx statements
+		_, err := queue.AddTx(ctx, tsq.Pgx(&tx), c.Data, c.options())
+		return tx, err
 	case "cancel":
 		return queue.Cancel(ctx, c.ID)
 	case "declare":
@@ -95,7 +158,7 @@ func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c c
 	case "publish":
 		body, err := hex.DecodeString(c.Hex)
 		check(err)
-		return nil, client.Publish(ctx, config.Topic, body, &c.AddOptions)
+		return nil, client.Publish(ctx, config.Topic, body, c.options())
 	}
 	job, err := queue.Find(ctx, c.ID)
 	if errors.Is(err, tsq.ErrNotFound) {
@@ -110,7 +173,7 @@ func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c c
 }
 
 func serve(ctx context.Context, client *tsq.Client) {
-	queue := tsq.NewQueue[any](client, config.Topic, &config.QueueOptions)
+	queue := tsq.NewQueue[any](client, config.Topic, queueOptions())
 	for input := json.NewDecoder(os.Stdin); input.More(); {
 		var c command
 		check(input.Decode(&c))
@@ -123,6 +186,30 @@ func serve(ctx context.Context, client *tsq.Client) {
 		}
 		check(json.NewEncoder(os.Stdout).Encode(reply))
 	}
+}
+
+func work(ctx context.Context, queue *tsq.Queue[testJob]) error {
+	options := &tsq.WorkOptions{Concurrency: config.Concurrency, ShutdownTimeout: config.ShutdownMs * time.Millisecond}
+	if config.Names == nil {
+		return queue.Work(ctx, runJob, options)
+	}
+	handlers := tsq.Handlers{}
+	for _, name := range config.Names {
+		handlers[name] = tsq.Handle(runJob)
+	}
+	return queue.WorkByName(ctx, handlers, options)
+}
+
+func queueOptions() *tsq.QueueOptions {
+	options := config.QueueOptions
+	if config.Schedules != nil {
+		options.Schedules = map[string]tsq.Schedule{}
+	}
+	for name, s := range config.Schedules {
+		every, _ := time.ParseDuration(s.Every) // 0 if there is none
+		options.Schedules[name] = tsq.Schedule{Cron: s.Cron, Every: every, Name: s.Name, Data: s.Data}
+	}
+	return &options
 }
 
 func main() {
@@ -145,8 +232,7 @@ func main() {
 	case config.Channel != "":
 		check(client.Consume(ctx, config.Topic, config.Channel, show, nil))
 	case config.Concurrency != 0:
-		queue := tsq.NewQueue[testJob](client, config.Topic, &config.QueueOptions)
-		check(queue.Work(ctx, runJob, &tsq.WorkOptions{Concurrency: config.Concurrency}))
+		check(work(ctx, tsq.NewQueue[testJob](client, config.Topic, queueOptions())))
 	default:
 		serve(ctx, client)
 	}

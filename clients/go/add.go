@@ -1,0 +1,252 @@
+package tsq
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+)
+
+// The limits of one request of a bulk. Even with escapes it stays below nginx's default of 1 MiB.
+const (
+	batchJobs  = 1000
+	batchBytes = 384 << 10
+)
+
+// AddOptions are the options of a job.
+type AddOptions = PublishOptions
+
+// Replace says what an add does to a pending job with the same id. By default that job stays.
+type Replace string
+
+const (
+	// ReplaceWaiting replaces a waiting or delayed job, and changes nothing if the job is running.
+	ReplaceWaiting Replace = "waiting"
+	// ReplaceAfterRun does the same, but if the job is running, the new one runs after it.
+	ReplaceAfterRun Replace = "after"
+)
+
+// AddStatus is what an add has done.
+type AddStatus string
+
+// The outcomes of an add.
+const (
+	StatusAdded     AddStatus = "added"
+	StatusDuplicate AddStatus = "duplicate" // the id is taken, so nothing has changed
+	StatusReplaced  AddStatus = "replaced"
+	StatusRunning   AddStatus = "running" // the job to replace has started, so nothing has changed
+	StatusOutbox    AddStatus = "outbox"  // it reaches nsqd if the transaction commits
+)
+
+// Added is the result of adding a job.
+type Added struct {
+	ID string
+	// Duplicate reports that nsqd already had this id from another call.
+	Duplicate bool
+	// Status is empty if the call has failed before this job was confirmed.
+	Status AddStatus
+}
+
+// NewJob is one job of a bulk.
+type NewJob[T any] struct {
+	Data    T
+	Options AddOptions
+}
+
+// Add adds a job, and returns once nsqd has stored it. The options may be nil.
+//
+// A job is not added if one with its id is pending, or was added in the last hour. After
+// [ErrUnavailable] the job may be stored, and it is safe to add it again with the returned id.
+func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added, error) {
+	job, err := encodeJob(data, orZero(options))
+	if err != nil {
+		return Added{}, err
+	}
+	err = q.addOne(ctx, job)
+	return job.result(), err
+}
+
+// AddBulk adds jobs in order, with up to 1,000 in a request.
+//
+// If a request fails, some jobs may have been added. The results then still have every id, with
+// which it is safe to add the jobs again.
+func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, error) {
+	all, err := encodeJobs(jobs)
+	if err != nil {
+		return nil, err
+	}
+	for rest := all; len(rest) > 0 && err == nil; {
+		count := batchLength(rest)
+		err = q.addSome(ctx, rest[:count])
+		rest = rest[count:]
+	}
+	return resultsOf(all), err
+}
+
+func encodeJob(data any, options AddOptions) (*outgoing, error) {
+	switch {
+	case options.Replace != "" && options.Replace != ReplaceWaiting && options.Replace != ReplaceAfterRun:
+		return nil, fmt.Errorf("tsq: Replace must be ReplaceWaiting or ReplaceAfterRun, but is %q", options.Replace)
+	case options.Replace != "" && options.ID == "":
+		return nil, errors.New("tsq: Replace needs an ID")
+	}
+	body, err := json.Marshal(data)
+	if err != nil {
+		return nil, fmt.Errorf("tsq: %w", err)
+	}
+	job, err := newOutgoing(body, options)
+	if err != nil {
+		return nil, err
+	}
+	if job.replace != "" {
+		delete(job.headers, "##once") // it may have been copied from a received job
+	} else if job.hasOwnID {
+		// Without this, a retry could bring back a job that was cancelled after the first request.
+		job.headers["##once"] = cmp.Or(job.headers["##once"], randomID())
+	}
+	return job, nil
+}
+
+func encodeJobs[T any](jobs []NewJob[T]) (all []*outgoing, err error) {
+	all = make([]*outgoing, len(jobs))
+	for i, job := range jobs {
+		if all[i], err = encodeJob(job.Data, job.Options); err != nil {
+			return nil, fmt.Errorf("%w (the job at index %d)", err, i)
+		}
+	}
+	return all, nil
+}
+
+func resultsOf(jobs []*outgoing) []Added {
+	results := make([]Added, len(jobs))
+	for i, job := range jobs {
+		results[i] = job.result()
+	}
+	return results
+}
+
+// batchLength returns how many of the first jobs go in one request. A replacement goes alone.
+func batchLength(jobs []*outgoing) int {
+	size := 0
+	for i, job := range jobs {
+		if size += job.size(); i == batchJobs || size > batchBytes || job.replace != "" {
+			return max(i, 1)
+		}
+	}
+	return len(jobs)
+}
+
+func (q *Queue[T]) addSome(ctx context.Context, jobs []*outgoing) error {
+	if len(jobs) > 1 {
+		// nsqd 0.6.0 lacks the route, and nsqd or a proxy may have a low limit for requests.
+		if err := q.addBatch(ctx, jobs); !hasCode(err, "NOT_FOUND", "HTTP_404", "BODY_TOO_BIG", "HTTP_413") {
+			return err
+		}
+	}
+	for _, job := range jobs {
+		if err := q.addOne(ctx, job); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (q *Queue[T]) addOne(ctx context.Context, job *outgoing) error {
+	if job.replace != "" {
+		return q.replace(ctx, job)
+	}
+	query := job.publishQuery(q.topic)
+	query.Set("declared", "true")
+	query.Set("existing", q.channel)
+	query.Set("answer", "id")
+	return q.client.call(ctx, nil, q.whileEnabled(settingsFor(job), func(ctx context.Context, n *node) error {
+		reply, err := n.send(ctx, "POST", "/pub", query, job.body)
+		if err == nil {
+			job.confirm(string(reply) == "OK")
+		}
+		return err
+	}))
+}
+
+// A jsonMessage is a message in the body of /pub/batch or /message/replace.
+type jsonMessage struct {
+	Body    string  `json:"body"`
+	Headers Headers `json:"headers,omitempty"`
+	ID      string  `json:"id,omitempty"`
+	Key     string  `json:"key,omitempty"`
+	Defer   string  `json:"defer,omitempty"`
+}
+
+func (q *Queue[T]) addBatch(ctx context.Context, jobs []*outgoing) error {
+	messages := make([]jsonMessage, len(jobs))
+	for i, job := range jobs {
+		messages[i] = jsonMessage{Body: string(job.body), Headers: job.headers, ID: job.id, Key: job.key}
+		if delay := job.delay(); delay > 0 {
+			messages[i].Defer = formatDuration(delay)
+		}
+	}
+	query := url.Values{"topic": {q.topic}, "declared": {"true"}, "existing": {q.channel}}
+	var reply struct {
+		Results []struct {
+			Duplicate bool `json:"duplicate"`
+		} `json:"results"`
+	}
+	err := q.client.call(ctx, nil, q.whileEnabled(settingsFor(jobs...), func(ctx context.Context, n *node) error {
+		return n.sendJSON(ctx, "POST", "/pub/batch", query, map[string]any{"messages": messages}, &reply)
+	}))
+	if err != nil {
+		return err
+	}
+	if len(reply.Results) != len(jobs) {
+		return &Error{Code: CodeBadResponse, Detail: "/pub/batch has no result for some jobs", temporary: true}
+	}
+	for i, job := range jobs {
+		job.confirm(reply.Results[i].Duplicate)
+	}
+	return nil
+}
+
+func (q *Queue[T]) replace(ctx context.Context, job *outgoing) error {
+	scope, err := q.scopeOfPending(ctx, job.id)
+	if err != nil {
+		return err
+	}
+	query := q.messageQuery(scope, "publish_id", job.id)
+	query.Set("token", randomID())
+	job.setKeyAndDelay(query)
+	if job.replace == ReplaceAfterRun {
+		query.Set("after_run", "true")
+	}
+	var reply struct {
+		Result AddStatus `json:"result"`
+	}
+	err = q.client.call(ctx, scope, q.whileEnabled(settingsFor(job), func(ctx context.Context, n *node) error {
+		return n.sendJSON(ctx, "POST", "/message/replace", query, jsonMessage{Body: string(job.body), Headers: job.headers}, &reply)
+	}))
+	if job.status = reply.Result; job.status == StatusDuplicate {
+		job.status = StatusReplaced // nsqd has seen the token in an earlier attempt of this call
+	}
+	return err
+}
+
+// scopeOfPending returns where to replace a job. Nodes without replication know only their own
+// jobs, so a replacement at any other than the one that has it would add a second job.
+func (q *Queue[T]) scopeOfPending(ctx context.Context, id string) (*node, error) {
+	scopes, err := q.client.scopes(ctx)
+	if err != nil || len(scopes) == 1 {
+		return nil, err
+	}
+	var failure error
+	for _, scope := range scopes {
+		query := q.messageQuery(scope, "publish_id", id)
+		query.Set("channel", q.channel)
+		status, err := q.lookUp(ctx, scope, query)
+		if status != nil && status.isPending() {
+			return scope, nil
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return scopes[0], failure
+}

@@ -1,0 +1,86 @@
+package tsq
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+)
+
+// Handler handles a job whose data has not been decoded. Middleware is a function that wraps one.
+type Handler = func(context.Context, *Message) error
+
+// Handlers are handlers by job name. The name "" is for jobs without one.
+type Handlers map[string]Handler
+
+// Handle makes a [Handler] that decodes the job's data, so that each name can have its own type.
+func Handle[T any](handler func(context.Context, *Job[T]) error) Handler {
+	if handler == nil {
+		return nil
+	}
+	return func(ctx context.Context, message *Message) error {
+		job := &Job[T]{Message: *message, Name: message.Headers["name"]}
+		// This is retried like any failure, since a newer worker may accept the data.
+		if err := json.Unmarshal(message.Body, &job.Data); err != nil {
+			return fmt.Errorf("cannot decode the job's JSON: %w", err)
+		}
+		return handler(ctx, job)
+	}
+}
+
+// Work runs jobs until ctx ends, and returns nil when the running ones have ended too.
+// The options may be nil.
+//
+// A job is finished if its handler returns nil. It is retried after a panic, and after an error
+// that is not from [Reject] or [Postpone]. The handler's context has the values of ctx, but is
+// cancelled only with [ErrLeaseLost] or [ErrShutdown]; see also [Stopping]. A handler that outlasts
+// the setting max_run_time, or ShutdownTimeout, is no longer waited for.
+//
+// Work returns an error if nsqd refuses its first request. Later failures are logged and retried.
+func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[T]) error, options *WorkOptions) error {
+	if handler == nil {
+		return errNoHandler
+	}
+	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared}, Handle(handler), orZero(options))
+}
+
+// WorkByName is like [Queue.Work], with a handler for each job name. A job with another name is
+// passed on to other workers without using an attempt, and becomes a dead letter after a day.
+func (q *Queue[T]) WorkByName(ctx context.Context, handlers Handlers, options *WorkOptions) error {
+	if len(handlers) == 0 {
+		return errors.New("tsq: there are no handlers")
+	}
+	handlers = maps.Clone(handlers)
+	for name, handler := range handlers {
+		if handler == nil {
+			return fmt.Errorf("%w for the name %q", errNoHandler, name)
+		}
+	}
+	route := func(ctx context.Context, message *Message) error {
+		name := message.Headers["name"]
+		if handler := handlers[name]; handler != nil {
+			return handler(ctx, message)
+		}
+		return unknownName(name)
+	}
+	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared}, route, orZero(options))
+}
+
+type unknownName string
+
+func (name unknownName) Error() string {
+	if name == "" {
+		return "this worker has no handler for a job without a name"
+	}
+	return fmt.Sprintf("this worker has no handler for a job named %.256q", string(name))
+}
+
+type stoppingKey struct{}
+
+// Stopping returns a channel that is closed when the handler's worker begins to shut down. A long
+// handler can then save its progress and return [Postpone]. Outside a worker it is never closed.
+func Stopping(ctx context.Context) <-chan struct{} {
+	stopping, _ := ctx.Value(stoppingKey{}).(<-chan struct{})
+	return stopping
+}

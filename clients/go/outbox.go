@@ -1,0 +1,128 @@
+package tsq
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// outboxRow casts each parameter from text, since some drivers would encode JSON a second time.
+const outboxRow = `($%d::text, $%d::text, nullif($%d::text, ''), $%d::text, $%d::text::json, clock_timestamp() + $%d::float8 * interval '1 ms')`
+
+var tableName = regexp.MustCompile(`^([a-z_][a-z\d_]{0,62}\.)?[a-z_][a-z\d_]{0,55}$`)
+
+// Tx is a PostgreSQL transaction, such as a [sql.Tx]. For one of pgx, see [Pgx].
+type Tx interface {
+	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
+}
+
+// Pgx adapts a pgx.Tx.
+func Pgx[Tag any](tx interface {
+	Exec(ctx context.Context, query string, args ...any) (Tag, error)
+}) Tx {
+	return pgxExec[Tag](tx.Exec)
+}
+
+type pgxExec[Tag any] func(context.Context, string, ...any) (Tag, error)
+
+func (exec pgxExec[Tag]) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
+	_, err := exec(ctx, query, args...)
+	return driver.ResultNoRows, err
+}
+
+// AddTx adds a job if a PostgreSQL transaction commits. The options may be nil.
+//
+// It inserts a row into the outbox, which "tsq outbox relay" publishes. Until then Find and Cancel
+// do not see the job. It does not wait for nsqd, and declares the queue in the background.
+func (q *Queue[T]) AddTx(ctx context.Context, tx Tx, data T, options *AddOptions) (Added, error) {
+	job, err := encodeJob(data, orZero(options))
+	if err != nil {
+		return Added{}, err
+	}
+	err = q.insert(ctx, tx, []*outgoing{job})
+	return job.result(), err
+}
+
+// AddBulkTx is like [Queue.AddTx], for many jobs.
+func (q *Queue[T]) AddBulkTx(ctx context.Context, tx Tx, jobs []NewJob[T]) ([]Added, error) {
+	all, err := encodeJobs(jobs)
+	if err != nil {
+		return nil, err
+	}
+	err = q.insert(ctx, tx, all)
+	return resultsOf(all), err
+}
+
+func (q *Queue[T]) insert(ctx context.Context, tx Tx, jobs []*outgoing) error {
+	if tx == nil {
+		return errors.New("tsq: the transaction is nil")
+	}
+	if !tableName.MatchString(q.outboxTable) {
+		return fmt.Errorf("tsq: OutboxTable must be name or schema.name in lower case, but is %q", q.outboxTable)
+	}
+	q.declareInBackground(settingsFor(jobs...))
+	for rest := jobs; len(rest) > 0; {
+		count := batchLength(rest)
+		statement, args := q.insertStatement(rest[:count])
+		if _, err := tx.ExecContext(ctx, statement, args...); err != nil {
+			return fmt.Errorf("tsq: cannot write to the outbox %s: %w", q.outboxTable, err)
+		}
+		rest = rest[count:]
+	}
+	for _, job := range jobs {
+		job.status = StatusOutbox
+	}
+	return nil
+}
+
+func (q *Queue[T]) insertStatement(jobs []*outgoing) (statement string, args []any) {
+	var rows []string
+	// With a token, a relay that publishes a row again repeats nothing.
+	addRow := func(job *outgoing, headers Headers, directive string, delayMs any) {
+		headers[directive] = randomID()
+		n := len(args)
+		rows = append(rows, fmt.Sprintf(outboxRow, n+1, n+2, n+3, n+4, n+5, n+6))
+		args = append(args, q.topic, string(job.body), job.key, job.id, headers.encode(), delayMs)
+	}
+	for _, job := range jobs {
+		var delayMs any
+		if delay := job.delay(); delay > 0 {
+			delayMs = float64(delay) / float64(time.Millisecond)
+		}
+		if job.replace == "" {
+			addRow(job, job.headers, "##once", delayMs)
+			continue
+		}
+		// A row that is due beyond nsqd's limit waits in the outbox. The job that it replaces must
+		// not run meanwhile.
+		if delayMs != nil {
+			addRow(job, Headers{}, "##cancel", nil)
+		}
+		if job.replace == ReplaceAfterRun {
+			job.headers["##after"] = "true"
+		}
+		addRow(job, job.headers, "##replace", delayMs)
+	}
+	table := `"` + strings.Replace(q.outboxTable, ".", `"."`, 1) + `"`
+	return "INSERT INTO " + table + " (topic, body, key, id, headers, deliver_at) VALUES " + strings.Join(rows, ", "), args
+}
+
+// declareInBackground has one declaration under way at most, for each list of settings. One that
+// is in effect sends nothing, and one that fails is repeated by the next add.
+func (q *Queue[T]) declareInBackground(settings []string) {
+	key := strings.Join(settings, ",")
+	if _, isUnderWay := q.declaring.LoadOrStore(key, true); isUnderWay {
+		return
+	}
+	go func() {
+		defer q.declaring.Delete(key)
+		if err := q.declareEverywhere(context.Background(), settings); err != nil {
+			q.client.log.Warn("tsq: cannot declare the queue", "topic", q.topic, "error", err)
+		}
+	}()
+}

@@ -1,0 +1,139 @@
+package tsq
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// An outgoing message has had its options checked, and turned into what nsqd reads.
+type outgoing struct {
+	id, key  string
+	hasOwnID bool
+	body     []byte
+	headers  Headers
+	wait     time.Duration
+	at       time.Time
+	replace  Replace
+	status   AddStatus // set once it is stored
+}
+
+func newOutgoing(body []byte, options PublishOptions) (*outgoing, error) {
+	if !options.At.IsZero() && options.Delay != 0 {
+		return nil, errors.New("tsq: give either Delay or At")
+	}
+	if options.Attempts < 0 || options.Attempts > math.MaxUint16 {
+		return nil, fmt.Errorf("tsq: Attempts must be from 1 to %d, but is %d", math.MaxUint16, options.Attempts)
+	}
+	m := &outgoing{
+		id: options.ID, key: options.Key, hasOwnID: options.ID != "", body: body, headers: Headers{},
+		wait: options.Delay, at: options.At, replace: options.Replace,
+	}
+	if !m.hasOwnID {
+		m.id = randomID()
+	}
+	maps.Copy(m.headers, options.Headers)
+	// Headers that are copied from a received message include its id and its key.
+	if m.key == "" {
+		m.key = m.headers["##key"]
+	}
+	delete(m.headers, "##key")
+	delete(m.headers, "##id")
+	if m.at.After(time.Now()) {
+		m.headers["##due"] = strconv.FormatInt(m.at.UnixMilli(), 10)
+	}
+	if options.Name != "" {
+		m.headers["name"] = options.Name
+	}
+	if options.Priority != 0 {
+		m.headers["##priority"] = strconv.Itoa(options.Priority)
+	}
+	if options.Attempts != 0 {
+		m.headers["##max_attempts"] = strconv.Itoa(options.Attempts)
+	}
+	if options.Retry != "" {
+		// nsqd would accept the message, and ignore an invalid header.
+		if err := checkRetry(options.Retry); err != nil {
+			return nil, err
+		}
+		m.headers["##retry"] = retryRange(options.Retry)
+	}
+	return m, nil
+}
+
+func (m *outgoing) delay() time.Duration {
+	if m.at.IsZero() {
+		return m.wait
+	}
+	return time.Until(m.at)
+}
+
+// size is about the length of its JSON, without escapes.
+func (m *outgoing) size() int {
+	const punctuation = 8
+	size := len(m.body) + len(m.id) + len(m.key)
+	for name, value := range m.headers {
+		size += len(name) + len(value) + punctuation
+	}
+	return size
+}
+
+// publishQuery returns the parameters of /pub.
+func (m *outgoing) publishQuery(topic string) url.Values {
+	query := url.Values{"topic": {topic}, "id": {m.id}}
+	m.setKeyAndDelay(query)
+	if len(m.headers) > 0 {
+		query.Set("headers_json", m.headers.encode())
+	}
+	return query
+}
+
+func (m *outgoing) setKeyAndDelay(query url.Values) {
+	if m.key != "" {
+		query.Set("key", m.key)
+	}
+	if delay := m.delay(); delay > 0 {
+		query.Set("defer", formatDuration(delay))
+	}
+}
+
+func (m *outgoing) confirm(isDuplicate bool) {
+	// A random id can only have been stored by an earlier attempt of the same call.
+	if m.status = StatusAdded; isDuplicate && m.hasOwnID {
+		m.status = StatusDuplicate
+	}
+}
+
+func (m *outgoing) result() Added {
+	return Added{ID: m.id, Duplicate: m.status == StatusDuplicate, Status: m.status}
+}
+
+func (h Headers) encode() string {
+	text, _ := json.Marshal(h) // strings cannot fail
+	return string(text)
+}
+
+// settingForHeader has the headers that nsqd reads only with a setting.
+var settingForHeader = map[string]string{
+	"##priority":     "priorities",
+	"##max_attempts": "message_retries",
+	"##retry":        "message_retries",
+}
+
+// settingsFor returns the settings without which nsqd would ignore some option of these jobs.
+func settingsFor(jobs ...*outgoing) (settings []string) {
+	for _, job := range jobs {
+		for header := range job.headers {
+			if setting := settingForHeader[header]; setting != "" && !slices.Contains(settings, setting) {
+				settings = append(settings, setting)
+			}
+		}
+	}
+	return settings
+}

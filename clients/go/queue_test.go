@@ -1,0 +1,83 @@
+package tsq_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	tsq "tsq.invalid/tsq.git/clients/go"
+)
+
+func TestDurationsInSettingsHaveAUnit(t *testing.T) {
+	hour := time.Hour
+	settings := tsq.Settings{"ttl": time.Minute, "dedupe_for": &hour, "retry": time.Second, "max_depth": 5}
+	equal(t, string(must(json.Marshal(settings))), `{"dedupe_for":"3600000ms","max_depth":5,"retry":"1000ms..1000ms","ttl":"60000ms"}`)
+}
+
+func TestRetryOfAJob(t *testing.T) {
+	s := newStage(t, nil)
+	for i, c := range [][2]string{{"off", "off"}, {"0", "off"}, {"1s..2d", "1s..2d"}, {"1d1s", "86401000ms..86401000ms"}} {
+		must(s.queue.Add(background, 0, &tsq.AddOptions{Retry: c[0]}))
+		equal(t, s.server.Jobs("q")[i].Headers["##retry"], c[1])
+	}
+	equal(t, s.sent("message_retries"), 1)
+}
+
+func TestInvalidOptionsAddNothing(t *testing.T) {
+	s := newStage(t, nil)
+	for _, options := range []tsq.AddOptions{
+		{Attempts: -1}, {Attempts: 1 << 16}, {Retry: "30"}, {Retry: "1m..1s"}, {Retry: "1ms"}, {Retry: "99999999999d"},
+		{Replace: tsq.ReplaceWaiting}, {ID: "a", Replace: "yes"}, {Delay: time.Second, At: time.Now()},
+	} {
+		_, err := s.queue.AddBulk(background, []tsq.NewJob[int]{{}, {Options: options}})
+		if err == nil || !strings.Contains(err.Error(), "index 1") {
+			t.Errorf("%+v: %v", options, err)
+		}
+	}
+	equal(t, s.sent("/"), 0)
+}
+
+func TestABulkKeepsItsOrder(t *testing.T) {
+	for code, singles := range map[string]int{"": 0, "NOT_FOUND": 1500, "BODY_TOO_BIG": 1500} {
+		t.Run(code, func(t *testing.T) {
+			s := newStage(t, nil)
+			s.refuseWith(code, "/pub/batch")
+			s.add(1500)
+			equal(t, []int{s.sent("/pub/batch"), s.sent("/pub "), s.count(tsq.Waiting)}, []int{2, singles, 1500})
+			for i, job := range s.server.Jobs("q") {
+				equal(t, string(job.Body), strconv.Itoa(i))
+			}
+		})
+	}
+}
+
+func TestAFailedBulkReturnsEveryID(t *testing.T) {
+	s := newStage(t, nil)
+	s.refuseWith(tsq.CodeTopicFull, "/pub ")
+	results, err := s.queue.AddBulk(background, make([]tsq.NewJob[int], 1001))
+	var failure *tsq.Error
+	equal(t, errors.As(err, &failure) && failure.Code == tsq.CodeTopicFull, true)
+	equal(t, []any{results[999].Status, results[1000].Status == "", len(results[1000].ID)}, []any{tsq.StatusAdded, true, 32})
+}
+
+type pgxTx struct{ statements []string }
+
+func (tx *pgxTx) Exec(_ context.Context, statement string, _ ...any) (struct{}, error) {
+	tx.statements = append(tx.statements, statement)
+	return struct{}{}, nil
+}
+
+func TestAddTxNeedsNoNsqdButAValidTable(t *testing.T) {
+	for table, isValid := range map[string]bool{"": true, "tsq.outbox": true, `a"b`: false} {
+		t.Run(table, func(t *testing.T) {
+			s, tx := newStage(t, &tsq.QueueOptions{OutboxTable: table}), &pgxTx{}
+			s.refuseWith(tsq.CodeAuthFailed, "/")
+			added, err := s.queue.AddTx(background, tsq.Pgx(tx), 1, nil)
+			equal(t, []bool{err == nil, added.Status == tsq.StatusOutbox, len(tx.statements) == 1}, []bool{isValid, isValid, isValid})
+		})
+	}
+}

@@ -1,0 +1,113 @@
+package tsq
+
+import (
+	"cmp"
+	"context"
+	"time"
+)
+
+type receiveRequest struct {
+	Topic    string   `json:"topic"`
+	Channel  string   `json:"channel"`
+	ClientID string   `json:"client_id"`
+	Max      int      `json:"max"`
+	Wait     string   `json:"wait"`
+	Lease    string   `json:"lease"`
+	Finish   []string `json:"finish,omitempty"`
+	Declared bool     `json:"declared,omitempty,string"`
+	Existing string   `json:"existing,omitempty"`
+}
+
+type receiveReply struct {
+	tokenReply
+	Messages []struct {
+		Token     string  `json:"token"`
+		ID        string  `json:"id"`
+		PublishID string  `json:"publish_id"`
+		Key       string  `json:"key"`
+		Attempts  int     `json:"attempts"`
+		Suspect   bool    `json:"suspect"`
+		Headers   Headers `json:"headers"`
+		Text      string  `json:"body"`
+		Bytes     []byte  `json:"body_base64"`
+	} `json:"messages"`
+	Scope        string `json:"scope"`
+	MaxRunTimeMs int64  `json:"max_run_time_ms"`
+}
+
+// receive finishes some leases, and asks for up to count new ones.
+func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lease) ([]*lease, error) {
+	request := receiveRequest{
+		Topic:    w.topic,
+		Channel:  w.channel,
+		ClientID: w.clientID,
+		Max:      count,
+		Wait:     formatDuration(wait),
+		Lease:    formatDuration(w.client.lease),
+		Finish:   tokensOf(finished),
+		Declared: w.whileDeclared != nil,
+	}
+	var reply receiveReply
+	send := func(ctx context.Context, n *node) error {
+		return n.sendJSON(ctx, "POST", "/receive", nil, request, &reply)
+	}
+	if w.whileDeclared != nil {
+		send = w.whileDeclared(send)
+	} else if known := w.client.declaredTopic(w.topic); known != nil {
+		request.Existing = known.channelNames()
+		send = known.whileDeclared(send)
+	}
+	sentAt := time.Now()
+	// Stopping does not abort the request, since a batch on its way would wait for its lease.
+	err := n.try(w.requests, wait+w.client.requestTimeout, send)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil {
+		w.respond(finished, response{path: finish.path, isRepeat: true})
+		return nil, err
+	}
+	if reply.Scope == "node" && len(reply.Messages) == 0 {
+		w.lookElsewhere(n)
+	}
+	for i, l := range finished {
+		delete(w.held, l)
+		if reply.outcome(i) != "ok" {
+			w.warnUnconfirmed(l, errLeaseEnded)
+		}
+	}
+	w.learnRunLimit(reply.tokenReply)
+	now := time.Now()
+	leases := make([]*lease, len(reply.Messages))
+	for i, m := range reply.Messages {
+		l := &lease{
+			id:         cmp.Or(m.PublishID, m.ID),
+			token:      m.Token,
+			node:       n,
+			isSuspect:  m.Suspect,
+			isLate:     now.Sub(sentAt) > w.client.lease/3,
+			shortLimit: time.Duration(reply.MaxRunTimeMs) * time.Millisecond,
+			receivedAt: now,
+			renewedAt:  now,
+		}
+		l.message = Message{ID: l.id, Key: m.Key, Attempts: m.Attempts, Headers: m.Headers, Body: m.Bytes}
+		if m.Bytes == nil {
+			l.message.Body = []byte(m.Text)
+		}
+		l.ctx, l.cancel = context.WithCancelCause(w.values)
+		w.held[l] = struct{}{}
+		leases[i] = l
+	}
+	return leases, nil
+}
+
+// lookElsewhere is called if other nodes may have messages. A load balancer may choose one of them
+// for a new connection.
+func (w *worker) lookElsewhere(n *node) {
+	if len(w.client.nodes) > len(n.info.Load().Peers) {
+		return
+	}
+	n.disconnect()
+	w.scopeWarning.Do(func() {
+		w.log.Warn("tsq: each node has its own messages of this topic; partition it, or list the address of every node")
+	})
+}

@@ -1,0 +1,173 @@
+package tsq
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"strings"
+	"time"
+)
+
+var errLeaseEnded = errors.New("its lease had ended")
+
+// A response is a request to one of the routes that take tokens.
+type response struct {
+	path     string
+	isRepeat bool
+	Tokens   []string `json:"tokens"`
+	Delay    string   `json:"delay,omitempty"`
+	Reason   string   `json:"reason,omitempty"`
+	Error    string   `json:"error,omitempty"`
+	Stack    string   `json:"stack,omitempty"`
+	Stopping bool     `json:"stopping,omitempty,string"`
+}
+
+var (
+	finish      = response{path: "/finish"}
+	giveBack    = response{path: "/postpone"}
+	interrupted = response{path: "/postpone", Reason: "interrupted"}
+	tooLong     = response{path: "/requeue", Error: errTooLong.Error()}
+)
+
+// postponeBriefly has a random delay, so that jobs return one by one, and to different workers.
+func postponeBriefly() response {
+	return response{path: "/postpone", Delay: formatDuration(500*time.Millisecond + rand.N(2500*time.Millisecond))}
+}
+
+type tokenReply struct {
+	Results    []tokenResult `json:"results"`
+	RunLimitMs int64         `json:"run_limit_ms"`
+}
+
+type tokenResult struct {
+	Outcome string `json:"outcome"`
+}
+
+// outcome is empty if the request has failed as a whole.
+func (r tokenReply) outcome(i int) string {
+	if i >= len(r.Results) {
+		return ""
+	}
+	return r.Results[i].Outcome
+}
+
+// finishSoon leaves a finish to the next /receive, or else to a timer. It needs the lock.
+func (w *worker) finishSoon(l *lease) {
+	if w.finished = append(w.finished, l); len(w.finished) > 1 {
+		return
+	}
+	wait := linger
+	if w.hasBacklog {
+		wait = backlogLinger
+	}
+	w.flushTimer = time.AfterFunc(wait, func() { w.takeFinished(nil) })
+}
+
+// takeFinished returns the leases that a /receive to the node is to finish, and the number of free
+// slots. It finishes the others by itself.
+func (w *worker) takeFinished(n *node) (taken []*lease, free int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.flushTimer != nil {
+		w.flushTimer.Stop()
+	}
+	for _, leases := range groupByNode(w.finished) {
+		if leases[0].node == n && taken == nil {
+			taken = leases
+		} else {
+			w.respond(leases, finish)
+		}
+	}
+	w.finished = nil
+	if free = w.freeSlots(); free == 0 {
+		w.respond(taken, finish)
+		taken = nil
+	}
+	return taken, free
+}
+
+// respond sends a response for leases of one node, which take a slot each until nsqd confirms it.
+// It needs the lock.
+func (w *worker) respond(leases []*lease, r response) {
+	if len(leases) == 0 {
+		return
+	}
+	w.busy += len(leases)
+	go w.confirm(leases, r)
+}
+
+// confirm repeats a response for the leases that nsqd has not settled.
+func (w *worker) confirm(leases []*lease, r response) {
+	began := time.Now()
+	var wasDown bool
+	for failures := 0; ; failures++ {
+		reply, err := w.sendTokens(leases, r)
+		if r.Delay != "" && hasCode(err, "INVALID_ARG_DELAY") {
+			// If the lease were left to expire, nsqd would take that for a crash.
+			w.log.Error("tsq: cannot postpone a job, so it has failed", "id", leases[0].id, "error", err)
+			r = response{path: "/requeue", Error: "cannot postpone: " + err.Error()}
+			continue
+		}
+		limit := 10 * w.client.lease
+		if w.isStopping() || hasCode(err, "WRONG_NODE") {
+			limit = w.client.lease
+		}
+		if wasDown = wasDown || w.client.isDown(leases[0].node); wasDown {
+			limit = max(limit, restartTime)
+		}
+		isLast := err == nil || strings.HasPrefix(asError(err).Code, "INVALID") || time.Since(began) > limit || w.requests.Err() != nil
+		var unsettled []*lease
+		for i, l := range leases {
+			switch outcome := reply.outcome(i); {
+			// A repeat gets "lost" also if the earlier request was applied.
+			case outcome == "ok", outcome == "lost" && r.isRepeat:
+			case outcome == "lost":
+				w.warnUnconfirmed(l, errLeaseEnded)
+			case isLast:
+				w.warnUnconfirmed(l, cmp.Or(err, errLeaseEnded))
+			default:
+				unsettled = append(unsettled, l)
+				continue
+			}
+			w.release(l)
+		}
+		if leases = unsettled; len(leases) == 0 {
+			return
+		}
+		r.isRepeat = true
+		sleep(w.requests, w.client.pause(failures))
+	}
+}
+
+func (w *worker) release(l *lease) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l.cancel(nil)
+	delete(w.held, l)
+	w.busy--
+	w.notify()
+}
+
+func (w *worker) warnUnconfirmed(l *lease, reason error) {
+	w.log.Warn("tsq: a job may run again", "id", l.id, "reason", reason)
+}
+
+// sendTokens prefers the node that the leases came from. It may return outcomes with an error.
+func (w *worker) sendTokens(leases []*lease, r response) (reply tokenReply, err error) {
+	r.Tokens = tokensOf(leases)
+	err = w.client.pick(leases[0].node).try(w.requests, w.client.requestTimeout, func(ctx context.Context, n *node) error {
+		return n.sendJSON(ctx, "POST", r.path, nil, r, &reply)
+	})
+	// nsqd 0.6.0 knows neither of these. A load balancer may lead to it with any request.
+	if hasCode(err, "UNSUPPORTED_ARG") && (r.Reason != "" || r.Stopping) {
+		if r.Reason == "unhandled" {
+			return w.sendTokens(leases, postponeBriefly())
+		}
+		return w.sendTokens(leases, response{path: r.path})
+	}
+	if err != nil {
+		reply.Results = asError(err).results
+	}
+	return reply, err
+}

@@ -1,0 +1,191 @@
+package tsq
+
+// A worker's side of running a handler: whether it may start, and what its end means.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+)
+
+var errTooLong = errors.New("the handler ran longer than max_run_time")
+
+// runningSuspect is a job that may have crashed its earlier workers. A process runs one at a time,
+// whichever queue it is from, so that the next crash points to one job.
+var runningSuspect atomic.Pointer[lease]
+
+// A watchedContext notes whether its handler may have learned of a cancellation. One that cannot
+// have learned of it has not stopped halfway, so its result counts.
+type watchedContext struct {
+	context.Context
+	isWatched atomic.Bool
+}
+
+func (c *watchedContext) Done() <-chan struct{} {
+	c.isWatched.Store(true)
+	return c.Context.Done()
+}
+
+func (c *watchedContext) Err() error {
+	err := c.Context.Err()
+	if err != nil {
+		c.isWatched.Store(true)
+	}
+	return err
+}
+
+func (c *watchedContext) Value(key any) any {
+	value := c.Context.Value(key)
+	if _, isForCause := value.(context.Context); isForCause {
+		c.isWatched.Store(true) // context.Cause finds the cancellable context in this way
+	}
+	return value
+}
+
+// serve runs one handler at a time. A new goroutine takes over if that handler panics, calls
+// runtime.Goexit or is abandoned.
+func (w *worker) serve() {
+	var current *lease
+	defer func() {
+		if current == nil {
+			return
+		}
+		err := fmt.Errorf("panic: %v", recover())
+		if w.handled(current, w.responseTo(current, err, string(debug.Stack()))) {
+			go w.serve()
+		}
+	}()
+	for l := range w.inbox {
+		current = l
+		r := w.run(l)
+		current = nil
+		if !w.handled(l, r) {
+			return
+		}
+	}
+}
+
+func (w *worker) run(l *lease) response {
+	l.watched.Context = l.ctx
+	if !w.mayStart(l) {
+		return postponeBriefly()
+	}
+	if l.shortLimit > 0 {
+		ctx, release := context.WithDeadlineCause(l.ctx, l.receivedAt.Add(l.shortLimit), ErrLeaseLost)
+		defer release()
+		defer context.AfterFunc(ctx, func() {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			if ctx.Err() == context.DeadlineExceeded {
+				w.abandon(l, tooLong)
+			}
+		})()
+		l.watched.Context = ctx
+	}
+	return w.responseTo(l, w.handler(&l.watched, &l.message), "")
+}
+
+// mayStart first renews a lease that may have ended on its way. It also renews that of a suspect,
+// since nsqd blames a suspect only for a crash after a renewal.
+func (w *worker) mayStart(l *lease) bool {
+	if l.isSuspect && !runningSuspect.CompareAndSwap(nil, l) {
+		return false
+	}
+	if (l.isSuspect || l.isLate) && w.renew([]*lease{l}).outcome(0) != "ok" {
+		return false
+	}
+	return l.ctx.Err() == nil
+}
+
+func (w *worker) responseTo(l *lease, err error, stack string) response {
+	wasStopped := l.ctx.Err() != nil && l.watched.isWatched.Load()
+	if l.watched.Context.Err() == context.DeadlineExceeded {
+		err, wasStopped = errTooLong, false
+	}
+	if err == nil && !wasStopped {
+		return finish
+	}
+	var delay postponement
+	var name unknownName
+	switch {
+	case errors.As(err, &delay):
+		return response{path: "/postpone", Delay: formatDuration(time.Duration(delay))}
+	case errors.As(err, &name):
+		w.nameWarning.Do(func() { w.log.Warn("tsq: " + name.Error() + ", so it passes such jobs on to other workers") })
+		return response{path: "/postpone", Reason: "unhandled", Error: name.Error()}
+	// In the second case the handler has used the worker's context instead of its own.
+	case wasStopped, w.isStopping() && errors.Is(err, context.Canceled):
+		return interrupted
+	}
+	r := response{path: "/requeue", Error: fmt.Sprintf("%.1024s", err.Error()), Stack: fmt.Sprintf("%.4096s", stack)}
+	if errors.As(err, &rejection{}) {
+		r.path = "/reject"
+	}
+	log := w.log
+	if stack != "" {
+		log = log.With("stack", stack)
+	}
+	log.Error("tsq: a handler has failed", "id", l.id, "error", err)
+	return r
+}
+
+// handled is called when a handler has ended. It returns false if the handler was abandoned.
+func (w *worker) handled(l *lease, r response) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.endRun(l, r) {
+		return true
+	}
+	w.abandoned--
+	w.notify()
+	return false
+}
+
+// endRun frees a handler's slot and responds for it, unless that has been done. It needs the lock.
+func (w *worker) endRun(l *lease, r response) bool {
+	if _, isRunning := w.runs[l]; !isRunning {
+		return false
+	}
+	delete(w.runs, l)
+	l.cancel(nil)
+	runningSuspect.CompareAndSwap(l, nil)
+	w.busy--
+	if l.batch == w.batch {
+		w.batchRuns--
+	}
+	if _, isHeld := w.held[l]; isHeld && r.path == finish.path {
+		w.finishSoon(l)
+	} else if isHeld {
+		w.respond([]*lease{l}, r)
+	}
+	w.notify()
+	return true
+}
+
+// abandon stops waiting for a handler, since a goroutine cannot be ended from outside. It needs the lock.
+func (w *worker) abandon(l *lease, r response) {
+	if !w.endRun(l, r) {
+		return
+	}
+	go w.serve()
+	if r.Error != "" {
+		w.log.Error("tsq: no longer waiting for a handler", "id", l.id, "error", r.Error)
+	}
+	if w.abandoned++; w.abandoned == w.maxAbandoned() && !w.isStopping() {
+		w.log.Error("tsq: too many handlers ignore their cancelled context, so this worker takes no jobs until one returns", "count", w.abandoned)
+	}
+}
+
+func (w *worker) maxAbandoned() int { return max(w.concurrency, 100) }
+
+// forEachRun visits the running handlers under the lock.
+func (w *worker) forEachRun(visit func(*lease)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for l := range w.runs {
+		visit(l)
+	}
+}

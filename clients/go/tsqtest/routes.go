@@ -1,0 +1,237 @@
+package tsqtest
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	tsq "tsq.invalid/tsq.git/clients/go"
+)
+
+const (
+	// pollTime is how long a /receive waits, so that a worker stops at once.
+	pollTime        = time.Millisecond
+	defaultAttempts = 5
+)
+
+type object = map[string]any
+
+// A refusal is the body of an error response.
+type refusal struct {
+	Message string `json:"message"`
+	Detail  string `json:"detail"`
+}
+
+type message struct {
+	ID, Key, Body, Defer string
+	Headers              tsq.Headers
+}
+
+// fields are those of all routes' JSON bodies.
+type fields struct {
+	message
+	Messages                             []message
+	Settings, Defaults                   object
+	Topic, Channel, Delay, Reason, Error string
+	Max                                  int
+	Finish, Tokens                       []string
+}
+
+// RoundTrip serves the requests that the library sends.
+func (s *Server) RoundTrip(request *http.Request) (*http.Response, error) {
+	defer request.Body.Close()
+	body, err := io.ReadAll(request.Body)
+	if err != nil {
+		return nil, err
+	}
+	path, query := request.URL.Path, request.URL.Query()
+	given := fields{message: message{ID: query.Get("id"), Key: query.Get("key"), Defer: query.Get("defer")}}
+	if path == "/pub" {
+		given.Body = string(body)
+		err = json.Unmarshal([]byte(cmp.Or(query.Get("headers_json"), "{}")), &given.Headers)
+	} else if len(body) > 0 {
+		err = json.Unmarshal(body, &given)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if path == "/receive" {
+		time.Sleep(pollTime)
+	}
+	reply, status := s.serve(path, query, given), http.StatusOK
+	if _, isRefused := reply.(refusal); isRefused {
+		status = http.StatusBadRequest
+	}
+	body, isEncoded := reply.([]byte)
+	if !isEncoded {
+		body, _ = json.Marshal(reply) // it has only plain values
+	}
+	return &http.Response{StatusCode: status, Header: http.Header{}, Body: io.NopCloser(bytes.NewReader(body)), Request: request}, nil
+}
+
+func (s *Server) serve(path string, query url.Values, given fields) any {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.topic(cmp.Or(query.Get("topic"), given.Topic))
+	switch path {
+	case "/info", "/delivering":
+		return object{"features": []string{"queues"}}
+	case "/channel/declare":
+		if query.Has("queue") {
+			t.queueChannel = query.Get("channel")
+		}
+		if count, err := strconv.Atoi(fmt.Sprint(given.Settings["max_attempts"])); err == nil {
+			t.maxAttempts = count
+		}
+		return object{"settings": given.Defaults}
+	case "/pub":
+		if !s.add(t, given.message) {
+			return []byte("OK")
+		}
+		return fmt.Appendf(nil, "%016x", len(t.jobs))
+	case "/pub/batch":
+		var results []object
+		for _, m := range given.Messages {
+			results = append(results, object{"duplicate": !s.add(t, m)})
+		}
+		return object{"results": results}
+	case "/message/replace":
+		given.ID = query.Get("publish_id")
+		return object{"result": s.replace(t, given.message, query.Has("after_run"))}
+	case "/message":
+		return s.status(t.latest[query.Get("publish_id")])
+	case "/message/cancel":
+		j := t.latest[query.Get("publish_id")]
+		if j == nil || !j.hasNotStarted() {
+			return object{}
+		}
+		j.State = tsq.Cancelled
+		delete(t.latest, j.ID)
+		return object{"cancelled": []string{t.queueChannel}}
+	case "/receive":
+		if t.consumed = cmp.Or(t.consumed, given.Channel); t.consumed != given.Channel {
+			return refusal{"UNSUPPORTED_ARG", "tsqtest lets only one channel of a topic be consumed"}
+		}
+		results := s.respond("/finish", fields{Tokens: given.Finish})
+		return object{"results": results, "messages": s.deliver(t, given.Max)}
+	case "/finish", "/extend", "/requeue", "/postpone", "/reject":
+		return object{"results": s.respond(path, given)}
+	}
+	return refusal{"NOT_FOUND", "tsqtest does not have this route"}
+}
+
+// add returns false for a duplicate.
+func (s *Server) add(t *topic, m message) bool {
+	if t.queueChannel != "" && t.latest[m.ID] != nil {
+		return false
+	}
+	headers := tsq.Headers{"##id": m.ID}
+	if maps.Copy(headers, m.Headers); m.Key != "" {
+		headers["##key"] = m.Key
+	}
+	j := &job{topic: t}
+	j.Message, j.Name = tsq.Message{ID: m.ID, Key: m.Key, Headers: headers, Body: []byte(m.Body)}, headers["name"]
+	j.priority, _ = strconv.Atoi(headers["##priority"]) // each is 0 without its header
+	j.maxAttempts, _ = strconv.Atoi(headers["##max_attempts"])
+	s.enqueue(j, m.Defer)
+	t.jobs, t.latest[m.ID] = append(t.jobs, j), j
+	return true
+}
+
+func (s *Server) enqueue(j *job, delay string) {
+	j.State = tsq.Waiting
+	if d, _ := time.ParseDuration(delay); d > 0 {
+		j.State, j.Delay, j.due = tsq.Delayed, d, s.now+d
+	}
+}
+
+func (s *Server) replace(t *topic, m message, isAfterRun bool) tsq.AddStatus {
+	status := tsq.StatusAdded
+	switch earlier := t.latest[m.ID]; {
+	case earlier == nil:
+	case earlier.State == tsq.Running && !isAfterRun:
+		return tsq.StatusRunning
+	case earlier.hasNotStarted():
+		earlier.State, status = tsq.Replaced, tsq.StatusReplaced
+	}
+	delete(t.latest, m.ID)
+	s.add(t, m)
+	return status
+}
+
+func (s *Server) status(j *job) any {
+	if j == nil {
+		return refusal{Message: "MESSAGE_NOT_FOUND"}
+	}
+	state := map[tsq.State]tsq.State{tsq.Delayed: "deferred", tsq.Running: "in_flight"}[j.State]
+	channel := object{
+		"state": cmp.Or(state, j.State), "completed": j.State == tsq.Finished, "attempts": j.Attempts,
+		"due": time.Now().Add(j.due - s.now).UnixMilli(), "error": j.Error,
+	}
+	return object{"stored": true, "body_base64": j.Body, "headers": j.Headers, "channels": []object{channel}}
+}
+
+func (s *Server) deliver(t *topic, count int) (messages []object) {
+	isRunning := map[string]bool{} // by id, for a replacement that waits for a run
+	var waiting []*job
+	for _, j := range t.jobs {
+		if j.State == tsq.Running {
+			isRunning[j.ID] = true
+		} else if j.State == tsq.Waiting && !isRunning[j.ID] {
+			waiting = append(waiting, j)
+		}
+	}
+	slices.SortStableFunc(waiting, func(a, b *job) int { return cmp.Compare(a.priority, b.priority) })
+	for _, j := range waiting[:min(count, len(waiting))] {
+		s.deliveries++
+		token := strconv.Itoa(s.deliveries)
+		s.leases[token], j.State = j, tsq.Running
+		j.Attempts++
+		messages = append(messages, object{
+			"token": token, "publish_id": j.ID, "key": j.Key, "attempts": j.Attempts, "headers": j.Headers, "body_base64": j.Body,
+		})
+	}
+	return messages
+}
+
+func (s *Server) respond(path string, given fields) (results []object) {
+	for _, token := range given.Tokens {
+		j := s.leases[token]
+		if j == nil {
+			results = append(results, object{"outcome": "lost"})
+			continue
+		}
+		results = append(results, object{"outcome": "ok"})
+		if path != "/extend" {
+			delete(s.leases, token)
+			s.endRun(j, path, given)
+		}
+	}
+	return results
+}
+
+func (s *Server) endRun(j *job, path string, given fields) {
+	j.Error = cmp.Or(given.Error, j.Error)
+	switch {
+	case path == "/finish":
+		j.State = tsq.Finished
+	case given.Reason == "unhandled":
+		j.Attempts--
+		s.enqueue(j, "1s")
+	case path == "/postpone":
+		j.Attempts--
+		s.enqueue(j, given.Delay)
+	case path == "/reject" || j.Attempts >= cmp.Or(j.maxAttempts, j.topic.maxAttempts, defaultAttempts):
+		j.State = tsq.Dead
+	default:
+		j.State = tsq.Waiting
+	}
+}

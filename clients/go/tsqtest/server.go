@@ -1,0 +1,115 @@
+// Package tsqtest tests an application's use of tsq in memory, without nsqd.
+//
+// A [Server] has ids, delays, priorities, replacements, cancellations, attempts and dead jobs. It
+// retries a failed job at once, and a lease never expires. It applies no other setting, runs no
+// schedule, and lets only one channel of a topic be consumed. Test those against "tsq up".
+package tsqtest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	tsq "tsq.invalid/tsq.git/clients/go"
+)
+
+// Job is a job or a message that was added.
+type Job struct {
+	tsq.Message
+	Name  string
+	State tsq.State
+	// Delay is the delay with which it was added or last postponed.
+	Delay time.Duration
+	// Error is the last error of its handler.
+	Error string
+}
+
+type job struct {
+	Job
+	topic       *topic
+	due         time.Duration // on the server's clock
+	maxAttempts int           // 0 for the topic's
+	priority    int
+}
+
+func (j *job) hasNotStarted() bool { return j.State == tsq.Waiting || j.State == tsq.Delayed }
+
+type topic struct {
+	jobs         []*job
+	latest       map[string]*job // by id
+	queueChannel string          // empty unless it is a queue
+	maxAttempts  int
+	consumed     string // the name of the channel
+}
+
+// Server stands in for nsqd. Its clock moves only by [Server.Advance]. It is safe for concurrent use.
+type Server struct {
+	mu         sync.Mutex
+	topics     map[string]*topic
+	leases     map[string]*job // by token
+	deliveries int
+	now        time.Duration
+}
+
+// NewServer returns an empty server, which needs no closing.
+func NewServer() *Server {
+	return &Server{topics: map[string]*topic{}, leases: map[string]*job{}}
+}
+
+// Client returns a client of the server. For other options, use the server as [tsq.Config.Transport].
+func (s *Server) Client() *tsq.Client {
+	client, _ := tsq.NewClient(tsq.Config{Transport: s}) // this configuration is valid
+	return client
+}
+
+// Jobs returns all that was added to a queue or a topic, in order and in any state.
+func (s *Server) Jobs(name string) (jobs []Job) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, j := range s.topic(name).jobs {
+		jobs = append(jobs, j.Job)
+	}
+	return jobs
+}
+
+// Advance moves the clock, so that delayed jobs become due.
+func (s *Server) Advance(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.now += d
+	for _, t := range s.topics {
+		for _, j := range t.jobs {
+			if j.State == tsq.Delayed && j.due <= s.now {
+				j.State = tsq.Waiting
+			}
+		}
+	}
+}
+
+// Drain calls work, which runs a worker of the named queue. It ends that call's context once no job
+// is waiting or running, and returns its error. It also fails if jobs are left.
+func (s *Server) Drain(ctx context.Context, name string, work func(context.Context) error) error {
+	isActive := func(j Job) bool { return j.State == tsq.Waiting || j.State == tsq.Running }
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() {
+		defer stop()
+		for ctx.Err() == nil && slices.ContainsFunc(s.Jobs(name), isActive) {
+			time.Sleep(pollTime)
+		}
+	}()
+	err := work(ctx)
+	if err == nil && slices.ContainsFunc(s.Jobs(name), isActive) {
+		return fmt.Errorf("tsqtest: the worker has returned, but %s still has jobs", name)
+	}
+	return err
+}
+
+func (s *Server) topic(name string) *topic {
+	if s.topics[name] == nil {
+		s.topics[name] = &topic{latest: map[string]*job{}}
+	}
+	return s.topics[name]
+}

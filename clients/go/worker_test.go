@@ -1,0 +1,125 @@
+package tsq_test
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	tsq "tsq.invalid/tsq.git/clients/go"
+)
+
+func TestOutcomes(t *testing.T) {
+	for name, c := range map[string]struct {
+		handle   func() error
+		state    tsq.State
+		attempts int
+	}{
+		"success":         {func() error { return nil }, tsq.Finished, 1},
+		"error":           {func() error { return errors.New("no") }, tsq.Dead, 2},
+		"nil pointer":     {func() error { return (*tsq.Error)(nil) }, tsq.Dead, 2},
+		"panic":           {func() error { panic("no") }, tsq.Dead, 2},
+		"Goexit":          {func() error { runtime.Goexit(); return nil }, tsq.Dead, 2},
+		"Reject":          {func() error { return tsq.Reject(nil) }, tsq.Dead, 1},
+		"Postpone":        {func() error { return tsq.Postpone(time.Minute) }, tsq.Delayed, 0},
+		"a refused delay": {func() error { return tsq.Postpone(time.Hour) }, tsq.Dead, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStage(t, &tsq.QueueOptions{Attempts: 2})
+			s.refuseWith("INVALID_ARG_DELAY", "3600000ms")
+			s.add(1)
+			defer s.start(tsq.WorkOptions{}, func(context.Context, *tsq.Job[int]) error { return c.handle() })()
+			s.await(1, c.state)
+			equal(t, s.server.Jobs("q")[0].Attempts, c.attempts)
+		})
+	}
+}
+
+func TestShutdownTimeoutGivesJobsBack(t *testing.T) {
+	s := newStage(t, nil)
+	s.add(2)
+	var begun sync.WaitGroup
+	begun.Add(2)
+	cause := make(chan error, 1)
+	stop := s.start(tsq.WorkOptions{Concurrency: 2, ShutdownTimeout: time.Millisecond}, func(ctx context.Context, job *tsq.Job[int]) error {
+		if begun.Done(); job.Data == 0 {
+			select {}
+		}
+		<-tsq.Stopping(ctx)
+		<-ctx.Done()
+		cause <- context.Cause(ctx)
+		return nil
+	})
+	begun.Wait()
+	stop()
+	equal(t, <-cause, tsq.ErrShutdown)
+	equal(t, []int{s.count(tsq.Waiting), s.sent(`"reason":"interrupted"`)}, []int{2, 2})
+	equal(t, s.sent(`"stopping":"true"`) > 0, true)
+}
+
+func TestHungHandlersFreeTheirSlotsUpToALimit(t *testing.T) {
+	s := newStage(t, &tsq.QueueOptions{Attempts: 1})
+	s.rewrite = strings.NewReplacer(`"messages"`, `"max_run_time_ms":1,"messages"`)
+	s.add(102)
+	release := make(chan struct{})
+	defer s.start(tsq.WorkOptions{}, func(context.Context, *tsq.Job[int]) error {
+		<-release
+		return nil
+	})()
+	s.await(100, tsq.Dead)
+	release <- struct{}{}
+	s.await(101, tsq.Dead)
+	time.Sleep(50 * time.Millisecond)
+	equal(t, s.count(tsq.Waiting), 1)
+}
+
+func TestOneSuspectRunsAtATimeAfterARenewal(t *testing.T) {
+	s := newStage(t, nil)
+	s.rewrite = strings.NewReplacer(`"token"`, `"suspect":true,"token"`)
+	s.add(2)
+	release := make(chan struct{})
+	defer s.start(tsq.WorkOptions{Concurrency: 2}, func(context.Context, *tsq.Job[int]) error {
+		equal(t, s.sent("/extend") > 0, true)
+		<-release
+		return nil
+	})()
+	s.await(1, tsq.Delayed)
+	close(release)
+	s.await(1, tsq.Finished)
+	s.server.Advance(time.Minute)
+	s.await(2, tsq.Finished)
+}
+
+func TestLateFinishesShareRequests(t *testing.T) {
+	const jobs = 500
+	s := newStage(t, nil)
+	s.add(jobs)
+	// The handlers end while the worker's second /receive is open.
+	polling, release := make(chan struct{}), make(chan struct{})
+	s.refuse = func(request string) string {
+		if strings.HasPrefix(request, "/receive") && s.sent("/receive") == 2 {
+			close(polling)
+			<-release
+		}
+		return ""
+	}
+	defer s.start(tsq.WorkOptions{Concurrency: jobs + 1}, func(context.Context, *tsq.Job[int]) error {
+		<-polling
+		return nil
+	})()
+	defer close(release)
+	s.await(jobs, tsq.Finished)
+	equal(t, s.sent("/finish") < jobs/2, true)
+}
+
+func TestAnUnknownNameIsPassedOnByAnOlderNsqd(t *testing.T) {
+	s := newStage(t, nil)
+	s.refuseWith("UNSUPPORTED_ARG", `"reason"`)
+	s.add(1)
+	handlers := tsq.Handlers{"other": func(context.Context, *tsq.Message) error { return nil }}
+	equal(t, s.server.Drain(background, "q", func(ctx context.Context) error { return s.queue.WorkByName(ctx, handlers, nil) }), nil)
+	equal(t, []int{s.count(tsq.Delayed), s.server.Jobs("q")[0].Attempts}, []int{1, 0})
+}
