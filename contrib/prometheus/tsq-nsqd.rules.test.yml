@@ -532,6 +532,20 @@ tests:
           - { labels: '{alertname="NsqdDeadLetters",topic="t",channel="c"}', value: 1 }
       - { expr: *firing, eval_time: 30m }
 
+  - name: dead letters before the first scrape of their channel
+    interval: 1m
+    input_series:
+      - series: up{job="nsqd",instance="a"}
+        values: 1x60
+      - series: nsqd_channel_dead_total{job="nsqd",instance="a",topic="t",channel="c"}
+        values: _x10 40x50
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="NsqdDeadLetters",topic="t",channel="c"}', value: 1 }
+      - { expr: *firing, eval_time: 30m }
+
   - name: a pointer that matches nothing
     interval: 1m
     input_series:

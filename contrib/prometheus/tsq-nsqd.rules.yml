@@ -453,7 +453,10 @@ groups:
           runbook_url: docs/guides/run/troubleshooting.md#messages-arrive-twice-or-out-of-order
 
       - alert: NsqdDeadLetters
-        expr: sum by (job, topic, channel) (increase(nsqd_channel_dead_total[5m])) > 0
+        # A new channel can have dead letters before its first scrape.
+        expr: >-
+          sum by (job, topic, channel) (increase(nsqd_channel_dead_total[5m]) > 0
+          or ((nsqd_channel_dead_total > 0 unless nsqd_channel_dead_total offset 5m) and on (job, instance) up offset 5m == 1))
         labels: { severity: warning }
         annotations:
           summary: messages of {{ $labels.topic }} have failed too often in channel {{ $labels.channel }}
