@@ -19,7 +19,7 @@ import type { ReceiveHost } from './host.ts'
 import { MAX_CONSUMERS, MAX_WAITING } from './limits.ts'
 import { LeaseResponses } from './responses.ts'
 import type { Origin } from './tokens.ts'
-import { type GivenPosition, startOfChannel } from '../positions.ts'
+import { checkMissedStart, type GivenPosition, startOfChannel } from '../positions.ts'
 
 export const RETRY_SOON = { 'Retry-After': '1' }
 
@@ -124,6 +124,7 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
     const { broker } = this.host
     const isNew = !topic.channels.has(request.channel)
     const channel = channelOf(topic, request.channel, isNew ? from : undefined)
+    if (from !== undefined) checkMissedStart(topic, channel.name, from)
     const id = this.host.nextSubscriberId()
     const consumer = new HttpConsumer({
       broker,
