@@ -11,7 +11,7 @@ import { type Command, runCommand, type Service } from '@tsq/daemon/command'
 import { nsqadminOptions, nsqadminRules } from '@tsq/nsqadmin'
 import { nsqdOptions, nsqdRules } from '@tsq/nsqd'
 import { nsqlookupdOptions } from '@tsq/nsqlookupd'
-import { commands } from 'tsq/manual'
+import { commands, parseTopology } from 'tsq/manual'
 
 import { codeBlocks, pagesIn, read, repository } from './markdown.ts'
 
@@ -129,6 +129,10 @@ test('printed configuration files parse without errors or warnings', async () =>
   )
   assert.ok(files.length > 5, `only ${files.length} files found`)
   for (const { page, text } of files) {
+    if (text.startsWith('# topology.toml')) {
+      assert.deepEqual(parseTopology(text, page).warnings, [], page)
+      continue
+    }
     const program = /feeds|nsqadmin|nsqlookupd/.exec(page)?.[0] ?? 'nsqd'
     assert.deepEqual(await problemsOf(['tsq', program, '--config=printed'], text), [], page)
   }
