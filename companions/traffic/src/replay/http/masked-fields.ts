@@ -1,18 +1,10 @@
-// What is still masked in a request as it is sent, and how the user can supply it.
+// What is still masked in a request as it is sent.
 
 import { fieldsOf } from '../../fields/editor.ts'
 import type { Field } from '../../fields/field.ts'
-import { pathText } from '../../fields/paths.ts'
 import { MASK } from '../../fields/redaction.ts'
 import { type Exchange, MASKED_BODY, MASKED_QUERY } from '../../http/exchange.ts'
-import { keyOfFingerprint } from '../correlate/keys.ts'
-import type { Job } from '../send/sender.ts'
 import type { Rewritten } from './rewriter.ts'
-import { isParameter } from './supplied-fields.ts'
-
-const UNMASKED = 'a recording made without --redact and --redact-secrets'
-/** A path is printed for a shell, and comes from the traffic. */
-const PRINTABLE_PATH = /^[^'=]{1,200}$/
 
 export function hasMaskedBody({ request }: Exchange, { body }: Rewritten): boolean {
   return request.masked.includes(MASKED_BODY) && body.length === MASK.length && body.includes(MASK)
@@ -26,30 +18,4 @@ export function maskedFieldsIn({ request }: Exchange, sent: Rewritten): Field[] 
   const types = headers.filter(([name]) => /^content-type$/i.test(name))
   const fields = fieldsOf({ target: sent.path, headers: types, body: sent.body })
   return fields.filter(({ value }) => value === MASK)
-}
-
-/** For a request that has failed. Each completes a sentence that begins with "try". */
-export function maskingAdvice({ plan, step, correlated: sent = plan.request }: Job): string[] {
-  const { exchange } = plan
-  if (hasMaskedBody(exchange, sent))
-    return [`--filter='body != "${MASK}"' or ${UNMASKED}, since masking replaced the whole body`]
-  const fields = maskedFieldsIn(exchange, sent)
-  if (fields === undefined) return []
-  if (fields.length === 0) return [adviceFor(undefined)]
-  // If a recorded response gives the value, as with a CSRF token, the cause is that the target's response lacked it.
-  const fingerprints = new Map(exchange.request.fingerprints)
-  const unknown = fields.filter(
-    ({ place }) => step?.carried.get(keyOfFingerprint(fingerprints.get(place) ?? '')) === undefined,
-  )
-  const advice = new Set(unknown.map(adviceFor))
-  if (step === undefined && fields.some(({ place }) => fingerprints.has(place)))
-    advice.add('--correlate, since a response may give what masking replaced')
-  return [...advice]
-}
-
-function adviceFor(field: Field | undefined): string {
-  const path = field !== undefined && isParameter(field) ? pathText(field.path, false) : ''
-  return PRINTABLE_PATH.test(path)
-    ? `--set-field='${path}=VALUE' or ${UNMASKED}, since masking replaced that field`
-    : `${UNMASKED}, since masking replaced a part of the request`
 }
