@@ -31,7 +31,7 @@ export { environmentName } from './options/environment.ts'
 export { isSpecificAddress } from './options/near-miss.ts'
 export { nearest, suggestion } from './options/nearest.ts'
 export { resolveOptions } from './options/resolve.ts'
-export { parseToml } from './options/toml.ts'
+export { formatToml, parseToml } from './options/toml.ts'
 
 export { createLogger, LOG_LEVELS, silentLogger } from './log/logger.ts'
 export type { Logger, LoggerOptions, LogLevel } from './log/logger.ts'

@@ -1,5 +1,5 @@
 import { typographyHint } from '@tsq/protocol/values'
-import { parse, TomlError } from 'smol-toml'
+import { parse, stringify, TomlError } from 'smol-toml'
 
 /** Matches strings and comments, in order to skip them, and captures values such as `10.000`. */
 const AMBIGUOUS_NUMBER =
@@ -35,6 +35,11 @@ export function parseToml(source: string): Record<string, unknown> {
     const hint = hintFor(source.split('\n')[error.line - 1] ?? '')
     throw new SyntaxError(`line ${error.line}: ${error.message.split('\n')[0]!}${hint}`)
   }
+}
+
+/** The reverse of {@link parseToml}. */
+export function formatToml(values: Readonly<Record<string, unknown>>): string {
+  return stringify(values, { numbersAsFloat: true })
 }
 
 function hintFor(line: string): string {
