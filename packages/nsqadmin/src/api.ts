@@ -71,6 +71,8 @@ export interface TopicSummary extends QueueSummary {
 
 export interface ChannelSummary extends QueueSummary {
   readonly channel: string
+  /** The dead letters that are kept for it. */
+  readonly dead: number
 }
 
 /** `GET /api/summary/topics`, served from the last sample. */

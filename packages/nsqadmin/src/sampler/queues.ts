@@ -71,7 +71,7 @@ function totalsOf(
 }
 
 /** How many dead letters or records this topic keeps; null if no node has the topic. */
-function keptIn(reports: readonly NodeReport[], topic = ''): number | null {
+export function keptIn(reports: readonly NodeReport[], topic = ''): number | null {
   const kept = reports
     .flatMap(({ topics }) => topics.get(topic)?.channels ?? [])
     .filter(({ name }) => name === KEPT)

@@ -1,6 +1,7 @@
 // Converts the last sample to API responses.
 
 import { gossipFindings, partitionsOf, replicationFindings, suspicionsOf } from '@tsq/admin'
+import { deadTopicName } from '@tsq/broker'
 import { type DepthTrend, drainMs } from '@tsq/daemon'
 
 import type {
@@ -14,6 +15,7 @@ import type {
   TopicSummary,
 } from '../api.ts'
 import type { QueueStats } from './queue-stats.ts'
+import { keptIn } from './queues.ts'
 import type { Sampler } from './sampler.ts'
 import { TopicState } from './cluster-state.ts'
 import { nodeReports, warnings, warningsOf } from './warnings.ts'
@@ -101,13 +103,15 @@ export function topicDetail(
   const topic = state.topics.get(name)
   if (topic === undefined) return undefined
   const channels = [...topic.channels.values()]
+  const reports = nodeReports(sampler)
   return {
     topic: topicSummary(topic),
     channels: channels.map((channel) => ({
       channel: channel.name,
+      dead: keptIn(reports, deadTopicName(name, channel.name)) ?? 0,
       ...queueSummary(channel.shown, channel.trend),
     })),
-    partitions: partitionsOf(nodeReports(sampler), name).map(
+    partitions: partitionsOf(reports, name).map(
       ({ partition, leader, depth, oldestMs, lastKnown }) => ({
         partition,
         leader,
