@@ -73,6 +73,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   const topic = params.topic(request)
   const channel = params.channel(request)
   const repeat = params.repeat(request)
+  const isDryRun = params.dry_run(request)
   const fields = declarationIn(request)
   const declaration = new Declaration(host, topic, channel, fields.version)
   const { warnings } = declaration
@@ -87,7 +88,6 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   // Before anything is changed.
   for (const [name, given] of Object.entries(fields.schedules ?? {}))
     await schedules!.check(name, { ...given, topic })
-  const isDryRun = params.dry_run(request)
   // The declaration would create a missing topic.
   if (isDryRun) topicOf(host, topic)
   else if (host.replication?.isReplicated(topic) !== true) {
