@@ -12,6 +12,7 @@ import { isRerun } from '../base/repeats.ts'
 import { WarningThreshold } from '../base/warning-threshold.ts'
 import { CANCEL, cancelledBy, directiveIn, ONCE, REPLACE, recordKindOf } from './directives.ts'
 import { KeyedIds } from './keyed-ids.ts'
+import { KEY_BYTES } from './pair-reader.ts'
 import { MAX_STAGED, PublishedIds } from './published-ids.ts'
 
 /** Size of a message's length in an MPUB. */
@@ -75,7 +76,7 @@ export class Duplicates {
     if (settings.dedupeBy !== this.#settings.dedupeBy) return false
     if (settings.dedupeWithin !== this.#settings.dedupeWithin) this.#keyed = undefined
     this.#settings = settings
-    for (const ids of [this.#ids, this.#keyed?.pairs, this.#tokens])
+    for (const ids of [this.#ids, this.#tokens])
       ids?.change(settings.dedupeCount, settings.dedupeForMs, this.#clock.now())
     return true
   }
@@ -116,6 +117,11 @@ export class Duplicates {
     return this.#hasId ? this.#id.value : undefined
   }
 
+  /** Where ids count within a key, the hash of the key that goes with {@link id}. */
+  get key(): number {
+    return this.#keyed!.pair.key
+  }
+
   /** Looks up an id in canonical form. */
   find(id: Buffer): number {
     const latest = this.#ids?.find(id, 0, id.length, this.#clock.now()) ?? 0
@@ -147,13 +153,16 @@ export class Duplicates {
     nowMs = this.#clock.now(),
   ): number {
     // Adds under different keys are different messages, even if they share a token.
-    const { bytes, start, end } = (token === ONCE ? this.#keyed?.pair : undefined) ?? this.#id.value
-    const length = token.end - token.start + 1 + end - start
+    const pair = token === ONCE ? this.#keyed?.pair : undefined
+    const { bytes, start, end } = this.#id.value
+    const length = token.end - token.start + 1 + end - start + (pair === undefined ? 0 : KEY_BYTES)
     if (length > this.#tokenKey.length) this.#tokenKey = Buffer.alloc(2 * length)
     const key = this.#tokenKey
-    let at = source.copy(key, 0, token.start, token.end)
+    let at = 0
+    for (let i = token.start; i < token.end; i++) key[at++] = source[i]!
     key[at++] = 0
     for (let i = start; i < end; i++) key[at++] = bytes[i]!
+    if (pair !== undefined) key.writeDoubleLE(pair.key, at)
     return (this.#tokens ??= this.#makeIds()).find(key, 0, length, nowMs)
   }
 
@@ -342,7 +351,7 @@ export class Duplicates {
   /** The messages `from`…`to` (exclusive) could not be stored, so they may be published again. */
   forget(from: number, to: number): void {
     this.#ids?.forget(from, to)
-    this.#keyed?.pairs.forget(from, to)
+    this.#keyed?.forget(from, to)
     this.#tokens?.forget(from, to)
   }
 
@@ -355,10 +364,10 @@ export class Duplicates {
     const latest = this.#ids.find(id.value.bytes, id.value.start, id.value.end, nowMs)
     const orderBy = this.#isPartition ? this.#settings.dedupeWithin : undefined
     if (orderBy === undefined) return this.#unlessReleased(latest)
-    this.#keyed ??= new KeyedIds(orderBy, this.#makeIds(), Math.floor(this.#random() * 2 ** 32))
+    this.#keyed ??= new KeyedIds(orderBy, this.#ids, Math.floor(this.#random() * 2 ** 32))
     this.#latest = latest
-    this.#keyed.pair.read(id.value, source, headers, body, end)
-    return this.#unlessReleased(this.#keyed.find(latest, nowMs))
+    this.#keyed.pair.read(source, headers, body, end)
+    return this.#unlessReleased(this.#keyed.find(id.value, latest))
   }
 
   #makeIds(): PublishedIds {
@@ -369,6 +378,6 @@ export class Duplicates {
   #add(sequence: number, nowMs: number): void {
     if (!this.#hasId) return
     this.#ids!.add(sequence, nowMs)
-    this.#keyed?.add(sequence, nowMs, this.#settings.trackIds === true)
+    this.#keyed?.add(this.#id.value, sequence, this.#settings.trackIds === true)
   }
 }

@@ -18,6 +18,8 @@ class Part {
   readonly hashes: Uint32Array
   /** 0 for an empty slot. */
   readonly sequences: Float64Array
+  /** In an ordered partition, the hashes of the messages' keys; 0 where none is stored. */
+  keys: Float64Array | undefined
 
   constructor(slots: number) {
     this.hashes = new Uint32Array(slots * WORDS)
@@ -41,11 +43,13 @@ class Part {
     return slot
   }
 
-  set(source: Uint32Array, at: number, sequence: number): void {
+  set(source: Uint32Array, at: number, sequence: number, key: number): void {
     const slot = this.slotOf(source, at)
     if (this.sequences[slot] === 0) this.count += 1
     for (let word = 0; word < WORDS; word++) this.hashes[slot * WORDS + word] = source[at + word]!
     this.sequences[slot] = sequence
+    if (key !== 0) this.keys ??= new Float64Array(this.sequences.length)
+    if (this.keys !== undefined) this.keys[slot] = key
   }
 }
 
@@ -70,7 +74,11 @@ export class IdTable {
 
   get bytes(): number {
     return this.#parts.reduce(
-      (sum, part) => sum + (part ? part.hashes.byteLength + part.sequences.byteLength : 0),
+      (sum, part) =>
+        sum +
+        (part
+          ? part.hashes.byteLength + part.sequences.byteLength + (part.keys?.byteLength ?? 0)
+          : 0),
       0,
     )
   }
@@ -88,15 +96,31 @@ export class IdTable {
     return part === undefined ? 0 : Math.max(part.sequences[part.slotOf(hash, 0)]!, 0)
   }
 
+  /** The key that was set with the message that the last lookup has found, or 0. */
+  get foundKey(): number {
+    const part = this.#parts[this.hash[WORDS]! % PARTS]
+    return part?.keys?.[part.slotOf(this.hash, 0)] ?? 0
+  }
+
   /** For the id of the last lookup, or a copy of its {@link hash}. @param sequence 0 deletes it. */
-  set(sequence: number, hash: Uint32Array = this.hash): void {
+  set(sequence: number, hash: Uint32Array = this.hash, key = 0): void {
     const index = hash[WORDS]! % PARTS
     const full = this.#parts[index]
     if (full !== undefined && full.count >= full.sequences.length * MAX_LOAD) this.#rebuild(index)
     const part = (this.#parts[index] ??= new Part(MIN_SLOTS))
     this.count -= part.count
-    part.set(hash, 0, sequence || DELETED)
+    part.set(hash, 0, sequence || DELETED, key)
     this.count += part.count
+  }
+
+  /** Deletes the ids of the messages `from`…`to` (exclusive). It reads the whole table. */
+  forget(from: number, to: number): void {
+    for (const part of this.#parts) {
+      if (part === undefined) continue
+      const { sequences } = part
+      for (let slot = 0; slot < sequences.length; slot++)
+        if (sequences[slot]! >= from && sequences[slot]! < to) sequences[slot] = DELETED
+    }
   }
 
   /** Rebuilds the next part, so that an idle table shrinks too. */
@@ -108,7 +132,7 @@ export class IdTable {
   #rebuild(index: number): void {
     const old = this.#parts[index]
     if (old === undefined) return
-    const { hashes, sequences } = old
+    const { hashes, sequences, keys } = old
     let live = 0
     for (let slot = 0; slot < sequences.length; slot++) {
       if (sequences[slot]! <= 0) continue
@@ -117,7 +141,7 @@ export class IdTable {
     }
     const part = live === 0 ? undefined : new Part(Math.max(MIN_SLOTS, Math.ceil(live / MIN_LOAD)))
     for (let slot = 0; slot < sequences.length; slot++) {
-      if (sequences[slot]! > 0) part!.set(hashes, slot * WORDS, sequences[slot]!)
+      if (sequences[slot]! > 0) part!.set(hashes, slot * WORDS, sequences[slot]!, keys?.[slot] ?? 0)
     }
     this.#parts[index] = part
     this.count += live - old.count

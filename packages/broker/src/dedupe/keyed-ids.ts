@@ -1,47 +1,25 @@
 // Hot: runs for every publish with an id to an ordered partition. See ADR 85.
 
-import { murmurHash } from '../base/murmur-hash.ts'
 import type { JsonValue } from '../json/json-value.ts'
-import { ValueFinder } from '../json/value-finder.ts'
+import { IdTable } from './id-table.ts'
+import { PairReader } from './pair-reader.ts'
 import type { PublishedIds } from './published-ids.ts'
 
-const HASH_WORDS = 4
 const MIN_SWEEP_SIZE = 64
-
-/** Combines the id and the key of a message into one value. */
-export class PairReader {
-  readonly #key: ValueFinder
-  readonly #seed: number
-  readonly #hashes = new Int32Array(2 * HASH_WORDS)
-  /** The hash of the last id, followed by that of its key. */
-  readonly bytes: Buffer = Buffer.from(this.#hashes.buffer)
-  readonly start = 0
-  readonly end: number = this.bytes.length
-
-  constructor(orderBy: string, seed: number) {
-    this.#key = new ValueFinder(orderBy, '##key')
-    this.#seed = seed
-  }
-
-  /** The message's headers end where its body begins. */
-  read(id: JsonValue, source: Buffer, headers: number, body: number, end: number): void {
-    murmurHash(id.bytes, id.start, id.end, this.#seed, this.#hashes, 0)
-    const key = this.#key.value
-    if (this.#key.find(source, headers, body, end))
-      murmurHash(key.bytes, key.start, key.end, this.#seed, this.#hashes, HASH_WORDS)
-    else this.#hashes.fill(0, HASH_WORDS)
-  }
-}
 
 /**
  * The pairs of an id and a key that are in the deduplication window. A partition sees only some of
  * its topic's keys. If it compared ids alone, it would depend on the hashes of two keys whether a
  * message is discarded.
+ *
+ * Most ids have one key, which the window stores beside the id. A message gets an entry here only
+ * when a later one with another key takes its place there.
  */
 export class KeyedIds {
-  readonly pairs: PublishedIds
   /** Must have read a message before {@link find}. */
   readonly pair: PairReader
+  readonly #ids: PublishedIds
+  readonly #displaced: IdTable
   /**
    * Links a message to the last one that had its id under another key. Links that have left the
    * window are dropped whenever the map has doubled.
@@ -50,35 +28,62 @@ export class KeyedIds {
   #sweepSize = MIN_SWEEP_SIZE
   /** What the message of the last lookup will be linked to, or 0. */
   #link = 0
+  /** The key of the message that the one of the last lookup will displace, or 0. */
+  #displacedKey = 0
   /** The keys of earlier messages are unknown, because they were stored under other settings. */
   #firstSequence = Infinity
 
-  constructor(orderBy: string, pairs: PublishedIds, seed: number) {
-    this.pairs = pairs
+  constructor(orderBy: string, ids: PublishedIds, seed: number) {
+    this.#ids = ids
+    this.#displaced = new IdTable(seed, (sequence) => sequence >= ids.oldestSequence)
     this.pair = new PairReader(orderBy, seed)
   }
 
   /**
    * The earlier message with the same id and key, or 0. {@link add} may follow.
    *
-   * @param latest the latest message with the id under any key, or 0.
+   * @param latest the result of the window's last lookup, which was for this id.
    */
-  find(latest: number, nowMs: number): number {
-    const found = this.pairs.find(this.pair.bytes, 0, this.pair.end, nowMs)
-    this.#link = latest > 0 && latest === found ? this.previousOf(latest) : latest
-    return latest > 0 && latest < this.#firstSequence ? latest : found
+  find(id: JsonValue, latest: number): number {
+    const { pair } = this
+    this.#link = latest
+    this.#displacedKey = 0
+    if (latest > 0) {
+      if (latest < this.#firstSequence) return latest
+      if (this.#ids.foundKey === pair.key) {
+        this.#link = this.previousOf(latest)
+        return latest
+      }
+      this.#displacedKey = this.#ids.foundKey
+    }
+    if (this.#displaced.count === 0) return 0
+    const found = pair.findIn(this.#displaced, id, pair.key)
+    return found >= this.#ids.validFromSequence ? found : 0
   }
 
-  /** @param isLinked whether {@link previousOf} must lead to the id's messages under other keys. */
-  add(sequence: number, nowMs: number, isLinked: boolean): void {
+  /**
+   * Follows the window's own `add`.
+   *
+   * @param isLinked whether {@link previousOf} must lead to the id's messages under other keys.
+   */
+  add(id: JsonValue, sequence: number, isLinked: boolean): void {
     if (sequence < this.#firstSequence) this.#firstSequence = sequence
-    this.pairs.add(sequence, nowMs)
+    this.#ids.setLastKey(this.pair.key)
+    if (this.#displacedKey !== 0) {
+      this.pair.findIn(this.#displaced, id, this.#displacedKey)
+      this.#displaced.set(this.#link)
+    }
     if (!isLinked || this.#link === 0 || this.#link >= sequence) return
     const previous = this.#previous.set(sequence, this.#link)
     if (previous.size < this.#sweepSize) return
     for (const [later, earlier] of previous)
-      if (earlier < this.pairs.oldestSequence) previous.delete(later)
+      if (earlier < this.#ids.oldestSequence) previous.delete(later)
     this.#sweepSize = Math.max(MIN_SWEEP_SIZE, 2 * previous.size)
+  }
+
+  /** Forgets the messages `from`…`to` (exclusive). */
+  forget(from: number, to: number): void {
+    this.#displaced.forget(from, to)
   }
 
   /** The last message before this one that had its id under another key, or 0. It may have expired. */

@@ -77,6 +77,7 @@ export class PendingIds {
     this.#id = new ValueFinder(dedupeBy, '##id')
     if (dedupeWithin === undefined) return
     this.pairs = new PendingPairs(
+      this.table,
       dedupeWithin,
       seed,
       (sequence) => this.#isPending(sequence),
@@ -190,8 +191,9 @@ export class PendingIds {
   remember(sequence: number, source: Buffer, headers: number, body: number, end: number): void {
     if (!this.#id.find(source, headers, body, end)) return
     const { value } = this.#id
-    this.offer(sequence, true, this.table.find(value.bytes, value.start, value.end))
-    this.pairs?.find(value, source, headers, body, end)
+    const latest = this.table.find(value.bytes, value.start, value.end)
+    this.pairs?.find(value, this.pairs.keyOf(source, headers, body, end), this.#holderAfter(latest))
+    this.offer(sequence, true, latest)
     this.pairs?.add(sequence)
   }
 
@@ -375,6 +377,7 @@ export class PendingIds {
     if (!this.#id.find(frames, headers, body, end)) return 0
     const { value } = this.#id
     const holder = this.table.find(value.bytes, value.start, value.end)
+    this.pairs?.find(value, this.pairs.keyOf(frames, headers, body, end), this.#holderAfter(holder))
     // A returned dead letter keeps its headers, but supersedes nothing.
     const isReturned = dueMs < 0 && !isCancellation
     const supersedes =
@@ -385,7 +388,6 @@ export class PendingIds {
     if (superseded !== undefined && superseded > 0) this.withdraw(superseded, holder)
     if (!isCancellation && this.#isPending(sequence)) {
       this.offer(sequence, isReturned, holder === superseded ? 0 : holder)
-      this.pairs?.find(value, frames, headers, body, end)
       this.pairs?.add(sequence)
     }
     if (!supersedes) return 0

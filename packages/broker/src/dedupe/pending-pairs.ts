@@ -2,15 +2,21 @@
 
 import type { JsonValue } from '../json/json-value.ts'
 import { IdTable } from './id-table.ts'
-import { PairReader } from './keyed-ids.ts'
+import { PairReader } from './pair-reader.ts'
 import { SharedIds } from './shared-ids.ts'
 
-/** A partition's pending messages by id and key. An add is a duplicate only of one with the same pair. */
+/**
+ * A partition's pending messages by id and key. An add is a duplicate only of one with the same pair.
+ *
+ * Most ids have one pending message, whose key the table of ids stores beside the id. It moves to
+ * the table of pairs when its id is published again, since that may overwrite its entry.
+ */
 export class PendingPairs {
   readonly orderBy: string
   /** Superseded in this turn. The channels have them until it is committed. */
   readonly withdrawn = new Set<number>()
   readonly #pair: PairReader
+  readonly #ids: IdTable
   readonly #table: IdTable
   readonly #shared: SharedIds
   /** The pair's hash for each message in `#shared`. */
@@ -19,14 +25,18 @@ export class PendingPairs {
   readonly #rankOf: (sequence: number) => number
   /** The result of the last lookup. */
   #holder = 0
+  /** Whether the id of the last lookup had a pending message. */
+  #isRepeated = false
 
   /** @param rankOf as in {@link SharedIds}. */
   constructor(
+    ids: IdTable,
     orderBy: string,
     seed: number,
     isPending: (sequence: number) => boolean,
     rankOf: (sequence: number) => number,
   ) {
+    this.#ids = ids
     this.orderBy = orderBy
     this.#isPending = (sequence): boolean => isPending(sequence) && !this.withdrawn.has(sequence)
     this.#rankOf = rankOf
@@ -35,17 +45,44 @@ export class PendingPairs {
     this.#shared = new SharedIds(this.#isPending)
   }
 
-  /** The pending message with the id and the key of this one, or 0. {@link add} may follow. */
-  find(id: JsonValue, source: Buffer, headers: number, body: number, end: number): number {
-    this.#pair.read(id, source, headers, body, end)
-    const latest = this.#table.find(this.#pair.bytes, 0, this.#pair.end)
-    this.#holder =
-      latest > 0 && this.#isPending(latest) ? latest : this.#shared.find(this.#table.hash)
+  /** The hash of a message's key. Its headers end where its body begins. */
+  keyOf(source: Buffer, headers: number, body: number, end: number): number {
+    this.#pair.read(source, headers, body, end)
+    return this.#pair.key
+  }
+
+  /**
+   * The pending message with an id and a key, or 0. The table of ids must have looked up
+   * the id, and not yet have changed its entry. {@link add} may follow.
+   *
+   * @param holder the pending message with the id under any key, or 0.
+   */
+  find(id: JsonValue, key: number, holder: number): number {
+    const pair = this.#pair
+    pair.key = key
+    if (holder > 0) this.#moveEntry(id)
+    this.#holder = 0
+    if (holder > 0 || this.#table.count > 0) {
+      const latest = pair.findIn(this.#table, id, pair.key)
+      this.#holder =
+        latest > 0 && this.#isPending(latest) ? latest : this.#shared.find(this.#table.hash)
+    }
+    this.#isRepeated = holder > 0 || this.#holder > 0
     return this.#holder
   }
 
-  /** Adds a message with the pair of the last lookup. */
+  #moveEntry(id: JsonValue): void {
+    const key = this.#ids.foundKey
+    if (key === 0) return
+    const sequence = this.#ids.findAgain()
+    this.#ids.set(sequence)
+    this.#pair.findIn(this.#table, id, key)
+    this.#table.set(sequence)
+  }
+
+  /** Adds a message with the pair of the last lookup, after it was offered to the table of ids. */
   add(sequence: number): void {
+    if (!this.#isRepeated) return this.#ids.set(sequence, this.#ids.hash, this.#pair.key)
     const table = this.#table
     const holder = this.#holder
     if (holder === 0 || holder === sequence || !this.#isPending(holder)) return table.set(sequence)

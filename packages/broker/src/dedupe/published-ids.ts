@@ -52,6 +52,8 @@ export class PublishedIds {
   #hashes = new Int32Array(0)
   /** The low 32 bits of the sequence numbers. */
   #sequences = new Uint32Array(0)
+  /** In an ordered partition, the hashes of the messages' keys, which take 8 more bytes per id. */
+  #keys: Float64Array | undefined
   /** Open addressing, with linear probing. */
   #table = new Int32Array(0)
   /** Ids are numbered in arrival order. The ring holds those from `oldest` to `next`, exclusive. */
@@ -108,6 +110,8 @@ export class PublishedIds {
     const isKnown = new Uint8Array(this.#capacity)
     for (const entry of this.#table) if (entry !== 0) isKnown[indexOf(entry)] = 1
     const [hashes, sequences, before] = [this.#hashes, this.#sequences, this.#capacity]
+    const keys = this.#keys
+    this.#keys &&= new Float64Array(capacity)
     this.#capacity = capacity
     this.#hashes = new Int32Array(capacity * HASH_WORDS)
     this.#sequences = new Uint32Array(capacity)
@@ -120,6 +124,7 @@ export class PublishedIds {
       const hash = hashes.subarray(from * HASH_WORDS, (from + 1) * HASH_WORDS)
       this.#hashes.set(hash, index * HASH_WORDS)
       this.#sequences[index] = sequences[from]!
+      if (keys !== undefined) this.#keys![index] = keys[from]!
       if (isKnown[from] === 0) continue
       const home = this.#homeOf(hash[0]!)
       let slot = home
@@ -194,6 +199,17 @@ export class PublishedIds {
     this.#nextIndex = index + 1 === this.#capacity ? 0 : index + 1
   }
 
+  /** Stores a key with the id that was added last. */
+  setLastKey(key: number): void {
+    this.#keys ??= new Float64Array(this.#capacity)
+    this.#keys[(this.#nextIndex || this.#capacity) - 1] = key
+  }
+
+  /** The key that was stored with the id that the last lookup has found. */
+  get foundKey(): number {
+    return this.#keys![indexOf(this.#table[this.#slot]!)]!
+  }
+
   /** No id belongs to a message below. */
   get oldestSequence(): number {
     return this.#oldest === this.#next ? Infinity : this.#sequenceAt(this.#oldestIndex)
@@ -202,6 +218,11 @@ export class PublishedIds {
   /** The first message whose id has neither expired nor been evicted; Infinity if there is none. */
   firstValidSequence(nowMs: number): number {
     this.#expire(nowMs)
+    return this.validFromSequence
+  }
+
+  /** {@link firstValidSequence} as of the last lookup. It changes nothing, so {@link add} may still follow. */
+  get validFromSequence(): number {
     const number = Math.max(this.#oldest, this.#expired)
     return number === this.#next ? Infinity : this.#sequenceAt(number % this.#capacity)
   }

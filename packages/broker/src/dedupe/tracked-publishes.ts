@@ -111,9 +111,7 @@ export class TrackedPublishes {
     const supersedes = directive === REPLACE || directive === CANCEL
     let others: number[] | undefined
     if (pairs !== undefined) {
-      const sameKey = hasHeaders
-        ? pairs.find(id, source, headers, body, end)
-        : pairs.find(id, source, start, start, end)
+      const sameKey = pairs.find(id, duplicates.key, earlier)
       if (!supersedes) earlier = sameKey
       else if (earlier > 0) {
         others = pending.findAll(id.bytes, id.start, id.end)
