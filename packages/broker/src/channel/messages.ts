@@ -257,6 +257,12 @@ export class Messages {
     this.sizes?.changed(sequence, state)
   }
 
+  /** Restores when a waiting message from a checkpoint came due, on the broker's clock. */
+  cameDueAt(sequence: number, due: number): void {
+    assert(this.#window.stateOf(sequence) === WAITING, VALID_TRANSITION)
+    this.#window.setDeadline(sequence, due)
+  }
+
   /** Puts a lease from a checkpoint in flight. The caller must give it a deadline next. */
   addLeased(sequence: number, grant: Grant, attempts: number, deliveredAt: number): void {
     const window = this.#window

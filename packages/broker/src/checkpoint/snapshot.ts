@@ -35,14 +35,20 @@ export class Snapshot {
   messageCount = 0
   readonly #window: WindowView
   readonly #countsInFlight: boolean
+  readonly #keepsPastDueTimes: boolean
 
-  /** @param countsInFlight whether the stored attempts include a delivery that has no response yet. */
+  /**
+   * @param countsInFlight whether the stored attempts include a delivery that has no response yet.
+   * @param keepsPastDueTimes whether a message keeps its due time until its first delivery.
+   */
   constructor(
     window: WindowView,
     position: ChannelPosition,
     wallOffsetMs: number,
     countsInFlight = true,
+    keepsPastDueTimes = false,
   ) {
+    this.#keepsPastDueTimes = keepsPastDueTimes
     this.#countsInFlight = countsInFlight
     this.position = position
     this.wallOffsetMs = wallOffsetMs
@@ -143,11 +149,19 @@ export class Snapshot {
     const slot = source.find(sequence)
     if (slot === -1) return
     const { cells } = source
-    const due = cells.state[slot] === DEFERRED ? cells.deadline[slot]! : 0
-    const dueMs = due === 0 ? 0 : Math.round(due + this.wallOffsetMs)
+    const dueMs = this.#dueMsOf(cells, slot)
     const uncounted = !this.#countsInFlight && cells.state[slot] === IN_FLIGHT ? 1 : 0
     encoder.add(sequence, dueMs, cells.attempts[slot]! - uncounted, cells.deliveredAt[slot] !== 0)
     this.messageCount += 1
+  }
+
+  #dueMsOf({ state, deadline, deliveredAt }: Cells, slot: number): number {
+    if (deadline[slot] === 0) return 0
+    const dueMs = Math.round(deadline[slot]! + this.wallOffsetMs)
+    if (state[slot] === DEFERRED) return dueMs
+    if (!this.#keepsPastDueTimes || deliveredAt[slot] !== 0) return 0
+    // Rounding must not defer it again.
+    return Math.min(dueMs, this.position.writtenMs ?? dueMs)
   }
 }
 

@@ -112,19 +112,6 @@ export const DIFFERENCES: readonly Difference[] = [
       ...(listed && { listed: listed.map(withoutMemory) }),
     }),
   },
-  {
-    where: 'After a restart or a failover',
-    what: 'With `order_by`, a promoted message that still waits goes behind the others of its key',
-    appliesTo: ({ hasFaults }) => hasFaults,
-    avoid: (script) => {
-      if (script.orderBy === undefined) return script
-      const lastFault = script.steps.findLastIndex(({ call }) => call.startsWith('node'))
-      const steps = script.steps.filter(
-        ({ call }, at) => at > lastFault || !call.startsWith('promote'),
-      )
-      return { ...script, steps }
-    },
-  },
 ]
 
 /** The sort is stable, so with `order_by` it keeps the order within each key. */

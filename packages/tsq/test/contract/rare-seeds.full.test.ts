@@ -22,3 +22,6 @@ void test('a replacement in another partition is discarded', () =>
 
 void test('a node is killed during a replay of recorded jobs', () =>
   expectNoDifference(1876, 1, 'restarting'))
+
+void test('a node restarts while a promoted message waits in its key', () =>
+  expectNoDifference(335, 1, 'restarting'))

@@ -134,7 +134,18 @@ export class Checkpoints {
     }
     const absorbed = deferral.absorbedSequence
     const position = { cursor, absorbed, isPaused, epoch, writtenMs, ...leases }
-    return new Snapshot(window, position, offsetMs, countsInterruptions(this.#channelLog.settings))
+    return new Snapshot(
+      window,
+      position,
+      offsetMs,
+      countsInterruptions(this.#channelLog.settings),
+      this.#keepsPastDueTimes,
+    )
+  }
+
+  /** A promoted message's place in its key depends on when it came due, which the log does not say. */
+  get #keepsPastDueTimes(): boolean {
+    return this.#channelLog.settings.orderBy !== 'off'
   }
 
   /** Resumes from a checkpoint. Messages that were in flight are queued again, unless leased. */
@@ -170,6 +181,8 @@ export class Checkpoints {
       messages.add(sequence, dueMs > nowMs ? DEFERRED : WAITING, attempts, wasDelivered)
       if (dueMs > nowMs) dueTimes.defer(sequence, dueMs, offsetMs)
       else waiting.add(sequence)
+      if (dueMs > 0 && dueMs <= nowMs && !wasDelivered && this.#keepsPastDueTimes)
+        messages.cameDueAt(sequence, dueMs - offsetMs)
     })
     redelivery.pushAllFirst(waiting)
     const interrupted = (saved.leases?.interruptions ?? []).filter(

@@ -9,18 +9,20 @@ import type { KeyIndex } from './index/key-index.ts'
 
 /** A timer may be this much later than its due time on the wall clock, which counts whole milliseconds. */
 const TIMER_SLACK_MS = 2
+/** Within this, the log's due time counts, since converting between clocks could reorder equal times. */
+const MAX_DRIFT_MS = 1_000
 
 /**
  * Merges delayed publishes into the order of the log.
  *
- * A key's order is never stored, so it must follow from the log alone: a delayed publish goes before the first later message
+ * A key's order is never stored, so it must follow from the log and due times: a delayed publish goes before the first later message
  * that was published at or after its due time. Delayed publishes with the same due time go in publish order. A message that is
  * due therefore waits here until the index has reached that point of the log, or the end. Conversely, a message is not indexed
  * while the timer of an earlier due time has yet to fire.
  */
 export class DueOrder {
   readonly #index: KeyIndex
-  readonly #state: Pick<ChannelState, 'times' | 'dueTimes' | 'wakeups'>
+  readonly #state: Pick<ChannelState, 'window' | 'times' | 'dueTimes' | 'wakeups'>
   readonly #clock: Clock
   /** The messages in the state `JOINING`, by due time in Unix ms. */
   readonly #joining = new TimeHeap()
@@ -45,7 +47,12 @@ export class DueOrder {
     this.#timerMs = isNear ? Math.round(nextDue + dueTimes.offsetMs()) : Infinity
   }
 
-  add(sequence: number, dueMs: number): void {
+  /** @param publishedDueMs the due time in the log. A promotion has given the channel an earlier one. */
+  add(sequence: number, publishedDueMs: number): void {
+    const { window, dueTimes } = this.#state
+    const deadline = window.deadlineOf(sequence)
+    const ownMs = deadline === 0 ? Infinity : Math.round(deadline + dueTimes.offsetMs())
+    const dueMs = ownMs < publishedDueMs - MAX_DRIFT_MS ? ownMs : publishedDueMs
     // If the clock has been set back, the due time is in the future, although the delay is over.
     this.#joining.push(Math.min(dueMs, this.#clock.wallMs()), sequence)
   }
