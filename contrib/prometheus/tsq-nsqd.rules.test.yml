@@ -583,3 +583,47 @@ tests:
           - { labels: '{alertname="NsqdDiskStalled",instance="b"}', value: 1 }
           - { labels: '{alertname="NsqdStateUnsaved",instance="c"}', value: 1 }
       - { expr: *firing, eval_time: 9m }
+
+  - name: alert_after replaces the fixed limits, and never also accepts failures
+    interval: 1m
+    input_series:
+      - series: nsqd_channel_alert_after_seconds{job="nsqd",instance="a",topic="t",channel="nightly"}
+        values: 93600x30
+      - series: nsqd_channel_depth{job="nsqd",instance="a",topic="t",channel="nightly"}
+        values: 200000+1000x30
+      - series: nsqd_channel_drain_seconds{job="nsqd",instance="a",topic="t",channel="nightly"}
+        values: 9000x30
+      - series: nsqd_channel_oldest_message_age_seconds{job="nsqd",instance="a",topic="t",channel="nightly"}
+        values: 1000+60x30
+      - series: nsqd_channel_stalled_seconds{job="nsqd",instance="a",topic="t",channel="nightly",reason="not_ready"}
+        values: 1000+60x30
+      - series: nsqd_channel_alert_after_seconds{job="nsqd",instance="a",topic="t",channel="late"}
+        values: 60x30
+      - series: nsqd_channel_depth{job="nsqd",instance="a",topic="t",channel="late"}
+        values: 200000+1000x30
+      - series: nsqd_channel_drain_seconds{job="nsqd",instance="a",topic="t",channel="late"}
+        values: 9000x30
+      - series: nsqd_channel_oldest_message_age_seconds{job="nsqd",instance="a",topic="t",channel="late"}
+        values: 1000+60x30
+      - series: nsqd_channel_stalled_seconds{job="nsqd",instance="a",topic="t",channel="late",reason="not_ready"}
+        values: 1000+60x30
+      - series: nsqd_channel_alert_after_seconds{job="nsqd",instance="a",topic="t",channel="canary"}
+        values: +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf
+      - series: nsqd_channel_depth{job="nsqd",instance="a",topic="t",channel="canary"}
+        values: 200000+1000x30
+      - series: nsqd_channel_drain_seconds{job="nsqd",instance="a",topic="t",channel="canary"}
+        values: 9000x30
+      - series: nsqd_channel_oldest_message_age_seconds{job="nsqd",instance="a",topic="t",channel="canary"}
+        values: 1000+60x30
+      - series: nsqd_channel_stalled_seconds{job="nsqd",instance="a",topic="t",channel="canary",reason="failing"}
+        values: 1000+60x30
+      - series: nsqd_channel_overdue_seconds{job="nsqd",instance="a",topic="t",channel="late"}
+        values: 940+60x30
+      - series: nsqd_topic_oldest_message_age_seconds{job="nsqd",instance="a",topic="t"}
+        values: 1000+60x30
+    promql_expr_test:
+      - expr: count by (alertname, channel) (ALERTS)
+        eval_time: 30m
+        exp_samples:
+          - labels: '{alertname="NsqdBacklogOverdue",channel="late"}'
+            value: 1

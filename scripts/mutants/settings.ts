@@ -212,6 +212,13 @@ export const SETTING_MUTANTS: readonly Mutant[] = [
     caughtBy: REQUESTS,
   },
   {
+    name: 'settings: counts the wait for alert_after from the first sample',
+    file: 'nsqd/dist/src/flow/waits.js',
+    text: '(this.#sinceMs ?? 0) > wallMs',
+    replacement: '(this.#sinceMs ?? Infinity) > wallMs',
+    caughtBy: REQUESTS,
+  },
+  {
     name: 'settings: ignores retain_bytes',
     file: 'broker/dist/src/history/retention.js',
     text: '&& bytes <= this.#maxBytes',

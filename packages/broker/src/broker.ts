@@ -201,7 +201,8 @@ export class Broker implements TopicHost {
       this.logContext.fileSyncs,
     )
     this.#uncleanStops = this.#folders.begin((label) => replicator?.keepsRunLabel?.(label) === true)
-    if (this.#uncleanStops > 0) this.logger.warn('unclean shutdown detected on this data path')
+    if (this.#uncleanStops > 0)
+      this.logger.warn('unclean shutdown detected on this data path', { about: 'crash' })
     this.#watchDisk(options.dataPath)
     this.replicated = new ReplicatedTopics(this, this.#folders, {
       folders: this.#byTopic,

@@ -414,6 +414,7 @@ groups:
           count by (job, topic, channel) (nsqd_channel_stalled_seconds{reason=~"unanswered|failing|disconnecting"} >= 60
           or (increase(nsqd_channel_timeouts_total[10m]) > 0 and increase(nsqd_channel_finished_total[10m]) == 0
           and nsqd_channel_clients > 0))
+          unless on (job, topic, channel) nsqd_channel_alert_after_seconds == +Inf
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
         for: 1m
         labels: { severity: critical }
@@ -425,9 +426,12 @@ groups:
 
       - alert: NsqdDeliveryStalled
         expr: >-
-          max by (job, topic, channel) (nsqd_channel_stalled_seconds{reason=~"not_ready|blocked_key|unknown"} >= 60
+          max by (job, topic, channel) (nsqd_channel_stalled_seconds{reason=~"blocked_key|unknown"} >= 60
+          or (nsqd_channel_stalled_seconds{reason="not_ready"} >= 60
           or (nsqd_channel_stalled_seconds{reason="no_consumer"} >= 90 and on (job, topic, channel) nsqd_channel_clients > 0)
           or (nsqd_channel_stalled_seconds{reason="no_channel"} >= 90 and on (job, topic) nsqd_channel_clients > 0))
+          unless on (job, instance, topic, channel) nsqd_channel_alert_after_seconds)
+          unless on (job, topic, channel) nsqd_channel_alert_after_seconds == +Inf
           unless on (job, topic, channel) ALERTS{alertname="NsqdDeadConsumer"}
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
         for: 1m
@@ -464,10 +468,27 @@ groups:
           finding: DEAD_LETTERS
           runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
 
+      - alert: NsqdBacklogOverdue
+        # For a channel with alert_after, this rule replaces the fixed limits of the following ones.
+        expr: >-
+          max by (job, topic, channel) (nsqd_channel_overdue_seconds) > 0
+          unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled",alertstate="firing"}
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            messages of {{ $labels.topic }}{{ with $labels.channel }} in channel {{ . }}{{ end }} have waited for
+            {{ $value | humanizeDuration }} longer than alert_after allows
+          next: Start or add consumers, or lift a pause or rate.
+          finding: BACKLOG_OVERDUE
+          runbook_url: docs/guides/run/troubleshooting.md#throughput-is-low
+
       - alert: NsqdDeepChannel
         # Dead letters are meant to wait.
         expr: >-
-          sum by (job, topic, channel) (nsqd_channel_depth{topic!~".*[.](dead|_tsq_finished)"} > 100000 and nsqd_channel_drain_seconds > 3600)
+          sum by (job, topic, channel) (nsqd_channel_depth{topic!~".*[.](dead|_tsq_finished)"} > 100000 and nsqd_channel_drain_seconds > 3600
+          unless on (job, instance, topic, channel) nsqd_channel_alert_after_seconds)
           unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled",alertstate="firing"}
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
         for: 10m
@@ -483,7 +504,8 @@ groups:
       - alert: NsqdChannelFallsBehind
         expr: >-
           sum by (job, topic, channel) (nsqd_channel_depth{topic!~".*[.](dead|_tsq_finished)"} > 1000 and delta(nsqd_channel_depth[15m]) > 0
-          and min_over_time(nsqd_channel_drain_seconds[15m]) == +Inf)
+          and min_over_time(nsqd_channel_drain_seconds[15m]) == +Inf
+          unless on (job, instance, topic, channel) nsqd_channel_alert_after_seconds)
           unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled|NsqdDeepChannel",alertstate="firing"}
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
         for: 5m
@@ -498,7 +520,8 @@ groups:
         # A delayed or replayed message is old as soon as it waits, so the backlog must have lasted too.
         expr: >-
           max by (job, topic, channel) (nsqd_channel_oldest_message_age_seconds{topic!~".*[.](dead|_tsq_finished)"}
-          unless min_over_time(nsqd_channel_depth[15m]) == 0) > 900
+          unless min_over_time(nsqd_channel_depth[15m]) == 0
+          unless on (job, instance, topic, channel) nsqd_channel_alert_after_seconds) > 900
           unless on (job, topic, channel) max_over_time(nsqd_channel_stalled_seconds{reason="rate"}[5m])
           unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled|NsqdDeepChannel|NsqdChannelFallsBehind",alertstate="firing"}
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
@@ -514,8 +537,11 @@ groups:
 
       - alert: NsqdTopicWithoutChannel
         # An ephemeral topic needs no consumer, and its backlog is bounded.
+        # alert_after replaces this rule, unless one of the topic's channels lacks it.
         expr: >-
-          max by (job, topic) (nsqd_topic_oldest_message_age_seconds{topic!~".*#ephemeral"}) > 900
+          max by (job, topic) (nsqd_topic_oldest_message_age_seconds{topic!~".*#ephemeral"}
+          unless on (job, instance, topic) (nsqd_channel_alert_after_seconds unless on (job, instance, topic)
+          (nsqd_channel_depth unless nsqd_channel_alert_after_seconds))) > 900
           unless on (job, topic, channel) ALERTS{alertname="NsqdDeliveryStalled"}
         for: 5m
         labels: { severity: warning }

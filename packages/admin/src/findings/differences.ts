@@ -1,6 +1,7 @@
 // Compares the nodes' topics. A total over all nodes hides a node that has missed a command.
 
 import { finding, groupBy, listed, topicLink } from './finding.ts'
+import { Expectations } from './flow/expectations.ts'
 import { linkOf, nameOf, targetOf, type TopicFinding } from './flow/observed.ts'
 import type { NodeReport, TopicReport } from './report.ts'
 
@@ -12,13 +13,21 @@ interface Copy {
   readonly report: TopicReport
 }
 
-export function differenceFindings(nodes: readonly NodeReport[]): TopicFinding[] {
+export function differenceFindings(
+  nodes: readonly NodeReport[],
+  expectations = new Expectations(nodes),
+): TopicFinding[] {
   if (nodes.length < 2) return []
   const copies = nodes.flatMap((node) =>
     Array.from(node.topics.values(), (report) => ({ node, report })),
   )
   return [...groupBy(copies, ({ report }) => report.topic_name)].flatMap(([topic, all]) =>
-    all.length < 2 ? [] : [...channelFindings(topic, all), ...settingsFindings(topic, all)],
+    all.length < 2
+      ? []
+      : [
+          ...channelFindings(topic, all, expectations),
+          ...settingsFindings(topic, all, expectations),
+        ],
   )
 }
 
@@ -26,7 +35,11 @@ function addressesOf(copies: readonly Copy[]): string[] {
   return copies.map(({ node }) => node.address)
 }
 
-function channelFindings(topic: string, all: readonly Copy[]): TopicFinding[] {
+function channelFindings(
+  topic: string,
+  all: readonly Copy[],
+  expectations: Expectations,
+): TopicFinding[] {
   if (topic.endsWith('#ephemeral')) return []
   // A node without channels holds its messages back for the first one, which the stalls report.
   // A partition has the channels of the catalog, whichever node leads it.
@@ -37,10 +50,12 @@ function channelFindings(topic: string, all: readonly Copy[]): TopicFinding[] {
   return [...channels].flatMap((channel): TopicFinding[] => {
     const lacking = copies.filter(({ names }) => !names.has(channel))
     if (lacking.length === 0 || channel.endsWith('#ephemeral')) return []
+    if (expectations.isExempt(topic, channel)) return []
     const having = copies.filter(({ names }) => names.has(channel))
     const isLosing = lacking.some(
       ({ report }) =>
-        report.message_count > 0 && having.some((other) => isMeantToMatch(report, other)),
+        report.message_count > 0 &&
+        having.some((other) => isMeantToMatch(report, other, expectations)),
     )
     const target = { topic, channel }
     const found = finding('CHANNEL_MISSING', {
@@ -61,14 +76,20 @@ function channelFindings(topic: string, all: readonly Copy[]): TopicFinding[] {
 function isMeantToMatch(
   { topic_name: topic, channels }: TopicReport,
   other: Copy & { readonly names: ReadonlySet<string> },
+  expectations: Expectations,
 ): boolean {
   const deleted = other.node.node?.deleted_channels ?? []
   return channels
     .filter(({ name }) => !name.endsWith('#ephemeral') && !other.names.has(name))
+    .filter(({ name }) => !expectations.isExempt(topic, name))
     .every(({ name, consumers }) => consumers === 0 && deleted.includes(`${topic}/${name}`))
 }
 
-function settingsFindings(topic: string, all: readonly Copy[]): TopicFinding[] {
+function settingsFindings(
+  topic: string,
+  all: readonly Copy[],
+  expectations: Expectations,
+): TopicFinding[] {
   const groups = groupBy(all, ({ report }) => report.settings_fingerprint)
   if (groups.size === 1) return []
   const [, ...smaller] = [...groups.values()].toSorted((a, b) => b.length - a.length)
@@ -79,6 +100,9 @@ function settingsFindings(topic: string, all: readonly Copy[]): TopicFinding[] {
     ? `topic ${topic} has settings on some nodes, but none on ${where}`
     : `topic ${topic} has different settings on ${where}`
   const names = differingNames(Array.from(groups.values(), ([first]) => first!.report))
+  const isOfExempt = (name: string): boolean =>
+    name.includes('/') && expectations.isExempt(topic, name.split('/')[0]!)
+  if (names.length > 0 && names.every(isOfExempt)) return []
   const found = finding('SETTINGS_DIFFER', {
     cause: names.length === 0 ? cause : `${cause}: ${listed(names)}`,
     advice: names.length === 0 ? 'unnamed' : 'named',

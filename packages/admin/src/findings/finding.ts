@@ -75,19 +75,18 @@ export function bySeverity(findings: readonly Finding[]): Finding[] {
   return findings.toSorted((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level))
 }
 
-/** Sums up the findings of each code and level that exceed the limit, so notices never displace an error. */
+/** Sums up the findings of each code and level that exceed the limit, so notices never displace an error. Ongoing ones come first. */
 export function limited(findings: readonly (Finding & { readonly topic?: string })[]): Finding[] {
-  return [...groupBy(findings, ({ code, level }) => `${code} ${level}`).values()].flatMap(
-    (kind) => {
-      const left = kind.slice(MAX_PER_KIND)
-      if (left.length === 0) return kind
-      const { code, level } = left[0]!
-      const topics = listed([...new Set(left.flatMap(({ topic }) => topic ?? []))])
-      const cause = `${left.length} more findings like ${code} are not shown${topics && `, for ${topics}`}`
-      const rest = withCommonAdvice({ code, level, cause }, { advice: 'more' })
-      return [...kind.slice(0, MAX_PER_KIND), rest]
-    },
-  )
+  return [...groupBy(findings, ({ code, level }) => `${code} ${level}`).values()].flatMap((all) => {
+    const kind = all.toSorted((a, b) => Number(b.isOngoing === true) - Number(a.isOngoing === true))
+    const left = kind.slice(MAX_PER_KIND)
+    if (left.length === 0) return kind
+    const { code, level } = left[0]!
+    const topics = listed([...new Set(left.flatMap(({ topic }) => topic ?? []))])
+    const cause = `${left.length} more findings like ${code} are not shown${topics && `, for ${topics}`}`
+    const rest = withCommonAdvice({ code, level, cause }, { advice: 'more' })
+    return [...kind.slice(0, MAX_PER_KIND), rest]
+  })
 }
 
 export const HOUR_MS = 3_600_000

@@ -3,6 +3,7 @@
 import { isRecordTopic } from '@tsq/protocol'
 
 import { countText, finding, type Finding, listed, waitText, withCommonAdvice } from './finding.ts'
+import { Expectations } from './flow/expectations.ts'
 import { linkOf, nameOf, observed, targetOf } from './flow/observed.ts'
 import type { NodeReport } from './report.ts'
 
@@ -52,7 +53,8 @@ export function queueFindings(
   nodes: readonly NodeReport[] = [],
   maxUnconsumedMs = Infinity,
 ): Finding[] {
-  const waits = unconsumedWaits(nodes)
+  const expectations = new Expectations(nodes)
+  const waits = unconsumedWaits(nodes.map((node) => expectations.applyTo(node)))
   const owners = deadLetterOwners(topics, dead)
   // A failed message counts in its channel's depth until its dead letter is stored.
   const lackingRoom = new Set(
@@ -72,7 +74,7 @@ export function queueFindings(
       if (owner !== undefined) one = deadLetterFinding(owner, channel.depth)
       else if (channel.paused)
         one = pauseFinding({ topic: topic.name, channel: channel.name }, nodes)
-      else
+      else if (waits.has(key) || !expectations.mayWait(topic.name, channel.name))
         one = channelFinding(
           topic.name,
           channel,

@@ -422,11 +422,25 @@ export const FINDINGS = {
       full_disk: ROOM_FOR_DEAD_LETTERS,
     },
   },
+  BACKLOG_OVERDUE: {
+    levels: ['error'],
+    entry: THROUGHPUT,
+    alerts: ['NsqdBacklogOverdue'],
+    advice: {
+      consumers:
+        'Start or add consumers, or lift a pause or rate. If it may wait longer: tsq {kind} set {target} alert_after=<duration>',
+    },
+  },
   FALLING_BEHIND: {
     levels: ['notice'],
     entry: THROUGHPUT,
     alerts: ['NsqdDeepChannel', 'NsqdChannelFallsBehind', 'NsqdOldMessages'],
-    advice: { consumers: 'Add consumers.', backoff: `${BACKOFF}. Otherwise add consumers.` },
+    advice: {
+      consumers: 'Add consumers.',
+      backoff: `${BACKOFF}. Otherwise add consumers.`,
+      expect:
+        'Start or add consumers, or lift a pause or rate. If this is intended, say how long messages may wait: tsq {kind} set {target} alert_after=<duration>',
+    },
   },
   ORDER_BOTTLENECK: {
     levels: ['notice', 'warning'],
@@ -512,7 +526,7 @@ export const FINDINGS = {
     entry: DIFFERENCES,
     advice: {
       create:
-        'To create it everywhere: tsq channel create {target}. If you have deleted it while a node was down, repeat that deletion instead.',
+        'To create it everywhere: tsq channel create {target}. If you have deleted it while a node was down, repeat that deletion instead. If it is intended, as for a canary: tsq channel set {target} alert_after=never',
     },
   },
   SETTINGS_DIFFER: {

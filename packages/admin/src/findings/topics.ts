@@ -3,6 +3,7 @@
 import type { PartitionSummary } from '../api/types.ts'
 import { mergePartitions, partitionSummaries } from '../stats/partitions.ts'
 import { finding, type Finding, limited, groupBy, listed, topicLink, waitText } from './finding.ts'
+import { Expectations } from './flow/expectations.ts'
 import { recreatedFinding } from './recreated.ts'
 import type { NodeReport, TopicReport } from './report.ts'
 
@@ -29,6 +30,7 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
   const namesWith = (field: keyof TopicReport): string[] => [
     ...new Set(reports.filter((one) => one[field] !== undefined).map((one) => one.topic_name)),
   ]
+  const expectations = new Expectations(nodes)
   const partitioned = namesWith('partitions')
   // Each of these stalls every partition, and is reported once.
   const isNatsDown = nodes.every(
@@ -37,7 +39,9 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
   const restoring = namesWith('restoring')
   const running = isNatsDown ? [] : partitioned.filter((topic) => !restoring.includes(topic))
   return [
-    partitioned.flatMap((topic) => partitionFindings(topic, partitionsOf(nodes, topic))),
+    partitioned.flatMap((topic) =>
+      partitionFindings(topic, partitionsOf(nodes, topic), expectations),
+    ),
     running.flatMap((topic) => stallFindings(nodes, topic)),
     partitioned.flatMap((topic) => handoverFindings(nodes, topic)),
     standbyFindings(nodes),
@@ -50,7 +54,11 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
 }
 
 /** Names the partitions without a leader, and those whose backlog no consumer can reach while others have consumers. */
-export function partitionFindings(topic: string, all: readonly PartitionSummary[]): Finding[] {
+export function partitionFindings(
+  topic: string,
+  all: readonly PartitionSummary[],
+  expectations?: Expectations,
+): Finding[] {
   const link = topicLink(topic)
   const leaderless = (cause: string): Finding =>
     finding('NO_LEADER', {
@@ -72,6 +80,7 @@ export function partitionFindings(topic: string, all: readonly PartitionSummary[
     if (leader === null) return [leaderless(`${name} has no leader: ${withoutLeader([summary])}`)]
     return channels
       .filter((one) => one.depth > 0 && one.consumers === 0 && consumed.has(one.name))
+      .filter((one) => expectations?.mayWait(topic, one.name) !== true)
       .map((one): Finding =>
         finding('LEADER_WITHOUT_CONSUMER', {
           cause: `${name} has a backlog for channel ${one.name}, but its leader ${leader} has no consumer`,

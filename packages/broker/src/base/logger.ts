@@ -7,6 +7,7 @@ type StatusNote = {
     | 'choice'
     | 'clock'
     | 'cluster'
+    | 'crash'
     | 'discovery'
     | 'disk'
     | 'input'

@@ -3,6 +3,7 @@
 
 import { parseSize } from '@tsq/protocol'
 
+import { alertAfter } from './values/alert-after.ts'
 import {
   choice,
   isOff,
@@ -323,6 +324,7 @@ export const channelTable = {
     doc: 'refuse to delete or empty the channel, its topic and its dead letters, and to seek past unfinished messages',
   }),
   keepFinished,
+  alertAfterMs: alertAfter,
 }
 
 type Table = Readonly<Record<string, Setting<unknown>>>

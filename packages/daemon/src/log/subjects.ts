@@ -14,6 +14,7 @@ export type ShownSubject =
   | 'capacity'
   | 'clock'
   | 'cluster'
+  | 'crash'
   | 'discovery'
   | 'disk'
   | 'input'

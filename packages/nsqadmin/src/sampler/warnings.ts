@@ -32,9 +32,11 @@ export function warnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>)
     ...queueFindings(queues, { topicOf: deadTopicName, channel: KEPT }, reports),
   ]
   // nsqadmin asks with its own secret, which may allow more than its users may read. Without its
-  // text, a notice would tell nothing.
+  // text, a notice would tell nothing, unless it says that something keeps failing.
   const lines = loggedBy(reports).map((line) => ({ ...line, text: undefined }))
-  const logged = loggedFindings(lines, findings).filter(({ level }) => level !== 'notice')
+  const logged = loggedFindings(lines, findings).filter(
+    ({ level, isOngoing }) => level !== 'notice' || isOngoing === true,
+  )
   return warningsOf([...findings, ...logged])
 }
 

@@ -10,15 +10,14 @@ import {
 } from '@tsq/broker'
 import type { HandoverCause, StallReason } from '@tsq/admin/stats'
 
+import { Growth } from './growth.ts'
+
 /** Shorter waits are not reported. */
 export const MIN_STALL_MS = 10_000
 /** NSQ's clients back off with RDY 0 for up to 128 s after a failure. */
 const BACKOFF_MS = 150_000
 /** Requeues or disconnections that span this long, with nothing finished, are more than a deploy or a brief fault. */
 export const FAILING_MS = 60_000
-/** A backlog that has grown in each step for `STEADY_MS` is more than a burst. */
-const GROWTH_STEP_MS = 60_000
-const STEADY_MS = 300_000
 
 /** Order limits the throughput if keys have kept ready consumers waiting for this long. */
 const KEY_BOUND_MS = 60_000
@@ -73,16 +72,20 @@ export class BacklogWatch {
   #held = { sequence: Infinity, sinceMs: 0 }
   /** Since when messages have waited for their keys at every sample, although consumers had room. */
   #keyBound: { readonly sinceMs: number; readonly finishCount: number } | undefined
-  #growth: { readonly depth: number; readonly atMs: number; readonly sinceMs: number }
+  /** When the channel last had a consumer. */
+  #servedMs: number
+  /** Whether the consumers have been gone for longer than one takes that fails and reconnects. */
+  #isDeserted = false
+  readonly #growth: Growth
 
   constructor(part: TopicPart, log: ChannelLog, nowMs: number) {
     this.#part = part
     this.#log = log
     this.#last = log.depth.stats()
-    this.#progressMs = this.#emptyMs = nowMs
+    this.#progressMs = this.#emptyMs = this.#servedMs = nowMs
     // The last requeue may have been a moment ago.
     if (this.#last.requeueCount > 0) this.#firstRequeuedMs = this.#requeuedMs = nowMs
-    this.#growth = { depth: this.#last.depth, atMs: nowMs, sinceMs: nowMs }
+    this.#growth = new Growth(this.#last.depth, nowMs)
   }
 
   sample(channel: Channel, nowMs: number): Stall | undefined {
@@ -112,10 +115,12 @@ export class BacklogWatch {
       return { reason: 'rate', count: depth, sinceMs: this.#emptyMs }
     if (hasRoom && hasLasted(this.#held.sinceMs))
       return { reason: 'busy_key', count: heldCount, sinceMs: this.#held.sinceMs }
-    const { atMs, sinceMs } = this.#growth
-    return atMs - sinceMs >= STEADY_MS
-      ? { reason: 'falling_behind', count: depth, sinceMs }
-      : undefined
+    const { sinceMs } = this.#growth
+    return sinceMs === undefined ? undefined : { reason: 'falling_behind', count: depth, sinceMs }
+  }
+
+  get growingSinceMs(): number | undefined {
+    return this.#growth.sinceMs
   }
 
   /** Whether the consumers have recently had RDY 0 after a requeue, as of the last sample. */
@@ -141,8 +146,11 @@ export class BacklogWatch {
     const stats = (this.#last = log.depth.stats())
     const stop = this.#part.gate.whyNotDelivering(log)
     const suspension = stop && STALL_OF[stop]
-    // The time of a pause does not count against the consumers.
-    const isRestarted = suspension?.reason !== this.#suspension?.reason
+    // Consumers are not blamed for the time of a pause, or for the time before they came.
+    const hasArrived = consumers.count > 0 && this.#isDeserted
+    const isRestarted = hasArrived || suspension?.reason !== this.#suspension?.reason
+    if (consumers.count > 0) this.#servedMs = nowMs
+    this.#isDeserted = nowMs - this.#servedMs >= (this.#hasFailures ? BACKOFF_MS : MIN_STALL_MS)
     this.#suspension = suspension
     const hasFinished = stats.finishCount > last.finishCount
     if (hasFinished || isRestarted) {
@@ -182,13 +190,11 @@ export class BacklogWatch {
     if (!isKeyBound || hasFailed || isRestarted) this.#keyBound = undefined
     else this.#keyBound ??= { sinceMs: nowMs, finishCount: stats.finishCount }
 
-    const growth = this.#growth
-    if (nowMs - growth.atMs < GROWTH_STEP_MS && stats.depth > 0) return
-    this.#growth = {
-      depth: stats.depth,
-      atMs: nowMs,
-      sinceMs: stats.depth > growth.depth ? growth.sinceMs : nowMs,
-    }
+    this.#growth.add(stats.depth, nowMs)
+  }
+
+  get #hasFailures(): boolean {
+    return this.#hasTimedOut || this.#abandoned !== NOT_ABANDONED || this.#requeuedMs > -Infinity
   }
 
   /** One long job is no bottleneck, so messages must be finished too, unless the consumer is known to batch. */
@@ -233,9 +239,8 @@ export class BacklogWatch {
     nowMs: number,
   ): StallReason {
     // Between two crashes it may be absent or look busy.
-    if (this.#keepsDisconnecting && !this.#hasTimedOut) return 'disconnecting'
-    // A client whose handlers hang stops answering heartbeats, and is disconnected.
-    if (count === 0) return this.#hasTimedOut ? 'unanswered' : 'no_consumer'
+    if (this.#keepsDisconnecting && (count === 0 || !this.#hasTimedOut)) return 'disconnecting'
+    if (count === 0) return 'no_consumer'
     if (this.#keepsTimingOut(channel, nowMs) && (isWorking || hasRoom)) return 'unanswered'
     if (isRateLimited) return 'rate'
     if (hasRoom && this.#last.heldCount > 0) return 'busy_key'

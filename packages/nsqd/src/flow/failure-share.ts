@@ -5,6 +5,8 @@ const WINDOW_MS = 60_000
 const MIN_FAILURES = 20
 /** A channel in which every message succeeds at its second attempt is working. */
 const FAILURES_PER_SUCCESS = 2
+/** A consumer that stops returns all that it has prefetched. If that goes on for longer, it is no deploy. */
+const DEPLOY_MS = 600_000
 
 /**
  * Finds a channel in which most deliveries fail. Its few successes count as progress everywhere
@@ -15,22 +17,31 @@ export class FailureShare {
   stall: Stall | undefined
   #startMs: number
   #failures = 0
+  #abandoned = 0
   #successes = 0
+  #highSinceMs: number | undefined
 
   constructor(nowMs: number) {
     this.#startMs = nowMs
   }
 
-  add(failures: number, successes: number, nowMs: number): void {
+  /** @param abandoned how many of the failures were disconnections. */
+  add(failures: number, abandoned: number, successes: number, nowMs: number): void {
     this.#failures += failures
+    this.#abandoned += abandoned
     this.#successes += successes
     if (nowMs - this.#startMs < WINDOW_MS) return
     const count = this.#failures
-    const isHigh =
-      this.#successes > 0 && count >= MIN_FAILURES && count > FAILURES_PER_SUCCESS * this.#successes
-    const sinceMs = this.stall?.sinceMs ?? this.#startMs
+    const sinceMs = this.#highSinceMs ?? this.#startMs
+    const isHigh = this.#isHigh(nowMs - sinceMs > DEPLOY_MS ? count : count - this.#abandoned)
     this.stall = isHigh ? { reason: 'mostly_failing', count, sinceMs } : undefined
+    this.#highSinceMs = this.#isHigh(count) ? sinceMs : undefined
     this.#startMs = nowMs
-    this.#failures = this.#successes = 0
+    this.#failures = this.#abandoned = this.#successes = 0
+  }
+
+  #isHigh(failures: number): boolean {
+    const successes = this.#successes
+    return successes > 0 && failures >= MIN_FAILURES && failures > FAILURES_PER_SUCCESS * successes
   }
 }

@@ -46,7 +46,7 @@ export class FailureStreaks {
   sample(topic: Topic, own: Channel, nowMs: number): Stall | undefined {
     const more = this.#increase(topic, own)
     if (more.failures > 0 && !this.#shares.has(own)) this.#shares.set(own, new FailureShare(nowMs))
-    this.#shares.get(own)?.add(more.failures, more.finished - more.givenUp, nowMs)
+    this.#shares.get(own)?.add(more.failures, more.abandoned, more.finished - more.givenUp, nowMs)
     this.#update(own, more, nowMs)
     const streak = this.#current(topic, own, nowMs)
     if (streak === undefined || streak.lastMs - streak.firstMs < FAILING_MS) return undefined
@@ -55,6 +55,7 @@ export class FailureStreaks {
 
   /** Failures that are no error as of the last sample, because they were brief or among successes. */
   mostlyFailing(topic: Topic, own: Channel, nowMs: number): Stall | undefined {
+    if (!hasConsumers(own)) return undefined
     const streak = this.#current(topic, own, nowMs)
     // A rate or a long backoff can put the next failure far off.
     if (streak !== undefined && nowMs - streak.firstMs >= FAILING_MS)
@@ -69,7 +70,7 @@ export class FailureStreaks {
     if (isHeld || own.isPaused || topic.isPaused) return undefined
     const { deferredCount, depth } = own.stats()
     const isWaiting = deferredCount > 0 || (depth > 0 && own.settings.rate !== 0)
-    const awaitsRetry = streak.messages > streak.dead && isWaiting
+    const awaitsRetry = streak.messages > streak.dead && isWaiting && hasConsumers(own)
     return nowMs - streak.lastMs < (awaitsRetry ? HISTORY_MS : RECENT_MS) ? streak : undefined
   }
 
@@ -122,6 +123,11 @@ export class FailureStreaks {
     }
     return more
   }
+}
+
+/** On this node, or on another that fetches from it. */
+function hasConsumers({ subscribers, logs }: Channel): boolean {
+  return subscribers.length > 0 || logs.some((log) => (log.remoteConsumers?.summary.count ?? 0) > 0)
 }
 
 function reasonOf({ timedOut, abandoned, failures }: Counters): StallReason {

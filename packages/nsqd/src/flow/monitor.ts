@@ -10,6 +10,7 @@ import { Pointers } from './pointers.ts'
 import { Refusals } from './refusals.ts'
 import { Stalls } from './stalls.ts'
 import { timedPausesOf } from './timed-pauses.ts'
+import { Waits } from './waits.ts'
 
 const SAMPLE_MS = 5_000
 
@@ -18,6 +19,7 @@ export class FlowMonitor {
   readonly #broker: Broker
   readonly #slicer: TimeSlicer
   readonly #stalls = new Stalls()
+  readonly #waits = new Waits()
   readonly #discards = new Discards()
   readonly #pointers = new Pointers()
   readonly #risks = new ClientRisks()
@@ -62,12 +64,14 @@ export class FlowMonitor {
   #sample(topic: Topic): Partial<FlowSnapshot> {
     const nowMs = this.#broker.clock.now()
     const stalls = this.#stalls.sample(topic, nowMs)
+    const waits = this.#waits.sample(topic, this.#broker.clock.wallMs())
     const pauses = timedPausesOf(topic, this.#broker.clock.wallMs())
     const discards = this.#discards.sample(topic, nowMs)
     const pointers = this.#pointers.sample(topic, nowMs)
     const risks = this.#risks.sample(topic, nowMs)
     return {
       ...(stalls.length > 0 && { stalls }),
+      ...(waits.length > 0 && { waits }),
       ...(pauses.length > 0 && { timed_pauses: pauses }),
       ...(discards.length > 0 && { discards }),
       ...(pointers.length > 0 && { unmatched_pointers: pointers }),

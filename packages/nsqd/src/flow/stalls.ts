@@ -4,6 +4,7 @@ import type { ChannelName } from '@tsq/protocol'
 
 import { BacklogWatch, MIN_STALL_MS, type Stall } from './backlog-watch.ts'
 import { FailureStreaks } from './failure-streak.ts'
+import { Growth } from './growth.ts'
 
 const FAILURES = ['failing', 'unanswered', 'disconnecting', 'retrying'] as const
 /** What a backlog shows of a channel whose messages all fail. */
@@ -19,16 +20,17 @@ const SYMPTOMS_OF_FAILURE = new Set<StallReason>([
 export class Stalls {
   readonly #watches = new WeakMap<ChannelLog, BacklogWatch>()
   readonly #streaks = new FailureStreaks()
-  readonly #withheld = new WeakMap<Topic, Stall>()
+  readonly #withheld = new WeakMap<Topic, Stall & { readonly growth: Growth }>()
 
   sample(topic: Topic, nowMs: number): StallSnapshot[] {
     const found = new Map<string, StallSnapshot>()
-    const add = (channel: string, stall: Stall | undefined): void => {
+    const add = (channel: string, stall: Stall | undefined, growingSinceMs = nowMs): void => {
       if (stall === undefined) return
       const { reason, cause, count, sinceMs } = stall
       const key = `${channel} ${cause ?? reason}`
       const other = found.get(key)
       const ms = Math.max(Math.round(nowMs - sinceMs), other?.stalled_ms ?? 0)
+      const growingMs = Math.max(Math.round(nowMs - growingSinceMs), other?.growing_ms ?? 0)
       found.set(key, {
         channel,
         reason,
@@ -36,11 +38,12 @@ export class Stalls {
         ...((stall.isKeyFailing === true || other?.key_failing === true) && { key_failing: true }),
         count: count + (other?.count ?? 0),
         stalled_ms: ms,
+        ...(growingMs > 0 && { growing_ms: growingMs }),
       })
     }
     const backingOff = new Set<string>()
     const unstored = new Map<string, number>()
-    add('', this.#ofTopic(topic, nowMs))
+    add('', this.#ofTopic(topic, nowMs), this.#withheld.get(topic)?.growth.sinceMs)
     for (const part of topic.parts) {
       for (const log of part.channels.values()) {
         const channel = topic.channels.get(log.name)
@@ -50,7 +53,7 @@ export class Stalls {
         }
         const watch = this.#watches.get(log) ?? new BacklogWatch(part, log, nowMs)
         this.#watches.set(log, watch)
-        add(log.name, watch.sample(channel, nowMs))
+        add(log.name, watch.sample(channel, nowMs), watch.growingSinceMs)
         if (watch.backsOff(nowMs)) backingOff.add(log.name)
         const { unstoredCount } = log.admin
         if (unstoredCount > 0) unstored.set(log.name, unstoredCount + (unstored.get(log.name) ?? 0))
@@ -87,7 +90,9 @@ export class Stalls {
       return undefined
     }
     const last = this.#withheld.get(topic)
-    const stall: Stall = { reason, count, sinceMs: last?.reason === reason ? last.sinceMs : nowMs }
+    const growth = last?.growth ?? new Growth(count, nowMs)
+    growth.add(count, nowMs)
+    const stall = { reason, count, growth, sinceMs: last?.reason === reason ? last.sinceMs : nowMs }
     this.#withheld.set(topic, stall)
     return nowMs - stall.sinceMs >= MIN_STALL_MS ? stall : undefined
   }

@@ -41,10 +41,17 @@ export class WarningsFile {
     try {
       const saved = savedLinesIn(JSON.parse(await readFile(this.#file, 'utf8')))
       const passedMs = Math.max(this.#host.clock.wallMs() - saved.saved_at_ms, 0)
-      for (const { level, about, count, text = '', last_age_ms: ageMs, lasting } of saved.logged) {
+      for (const { level, about, count, text = '', lasting, ...ages } of saved.logged) {
         // This process logs a state again if it still lasts.
         if (lasting === true) continue
-        this.#logger.recent.restore({ level, about, count, text, last_age_ms: ageMs + passedMs })
+        this.#logger.recent.restore({
+          level,
+          about,
+          count,
+          text,
+          last_age_ms: ages.last_age_ms + passedMs,
+          recurrence_ages_ms: ages.recurrence_ages_ms?.map((ms) => ms + passedMs),
+        })
       }
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException

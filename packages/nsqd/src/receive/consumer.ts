@@ -21,6 +21,9 @@ import { type Origin, suffixOf } from './tokens.ts'
 /** Roughly how many characters of messages are encoded per turn, for all waiting requests. */
 const MAX_TURN_LENGTH = 4 * FULL_RESPONSE_LENGTH
 
+/** How soon a silent client stops counting as a consumer once its last lease has ended. */
+const LEASE_CHECK_MS = 5_000
+
 /** Who sent a consumer's first request. */
 export interface HttpClientInfo {
   readonly clientId: string
@@ -312,7 +315,8 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
   }
 
   wake(nowMs: number): number {
-    if (this.isWaiting || this.isWorking) return nowMs + LINGER_MS
+    if (this.isWaiting) return nowMs + LINGER_MS
+    if (this.isWorking) return Math.max(nowMs + LEASE_CHECK_MS, this.#seenMs + LINGER_MS)
     if (nowMs < this.#seenMs + LINGER_MS) return this.#seenMs + LINGER_MS
     this.close()
     return Infinity

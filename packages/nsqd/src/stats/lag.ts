@@ -14,6 +14,8 @@ import { DepthTrend, drainMs } from '@tsq/daemon'
 
 /** How many requeued messages, or deferred ones before the first fresh one, are searched for the oldest. */
 const MAX_SCANNED = 1_000
+/** This many deferred messages in a row count as one. */
+const RUN_LENGTH = 256
 
 export interface Lag {
   /** Age of the oldest waiting message: 0 if none waits, undefined until it is known. */
@@ -118,9 +120,10 @@ interface Meter {
 }
 
 /** The sequence number of a channel's oldest waiting message; undefined if finding it would take long. */
-function oldestWaiting({
+export function oldestWaiting({
   window,
   redelivery,
+  deferral: { ahead },
   held,
   log,
   releasedSequence,
@@ -128,9 +131,11 @@ function oldestWaiting({
   const requeued = Math.min(redelivery.least(MAX_SCANNED), held.oldest)
   let fresh = log.holes.skip(window.cursor)
   for (let i = 0; fresh < releasedSequence; i++) {
-    if (window.stragglers.find(fresh) === -1) return Math.min(fresh, requeued)
+    // The cursor also skips cancellations, and messages for other channels.
+    if (window.stragglers.find(fresh) === -1 && !ahead.has(fresh)) return Math.min(fresh, requeued)
     if (i === MAX_SCANNED) break
-    fresh = log.holes.skip(fresh + 1)
+    const isRun = ahead.countIn(fresh, fresh + RUN_LENGTH) === RUN_LENGTH
+    fresh = log.holes.skip(fresh + (isRun ? RUN_LENGTH : 1))
   }
   return requeued === Infinity ? undefined : requeued
 }

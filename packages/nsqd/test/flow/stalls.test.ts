@@ -225,15 +225,18 @@ test('a consumer that fails and backs off on all nodes is one error, which count
   )
 })
 
-test('a consumer that hangs stays an error once it is disconnected, until another one works', () => {
+test('a consumer that hangs is an error until it is gone, and its successor starts afresh', () => {
   const { broker, pass, status } = monitored()
   const hung = broker.consume('c', { readyCount: 1, msgTimeoutMs: 60_000 })
   broker.pub('1', '2')
   pass(120)
-  broker.c.unsubscribe(hung)
-  pass(300)
   assert.match(status(), /^error DELIVERY_STALLED .*time out/)
-  const next = broker.consume()
+  broker.c.unsubscribe(hung)
+  assert.match(status(), /^notice NO_CONSUMER .*$/)
+  pass(300)
+  const next = broker.consume('c', { readyCount: 0 })
+  assert.equal(status(), '')
+  next.setReady(2)
   pass(2, () => next.finishAll())
   assert.equal(status(), '')
 })
@@ -371,4 +374,16 @@ test('one timeout is no lasting error for a channel that waits for its quota', (
   broker.pub('1', '2')
   pass(90)
   assert.match(status(), /^notice DELIVERY_STALLED .*its rate.*$/)
+})
+
+test('failures whose retries are pending are not blamed on consumers that are gone', () => {
+  const { broker, pass, status } = monitored({ retry: '10m..1h' })
+  const consumer = broker.consume()
+  pass(80, () => {
+    broker.pub('m')
+    consumer.requeue(consumer.newest, 0)
+  })
+  consumer.leave()
+  pass(70)
+  assert.equal(status(), '')
 })

@@ -38,6 +38,7 @@ export const SETTING_NAMES = [
   'hold_until',
   'protected',
   'keep_finished',
+  'alert_after',
 ] as const
 
 /** nsqd reads `-` in a name as `_`. */

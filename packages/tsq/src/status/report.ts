@@ -33,7 +33,12 @@ export interface Report {
   /** Null without replication. */
   readonly nats: NatsStatus | null
   readonly partitions: readonly PartitionStatus[]
-  readonly findings: readonly Omit<Finding, 'link' | 'unchecked' | 'isOngoing'>[]
+  readonly findings: readonly ReportedFinding[]
+}
+
+export interface ReportedFinding extends Omit<Finding, 'link' | 'unchecked' | 'isOngoing'> {
+  /** Present on a notice that tells of something missing, unchecked or ongoing. */
+  readonly failsCheck?: true
 }
 
 export interface NodeStatus {
@@ -86,6 +91,9 @@ const FAILURES: ReadonlySet<Finding['code']> = new Set([
   'SCHEDULE_DUPLICATED',
 ])
 
+/** These explain an entry of `missing`. */
+const ABSENCES: ReadonlySet<Finding['code']> = new Set(['NATS_SERVER_MISSING', 'NODE_LEFT'])
+
 const UNKNOWN = { upMs: null, clockAheadMs: null, diskFreeBytes: null, replication: null }
 
 export function reportOf(
@@ -111,7 +119,7 @@ export function reportOf(
     unchecked.push(`replication on ${listed(starting.map(({ address }) => address))}`)
   const ongoing = findings
     .filter(({ level }) => level === 'notice')
-    .filter(({ code, isOngoing }) => isOngoing === true || FAILURES.has(code))
+    .filter(isOngoing)
     .map(({ code }) => code)
   return {
     ok,
@@ -134,13 +142,18 @@ export function reportOf(
     partitions: topics.flatMap(({ name: topic, partitions = [] }) =>
       partitions.map(({ partition, leader, depth }) => ({ topic, partition, leader, depth })),
     ),
-    findings: bySeverity(findings).map(({ code, level, cause, next }) => ({
-      code,
-      level,
-      cause,
-      next,
-    })),
+    findings: bySeverity(findings).map(reported),
   }
+}
+
+function isOngoing(found: Finding): boolean {
+  return found.isOngoing === true || FAILURES.has(found.code)
+}
+
+function reported(found: Finding): ReportedFinding {
+  const { code, level, cause, next, unchecked } = found
+  const isWrong = isOngoing(found) || unchecked !== undefined || ABSENCES.has(code)
+  return { code, level, cause, next, ...(level === 'notice' && isWrong && { failsCheck: true }) }
 }
 
 function nodeStatus({ address, health, upMs, clock, node, replication }: NodeReport): NodeStatus {

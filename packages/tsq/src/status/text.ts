@@ -28,7 +28,9 @@ type Findings = Report['findings']
 export function reportLines(report: Report, showsAll = false): string[] {
   const { daemons, lookupds, nodes, nats, partitions, findings } = report
   const serious = findings.filter(isSerious)
-  const minor = findings.filter((one) => !isSerious(one))
+  const minor = findings
+    .filter((one) => !isSerious(one))
+    .toSorted((a, b) => Number(b.failsCheck === true) - Number(a.failsCheck === true))
   const maxReasons = showsAll ? Infinity : MAX_REASONS
   const sections = [
     alignColumns(daemons.map(daemonRow)),
@@ -51,6 +53,13 @@ export function reportLines(report: Report, showsAll = false): string[] {
     ],
   ]
   return sections.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines])).slice(1)
+}
+
+/** Only what is wrong. A healthy cluster has no lines, since cron mails any output. */
+export function checkLines(report: Report): string[] {
+  if (report.healthy) return []
+  const findings = report.findings.filter((one) => isSerious(one) || one.failsCheck === true)
+  return [...findings.flatMap(findingLines), verdictLine({ ...report, findings }, Infinity)]
 }
 
 function isSerious({ level }: Findings[number]): boolean {

@@ -1,6 +1,7 @@
 // Follows the advice of `tsq status` about nodes without NATS that leave or are listed wrongly.
 
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
 
 import { testAdvice } from '@tsq/admin/testing'
 import { Consumer } from '@tsq/broker/testing'
@@ -137,4 +138,30 @@ testAdvice('SETTINGS_DIFFER.named', async (follow, t) => {
   await follow(lookAt(world), ({ commands }) =>
     world.must(commands[1]!.replace(' set ', ' unset ').replace('=<value>', '')),
   )
+})
+
+test('--check is silent for what is intended, and otherwise prints only what is wrong', async (t) => {
+  const world = await PlainWorld.start(t)
+  const check = (...flags: string[]) =>
+    tsq('status', `--lookupd-http-address=${world.lookupds[0]!.httpAddress}`, ...flags)
+  await world.must('topic create t')
+  await untilListed(world, 0, '/lookup?topic=t', 2)
+  await world.must('channel create t c')
+  await world.must('channel pause t c')
+  await world.http(world.first, 'POST', '/channel/create?topic=t&channel=canary')
+  assert.match((await check()).out, /tsq channel set t canary alert_after=never$/m)
+  await world.must('channel set t canary alert_after=never')
+  assert.doesNotMatch((await check()).out, /canary/)
+  const passed = await check('--check')
+  assert.deepEqual([passed.code, passed.out, passed.err], [0, '', ''])
+
+  await world.stop(world.first)
+  const failed = await check('--check')
+  assert.match(
+    failed.out,
+    /^notice: \S+ left discovery .*\n {2}Start it again.*\n.*missing: \S+\n$/,
+  )
+  assert.equal(failed.code, 1)
+  assert.equal((await check('--check', '--json')).code, 1)
+  assert.equal((await check('--strict')).code, 0)
 })

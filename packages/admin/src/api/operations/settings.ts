@@ -65,7 +65,10 @@ export async function changeSettings(
   const unlisted = copies?.filter((node) => !listed.includes(node))
   // A listed node that gets the channel later would run it without these settings.
   const absent = operation.absent.splice(0)
-  operation.failed.push(...absent.filter(({ node }) => copies?.includes(node) !== true))
+  // `alert_after` is the way to say that a channel is meant for only some nodes.
+  const needsAllNodes = Object.keys(change).some((name) => !/^alert[_-]after$/.test(name))
+  if (needsAllNodes || channel === undefined)
+    operation.failed.push(...absent.filter(({ node }) => copies?.includes(node) !== true))
   await excuseIfInCatalog(operation, nodes, topic, channel)
   const newlyListed = isNew ? changed : listed
   return {

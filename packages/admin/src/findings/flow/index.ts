@@ -7,26 +7,36 @@ import type { NodeReport } from '../report.ts'
 import { clientFindings } from './clients.ts'
 import { connectionFindings, denialFindings } from './denials.ts'
 import { discardFindings } from './discards.ts'
+import { Expectations } from './expectations.ts'
+import { growthFindings } from './growth.ts'
 import { refusalFindings } from './refusals.ts'
 import { pointerFindings } from './pointers.ts'
 import { stallFindings } from './stalls.ts'
 import { timedPauseFindings } from './timed-pauses.ts'
 
 export function flowFindings(
-  nodes: readonly NodeReport[],
+  reports: readonly NodeReport[],
   queues: readonly Queue[],
   maxUnconsumedMs = Infinity,
 ): Finding[] {
+  const expectations = new Expectations(reports)
+  const nodes = reports.map((node) => expectations.applyTo(node))
   const found = limited([
     ...refusalFindings(nodes),
+    ...expectations.overdueFindings,
     ...stallFindings(nodes, queues, maxUnconsumedMs),
+    ...growthFindings(nodes),
     ...timedPauseFindings(nodes),
     ...discardFindings(nodes),
     ...clientFindings(nodes),
     ...pointerFindings(nodes),
-    ...differenceFindings(nodes),
+    ...differenceFindings(nodes, expectations),
   ])
-  found.push(...connectionFindings(nodes), ...denialFindings(nodes))
+  found.push(
+    ...connectionFindings(nodes),
+    ...denialFindings(nodes),
+    ...expectations.unmeasuredFindings,
+  )
   const unchecked = nodes.filter(({ flow }) => flow === undefined).map(({ address }) => address)
   if (unchecked.length === 0) return found
   const what = `refusals, stalls, discards and JSON pointers on ${listed(unchecked)}`

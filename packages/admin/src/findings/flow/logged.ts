@@ -16,6 +16,7 @@ import {
 import type { NodeReport } from '../report.ts'
 import type { FindingCode } from '../table.ts'
 import { lastAgeOf, totalOf } from './observed.ts'
+import { ANY_FAILURE, CRASH, repeats, SIDE_EFFECT } from './recurrence.ts'
 
 /** A serious line is a warning for this long, and then a notice. */
 const RECENT_MS = 300_000
@@ -58,6 +59,7 @@ const SUBJECTS: Readonly<Record<ShownSubject, Subject>> = {
     ],
     isShared: true,
   },
+  crash: { explainedBy: [] },
   discovery: { explainedBy: ['GOSSIP_SPLIT', 'NOT_REGISTERED', 'UNREACHABLE'], isShared: true },
   disk: { explainedBy: ['DELETED_EARLY', 'DISK_FAILING', 'SEGMENT_UNREADABLE', 'STATE_UNSAVED'] },
   // Anyone who reaches a port can cause these, so they are kept apart from the other warnings.
@@ -99,7 +101,14 @@ export function loggedFindings(
     .filter((line) => !isExplained(line, others))
     .toSorted((a, b) => a.last_age_ms - b.last_age_ms)
   const groups = groupBy(unexplained, (line) =>
-    [line.level, isSerious(line), line.before_restart, line.text?.replaceAll(/\d+/g, '0')].join(),
+    line.about === 'crash'
+      ? line.about
+      : [
+          line.level,
+          isSerious(line),
+          line.before_restart,
+          line.text?.replaceAll(/\d+/g, '0'),
+        ].join(),
   )
   return limited(bySeverity(Array.from(groups.values(), findingOf)))
 }
@@ -135,10 +144,20 @@ function isSerious(line: DaemonLine): boolean {
   return subject.isSerious === true && line.before_restart !== true
 }
 
-function isOngoing(line: DaemonLine): boolean {
+/** @param similar the lines of the same finding. */
+function isOngoing(line: DaemonLine, similar: readonly DaemonLine[]): boolean {
   if (line.lasting === true) return line.level !== 'warn'
-  const isRepeated = line.count > 1 && line.last_age_ms < REPEATED_MS
-  return line.about === 'input' && isRepeated && line.before_restart !== true
+  if (line.about === 'crash') {
+    // Each process logs only the crash of the one before it.
+    return repeats(similar.filter(({ daemon }) => daemon === line.daemon).flatMap(agesOf), CRASH)
+  }
+  if (line.before_restart === true) return false
+  if (line.about === 'input' && line.count > 1 && line.last_age_ms < REPEATED_MS) return true
+  return repeats(agesOf(line), subjectOf(line)?.isShared === true ? SIDE_EFFECT : ANY_FAILURE)
+}
+
+function agesOf(line: DaemonLine): readonly number[] {
+  return line.recurrence_ages_ms ?? [line.last_age_ms]
 }
 
 /** @param group has the latest line first. */
@@ -152,7 +171,7 @@ function findingOf(group: readonly DaemonLine[]): Finding {
   return finding('PROBLEM_LOGGED', {
     level: isSerious(last) ? 'warning' : 'notice',
     cause: `${daemons} logged ${count}${restart}, the last ${waitText(lastAgeOf(group))} ago${lasting}${text}`,
-    isOngoing: group.some(isOngoing),
+    isOngoing: group.some((line) => isOngoing(line, group)),
     advice: last.text === undefined ? 'withheld' : 'read',
   })
 }

@@ -1,6 +1,7 @@
 import type { FlowSnapshot } from '../../responses/stats/flow.ts'
 import { countText, type Finding, listed, topicLink } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
+import { repeats, SIDE_EFFECT } from './recurrence.ts'
 
 /** An item of a node's `flow`, and where it is from. */
 export type Observed<T> = T & { readonly node: NodeReport; readonly topic: string }
@@ -65,6 +66,8 @@ const RUN_GAP_MS = 60_000
 export function keepsRecurring(run: {
   readonly first_age_ms: number
   readonly last_age_ms: number
+  readonly recurrence_ages_ms?: readonly number[] | undefined
 }): boolean {
+  if (repeats(run.recurrence_ages_ms ?? [], SIDE_EFFECT)) return true
   return run.last_age_ms < RUN_GAP_MS && run.first_age_ms - run.last_age_ms > RECURRING_MS
 }

@@ -4,6 +4,7 @@ import type { HandoverCause, StallReason, StallSnapshot } from '../../responses/
 import { type AdviceFor, finding, type Finding, groupBy, waitText } from '../finding.ts'
 import type { Queue } from '../queues.ts'
 import type { NodeReport } from '../report.ts'
+import { mayGrow } from './growth.ts'
 import {
   targetOf,
   linkOf,
@@ -22,6 +23,9 @@ const UNDISCOVERED_MS = 90_000
 
 /** What the other nodes see of a consumer that fails on one, since it backs off on all its connections. */
 const SYMPTOMS_OF_BACKOFF = new Set(['not_ready', 'retrying'])
+
+/** What a node sees for a short time while consumers are replaced, or share little RDY among many nodes. */
+const SYMPTOMS_OF_DEPLOY = new Set(['no_channel', 'no_consumer', 'not_ready'])
 
 type Stall = Observed<StallSnapshot>
 
@@ -183,7 +187,12 @@ function findingOf(group: readonly Stall[], maxUnconsumedMs: number | undefined)
   if (reason === 'falling_behind') {
     const cause = `${backlog}: it is falling behind`
     const advice = first.backs_off === true ? 'backoff' : 'consumers'
-    return finding('FALLING_BEHIND', { cause, advice, ...facts })
+    return finding('FALLING_BEHIND', {
+      cause,
+      advice,
+      isOngoing: !mayGrow(topic, channel),
+      ...facts,
+    })
   }
   if (reason === 'batching') {
     return finding('ORDER_BOTTLENECK', {
@@ -206,11 +215,13 @@ function findingOf(group: readonly Stall[], maxUnconsumedMs: number | undefined)
   const failures = `${nameOf(first)} has had no success ${where}, and ${messages} failed or waiting`
   const isKeyFailing = reason === 'busy_key' && group.some((one) => one.key_failing === true)
   const isBackoff = reason === 'not_ready' && first.backs_off === true
+  const isFailing =
+    kind.errorAfterMs !== undefined && (isBackoff || !SYMPTOMS_OF_DEPLOY.has(reason))
   return finding('DELIVERY_STALLED', {
     level: ms >= (kind.errorAfterMs ?? Infinity) ? 'error' : 'notice',
     cause: `${kind.isFailure === true ? failures : backlog}: ${kind.why}${source}${isKeyFailing ? ', and keeps failing' : ''}`,
-    // It would be wrong to call it healthy while it is on its way to an error.
-    isOngoing: kind.errorAfterMs !== undefined || isKeyFailing || reason === 'retrying',
+    // It would be wrong to call it healthy while a failure is on its way to an error.
+    isOngoing: isFailing || isKeyFailing || reason === 'retrying',
     advice: diskCauseOf(group) ?? (isBackoff ? 'backoff' : kind.advice),
     ...facts,
   })

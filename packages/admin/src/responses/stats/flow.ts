@@ -68,6 +68,13 @@ const run = {
   last_age_ms: integer('The time since the last occurrence.'),
 }
 
+const earlierRuns = {
+  recurrence_ages_ms: list(
+    integer(),
+    'The time since each of the last five series began, the latest first. Absent if there was only one.',
+  ),
+}
+
 const REFUSAL = object(
   {
     reason: oneOf(REFUSAL_REASONS),
@@ -75,13 +82,14 @@ const REFUSAL = object(
     error: text('The error of the last refused publish.'),
   },
   {
+    ...earlierRuns,
     code: text(
       "The code of that error: the system's for `disk`, such as `ENOSPC`, and the one that the client received for `unauthorized`. Empty for other reasons.",
     ),
   },
 )
-const DISCARD = object({ channel, reason: oneOf(DISCARD_REASONS), ...run })
-const RISK = object({ channel: text(), reason: oneOf(RISK_REASONS), ...run })
+const DISCARD = object({ channel, reason: oneOf(DISCARD_REASONS), ...run }, earlierRuns)
+const RISK = object({ channel: text(), reason: oneOf(RISK_REASONS), ...run }, earlierRuns)
 const STALL = object(
   {
     channel,
@@ -98,7 +106,17 @@ const STALL = object(
     backs_off: boolean(
       'True if, in the last 150 s, the consumers have requeued a message and then had RDY 0.',
     ),
+    growing_ms: integer('How long the backlog has kept growing, from five minutes on.'),
     unstored: integer('How many failed messages wait for disk space for their dead letters.'),
+  },
+)
+const WAIT = object(
+  { channel },
+  {
+    limit_ms: integer('The value of `alert_after`. Absent for `never`.'),
+    waited_ms: integer(
+      'How long the oldest waiting message has waited. Absent for `never`, and until its time has been read from disk.',
+    ),
   },
 )
 const TIMED_PAUSE = object({
@@ -131,6 +149,7 @@ export const FLOW = object(
       STALL,
       'Messages that have been waiting for 10 s or longer, by channel and reason.',
     ),
+    waits: list(WAIT, 'The channels that have the setting `alert_after`.'),
     timed_pauses: list(TIMED_PAUSE, 'The channels whose `hold_until` is in the future.'),
     discards: list(
       DISCARD,
@@ -151,6 +170,7 @@ export const DENIALS = object(
     host: text('The host of the client that was denied last. Empty on a Unix socket.'),
   },
   {
+    ...earlierRuns,
     code: text(
       'The code of the last denial: that of an error frame, `TLS_REQUIRED` or `TLS_HANDSHAKE_FAILED`.',
     ),
@@ -162,12 +182,13 @@ export const DENIALS = object(
 )
 
 export const REFUSED_CONNECTIONS = list(
-  object({ reason: oneOf(CONNECTION_REFUSAL_REASONS), ...run, error: text() }),
+  object({ reason: oneOf(CONNECTION_REFUSAL_REASONS), ...run, error: text() }, earlierRuns),
   'Connections that were turned away in the last hour, by `reason`, with the last `error`.',
 )
 
 export type RefusedConnections = TypeOf<typeof REFUSED_CONNECTIONS>
 export type TimedPauseSnapshot = TypeOf<typeof TIMED_PAUSE>
+export type WaitSnapshot = TypeOf<typeof WAIT>
 export type DenialsSnapshot = TypeOf<typeof DENIALS>
 export type FlowSnapshot = TypeOf<typeof FLOW>
 export type RefusalSnapshot = TypeOf<typeof REFUSAL>

@@ -15,6 +15,10 @@ const LINE = object(
   },
   {
     text: text('The text of the last one. With `--http-auth`, it needs the permission `operate`.'),
+    recurrence_ages_ms: list(
+      integer(),
+      'The time since each of the last five occasions on which it was logged, the latest first. Lines within a second are one occasion. Absent if there was only one.',
+    ),
     lasting: boolean('True if its cause is known to last.'),
     before_restart: boolean('True if an earlier process has logged it.'),
   },

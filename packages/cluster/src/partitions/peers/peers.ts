@@ -90,6 +90,7 @@ export const FEATURES = [
   'leases',
   'dead_limits',
   'keep_finished',
+  'alert_after',
   'job_options',
   'routes',
   'id_locks',

@@ -34,9 +34,10 @@ export function featureFor(
   | 'protected'
   | 'dead_limits'
   | 'keep_finished'
+  | 'alert_after'
   | undefined {
   if (name === 'max_dead' || name === 'keep_dead_for') return 'dead_limits'
-  if (name === 'when_expired' || name === 'keep_finished') return name
+  if (name === 'when_expired' || name === 'keep_finished' || name === 'alert_after') return name
   // It can be lifted at any time, since older nodes do not see it among the catalog's settings.
   if (name === 'protected') return value === 'yes' ? name : undefined
   if (FOR_JOB_OPTIONS.has(name) || (name === 'rate' && ANY_PERIOD.test(String(value))))

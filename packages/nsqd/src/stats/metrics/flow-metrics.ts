@@ -10,8 +10,9 @@ const OTHER = '(other)'
 export function flowMetrics(metrics: Metrics, nsqd: MetricsHost): () => Steps<void> {
   let flows: readonly FlowSnapshot[] = []
   const reader =
-    (merge: Merge, samplesOf: (flow: FlowSnapshot) => MetricSample[]) => (): MetricSample[] =>
-      bounded(flows.flatMap(samplesOf), nsqd.options.metricsMaxSeries, merge)
+    (merge: Merge, samplesOf: (flow: FlowSnapshot) => MetricSample[], lastLabel?: string) =>
+    (): MetricSample[] =>
+      bounded(flows.flatMap(samplesOf), nsqd.options.metricsMaxSeries, merge, lastLabel)
   metrics.counter({
     name: 'nsqd_topic_refused_publishes_total',
     help: 'publish requests refused; the series ends an hour after the last refusal',
@@ -36,6 +37,31 @@ export function flowMetrics(metrics: Metrics, nsqd: MetricsHost): () => Steps<vo
     labelNames: ['topic', 'channel', 'reason'],
     read: reader(Math.max, ({ topic_name: topic, stalls = [] }) =>
       stalls.map((one) => [[topic, one.channel, one.reason], one.stalled_ms / 1_000]),
+    ),
+  })
+  metrics.gauge({
+    name: 'nsqd_channel_alert_after_seconds',
+    help: 'the setting alert_after, where it is set; +Inf for never. An empty channel label stands for a topic without channels',
+    labelNames: ['topic', 'channel'],
+    read: reader(
+      Math.min,
+      ({ topic_name: topic, waits = [] }) =>
+        waits.map((one) => [[topic, one.channel], (one.limit_ms ?? Infinity) / 1_000]),
+      OTHER,
+    ),
+  })
+  metrics.gauge({
+    name: 'nsqd_channel_overdue_seconds',
+    help: 'how much longer than alert_after a message has waited; the series exists only meanwhile',
+    labelNames: ['topic', 'channel'],
+    read: reader(
+      Math.max,
+      ({ topic_name: topic, waits = [] }) =>
+        waits.flatMap(
+          ({ channel, limit_ms: limitMs = Infinity, waited_ms: ms = 0 }): MetricSample[] =>
+            ms > limitMs ? [[[topic, channel], (ms - limitMs) / 1_000]] : [],
+        ),
+      OTHER,
     ),
   })
   metrics.gauge({
@@ -66,11 +92,16 @@ export function flowMetrics(metrics: Metrics, nsqd: MetricsHost): () => Steps<vo
 
 type Merge = (a: number, b: number) => number
 
-/** Merges the samples beyond the limit by their last label. */
-function bounded(samples: readonly MetricSample[], limit: number, merge: Merge): MetricSample[] {
+/** Merges the samples beyond the limit by their last label, or all into one if `lastLabel` replaces it. */
+function bounded(
+  samples: readonly MetricSample[],
+  limit: number,
+  merge: Merge,
+  lastLabel?: string,
+): MetricSample[] {
   const series = new Map<string, MetricSample>()
   for (const [i, [own, value]] of samples.entries()) {
-    const labels = i < limit ? own : [...own.slice(1).map(() => OTHER), own.at(-1)!]
+    const labels = i < limit ? own : [...own.slice(1).map(() => OTHER), lastLabel ?? own.at(-1)!]
     const key = labels.join(' ')
     const other = series.get(key)
     series.set(key, [labels, other === undefined ? value : merge(other[1], value)])

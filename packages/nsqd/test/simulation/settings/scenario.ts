@@ -8,6 +8,7 @@ import { Consumer } from '@tsq/broker/testing'
 import type { HttpResponse } from '@tsq/daemon'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
+import { Waits } from '../../../src/flow/waits.ts'
 import { SimulatedCluster } from '../../cluster/simulation/cluster.ts'
 import type { SimulatedNode } from '../../cluster/simulation/node.ts'
 import { SimulatedApi } from '../../support/simulated-api.ts'
@@ -20,6 +21,7 @@ const LARGE_BYTES = 100 * KIB
 const SEGMENT_BYTES = FLAGS.maxBytesPerFile + LARGE_BYTES
 /** Long enough for a checkpoint, and for `dedupe_for` to end. */
 const SETTLE_MS = 3_000
+const ALERT_AFTER_MS = [1_000, 60_000]
 const TRACE = { traceparent: '00-1-2-01' }
 const FIXED = { dedupe_by: 'json:/id', dedupe_for: '1s', track_ids: true, retain_for: '1h' }
 
@@ -28,6 +30,7 @@ interface Settings {
   readonly trace_headers: boolean
   readonly finish_on_shutdown: boolean
   readonly max_tracked_ids: number
+  readonly alert_after: number
 }
 
 export async function runRequests(seed: number): Promise<void> {
@@ -46,6 +49,7 @@ class Scenario {
   readonly #retainBytes: number
   /** By id, whether each pending message must have a trace context. */
   readonly #pending = new Map<number, boolean>()
+  readonly #publishedMs = new Map<number, number>()
   #lastId = 0
   #publishedBytes = 0
   #settings!: Settings
@@ -73,6 +77,7 @@ class Scenario {
         [1, () => this.#shutDown()],
         [1, () => this.#kill()],
       ])()
+      await this.#assertWait()
     }
     await this.#consume()
     await this.#assertHistory()
@@ -104,6 +109,7 @@ class Scenario {
       trace_headers: random.chance(0.5),
       finish_on_shutdown: random.chance(0.5),
       max_tracked_ids: random.pick([1_000, 1_100]),
+      alert_after: ALERT_AFTER_MS[this.trace.length % ALERT_AFTER_MS.length]!,
     }
     const body = JSON.stringify(this.#settings)
     this.trace.push(body)
@@ -118,6 +124,7 @@ class Scenario {
     this.trace.push(`publish ${ids.length}`)
     const bodies = ids.map((id) => JSON.stringify({ id, padding: 'x'.repeat(paddingBytes) }))
     const [route, requests] = paddingBytes > 0 ? ['pub', bodies] : ['mpub', [bodies.join('\n')]]
+    for (const id of ids) this.#publishedMs.set(id, this.#node.broker.clock.wallMs())
     for (const body of requests) {
       const { text } = await this.#request('POST', `/${route}?topic=t`, body)
       assert.match(text, room > 0 ? /^OK$/ : /TOPIC_FULL/)
@@ -176,6 +183,23 @@ class Scenario {
     this.trace.push('kill')
     this.#node.kill()
     return this.#attach(this.#cluster.restart(this.#node, FLAGS))
+  }
+
+  /** The wait that `alert_after` limits is that of the oldest pending message, also after a restart. */
+  async #assertWait(): Promise<void> {
+    const { clock } = this.#node.broker
+    const waits = new Waits()
+    // The first sample may have to read from disk.
+    waits.sample(this.#topic(), clock.wallMs())
+    await this.#cluster.timeline.pass(100)
+    const [wait] = waits.sample(this.#topic(), clock.wallMs())
+    const [oldest] = this.#pending.keys()
+    const expectedMs = oldest === undefined ? 0 : clock.wallMs() - this.#publishedMs.get(oldest)!
+    assert.equal(wait?.limit_ms, this.#settings.alert_after)
+    assert.ok(
+      Math.abs(wait.waited_ms! - expectedMs) < 500,
+      `a wait of ${wait.waited_ms} ms, not ${expectedMs}`,
+    )
   }
 
   /** Checks the size of the log once all of it is history. */
