@@ -33,6 +33,7 @@ export class Statsd {
   /** The push that is being prepared. */
   #preparing: Promise<void> | undefined
   #push: Push | undefined
+  #isClosing = false
 
   /** @param stats collects the metrics of one push. */
   constructor(
@@ -53,8 +54,10 @@ export class Statsd {
   }
 
   async #run(): Promise<void> {
-    // If a slow resolver has delayed the last push past the interval, the rest of it is dropped.
-    this.#push?.drop()
+    // Counters are sent as differences, so a late push must be completed. The intervals that pass
+    // meanwhile are counted in this one.
+    await this.#push?.finish()
+    if (this.#isClosing) return
     const packets = await this.#slicer.run(this.#packets())
     const { address, intervalMs } = this.#options
     const spreadMs = Math.max(0, intervalMs - SPREAD_MARGIN_MS)
@@ -72,10 +75,11 @@ export class Statsd {
   /** Sends the rest of the last push at once. */
   async close(): Promise<void> {
     clearInterval(this.#timer)
+    this.#isClosing = true
+    const late = setInterval(() => this.#push?.drop(), CLOSE_MS)
     await this.#preparing
-    const late = setTimeout(() => this.#push?.drop(), CLOSE_MS)
     await this.#push?.finish()
-    clearTimeout(late)
+    clearInterval(late)
   }
 }
 
@@ -87,6 +91,8 @@ class Push {
   readonly #onDone: (() => void)[] = []
   #socket: Socket | undefined
   #timer: NodeJS.Timeout | undefined
+  /** When the last packet was due. The pauses are measured from it, so that delays do not add up. */
+  #dueMs = performance.now()
   #isFlushing = false
   #isDone = false
 
@@ -133,10 +139,16 @@ class Push {
   }
 
   #wait(): void {
+    this.#dueMs += this.#gapMs
+    const waitMs = this.#dueMs - performance.now()
+    if (waitMs <= 0) {
+      this.#next()
+      return
+    }
     this.#timer = setTimeout(() => {
       this.#timer = undefined
       this.#next()
-    }, this.#gapMs).unref()
+    }, waitMs).unref()
   }
 
   #fail(error: Error): void {

@@ -173,6 +173,22 @@ describe('the push to statsd', () => {
     await until('the rest', () => packets.length === 13)
   })
 
+  it('is complete although the node is busy until the next one', async (t) => {
+    const { socket, packets } = await listener(t)
+    const nsqd = await runNsqd(t, {
+      statsdAddress: `127.0.0.1:${socket.address().port}`,
+      statsdIntervalMs: 1_200,
+      statsdUdpPacketSize: 1,
+      statsdMemStats: false,
+    })
+    using client = await Client.open(nsqd.tcpAddress)
+    for (let i = 0; i < 10; i++) await client.publish(`t${i}`, 'm')
+    await once(socket, 'message')
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_300)
+    const counted = () => packets.filter((packet) => packet.includes('message_count:1|c'))
+    await until('every message is counted', () => counted().length === 10)
+  })
+
   it('logs a warning if the port is closed', async (t) => {
     const lines: string[] = []
     const statsdAddress = `127.0.0.1:${await closedUdpPort()}`
