@@ -2,6 +2,7 @@ import { createServer, type Server } from 'node:net'
 
 import type { Clock } from '@tsq/broker'
 import type { ConnectionMemory } from '@tsq/daemon'
+import { MAX_HEADERS_BYTES } from '@tsq/protocol'
 import {
   clientCertificateGate,
   type FastPathCounts,
@@ -29,6 +30,12 @@ import type { NsqdOptions } from './options/options.ts'
 import type { Sessions } from './session/sessions.ts'
 import { TcpServer } from './tcp/tcp-server.ts'
 import { openKeyLog } from './tls/key-log.ts'
+
+/**
+ * `headers_json` carries a message's headers in the URL, where one byte can take eight: Go writes
+ * `<` as `%5Cu003c`. The rest of the request gets what Node allows by default.
+ */
+const MAX_HEAD_BYTES = 8 * MAX_HEADERS_BYTES + 16 * 1024
 
 export interface ListenersContext {
   readonly options: NsqdOptions
@@ -67,7 +74,7 @@ export class Listeners {
     const onSecret = openKeyLog(options.tlsKeyLog, tls !== undefined, logger)
     this.tcp = await TcpServer.start(sessions, {
       address: options.tcpAddress,
-      maxConnections: () => descriptors.tcp - this.#lentToHttp,
+      maxConnections: () => this.#tcpLimit(),
       onAccepted: (count) =>
         openFiles.setLimit(segmentLimit(descriptors, count + this.#lentToHttp)),
       onRefused: (limit) =>
@@ -86,7 +93,7 @@ export class Listeners {
     const { options, logger, tls, descriptors, memory } = this.#context
     const fastPath = options.httpFastPath ? { writesDirectly: options.sharedReadBuffer } : undefined
     const limits = { maxConnections: descriptors.http, mayExceed: () => this.#mayLendToHttp }
-    const shared = { routes, logger, memory, fastPath, ...limits }
+    const shared = { routes, logger, memory, fastPath, maxHeadBytes: MAX_HEAD_BYTES, ...limits }
     if (tls !== undefined && options.httpsAddress !== '') {
       this.https = await HttpServer.start({
         ...shared,
@@ -104,6 +111,14 @@ export class Listeners {
       ...(isTlsRequired ? { gate: plainHttpGate(() => this.httpsPort) } : {}),
     })
     logger.info(`HTTP: listening on ${this.http.address}`)
+  }
+
+  /** When TCP is about to need them, takes back the descriptors that unused HTTP connections have borrowed. */
+  #tcpLimit(): number {
+    const { descriptors, sessions } = this.#context
+    if (this.#lentToHttp > lendableToHttp(descriptors, sessions.size))
+      for (const server of [this.http, this.https]) server?.closeStaleExcess()
+    return descriptors.tcp - this.#lentToHttp
   }
 
   /** The HTTP connections that use descriptors of TCP's share. */

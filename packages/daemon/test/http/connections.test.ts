@@ -4,8 +4,15 @@ import type { ClientRequest, IncomingMessage } from 'node:http'
 import { get } from 'node:https'
 import { connect, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
+import { setTimeout as delay } from 'node:timers/promises'
 import { ipv6Missing, TEST_CERT, TEST_KEY, until } from '@tsq/testing'
-import { createLogger, HttpServer, type HttpServerOptions, silentLogger } from '../../src/index.ts'
+import {
+  ConnectionMemory,
+  createLogger,
+  HttpServer,
+  type HttpServerOptions,
+  silentLogger,
+} from '../../src/index.ts'
 import { sendRequest } from '../support/raw-http.ts'
 
 const LIMIT = 4
@@ -97,4 +104,44 @@ test('over TLS, stalled handshakes are evicted before requests in progress', asy
   assert.equal(long.destroyed, false)
   await server.close()
   await failed
+})
+
+test('only a connection with a request times out, also after it has been idle', async (t) => {
+  const server = await start(t, { headersTimeoutMs: 100, idleTimeoutMs: 100 })
+  const idle = [await hold(server, ''), await hold(server, PING, { hasResponse: true })]
+  // Node's own timers cannot be faked.
+  await delay(300)
+  assert.equal(server.connectionCount, 2)
+  idle[0]!.write('GET /pi')
+  idle[1]!.write(LONG)
+  await until('both have timed out', () => idle.every(({ destroyed }) => destroyed))
+})
+
+test('long unused connections make room without a warning, and give back borrowed places', async (t) => {
+  const logger = silentLogger()
+  const warn = t.mock.method(logger, 'warn')
+  let mayExceed = true
+  const server = await start(t, { logger, mayExceed: () => mayExceed })
+  for (let i = 0; i < LIMIT + 2; i++) await hold(server, PING, { hasResponse: true })
+  server.closeStaleExcess()
+  assert.equal(server.connectionCount, LIMIT + 2)
+  const now = performance.now.bind(performance)
+  t.mock.method(performance, 'now', () => now() + 600_000)
+  server.closeStaleExcess()
+  mayExceed = false
+  await hold(server, PING, { hasResponse: true })
+  assert.deepEqual([server.connectionCount, warn.mock.callCount()], [LIMIT, 0])
+})
+
+test('a long head counts towards the memory limit until it is answered or abandoned', async (t) => {
+  const memory = new ConnectionMemory(1_000_000)
+  const server = await start(t, { memory, maxHeadBytes: 100_000 })
+  const head = `GET /ping?${'x'.repeat(60_000)}`
+  const [answered, abandoned] = [await hold(server, head), await hold(server, head)]
+  await until('both count', () => memory.heldBytes === 2 * head.length)
+  answered.write(' HTTP/1.1\r\nHost: x\r\n\r\n')
+  abandoned.destroy()
+  await until('neither counts', () => memory.heldBytes === 0)
+  const { text } = await sendRequest(server, `GET /${'x'.repeat(100_000)}`)
+  assert.match(text, /431 .* exceed 100000 bytes$/)
 })

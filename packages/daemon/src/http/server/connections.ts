@@ -8,6 +8,8 @@ import { peerOf } from './plain-on-tls.ts'
 
 /** A client that has just connected or received a response may be about to send a request. */
 const IDLE_AFTER_MS = 1_000
+/** Clients expect to lose a connection that they have not used for this long, so that is no sign of overload. */
+const STALE_AFTER_MS = 75_000
 /** Each eviction closes 1/16 of the limit, because it has to scan all connections. */
 const EVICTION_DIVISOR = 16
 
@@ -29,15 +31,15 @@ class Connection {
     return this.request?.complete === true
   }
 
-  isIdle(nowMs: number): boolean {
-    return this.request === undefined && nowMs - this.sinceMs >= IDLE_AFTER_MS
+  isIdle(nowMs: number, forMs = IDLE_AFTER_MS): boolean {
+    return this.request === undefined && nowMs - this.sinceMs >= forMs
   }
 }
 
 /**
  * The open connections of a server. New ones are always accepted. When there are too many, others are closed: first
  * idle ones, then those whose request is still incomplete, each time the oldest first. An address with more than
- * its share loses its own connections before others do.
+ * its share loses its own connections before others do, unless some have long been unused.
  */
 export class Connections {
   readonly #server: Server | TlsServer
@@ -48,7 +50,7 @@ export class Connections {
 
   /**
    * @param mayExceed asked whenever a new connection is above the limit.
-   * @param onFull called whenever connections are closed to make room.
+   * @param onFull called whenever recently used connections are closed to make room.
    */
   constructor(
     server: Server | TlsServer,
@@ -72,6 +74,11 @@ export class Connections {
         handshakes.delete(peer)
       })
       if (this.#open.size > limit && !mayExceed()) this.#makeRoom(connection)
+    })
+    // With a listener, Node leaves it to us to close a connection on which no data has moved.
+    server.on('timeout', (socket: Socket) => {
+      const isBusy = this.#bySocket.get(socket)?.request !== undefined || socket.writableLength > 0
+      if (isBusy || socket.writableEnded) socket.destroy()
     })
     // With TLS, requests arrive on a socket layered over the accepted one.
     server.on('secureConnection', (socket: Socket) => {
@@ -101,8 +108,21 @@ export class Connections {
     connection.sinceMs = performance.now()
   }
 
+  /** Closes the connections above the limit that have not been used for long. */
+  closeStaleExcess(): void {
+    const nowMs = performance.now()
+    for (const connection of this.#open) {
+      if (this.#open.size <= this.#limit) return
+      if (connection.isIdle(nowMs, STALE_AFTER_MS)) this.#evict(connection)
+    }
+  }
+
+  #evict(connection: Connection): void {
+    this.#open.delete(connection)
+    connection.socket.destroy()
+  }
+
   #makeRoom(newest: Connection): void {
-    this.#onFull()
     const nowMs = performance.now()
     const others = [...this.#open].filter((connection) => connection !== newest)
     others.sort(
@@ -113,12 +133,12 @@ export class Connections {
     const share = this.#limit / held.size
     const spare = others.filter(({ isResponding }) => !isResponding)
     const beyondShare = spare.filter(({ address }) => held.get(address)! > share)
-    const leaving = [beyondShare, spare, others.slice(0, 1)].find(({ length }) => length > 0) ?? []
+    const stale = spare.filter((connection) => connection.isIdle(nowMs, STALE_AFTER_MS))
+    if (stale.length === 0) this.#onFull()
+    const leaving =
+      [stale, beyondShare, spare, others.slice(0, 1)].find(({ length }) => length > 0) ?? []
     const count = Math.ceil(this.#limit / EVICTION_DIVISOR)
-    for (const connection of leaving.slice(0, count)) {
-      this.#open.delete(connection)
-      connection.socket.destroy()
-    }
+    for (const connection of leaving.slice(0, count)) this.#evict(connection)
   }
 
   /** Stops listening and closes idle connections at once, the others after the time limit. */

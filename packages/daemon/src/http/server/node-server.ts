@@ -1,4 +1,5 @@
-// Node's HTTP or HTTPS server, with a limit on everything that a peer can delay.
+// Node's HTTP or HTTPS server, with a limit on everything that a peer can delay within a request. As in
+// NSQ, a connection without one has no time limit: `Connections` closes it when its place is needed.
 
 import http from 'node:http'
 import type { RequestListener } from 'node:http'
@@ -10,13 +11,14 @@ import { followReloads } from '../../tls/reloader.ts'
 import { refusePlainHttp } from './plain-on-tls.ts'
 import { rawReply } from '../reply.ts'
 
+/** Finds peers that have vanished, and keeps idle connections known to NAT gateways. */
+const TCP_KEEP_ALIVE_MS = 15_000
+
 export interface HttpTimeouts {
   /** How long the headers of a request may take. */
   readonly headersTimeoutMs?: number
   /** How long a whole request may take to arrive. */
   readonly requestTimeoutMs?: number
-  /** How long a connection without a request is kept. */
-  readonly keepAliveTimeoutMs?: number
   /** How long a connection with a request may go without any data moving. */
   readonly idleTimeoutMs?: number
 }
@@ -25,20 +27,22 @@ export function timeoutsOf(options: HttpTimeouts): Required<HttpTimeouts> {
   return {
     headersTimeoutMs: options.headersTimeoutMs ?? 30_000,
     requestTimeoutMs: options.requestTimeoutMs ?? 120_000,
-    keepAliveTimeoutMs: options.keepAliveTimeoutMs ?? 75_000,
     idleTimeoutMs: options.idleTimeoutMs ?? 300_000,
   }
 }
 
 export function createServer(
-  options: HttpTimeouts & { readonly tls?: TlsOptions },
+  options: HttpTimeouts & { readonly tls?: TlsOptions; readonly maxHeadBytes?: number },
   listener: RequestListener,
 ): http.Server | https.Server {
   const timeouts = timeoutsOf(options)
   const limits = {
     headersTimeout: timeouts.headersTimeoutMs,
     requestTimeout: timeouts.requestTimeoutMs,
-    keepAliveTimeout: timeouts.keepAliveTimeoutMs,
+    keepAliveTimeout: 0,
+    keepAlive: true,
+    keepAliveInitialDelay: TCP_KEEP_ALIVE_MS,
+    maxHeaderSize: options.maxHeadBytes,
     connectionsCheckingInterval: Math.min(5_000, timeouts.headersTimeoutMs),
     // HttpServer checks it.
     requireHostHeader: false,
@@ -75,15 +79,19 @@ export function detachParser(
 }
 
 /** Ends a connection whose input is not HTTP or arrives too slowly. */
-export function refuseGarbage(error: NodeJS.ErrnoException, socket: Duplex): void {
-  let status = 400
-  if (error.code === 'HPE_HEADER_OVERFLOW') status = 431
-  if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') status = 408
-  refuseWith(status, socket)
+export function refuseGarbage(
+  error: NodeJS.ErrnoException,
+  socket: Duplex,
+  maxHeadBytes = http.maxHeaderSize,
+): void {
+  if (error.code === 'HPE_HEADER_OVERFLOW')
+    refuseWith(431, socket, `the URL and the request headers exceed ${maxHeadBytes} bytes`)
+  else refuseWith(error.code === 'ERR_HTTP_REQUEST_TIMEOUT' ? 408 : 400, socket)
 }
 
-export function refuseWith(status: number, socket: Duplex): void {
-  if (socket.writable) socket.end(rawReply(status), () => socket.destroy())
+export function refuseWith(status: number, socket: Duplex, detail?: string): void {
+  const reply = rawReply(status) + (detail === undefined ? '' : `: ${detail}`)
+  if (socket.writable) socket.end(reply, () => socket.destroy())
   // The last response may still be on its way. Only a timeout gives up on it.
   else if (status === 408 || !socket.writableEnded) socket.destroy()
 }

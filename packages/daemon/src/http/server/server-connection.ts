@@ -1,8 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 
+import type { ConnectionMemory, MemoryHolder } from '../../net/connection-memory.ts'
 import type { RequestHead } from '../request.ts'
 import { type FairScheduler, SMALL_READ_BYTES } from './fair-scheduler.ts'
+import { MIN_COUNTED_BYTES } from './request-memory.ts'
 
 /** Usually parsed in a few microseconds, but takes 2 ms if it is full of tiny requests or chunks. */
 const MIN_SLICE_BYTES = 4 * 1024
@@ -13,6 +15,8 @@ const QUICK_MS = 0.1
 type Parse = (this: Socket, bytes: Buffer) => void
 
 interface NodeParser {
+  /** The latest request whose head it has parsed. */
+  readonly incoming: IncomingMessage | null
   /** Returns the number of bytes parsed, or an error. */
   execute: (bytes: Buffer) => unknown
 }
@@ -21,7 +25,11 @@ interface NodeParser {
  * Feeds a connection's input to the HTTP parser in small slices. Like NSQ, it handles pipelined requests one at a time,
  * each after the previous response.
  */
-export class ServerConnection {
+export class ServerConnection implements MemoryHolder {
+  heldBytes = 0
+  readonly #memory: ConnectionMemory | undefined
+  /** Roughly the size of the heads that were parsed since the last response. */
+  #headBytes = 0
   readonly #socket: Socket
   #parse: Parse | undefined
   readonly #scheduler: FairScheduler
@@ -31,14 +39,15 @@ export class ServerConnection {
   #isItsTurn = false
   /** The request that is being handled. */
   #current: IncomingMessage | undefined
-  /** The response to that request, or to the one before. */
+  /** The response to that request, or to the one before if that ends the connection. */
   #response: ServerResponse | undefined
   /** Number of pipelined requests behind it. */
   #waitingCount = 0
   /** Set after invalid input. Ends the connection once all earlier requests are answered. */
   #refuse: (() => void) | undefined
 
-  constructor(socket: Socket, scheduler: FairScheduler) {
+  constructor(socket: Socket, scheduler: FairScheduler, memory?: ConnectionMemory) {
+    this.#memory = memory
     this.#socket = socket
     this.#scheduler = scheduler
   }
@@ -51,6 +60,17 @@ export class ServerConnection {
     this.#parse = parse
     socket.removeListener('data', parse)
     socket.on('data', (bytes: Buffer) => this.#onData(bytes))
+    socket.once('close', () => this.#countHead(0))
+  }
+
+  closeForMemory(): void {
+    this.#socket.destroy()
+  }
+
+  #countHead(bytes: number): void {
+    this.#headBytes = bytes
+    const counted = bytes > MIN_COUNTED_BYTES ? bytes : 0
+    if (counted !== this.heldBytes) this.#memory?.set(this, counted)
   }
 
   /** @param handle called when all earlier requests are answered. */
@@ -72,6 +92,9 @@ export class ServerConnection {
   responded(request: RequestHead): void {
     if (this.#current !== request) return
     this.#current = undefined
+    // The response refers to its request, which an idle connection should not keep in memory.
+    if (this.#response?.shouldKeepAlive === true) this.#response = undefined
+    this.#countHead(0)
     if (this.#waitingCount === 0) this.#refuse?.()
   }
 
@@ -135,6 +158,8 @@ export class ServerConnection {
     const size = this.#sliceBytes
     const piece = bytes.subarray(0, size)
     let parsed = size
+    const { parser } = this.#socket as { parser?: NodeParser | null }
+    if (parser?.incoming?.complete !== false) this.#countHead(this.#headBytes + piece.length)
     const ms = this.#scheduler.spend(() => void (parsed = this.#parsePiece(piece)))
     this.#sliceBytes = ms < QUICK_MS ? Math.min(2 * size, MAX_SLICE_BYTES) : MIN_SLICE_BYTES
     return bytes.subarray(parsed)

@@ -49,7 +49,9 @@ export interface HttpServerOptions extends HttpTimeouts {
   readonly maxConnections?: number
   /** Whether it may keep the connections that it has above `maxConnections`; absent for no. */
   readonly mayExceed?: () => boolean
-  /** Limits the total size of request bodies and unread responses; unlimited if absent. */
+  /** The limit on a request's URL and headers together. Node's by default, which is 16 KiB. */
+  readonly maxHeadBytes?: number
+  /** Limits the total size of long request heads, request bodies and unread responses; unlimited if absent. */
   readonly memory?: ConnectionMemory
   /** How long `close` waits for requests in progress. */
   readonly closeTimeoutMs?: number
@@ -119,7 +121,7 @@ export class HttpServer implements AsyncDisposable {
     const attachParser = detachParser(this.#server, accepted)
     const parse = (socket: Socket): void => {
       attachParser(socket)
-      const connection = new ServerConnection(socket, scheduler)
+      const connection = new ServerConnection(socket, scheduler, options.memory)
       connection.begin()
       this.#serverConnections.set(socket, connection)
       socket.resume()
@@ -130,8 +132,10 @@ export class HttpServer implements AsyncDisposable {
       else this.#fastPath.accept(socket)
     })
     this.#server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
+      // Balancers and pools open connections ahead of their first request.
+      if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT' && (socket as Socket).bytesRead === 0) return
       const connection = this.#serverConnections.get(socket)
-      const refuse = (): void => refuseGarbage(error, socket)
+      const refuse = (): void => refuseGarbage(error, socket, options.maxHeadBytes)
       if (error.code === 'ECONNRESET') socket.destroy()
       else if (connection === undefined) refuse()
       else connection.endWith(refuse)
@@ -154,6 +158,11 @@ export class HttpServer implements AsyncDisposable {
 
   get connectionCount(): number {
     return this.#connections.size
+  }
+
+  /** Gives back the places above `maxConnections` that long unused connections take. */
+  closeStaleExcess(): void {
+    this.#connections.closeStaleExcess()
   }
 
   /** Serves a connection that was made elsewhere, such as a stream within the process. */

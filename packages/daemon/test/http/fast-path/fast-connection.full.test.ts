@@ -152,9 +152,7 @@ test('incomplete bodies count towards the memory limit', async (t) => {
 
 // Connections are checked once a second, and the second in which a wait began does not count.
 for (const [kind, sent, limitMs, statuses] of [
-  ['a silent connection', '', 30_000, ['408']],
   ['an incomplete body', `${head(9)}half`, 120_000, ['408']],
-  ['an idle connection', pub('a'), 76_000, ['200']],
   ['an unanswered request', pub('never'), 300_000, []],
 ] as const) {
   test(`${kind} times out after ${limitMs} ms`, async (t) => {
@@ -169,7 +167,7 @@ for (const [kind, sent, limitMs, statuses] of [
     const client = open(server)
     client.socket.write(sent)
     await timers.untilSet(1_000)
-    await until('it is read', () => sent === '' || server.fastPathCounts.fast === 1)
+    await until('it is read', () => server.fastPathCounts.fast === 1)
     await roundTrip(server)
     timers.advance(limitMs + 999)
     await roundTrip(server)
@@ -194,13 +192,13 @@ test("an incomplete head times out in Node's parser", async (t) => {
   assert.deepEqual(client.statuses(), ['408'])
 })
 
-test('a connection in use outlives the timeouts', async (t) => {
+test('an idle connection outlives the timeouts', async (t) => {
   const timers = new ManualTimers()
   const client = open(await start(t, { timers }))
   for (let i = 1; i <= 6; i++) {
     client.socket.write(pub('a'))
     await until('the server has caught up', () => client.bodies().length === i)
-    timers.advance(75_000)
+    timers.advance(700_000)
   }
 })
 

@@ -6,6 +6,7 @@ import {
   HeaderError,
   HeaderFinder,
   HEADERS_LENGTH_BYTES,
+  MAX_HEADERS_BYTES,
   readUint32,
   withHeaders,
 } from '@tsq/protocol'
@@ -95,6 +96,12 @@ export function extMessage(
   limits: PublishLimits,
   topic: string,
 ): Buffer {
+  // Their length must fit its field before they can be validated.
+  if (headers.length > MAX_HEADERS_BYTES)
+    throw new HttpError(
+      400,
+      `INVALID_HEADER headers too big ${headers.length} > ${MAX_HEADERS_BYTES}`,
+    )
   const message = withHeaders(headers, body)
   if (message.length > limits.maxMsgSize) throw new HttpError(413, 'MSG_TOO_BIG')
   try {

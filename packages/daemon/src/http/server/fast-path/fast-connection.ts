@@ -16,8 +16,6 @@ import { hasFailed, type Responder } from '../responder.ts'
 import { recognise } from './recognise.ts'
 import type { ResponseEncoder } from './response-encoder.ts'
 
-/** Like Node, waits longer than it announces, so that a client's last request does not meet a closed connection. */
-const KEEP_ALIVE_MARGIN_MS = 1_000
 /** As much as one socket read. */
 const MAX_PIECE_BYTES = 64 * 1024
 
@@ -61,11 +59,10 @@ export class FastConnection implements Responder, MemoryHolder {
   /** Of the response that is being written. */
   #onUnsent: (() => void) | undefined
   #keepsAlive = true
-  #isUsed = false
   /** `held`: paused until the current request proceeds. `queued`: paused until the scheduler resumes it. */
   #input: 'flowing' | 'held' | 'queued' | 'gone' = 'flowing'
   #isItsTurn = false
-  /** How long the connection has been waiting for a request, a body or a response. */
+  /** How long the connection has been waiting for a body or a response. */
   #waitedMs = 0
 
   /** @param onLeft called when the socket has closed or been handed over. */
@@ -121,7 +118,6 @@ export class FastConnection implements Responder, MemoryHolder {
     this.#missingBytes = head.bodyBytes
     this.#keepsAlive = head.keepsAlive
     this.#response = 'pending'
-    this.#isUsed = true
     this.#waitedMs = 0
     this.#context.serve(route, this.#request, this)
     return head.headBytes
@@ -224,20 +220,14 @@ export class FastConnection implements Responder, MemoryHolder {
 
   /** Applies the timeouts of Node's server. Call it every `intervalMs`. */
   checkTimeouts(intervalMs: number): void {
+    if (this.#request === undefined) return
     const { timeouts } = this.#context
     // The first interval is not counted, since the wait began at some point within it.
     const waitedMs = this.#waitedMs
     this.#waitedMs += intervalMs
-    if (!this.#isUsed || this.#missingBytes > 0) {
-      const limitMs = this.#isUsed ? timeouts.requestTimeoutMs : timeouts.headersTimeoutMs
-      if (waitedMs >= limitMs) refuseWith(408, this.#socket)
-      return
-    }
-    const limitMs =
-      this.#request === undefined
-        ? timeouts.keepAliveTimeoutMs + KEEP_ALIVE_MARGIN_MS
-        : timeouts.idleTimeoutMs
-    if (waitedMs >= limitMs) this.#socket.destroy()
+    if (this.#missingBytes > 0) {
+      if (waitedMs >= timeouts.requestTimeoutMs) refuseWith(408, this.#socket)
+    } else if (waitedMs >= timeouts.idleTimeoutMs) this.#socket.destroy()
   }
 
   /** Closes the connection now if it is idle, and otherwise after its next response. */

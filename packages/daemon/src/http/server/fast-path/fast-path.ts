@@ -18,7 +18,7 @@ export class FastPath {
 
   constructor(context: Omit<FastPathContext, 'encoder' | 'scheduler'>, timers: Timers) {
     this.#timers = timers
-    const encoder = new ResponseEncoder(context.timeouts.keepAliveTimeoutMs)
+    const encoder = new ResponseEncoder()
     this.#context = { ...context, encoder, scheduler: new FairScheduler(undefined, BUDGET_MS) }
   }
 

@@ -8,7 +8,6 @@ const MS_PER_SECOND = 1_000
 
 /** Encodes responses byte for byte as Node's server does. Most are the same as the last, so that one is kept. */
 export class ResponseEncoder {
-  readonly #keepAlive: string
   #lastReply: HttpReply | undefined
   #lastOptions: ReplyOptions | undefined
   #lastSecond = 0
@@ -16,11 +15,6 @@ export class ResponseEncoder {
   #date = ''
   #lastKeepsAlive = false
   #lastBytes = Buffer.alloc(0)
-
-  constructor(keepAliveTimeoutMs: number) {
-    const seconds = Math.floor(keepAliveTimeoutMs / MS_PER_SECOND)
-    this.#keepAlive = `Connection: keep-alive\r\nKeep-Alive: timeout=${seconds}\r\n`
-  }
 
   /** @param keepsAlive what the request asked for. */
   encode(reply: HttpReply, options: ReplyOptions, keepsAlive: boolean): Buffer {
@@ -42,7 +36,7 @@ export class ResponseEncoder {
     const headers = replyHeaders(reply, options)
     for (let i = 0; i < headers.length; i += 2) head += `${headers[i]}: ${headers[i + 1]}\r\n`
     head += `Date: ${this.#date}\r\n`
-    if (!options.isLast) head += keepsAlive ? this.#keepAlive : 'Connection: close\r\n'
+    if (!options.isLast) head += keepsAlive ? 'Connection: keep-alive\r\n' : 'Connection: close\r\n'
     this.#lastBytes = Buffer.concat([Buffer.from(`${head}\r\n`, 'latin1'), Buffer.from(reply.body)])
     return this.#lastBytes
   }
