@@ -92,12 +92,14 @@ export { chownCommand, giveEntriesTo, giveTo, otherOwnerOf } from './files/owner
 export type { Owner } from './files/ownership.ts'
 export {
   DataPathError,
+  holdsFolderLock,
   LOCK_FILE_NAME,
   LOCK_NAME,
   lockDataPath,
   lockDataPathForReading,
 } from './files/data-path-lock.ts'
 export type { DataPathLock } from './files/data-path-lock.ts'
+export { lockFile } from './files/file-lock.ts'
 
 export { openFilesLimit } from './process/open-files-limit.ts'
 

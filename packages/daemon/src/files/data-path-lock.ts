@@ -38,6 +38,13 @@ const PROBE_TIMEOUT_MS = 1_000
 /** Sockets left by processes that were killed while starting are removed when they are older than this. */
 const ORPHAN_AGE_MS = 60_000
 
+const lockedFolders = new Set<string>()
+
+/** Whether this process has locked the folder itself with flock, for lack of room. NSQ takes the same lock. */
+export function holdsFolderLock(dir: string): boolean {
+  return lockedFolders.has(resolvePath(dir))
+}
+
 /** The file calls that the lock makes; tests replace them by failing ones. */
 export type LockFs = Pick<
   typeof nodeFs,
@@ -206,6 +213,7 @@ class Lock implements DataPathLock {
     if (result === 'busy') throw inUse(this.#folder, 'unknown')
     if (result === 'unsupported') return false
     this.#fileDescriptor = result
+    if (name === '.') lockedFolders.add(this.path)
     return true
   }
 
@@ -236,7 +244,10 @@ class Lock implements DataPathLock {
   async #release(): Promise<void> {
     clearTimeout(this.#retryTimer)
     if (this.#retrying !== undefined) await this.#retrying
-    if (this.#fileDescriptor !== undefined) this.#fs.closeSync(this.#fileDescriptor)
+    if (this.#fileDescriptor !== undefined) {
+      this.#fs.closeSync(this.#fileDescriptor)
+      lockedFolders.delete(this.path)
+    }
     // Unlink before closing the socket, so that a clean shutdown never exposes a stale lock.
     try {
       if (this.#socketInode !== undefined && this.#inodeOf(LOCK_NAME) === this.#socketInode) {

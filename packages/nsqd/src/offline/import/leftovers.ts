@@ -12,7 +12,7 @@ import { REPLACED_PREFIX } from './earlier-import.ts'
 import { HOW_TO_SEPARATE } from './import-data-path.ts'
 import { takeFingerprints, writtenSince } from './nsq/fingerprints.ts'
 import { flockHolder } from './nsq/flock.ts'
-import { findQueues, listSome, METADATA_FILE, unreadNames } from './nsq/queue-files.ts'
+import { findQueues, hasNsqFiles, listSome, METADATA_FILE, unreadNames } from './nsq/queue-files.ts'
 import { planImport, type TopicPlan } from './plan.ts'
 import { importState, metadataTimeOf, newerFiles, readMarker, topicFolderOf } from './records.ts'
 
@@ -30,13 +30,15 @@ export function describeReplaced(dataPath: string): string[] {
 
 /** A message for each thing that NSQ has, or may have, and tsq lacks. For a data path that needs no import. */
 export function describeUnimported(dataPath: string): string[] {
-  const holder = flockHolder(dataPath)
-  if (holder !== undefined) {
-    return [
-      `${dataPath} is locked by process ${holder}. If that is NSQ's nsqd, tsq lacks its messages: do not delete this directory. ${HOW_TO_SEPARATE}`,
-    ]
-  }
   try {
+    // NSQ writes nsqd.dat when it starts. Testing the lock takes a process, which other data paths are spared.
+    const holder = hasNsqFiles(dataPath) ? flockHolder(dataPath) : undefined
+    if (holder !== undefined) {
+      const who = holder === 'unknown' ? 'another process' : `process ${holder}`
+      return [
+        `${dataPath} is locked by ${who}. If that is NSQ's nsqd, tsq lacks its messages: do not delete this directory. ${HOW_TO_SEPARATE}`,
+      ]
+    }
     if (importState(dataPath) === 'nothing') return []
     const doubtful = doubtfulFiles(dataPath)
     const problems = doubtful.length > 0 ? [describeDoubt(doubtful)] : []

@@ -7,7 +7,7 @@ import { hasWholeImport } from '../check/imported-log.ts'
 import { ImportError, needsImport } from './import-data-path.ts'
 import { describeDoubt, doubtfulFiles } from './leftovers.ts'
 import { takeFingerprints, writtenSince } from './nsq/fingerprints.ts'
-import { refuseWhileNsqRuns } from './nsq/flock.ts'
+import { excludingNsq } from './nsq/flock.ts'
 import { findQueues, unreadNames } from './nsq/queue-files.ts'
 import { isEphemeralQueue } from './plan.ts'
 import { IMPORTED_FILE, type Marker, readMarker, topicFolderOf } from './records.ts'
@@ -25,13 +25,16 @@ export interface RemovalReport {
 
 /**
  * Deletes the queue files of NSQ whose unread messages are all in tsq's log. Keeps `nsqd.dat`.
- * It needs neither the lock nor free space, so tsq's nsqd may be running.
+ * It needs neither tsq's lock nor free space, so tsq's nsqd may be running.
  *
- * @throws {DataPathError | ImportError} before it deletes anything, if NSQ is running or may have messages that tsq lacks.
+ * @throws {DataPathError | ImportError} before it deletes anything, if NSQ may be running or may have messages that tsq lacks.
  */
 export function removeOldFiles(dataPath: string): RemovalReport {
   if (!exists(dataPath)) throw new ImportError(dataPath, 'does not exist')
-  refuseWhileNsqRuns(dataPath)
+  return excludingNsq(dataPath, () => removeImported(dataPath))
+}
+
+function removeImported(dataPath: string): RemovalReport {
   const marker = readMarker(dataPath)
   if (marker === undefined || needsImport(dataPath)) {
     const since = marker === undefined ? '' : ' since NSQ last ran'

@@ -337,6 +337,29 @@ describe('every start reports', () => {
   })
 })
 
+describe("NSQ's lock", { skip: process.platform !== 'linux' }, () => {
+  it('is found although /proc/locks does not list it', async (t) => {
+    const dataPath = await servedPath(t)
+    const holder = spawn('flock', [dataPath, 'sh', '-c', 'echo locked; cat'])
+    t.after(() => holder.stdin.end())
+    await once(holder.stdout, 'data')
+    const { readFileSync } = fs
+    t.mock.method(fs, 'readFileSync', (...args: Parameters<typeof readFileSync>) =>
+      args[0] === '/proc/locks' ? '' : readFileSync(...args),
+    )
+    assert.throws(() => removeOldFiles(dataPath), /in use by another nsqd/)
+    assert.match(await logOfStart(t, dataPath), /ERROR.*is locked by another process/)
+  })
+
+  it('must be tested before a removal, but not before an import', async (t) => {
+    const { PATH } = process.env
+    t.after(() => void (process.env['PATH'] = PATH))
+    process.env['PATH'] = await temporaryFolder(t)
+    const dataPath = await servedPath(t)
+    assert.throws(() => removeOldFiles(dataPath), /may be in use by NSQ/)
+  })
+})
+
 describe('a first import', () => {
   for (const [positions, expected] of [
     ['1,0\n2,0', /^$/],

@@ -1,21 +1,65 @@
+// NSQ's nsqd holds flock(2) on its data path. Only taking that lock proves that it is free:
+// /proc/locks omits the processes of other containers, and names another device on btrfs.
+
 import fs from 'node:fs'
 
-import { DataPathError } from '@tsq/daemon'
+import { DataPathError, holdsFolderLock, lockFile } from '@tsq/daemon'
 
 const LOCK = /^\d+: FLOCK +\S+ +\S+ +(-?\d+) +([0-9a-f]+):([0-9a-f]+):(\d+) /
 
 /** @throws {DataPathError} if NSQ's nsqd is known to be running on the data path. */
 export function refuseWhileNsqRuns(dataPath: string): void {
   const holder = flockHolder(dataPath)
-  if (holder === undefined) return
-  throw new DataPathError(dataPath, `is in use by another nsqd (process ${holder})`)
+  if (holder !== undefined) throw inUse(dataPath, holder)
 }
 
 /**
- * Finds the process that holds a file lock on a folder, as NSQ's nsqd does on its data path. Undefined if there is none, or if the
- * system has no `/proc/locks`.
+ * Runs `work` under NSQ's lock, so that NSQ is not running and cannot start.
+ *
+ * @throws {DataPathError} if the lock is held, or cannot be taken on this system.
  */
-export function flockHolder(folder: string): number | undefined {
+export function excludingNsq<T>(dataPath: string, work: () => T): T {
+  const lock = lockFolder(dataPath)
+  if (lock === 'busy') throw inUse(dataPath, listedHolder(dataPath) ?? 'unknown')
+  if (lock === 'unsupported') {
+    throw new DataPathError(
+      dataPath,
+      'may be in use by NSQ: the "flock" command is missing or does not work there. Install util-linux, or run this on the host',
+    )
+  }
+  try {
+    return work()
+  } finally {
+    fs.closeSync(lock)
+  }
+}
+
+/** The id of the other process that has locked a folder. Undefined if none is known to. */
+export function flockHolder(folder: string): number | 'unknown' | undefined {
+  if (holdsFolderLock(folder)) return undefined
+  const lock = lockFolder(folder)
+  if (lock === 'busy') return listedHolder(folder) ?? 'unknown'
+  if (lock === 'unsupported') return listedHolder(folder)
+  fs.closeSync(lock)
+  return undefined
+}
+
+function lockFolder(folder: string): ReturnType<typeof lockFile> {
+  try {
+    // The dot follows a symbolic link.
+    return lockFile(`${folder}/.`)
+  } catch (error) {
+    // macOS takes the lock while it opens the folder.
+    if ((error as NodeJS.ErrnoException).code === 'ENOTSUP') return 'unsupported'
+    throw new DataPathError(folder, `cannot be opened: ${(error as Error).message}`, error)
+  }
+}
+
+function inUse(dataPath: string, holder: number | string): DataPathError {
+  return new DataPathError(dataPath, `is in use by another nsqd (process ${holder})`)
+}
+
+function listedHolder(folder: string): number | undefined {
   let locks: string
   try {
     locks = fs.readFileSync('/proc/locks', 'latin1')
