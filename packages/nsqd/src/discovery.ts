@@ -1,6 +1,7 @@
 import os from 'node:os'
 
 import { HttpClient, tlsRequiredBy } from '@tsq/daemon'
+import { isFull } from '@tsq/protocol/system-errors'
 
 import { gossipIdentity } from './gossip/identity.ts'
 import { GossipTopicWatcher } from './gossip/topic-watcher.ts'
@@ -61,6 +62,7 @@ export class Discovery {
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
       gossip,
       topics: () => broker.list(),
+      isDiskFull: () => isFull(broker.failure()),
       // Keys in nsqd's order.
       identity: () => ({
         broadcast_address: options.broadcastAddress,

@@ -23,8 +23,8 @@ interface CleanerHost {
 /** Deletes the consumed part of a topic's log, except for what is retained as history. */
 export class LogCleaner {
   readonly listed: ListedSegments
-  /** Whether to keep every message, as for a channel that has read none. */
-  keepsAll = false
+  /** Every message from this sequence number on is kept, as for a channel whose cursor is there. */
+  keptFrom = Infinity
   readonly #topic: CleanerHost
   /** Where history and the deduplication window began when messages were last deleted. */
   #retainedSequence = 0
@@ -39,8 +39,7 @@ export class LogCleaner {
   /** The cursor of the slowest channel, or the released sequence if that is lower. */
   get #end(): number {
     const { channels, isEphemeral, log, releasedSequence } = this.#topic
-    if (this.keepsAll) return Math.min(log.firstSequence, releasedSequence)
-    let end = releasedSequence
+    let end = Math.min(releasedSequence, Math.max(this.keptFrom, log.firstSequence))
     for (const channel of channels.values()) {
       if (!channel.isEphemeral || isEphemeral) end = Math.min(end, channel.cursor)
     }
@@ -79,13 +78,12 @@ export class LogCleaner {
 
   /** Compaction must not touch messages from here on: history, the deduplication window, and unreleased messages. */
   get compactableEnd(): number {
-    if (this.keepsAll) return this.#end
     const { pins, releasedSequence, retention } = this.#topic
     let end = retention.startOf(this.#end)
     // Segments that a channel has not passed yet may become history.
     if (end === this.#end) end = retention.startOf(releasedSequence)
     for (const { from } of pins) end = Math.min(end, from)
-    return end
+    return Math.min(end, Math.max(this.keptFrom, this.#topic.log.firstSequence))
   }
 
   /** Whether dead letters must stay until the channel they came from is saved. */

@@ -284,7 +284,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     if (known !== undefined) return known
     const createdAt = this.releasedSequence
     if (start !== undefined) this.fanout.releaseTo(this.reachableSequence)
-    const hasMissed = this.releasedSequence > this.log.firstSequence
+    const { keptFrom } = this.cleaner
+    const hasMissed = this.releasedSequence > Math.max(keptFrom, this.log.firstSequence)
     const isLate = hasMissed && !isEphemeralName(name) && this.#earlyChannels?.has(name) === false
     this.#earlyChannels?.add(name)
     const channel = this.#makeChannel(name, this.releasedSequence)
@@ -294,7 +295,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.fanout.releaseAll()
     // Move the channel before its first save, because nothing would repeat the seek after a crash.
     if (start !== undefined) this.#move(channel, start, createdAt)
-    else if (isLate) moveTo(new ResolvedPosition(new Map([[this, 0]])), this, channel)
+    else if (isLate) moveTo(new ResolvedPosition(new Map([[this, keptFrom]])), this, channel)
     if (start === undefined ? isLate : start.sourceChannel === undefined)
       this.intake.readReplay(channel)
     // A first channel that starts later skips the messages that the topic has kept for it.
@@ -306,12 +307,12 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   /**
    * Turns on or off the keeping of messages for channels that do not exist yet. While it is on, no
-   * message is deleted, and a durable channel that is created for the first time begins with the
-   * oldest message.
+   * message from the sequence number `from` on is deleted, and a durable channel that is created for
+   * the first time begins there.
    */
-  keepForLateChannels(keeps: boolean): void {
-    if (keeps === this.cleaner.keepsAll) return
-    this.cleaner.keepsAll = keeps
+  keepForLateChannels(keeps: boolean, from = 0): void {
+    if (keeps === (this.#earlyChannels !== undefined)) return
+    this.cleaner.keptFrom = keeps ? from : Infinity
     this.#earlyChannels = keeps ? new Set(this.channels.keys()) : undefined
     if (!keeps && !this.isExiting && !this.isStopping) this.deleteUnneeded()
   }

@@ -15,6 +15,7 @@ import {
   queryChannels,
   queryDeparted,
   queryFormerTombstones,
+  queryLiveChannels,
   queryNodes,
   queryRegistrations,
   type Registrant,
@@ -22,6 +23,7 @@ import {
 } from './queries.ts'
 import { type Endpoint, Endpoints, type Resolve, systemResolve } from './endpoints.ts'
 import { LookupdPeer } from './lookupd-peer.ts'
+import { type LiveChannel, MissedChannels } from './missed-channels.ts'
 import { NewTopics } from './new-topics.ts'
 import { type Peers, PeerSettings } from './peer-settings.ts'
 import { untilOrAborted } from './waiting.ts'
@@ -63,6 +65,7 @@ export interface LookupdsOptions {
   /** The body of IDENTIFY. */
   identity(): object
   topics(): readonly Topic[]
+  isDiskFull(): boolean
 }
 
 /**
@@ -75,6 +78,7 @@ export class Lookupds implements TopicWatcher {
   readonly #closing = new AbortController()
   readonly #endpoints: Endpoints
   readonly #newTopics: NewTopics
+  readonly #missedChannels: MissedChannels
   readonly #settings: PeerSettings | undefined
   /** Requests for `/nodes` in progress. Topics that are created together share one. */
   readonly #nodeQueries = new Map<LookupdPeer, Promise<readonly ListedNode[]>>()
@@ -105,12 +109,21 @@ export class Lookupds implements TopicWatcher {
       query: (...args) => this.#queryChannels(...args),
     })
     this.addresses = options.addresses
+    this.#missedChannels = new MissedChannels(this.hasDiscovery ? options.topics() : [], {
+      ...options,
+      settings: this.#settings,
+      signal: this.#closing.signal,
+      query: (...args) => this.#liveChannels(...args),
+    })
   }
 
   start(): void {
     this.#isStarted = true
     for (const peer of this.#peers.values()) peer.start()
     this.#endpoints.start()
+    this.#missedChannels.learn().catch(({ message }: Error) => {
+      this.#options.logger.error(`failed to create the channels that other nodes have - ${message}`)
+    })
   }
 
   get addresses(): readonly string[] {
@@ -177,6 +190,7 @@ export class Lookupds implements TopicWatcher {
 
   channelDeleted(topic: Topic, channel: Channel): void {
     this.#newTopics.channelDeleted(topic, channel.name)
+    this.#missedChannels.channelDeleted(topic, channel.name)
     this.#announce(`UNREGISTER ${topic.name} ${channel.name}`)
   }
 
@@ -359,6 +373,26 @@ export class Lookupds implements TopicWatcher {
   }
 
   // ---- Channels that other nodes have ---------------------------------------------------------------------------
+
+  async #liveChannels(
+    signal: AbortSignal,
+    isRepeated: boolean,
+  ): Promise<{ channels: LiveChannel[]; isComplete: boolean }> {
+    const { gossip } = this.#options
+    const found: LiveChannel[][] = []
+    const isComplete = await this.#askEach(signal, isRepeated, async (peer) => {
+      found.push(await queryLiveChannels(this.#apiOf(peer, signal)))
+    })
+    if (gossip !== undefined) await untilOrAborted(gossip.joined, signal)
+    for (const { about, topics } of gossip?.directory.listed() ?? []) {
+      const node = hostPort(about.broadcastAddress, about.httpPort)
+      for (const [topic, names] of topics)
+        found.push(Array.from(names, (channel) => ({ topic, channel, node })))
+    }
+    const identity = this.#options.identity() as Registrant & { readonly http_port: number }
+    const self = hostPort(identity.broadcast_address, identity.http_port)
+    return { channels: found.flat().filter(({ node }) => node !== self), isComplete }
+  }
 
   #queryChannels(
     topic: Topic,

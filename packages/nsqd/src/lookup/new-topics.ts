@@ -7,13 +7,13 @@ import type { PeerSettings } from './peer-settings.ts'
 import { BACKOFF, sleep, untilOrAborted } from './waiting.ts'
 
 /** The most channels that a new topic gets, however many an nsqlookupd returns. */
-const MAX_CHANNELS = 1_000
+export const MAX_CHANNELS = 1_000
 /** How long gossip takes to report a channel that another node has just created. */
 const GOSSIP_DELAY_MS = 50
 /** How long a topic keeps its messages for unknown channels. */
-const MAX_KEPT_MS = 600_000
+export const MAX_KEPT_MS = 600_000
 /** For all such topics together. The largest stop first. */
-const MAX_KEPT_BYTES = 1024 ** 3
+export const MAX_KEPT_BYTES = 1024 ** 3
 
 export interface NewTopicsOptions {
   readonly clock: Clock

@@ -10,6 +10,7 @@ import { backoffMs, type HttpClient } from '@tsq/daemon'
 import { formatDuration, isObject } from '@tsq/protocol'
 
 import {
+  type Answer,
   type Asked,
   choose,
   hasEnded,
@@ -145,7 +146,7 @@ export class PeerSettings {
         decide()
       })
       for (const one of asked) {
-        this.#ask(one.peer.address, topic)
+        this.ask(one.peer.address, topic)
           .catch(({ message }: Error): Outcome => ({ kind: 'failed', reason: message }))
           .then((outcome) => {
             one.outcome = outcome
@@ -159,7 +160,7 @@ export class PeerSettings {
   }
 
   /** The answer is empty if the node lacks the topic, or is NSQ's. @throws {Error} */
-  async #ask(address: string, topic: Topic): Promise<Outcome> {
+  async ask(address: string, topic: Topic): Promise<Answer> {
     const get = async (path: string): Promise<Record<string, unknown>> => {
       const url = new URL(`http://${address}${path}?topic=${encodeURIComponent(topic.name)}`)
       const { status, text } = await this.#options.client

@@ -41,6 +41,28 @@ export async function queryChannels(api: LookupdApi, topic: TopicName): Promise<
     .filter((name) => !isEphemeralName(name))
 }
 
+/**
+ * The channels that connected nodes have registered. `/channels` would also list those that every node has deleted.
+ *
+ * @throws {Error} if it cannot be reached or its response is invalid.
+ */
+export async function queryLiveChannels(
+  api: LookupdApi,
+): Promise<{ topic: string; channel: string; node: string }[]> {
+  const all = (await getJson(api, urlOf(api, '/debug'))) as Readonly<
+    Record<string, readonly Pick<ListedNode, 'broadcast_address' | 'http_port'>[]>
+  >
+  return Object.entries(all).flatMap(([key, nodes]) => {
+    const [kind, topic = '', channel = ''] = key.split(':')
+    if (kind !== 'channel') return []
+    return nodes.map((one) => ({
+      topic,
+      channel,
+      node: hostPort(one.broadcast_address, one.http_port),
+    }))
+  })
+}
+
 /** A topic, or one of its channels. */
 export interface Names {
   readonly topic: TopicName

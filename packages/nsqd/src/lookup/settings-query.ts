@@ -18,6 +18,8 @@ export type Outcome =
   /** `copy` is undefined if nothing was ever set on that node. */
   | { readonly kind: 'answered'; readonly copy?: SettingsCopy; readonly pauses?: SharedPauses }
 
+export type Answer = Extract<Outcome, { kind: 'answered' }>
+
 export interface Asked {
   readonly peer: Peer
   /** Whether the previous request to it has timed out. */

@@ -43,7 +43,7 @@ test('the limit holds for all topics together, and the largest give up first', a
     ask(topic)
     return topic
   })
-  const keeping = () => topics.map(({ own }) => own.cleaner.keepsAll)
+  const keeping = () => topics.map(({ own }) => own.cleaner.keptFrom < Infinity)
   await cluster.timeline.pass(5_000)
   assert.deepEqual(keeping(), [true, true, false])
   await cluster.timeline.pass(620_000)

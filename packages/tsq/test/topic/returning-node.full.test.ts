@@ -1,0 +1,30 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { until } from '@tsq/testing'
+
+import { PlainWorld } from '../matrix/plain-world.ts'
+
+test('a node that returns learns a new channel, but neither a canary nor a deleted one', async (t) => {
+  const world = await PlainWorld.start(t)
+  await world.must('channel create t c')
+  // Deleting it on the node leaves its name with nsqlookupd.
+  for (const verb of ['create', 'delete'])
+    await world.http(world.first, 'POST', `/channel/${verb}?topic=t&channel=gone`)
+  await world.stop(world.first)
+  for (const [name, limit] of Object.entries({ canary: 'never', fraud: '1m' })) {
+    await world.must(`channel create t ${name}`)
+    await world.must(`channel set t ${name} alert_after=${limit}`)
+  }
+  await world.restart(world.first)
+  await world.http(world.first, 'POST', '/pub?topic=t', 'm')
+  const { channels, own } = world.first.nsqd.broker.find('t')!
+  await until('it knows the channels', () => own.cleaner.keptFrom === Infinity)
+  assert.deepEqual(
+    Array.from(
+      channels.values(),
+      (one) => `${one.name} ${one.stats().depth} ${one.settings.alertAfterMs}`,
+    ),
+    ['c 1 unset', 'fraud 1 60000'],
+  )
+})
