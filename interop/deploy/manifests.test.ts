@@ -57,6 +57,18 @@ test('the replicated chart has budgets, anti-affinity and alerts for its own job
   assert.match(of('PrometheusRule')[0]!, /up\{job=\\"shop\/tsq-nsqd\\"\}.*NsqdReplicaMissing/)
 })
 
+test(
+  'a single nsqd has no budget, which would block a drain while it is not ready',
+  withHelm,
+  () => {
+    assert.doesNotMatch(renderYaml('tsq'), /PodDisruptionBudget/)
+  },
+)
+
+test("NATS's ports name their protocol for service meshes", withHelm, () => {
+  assert.equal(renderYaml('tsq', REPLICATED).match(/port: [46]222, appProtocol: tcp/g)?.length, 2)
+})
+
 test("the chart keeps the image's entry point, and gives nsqd a writable TMPDIR", withHelm, () => {
   const containers = render('tsq').flatMap(({ spec }) => spec?.template?.spec.containers ?? [])
   assert.deepEqual(

@@ -85,9 +85,10 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   ports:
-    - { name: client, port: 4222 }
-    - { name: cluster, port: 6222 }
-    - { name: monitor, port: 8222 }
+    # A NATS server speaks first, so a service mesh cannot detect the protocol from the client's bytes.
+    - { name: client, port: 4222, appProtocol: tcp }
+    - { name: cluster, port: 6222, appProtocol: tcp }
+    - { name: monitor, port: 8222, appProtocol: http }
 ---
 {{ include "tsq.disruptionBudget" $nats }}
 {{- if .Values.nats.networkPolicy }}

@@ -143,5 +143,8 @@ spec:
         {{- include "tsq.secretVolumes" .Values.nsqd | nindent 8 }}
   volumeClaimTemplates:
     - {{- include "tsq.volumeClaim" .Values.nsqd | nindent 6 }}
+{{- /* A budget would not protect a single pod, but would forbid its eviction while it is not ready. */}}
+{{- if gt (int .Values.nsqd.replicas) 1 }}
 ---
 {{ include "tsq.disruptionBudget" $nsqd }}
+{{- end }}
