@@ -40,9 +40,13 @@ install_tools() {
   for tool in chromium:chromium ip:iproute2 nginx:nginx-light pg_ctlcluster:postgresql promtool:prometheus \
     openssl:openssl ps:procps systemd-analyze:systemd tcpdump:tcpdump tshark:tshark \
     nft:nftables zstd:zstd lz4:lz4 pgbouncer:pgbouncer redis-server:redis-server \
-    chromium-headless-shell:chromium-headless-shell haproxy:haproxy; do
+    haproxy:haproxy; do
     command -v "${tool%:*}" >/dev/null || missing+=("${tool#*:}")
   done
+  # Ubuntu has Chromium only as a snap. Without the faster headless shell, the tests use the whole browser.
+  if grep -qsx 'ID=debian' /etc/os-release && ! command -v chromium-headless-shell >/dev/null; then
+    missing+=(chromium-headless-shell)
+  fi
   [[ -e /usr/lib/nginx/modules/ngx_stream_module.so ]] || missing+=(libnginx-mod-stream)
   ((${#missing[@]} > 0)) || return 0
   ((EUID == 0)) || sudo=(sudo)
