@@ -9,6 +9,8 @@ import {
   formatTime,
   parseBoolean,
   parseCount,
+  parseInteger,
+  parseNumber,
   parseDuration,
   parseSize,
   parseTime,
@@ -100,6 +102,23 @@ test('booleans and counts', () => {
     parseCount,
     { 0: 0, '010': 10, '10_000': 10_000, '10.0': 10 },
     '10.000|10,000|1.5|-1|1e3|0x10|10k|9007199254740993',
+  )
+})
+
+test('numbers and integers', () => {
+  check(
+    parseNumber,
+    { '-1.5': -1.5, '+.5': 0.5, '0.500': 0.5, '-0.0': 0 },
+    '1.500|-2.000|1,5|.|1.|--1',
+  )
+  check(parseInteger, { '-1.0': -1, ' +1 ': 1, '-1_000': -1_000 }, '-1.5|-1.000|-|Infinity')
+  fc.assert(
+    fc.property(
+      fc.integer(),
+      fc.constantFrom(0, 1, 2, 6),
+      (value, digits) => parseInteger(value.toFixed(digits)) === value,
+    ),
+    SEEDED,
   )
 })
 

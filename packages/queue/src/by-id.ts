@@ -15,6 +15,7 @@ import {
 import { canRetryHelp } from '@tsq/daemon/error-codes'
 import type { JobWrite } from '@tsq/outbox'
 import { addedMsOf } from '@tsq/protocol'
+import { parseInteger } from '@tsq/protocol/values'
 
 import { failureOf, ignoreDeparted, type QueueConnector, Unsettled } from './connector.ts'
 import type { AddResult, CancelResult, FoundJob } from './types.ts'
@@ -144,11 +145,11 @@ export function labelsOf(
   headers: Readonly<Record<string, unknown>> = {},
 ): Pick<FoundJob, 'name' | 'key' | 'priority'> {
   const { name, '##key': key } = headers
-  const priority = Number(headers['##priority'])
+  const priority = parseInteger(String(headers['##priority']))
   return {
     ...(typeof name === 'string' && { name }),
     ...(typeof key === 'string' && { key }),
-    ...(Number.isInteger(priority) && { priority }),
+    ...(priority !== undefined && { priority }),
   }
 }
 

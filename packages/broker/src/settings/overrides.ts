@@ -58,12 +58,14 @@ export class SettingsError extends Error {
  *
  * @param given values by setting name; `null` removes an override.
  * @param of the target. Topics also accept channel settings.
+ * @param source an ambiguous value is refused in a request. A file that has one must still load, and gets a warning.
  * @throws {SettingsError}
  */
 export function checkSettings(
   given: Readonly<Record<string, unknown>>,
   of: 'topic' | 'channel',
   limits: SettingLimits,
+  source: 'request' | 'file' = 'request',
 ): SettingOverrides {
   const problems: string[] = []
   const unknown: string[] = []
@@ -79,13 +81,19 @@ export function checkSettings(
       overrides[name] = null
     } else {
       const value = row.read(raw, limits)
+      const ambiguity = source === 'request' ? ambiguityOf(row, raw) : undefined
       if (value === undefined)
         problems.push(`${name}=${shown(raw)}: must be ${row.allowed}${hintFor(row, raw)}`)
+      else if (ambiguity !== undefined) problems.push(`${name}=${shown(raw)}: ${ambiguity}`)
       else overrides[name] = row.write(value)
     }
   }
   if (problems.length > 0 || unknown.length > 0) throw new SettingsError(problems, unknown)
   return overrides
+}
+
+function ambiguityOf(row: Setting<unknown>, raw: unknown): string | undefined {
+  return typeof raw === 'string' ? row.ambiguity?.(raw) : undefined
 }
 
 function shown(raw: unknown): string {
@@ -155,6 +163,8 @@ function warningFor(row: Setting<unknown>, raw: unknown): string | undefined {
   const value = row.read(raw, { maxReqTimeoutMs: Infinity })
   if (value === undefined || value === 0) return undefined
   const setting = `${row.name}=${typeof raw === 'string' ? raw : shown(raw)}`
+  const ambiguity = ambiguityOf(row, raw)
+  if (ambiguity !== undefined) return `${setting} is read as ${row.write(value)}: ${ambiguity}`
   const caution = row.caution?.(value, raw)
   if (caution !== undefined) return `${setting}: ${caution}`
   if (typeof value === 'string') return undefined

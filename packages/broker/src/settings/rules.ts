@@ -75,7 +75,7 @@ export function checkRule({ match, ...given }: TopicRule, limits: SettingLimits)
     throw new SettingsError([problem], [])
   }
   if (typeof match === 'string' && match !== '') {
-    const overrides = checkSettings(given, 'topic', limits)
+    const overrides = checkSettings(given, 'topic', limits, 'file')
     checkProtectable(overrides, match)
     return {
       match,

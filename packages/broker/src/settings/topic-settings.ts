@@ -449,7 +449,7 @@ export class TopicSettings {
       try {
         overrides = mergeOverrides(
           overrides,
-          checkSettings({ [name]: raw }, of, this.#rules.limits),
+          checkSettings({ [name]: raw }, of, this.#rules.limits, 'file'),
         )
       } catch (error) {
         unrecognized[name] = raw

@@ -1,6 +1,6 @@
 // The kinds of options for a table. Each function makes one row.
 
-import { parseBoolean, parseDuration, parseSize } from '@tsq/protocol'
+import { parseBoolean, parseDuration, parseInteger, parseSize } from '@tsq/protocol/values'
 
 import { formatGoDuration } from '../go/duration.ts'
 import { goQuote, parseGoFloat, parseGoInteger } from '../go/scalars.ts'
@@ -368,7 +368,11 @@ function last<T>(_earlier: T, later: T): T {
 
 function readInteger(value: string): number {
   const number = parseGoInteger(value)
-  if (number === 'parse error') return expected('an integer without separators, such as 10000')
+  if (number === 'parse error') {
+    // Go's syntax comes first, in which a leading 0 means octal.
+    const decimal = /^\s*[+-]?0[\d_]/.test(value) ? undefined : parseInteger(value)
+    return decimal ?? expected('an integer without separators, such as 10000')
+  }
   return typeof number === 'number' ? number : refuse(number)
 }
 

@@ -3,7 +3,7 @@
 
 export { formatDuration, parseDuration } from './duration.ts'
 export type { ValueKind } from './kind.ts'
-export { parseBoolean, parseCount } from './scalars.ts'
+export { parseBoolean, parseCount, parseInteger, parseNumber } from './scalars.ts'
 export { formatSize, parseSize } from './size.ts'
 export { formatTime, parseTime, withLocalZone, zoneWarning } from './time.ts'
 export { typographyHint } from './typography.ts'

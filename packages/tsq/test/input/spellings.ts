@@ -51,7 +51,7 @@ export const SPELLINGS: Readonly<Record<ValueKind, Spellings>> = {
   },
   number: {
     good: [
-      [0.5, '0.5', '0.50'],
+      [0.5, '0.5', '0.50', '.5', '+0.5'],
       [1, '1', '1.0', '+1'],
     ],
     bad: [...NEVER, ...'0,5 0.5.0 1/2 0.5x .'.split(' ')],
@@ -65,7 +65,7 @@ export const SPELLINGS: Readonly<Record<ValueKind, Spellings>> = {
       [500, '500', '500/s', '500.0', ' 500 '],
       [undefined, '30/m', '30/min', '30 / Minute', '30/60s', '30/PT1M'],
     ],
-    bad: [...NEVER, ...'0/s 0/h -5 5/ /s 5/s/s 5/2 5/month 1.000 1,000 5k'.split(' ')],
+    bad: [...NEVER, ...'0/s 0/h -5 5/ /s 5/s/s 5/2 5/month 5/1M 1.000 1,000 5k'.split(' ')],
   },
   filter: {
     good: [[undefined, 'json:/customer/id=c7']],

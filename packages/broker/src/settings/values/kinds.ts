@@ -1,6 +1,12 @@
 // The types of settings. Each factory function builds one row of the table in `table.ts`.
 
-import { parseBoolean, parseCount, parseDuration, parseSize, type ValueKind } from '@tsq/protocol'
+import {
+  parseBoolean,
+  parseDuration,
+  parseNumber,
+  parseSize,
+  type ValueKind,
+} from '@tsq/protocol/values'
 
 import type { TimeFlags } from './time-limits.ts'
 import { formatSize, formatSpan } from './units.ts'
@@ -32,6 +38,8 @@ export interface Setting<T> {
   write(value: T): RawValue
   /** Why a valid value may not be what the user meant. */
   caution?(value: T, raw: unknown): string | undefined
+  /** Why a text that {@link read} accepts is likely to mean something else, and what to write instead. */
+  ambiguity?(text: string): string | undefined
 }
 
 interface Description<T> {
@@ -182,11 +190,7 @@ export function hasAmbiguousPoint(text: string): boolean {
 export function numberOf(raw: unknown): number | undefined {
   if (typeof raw === 'bigint' || typeof raw === 'number') return Number(raw)
   if (isOff(raw)) return 0
-  if (typeof raw !== 'string') return undefined
-  // 1.125 is a plausible fraction; 1.500 probably means 1500.
-  const text = raw.trim()
-  if (hasAmbiguousPoint(text) && text.endsWith('0')) return undefined
-  return /^\d+\.\d+$/.test(text) ? Number(text) : parseCount(text)
+  return typeof raw === 'string' ? parseNumber(raw) : undefined
 }
 
 /** Text needs a unit. A number, which only JSON and TOML can express, means milliseconds. */

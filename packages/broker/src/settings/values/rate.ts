@@ -44,10 +44,13 @@ export const rate: Setting<number | QuotaText> = {
     return `${count}/${formatSpan(periodMs).replace(/^1(?=[mhd]$)/, '')}`
   },
   write: (value) => value,
-  caution: (_value, raw) =>
-    /\/[\s\d]*M\s*$/.test(String(raw))
-      ? '"M" is read as minutes; write 30d for a month'
+  ambiguity: (text) =>
+    /[\d.]\s*M(?![a-zA-Z])/.test(text) && !/\/\s*P/i.test(text)
+      ? '"M" may mean minutes or months; write 1m for a minute, or 30d for a month'
       : undefined,
+  // A unit without a number has always been read in any case, like `/H` and `/D`.
+  caution: (_value, raw) =>
+    /\/\s*M\s*$/.test(String(raw)) ? '"M" is read as minutes; write 30d for a month' : undefined,
 }
 
 export function parseQuota(text: QuotaText): { count: number; periodMs: number } {

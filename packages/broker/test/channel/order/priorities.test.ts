@@ -35,6 +35,12 @@ test('the lowest priority goes first, and equal ones in publish order', () => {
   assert.deepEqual([broker.c.stats().missingKeyCount, broker.notes], [0, []])
 })
 
+test('a priority is spelled like any other integer', () => {
+  const broker = rankedBroker()
+  publish(broker, '1:1_000 2:+2 3:1.0 4:0 5:-1.0')
+  assert.equal(drain(broker), '5 4 3 2 1')
+})
+
 test('an invalid priority counts as 0, with a warning', () => {
   const broker = rankedBroker()
   publish(broker, '1:1 2:high 3:1.5 4:2097153 5:- 6: 7:-1')

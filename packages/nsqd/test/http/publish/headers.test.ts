@@ -86,12 +86,21 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     ])
   })
 
-  void test('/pub and /mpub take a priority, and refuse no value of it', async (t) => {
+  void test('/pub and /mpub take a priority, and refuse only a number that would be ignored', async (t) => {
     const nsqd = await runNsqd(t, { topics: [{ match: 't', priorities: true }] })
+    for (const route of ['pub', 'mpub']) {
+      for (const value of ['1.5', '-1,0', '1e3', '9999999']) {
+        assert.match(
+          await publish(nsqd, `/${route}?topic=t&priority=${value}`, 'x'),
+          /^400 .*PRIORITY/,
+        )
+        assert.equal(await publish(nsqd, `/${route}?topic=u&priority=${value}`, 'x'), '200 OK')
+      }
+    }
     assert.equal(await publish(nsqd, '/pub?topic=t&priority=5', 'last'), '200 OK')
     assert.equal(await publish(nsqd, '/pub?topic=t&priority=high', 'invalid'), '200 OK')
     assert.equal(await publish(nsqd, '/pub?topic=t&priority=', 'empty'), '200 OK')
-    assert.equal(await publish(nsqd, '/mpub?topic=t&priority=-1', 'a\nb'), '200 OK')
+    assert.equal(await publish(nsqd, '/mpub?topic=t&priority=-1.0', 'a\nb'), '200 OK')
     const target = `http://${nsqd.httpAddress}/receive?topic=t&channel=c&max=5`
     const response = await fetch(target, { method: 'POST' })
     const { messages } = (await response.json()) as { messages: { body: string }[] }
@@ -99,6 +108,20 @@ void suite('headers over HTTP', { concurrency: true }, () => {
       messages.map(({ body }) => body),
       ['a', 'b', 'invalid', 'empty', 'last'],
     )
+  })
+
+  void test('headers up to the limit fit into a request, however they are escaped', async (t) => {
+    const nsqd = await runNsqd(t)
+    const most = 32 * 1024 - '{"a":""}'.length
+    const inUrl = (value: string) =>
+      publish(nsqd, `/pub?topic=t&headers_json=${encodeURIComponent(`{"a":"${value}"}`)}`, 'x')
+    assert.equal(await inUrl('\\u003c'.repeat(most)), '200 OK')
+    assert.equal(
+      await publish(nsqd, '/mpub?topic=t', 'x', { 'x-nsqext-a': 'a'.repeat(most) }),
+      '200 OK',
+    )
+    for (const length of [most + 1, 100_000])
+      assert.match(await inUrl('a'.repeat(length)), /^400 .*headers too big .* 32768/)
   })
 
   void test('a header value may be UTF-8 or Latin-1', async (t) => {

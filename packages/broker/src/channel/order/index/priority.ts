@@ -1,6 +1,7 @@
 // Hot with `priorities`: runs for every message with headers that is indexed.
 
 import { HeaderFinder, MAX_PRIORITY } from '@tsq/protocol'
+import { parseInteger } from '@tsq/protocol/values'
 
 const FINDER = new HeaderFinder('##priority')
 const MINUS = 0x2d
@@ -14,9 +15,16 @@ export function priorityAt(bytes: Buffer, offset: number): number {
   let value = 0
   for (let at = start; at < FINDER.end; at++) {
     const digit = bytes[at]! - ZERO
-    if (digit < 0 || digit > 9) return Number.NaN
+    if (digit < 0 || digit > 9)
+      return parsePriority(bytes.toString('latin1', FINDER.start, FINDER.end))
     value = value * 10 + digit
   }
   if (start >= FINDER.end || value > MAX_PRIORITY) return Number.NaN
   return isNegative ? 0 - value : value
+}
+
+/** For every spelling, such as `-1.0`. Plain digits are read above without allocating a string. */
+function parsePriority(text: string): number {
+  const value = parseInteger(text) ?? Infinity
+  return Math.abs(value) > MAX_PRIORITY ? Number.NaN : value
 }

@@ -1,0 +1,36 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { checkSettings, warningsOf } from '../../src/settings/overrides.ts'
+import { TopicRules } from '../../src/settings/rules.ts'
+import { TopicSettings } from '../../src/settings/topic-settings.ts'
+
+const LIMITS = { maxReqTimeoutMs: undefined }
+
+for (const [name, text, stored] of [
+  ['rate', '1000/1M', '1000/m'],
+  ['rate', '1000 / 3 M', '1000/3m'],
+  ['rate', '10/1.5M', '10/90s'],
+  ['keep_finished', '1,5d', '5d,1'],
+  ['keep_finished', '1,095d', '95d,1'],
+  ['keep_finished', '604,800s', '800s,604'],
+] as const) {
+  test(`${name}=${text} is refused in a request, and loads from a file with a warning`, () => {
+    const topic = { [name]: text }
+    assert.throws(() => checkSettings(topic, 'topic', LIMITS), /; write /)
+    assert.match(warningsOf(topic).join(), new RegExp(`is read as ${stored}:`))
+    const file = Buffer.from(JSON.stringify({ version: 1, topic, channels: {} }))
+    for (const settings of [
+      new TopicSettings('t', new TopicRules([], LIMITS), file),
+      new TopicSettings('t', new TopicRules([{ match: 't', ...topic }], LIMITS), undefined),
+    ])
+      assert.deepEqual([settings.view().settings[name], settings.isDamaged], [stored, false])
+  })
+}
+
+test('similar values that are clear stay valid', () => {
+  for (const rate of ['5/1m', '5/1MIN', '5/100MS', '5/PT1M', '5/1H', '5/M'])
+    assert.doesNotThrow(() => checkSettings({ rate }, 'topic', LIMITS), rate)
+  for (const text of ['5d,1', '1, 5d', '100,7d', '1000,5d', '1.5d'])
+    assert.doesNotThrow(() => checkSettings({ keep_finished: text }, 'topic', LIMITS), text)
+})
