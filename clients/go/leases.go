@@ -15,7 +15,6 @@ type lease struct {
 	id, token  string
 	node       *node
 	isSuspect  bool
-	isLate     bool          // whether its request took so long that it may have ended
 	shortLimit time.Duration // a max_run_time below the lease time, which nsqd leaves to the worker
 	receivedAt time.Time
 

@@ -3,6 +3,7 @@ package tsq
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 )
 
@@ -57,7 +58,6 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 		request.Existing = known.channelNames()
 		send = known.whileDeclared(send)
 	}
-	sentAt := time.Now()
 	// Stopping does not abort the request, since a batch on its way would wait for its lease.
 	err := n.try(w.requests, wait+w.client.requestTimeout, send)
 	w.mu.Lock()
@@ -84,7 +84,6 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 			token:      m.Token,
 			node:       n,
 			isSuspect:  m.Suspect,
-			isLate:     now.Sub(sentAt) > w.client.lease/3,
 			shortLimit: time.Duration(reply.MaxRunTimeMs) * time.Millisecond,
 			receivedAt: now,
 			renewedAt:  now,
@@ -98,6 +97,21 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 		leases[i] = l
 	}
 	return leases, nil
+}
+
+// checkLate renews the leases of a slow request, which may have ended on their way. No handler starts
+// with one that nsqd does not confirm. A suspect gets a renewal of its own.
+func (w *worker) checkLate(leases []*lease) {
+	leases = slices.DeleteFunc(slices.Clone(leases), func(l *lease) bool { return l.isSuspect })
+	if len(leases) == 0 {
+		return
+	}
+	reply := w.renew(leases)
+	for i, l := range leases {
+		if reply.outcome(i) != "ok" {
+			l.cancel(ErrLeaseLost)
+		}
+	}
 }
 
 // lookElsewhere is called if other nodes may have messages. A load balancer may choose one of them

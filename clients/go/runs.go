@@ -88,13 +88,12 @@ func (w *worker) run(l *lease) response {
 	return w.responseTo(l, w.handler(&l.watched, &l.message), "")
 }
 
-// mayStart first renews a lease that may have ended on its way. It also renews that of a suspect,
-// since nsqd blames a suspect only for a crash after a renewal.
+// mayStart renews a suspect's lease, since nsqd blames it only for a crash after a renewal.
 func (w *worker) mayStart(l *lease) bool {
 	if l.isSuspect && !runningSuspect.CompareAndSwap(nil, l) {
 		return false
 	}
-	if (l.isSuspect || l.isLate) && w.renew([]*lease{l}).outcome(0) != "ok" {
+	if l.isSuspect && w.renew([]*lease{l}).outcome(0) != "ok" {
 		return false
 	}
 	return l.ctx.Err() == nil
@@ -139,6 +138,7 @@ func (w *worker) handled(l *lease, r response) bool {
 	if w.endRun(l, r) {
 		return true
 	}
+	runningSuspect.CompareAndSwap(l, nil) // if it was abandoned before its start
 	w.abandoned--
 	w.notify()
 	return false

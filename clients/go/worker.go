@@ -159,7 +159,11 @@ func (w *worker) poll() error {
 		if emptyPolls >= len(c.nodes)-1 && len(finished) == 0 {
 			wait = c.interval / time.Duration(len(c.nodes))
 		}
+		sentAt := time.Now()
 		leases, err := w.receive(n, wait, free, finished)
+		if time.Since(sentAt) > c.lease/3 {
+			w.checkLate(leases)
+		}
 		switch {
 		case err == nil:
 			hasReceived, failures = true, 0

@@ -159,6 +159,8 @@ func (s *Server) replace(t *topic, m message, isAfterRun bool) tsq.AddStatus {
 	case earlier == nil:
 	case earlier.State == tsq.Running && !isAfterRun:
 		return tsq.StatusRunning
+	case earlier.State == tsq.Running:
+		status = tsq.StatusReplaced
 	case earlier.hasNotStarted():
 		earlier.State, status = tsq.Replaced, tsq.StatusReplaced
 	}
