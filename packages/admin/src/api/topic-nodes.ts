@@ -1,4 +1,4 @@
-// Tells `Queue` and the outbox relay which nodes without replication may have a job. See ADR 76.
+// Tells `Queue` and the outbox relay which nodes may have a job of a topic without partitions. See ADR 76.
 
 import { SourceError } from '../http/upstream-error.ts'
 import { readAs } from '../responses/fields.ts'
@@ -17,7 +17,7 @@ const UNKNOWN_ID = new Set(['MESSAGE_NOT_FOUND', 'TOPIC_NOT_FOUND', 'INVALID_ARG
 /** For the HTTP address of each node, how many milliseconds ago it has stopped. */
 type StoppedNodes = ReadonlyMap<string, number>
 
-/** Both are empty in a cluster with replication. */
+/** Both maps are empty for a partitioned topic, since any node reaches its jobs. */
 export interface TopicSurvey {
   /** For the HTTP address of each running node with the topic, its TCP address. */
   readonly running: ReadonlyMap<string, string>
@@ -25,12 +25,15 @@ export interface TopicSurvey {
   readonly stopped: StoppedNodes
   /** Set if nodes are listed and none has ever answered, as when their HTTP ports are closed to this process. */
   readonly lacksAccess?: boolean
+  /** Set if a running node may adopt the jobs of a stopped one. */
+  readonly isReplicated?: boolean
 }
 
 export class TopicNodes {
   readonly #options: AdminOptions
   #transport: Promise<Transport> | undefined
   #hasReplication = false
+  readonly #partitioned = new Set<string>()
   #hasReachedNode = false
   #isClosed = false
 
@@ -62,20 +65,27 @@ export class TopicNodes {
 
   /** @throws {AdminError} if no nsqlookupd responds. */
   async survey(topic: string): Promise<TopicSurvey> {
-    const replicated = { running: new Map(), stopped: new Map() }
+    const routed = { running: new Map(), stopped: new Map() }
+    if (this.#partitioned.has(topic)) return routed
     // A node that returns during the discovery is on the first list, and one that leaves on the second.
     const before = await this.departed(topic)
-    if (this.#hasReplication) return replicated
     const operation = new Operation(await this.#connect(), true)
     const addresses = await operation.discover(topic)
     this.#hasReplication = operation.hasReplication
-    if (this.#hasReplication) return replicated
+    if (operation.discovered?.isPartitioned === true) {
+      this.#partitioned.add(topic)
+      return routed
+    }
     const [infos, after] = await Promise.all([
       operation.read(addresses, '/info', {}, (json) => ({ info: readAs(INFO, json) })),
       this.departed(topic),
     ])
     const failed = operation.failed.filter(({ kind }) => kind === 'nsqd')
-    const stopped = new Map([...failed.map(({ node }) => [node, 0] as const), ...before, ...after])
+    const stopped = new Map([
+      ...[...failed, ...operation.missed].map(({ node }) => [node, 0] as const),
+      ...before,
+      ...after,
+    ])
     const running = new Map<string, string>()
     for (const { node, info } of infos) {
       stopped.delete(node)
@@ -84,7 +94,8 @@ export class TopicNodes {
     }
     const fleet = operation.discovered!.fleet!
     this.#hasReachedNode ||= fleet.asked.some((node) => !fleet.failed.includes(node))
-    return { running, stopped, lacksAccess: !this.#hasReachedNode && failed.length > 0 }
+    const lacksAccess = !this.#hasReachedNode && failed.length > 0
+    return { running, stopped, lacksAccess, ...(this.#hasReplication && { isReplicated: true }) }
   }
 
   /** What a cancellation would do on one node; undefined if that does not know the id. Rejects if it cannot tell. */

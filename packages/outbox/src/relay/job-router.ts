@@ -1,4 +1,4 @@
-// Without replication, a cancellation or a replacement acts only on the node that gets it. So the
+// Without partitions, a cancellation or a replacement acts only on the node that gets it. So the
 // relay sends it to the node that has its job, and holds it while that may be a stopped one. See ADR 76.
 
 import { type AdminOptions, TopicNodes } from '@tsq/admin/api'

@@ -223,7 +223,7 @@ export class TopicRoute {
     const startMs = now()
     this.#nextSurveyMs = Infinity
     try {
-      const { running, stopped, lacksAccess } = await nodes.survey(this.#topic)
+      const { running, stopped, lacksAccess, isReplicated } = await nodes.survey(this.#topic)
       if (!this.#isSurveyed && this.heldRows.length > 0) this.#retryAtMs = 0
       this.#isSurveyed = true
       // The cluster may then have replication, and waiting would never end.
@@ -232,6 +232,12 @@ export class TopicRoute {
       if (unusable !== undefined) throw new Error(`${unusable} is not among the TCP addresses`)
       const before = this.#stoppedAt
       if ([...before.keys()].some((node) => !stopped.has(node))) this.#retryAtMs = 0
+      // A node that lacked a job may have adopted it since.
+      if (
+        isReplicated &&
+        [...before.keys()].some((node) => !stopped.has(node) && !running.has(node))
+      )
+        for (const { cleared } of this.#progress.values()) cleared.clear()
       this.#running = new Map(running)
       this.#stoppedAt = new Map(
         Array.from(stopped, ([node, ageMs]) => [node, before.get(node) ?? now() - ageMs]),
