@@ -12,6 +12,7 @@ import {
 import {
   Admin,
   AdminError,
+  type AdminOptions,
   type AdminResult,
   type Declaration,
   type Declared,
@@ -59,7 +60,8 @@ export type OnDemandSetting = 'priorities' | 'message_retries'
 
 /** The clients that a queue's calls and workers share. */
 export interface Clients {
-  readonly admin: Admin
+  /** Replaced if a single node joins a cluster. */
+  admin: Admin
   readonly producer: Producer | ProducerPool
   readonly consumerOptions: Omit<ConsumerOptions, 'topic' | 'channel' | 'schema'>
 }
@@ -115,6 +117,8 @@ export class QueueConnector {
   #clients: Clients | undefined
   /** Undefined without discovery, where a stopped node makes a request fail. */
   #nodes: TopicNodes | undefined
+  /** Set if the queue began on one nsqd without replication. */
+  #single: { readonly admin: Admin; readonly options: AdminOptions } | undefined
   /** Why the last attempt to declare the queue has failed. */
   #problem: Error | undefined
   #attempt: Promise<unknown> = Promise.resolve()
@@ -365,6 +369,7 @@ export class QueueConnector {
     this.#closing.abort()
     for (const waiter of this.#waiters) waiter.reject(this.closedError())
     this.#clients?.admin.close()
+    this.#single?.admin.close()
     this.#nodes?.close()
     await this.#clients?.producer.close()
   }
@@ -419,6 +424,7 @@ export class QueueConnector {
     if (result.nodes.length > 0 && this.#state !== 'closed') {
       for (const text of result.warnings) this.#events.onWarning(text)
       this.#declared = result
+      this.#followIntoCluster(clients, result)
       this.attemptLimit.update(result.settings['max_attempts'])
       this.#problem = undefined
       this.#on('accept')
@@ -432,6 +438,13 @@ export class QueueConnector {
     // An unreachable node gets the declaration when a client connects to it.
     if (!hasReachedAll(result)) throw failureOf(result)
     return result.nodes
+  }
+
+  /** Once the node replicates, the queue's jobs may be on any node. Calls in progress keep the former `Admin`. */
+  #followIntoCluster(clients: Clients, { nodes }: AdminResult<Declared>): void {
+    const isReplicated = nodes.some(({ incarnation }) => incarnation?.startsWith('catalog.'))
+    if (isReplicated && clients.admin === this.#single?.admin)
+      clients.admin = new Admin({ ...this.#single.options, wholeCluster: true, allowPartial: true })
   }
 
   async #connect(): Promise<Clients> {
@@ -451,6 +464,7 @@ export class QueueConnector {
       closeTimeoutMs: CLOSE_STEP_MS,
     }
     const admin = new Admin({ ...(servers?.admin ?? { nsqd: broker }), allowPartial: true })
+    if (servers?.admin.wholeCluster === false) this.#single = { admin, options: servers.admin }
     if (servers?.admin.lookupd !== undefined) this.#nodes = new TopicNodes(servers.admin)
     const producer = servers
       ? new ProducerPool({ ...servers.client, ...own })
