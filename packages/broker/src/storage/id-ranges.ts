@@ -30,8 +30,12 @@ const RESTORED_START = 10_240
 const SCHEDULES_START = 12_288
 const RANDOM_EPOCHS = 2_048
 
-export function ownIdPrefix(nodeId: number, epoch: number): number {
-  return idPrefix(nodeId, epoch % EPOCH_LIMIT)
+/** Far enough that a node's later logs of the same topic do not get there, and odd, so that the steps repeat no epoch. */
+const MOVED_STEP = 4_099
+
+/** @param timesMoved how often the log's messages have moved into a shard, and taken their prefix with them. */
+export function ownIdPrefix(nodeId: number, epoch: number, timesMoved = 0): number {
+  return idPrefix(nodeId, (epoch + timesMoved * MOVED_STEP) % EPOCH_LIMIT)
 }
 
 /** @param earlier how many partitions the topic has had before this one. */

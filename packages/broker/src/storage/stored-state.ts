@@ -63,6 +63,18 @@ export interface TopicState {
   readonly keptForMs?: number | undefined
   /** For finished records: some were given up until this time, in Unix ms. */
   readonly missingUntilMs?: number | undefined
+  /** Set in a log and in its copy, while only the catalog can tell which of them continues. */
+  readonly conversion?: ConversionMark | undefined
+  /** How often all messages have moved into a shard. Each time, the log has taken another id prefix. */
+  readonly timesMoved?: number | undefined
+}
+
+export interface ConversionMark {
+  /** The topic whose catalog entry records the outcome. For dead letters and records, that of their messages. */
+  readonly topic: string
+  readonly id: string
+  /** The copy has the messages below this sequence number. */
+  readonly end: number
 }
 
 interface StoredReplay {
@@ -129,11 +141,18 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(known?.outdated && isListOf(known.outdated, isRange) ? { outdated: known.outdated } : {}),
     ...(isCount(known?.keptForMs) ? { keptForMs: known.keptForMs } : {}),
     ...(isCount(known?.missingUntilMs) ? { missingUntilMs: known.missingUntilMs } : {}),
+    ...(isConversionMark(known?.conversion) ? { conversion: known.conversion } : {}),
+    ...(isCount(known?.timesMoved) ? { timesMoved: known.timesMoved } : {}),
   }
 }
 
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0
+}
+
+function isConversionMark(value: unknown): value is ConversionMark {
+  const { topic, id, end } = (value ?? {}) as Partial<ConversionMark>
+  return typeof topic === 'string' && typeof id === 'string' && isCount(end)
 }
 
 function isQuota(value: unknown): boolean {

@@ -8,6 +8,7 @@ import type { Position, RawValue } from '@tsq/broker'
 import { array, type Codec } from '../../json-codec.ts'
 import type {
   ChannelEntry,
+  Conversions,
   Layout,
   Operation,
   Partition,
@@ -93,7 +94,9 @@ function withProtected<T extends Scope>(codec: Codec<T>): Codec<T> {
   }
 }
 
-const PARTITIONS = array(object<Partition>({ shard: 'shard', idPrefix: 'idPrefix' }))
+const PARTITIONS = array(
+  object<Partition>({ shard: 'shard', idPrefix: 'idPrefix', movedAt: 'movedAt' }),
+)
 
 const LAYOUT = object<Layout>({
   generation: 'generation',
@@ -123,6 +126,10 @@ const ENTRY = object<TopicEntry>({
   partitionCount: 'partitionCount',
   operations: ['operations', array(versioned(OPERATION))],
   requests: 'requests',
+  conversions: [
+    'conversions',
+    object<Conversions>({ committed: 'committed', cancelled: 'cancelled' }),
+  ],
   restore: [
     'restore',
     object<Restore>({ backup: 'backup', version: 'version', idPrefixes: 'idPrefixes' }),

@@ -37,6 +37,8 @@ export interface Partition {
   readonly shard: number
   /** The prefix of the partition's message ids, unless its shard already has a log of the topic. */
   readonly idPrefix: number
+  /** The version that made a node's log this partition. It may have any id, whatever the hash says. */
+  readonly movedAt?: number | undefined
 }
 
 export interface Layout {
@@ -90,6 +92,12 @@ export interface Restore {
   readonly idPrefixes: Readonly<Record<string, number>>
 }
 
+/** The ids of the latest conversions, by their outcome. They outlast a deletion of the topic. */
+export interface Conversions {
+  readonly committed: readonly string[]
+  readonly cancelled: readonly string[]
+}
+
 export interface TopicEntry extends Scope {
   readonly format: number
   readonly name: TopicName
@@ -107,6 +115,16 @@ export interface TopicEntry extends Scope {
   requests: string[]
   /** The latest one. It is obsolete if the topic was deleted since. */
   restore?: Restore | undefined
+  conversions?: Conversions | undefined
+}
+
+/** Undefined while a conversion can still end either way. */
+export function outcomeOf(
+  entry: TopicEntry | undefined,
+  id: string,
+): keyof Conversions | undefined {
+  if (entry?.conversions?.committed.includes(id) === true) return 'committed'
+  return entry?.conversions?.cancelled.includes(id) === true ? 'cancelled' : undefined
 }
 
 export function emptyEntry(name: TopicName): TopicEntry {
@@ -134,13 +152,21 @@ export function hasHadLog(entry: TopicEntry, shard: number): boolean {
   const { confirmed, settings, restore, layout } = entry
   const partitioned = settings['partitions']?.version ?? Infinity
   if (confirmed >= partitioned) return true
+  const isMoved = (one: Partition): boolean => one.shard === shard && one.movedAt === partitioned
+  if (allPartitions(layout).some(isMoved)) return true
   if (restore?.version !== partitioned || layout?.isRestoring === true) return false
   return Object.hasOwn(restore.idPrefixes, shard)
 }
 
-/** The shard of each partition that takes publishes. */
+/** The partitions that take publishes, or are asked about their ids whatever the count. */
+export function partitionsInUse(layout: Layout | undefined): Partition[] {
+  const moved = layout?.retired?.filter(({ movedAt }) => movedAt !== undefined) ?? []
+  return [...(layout?.partitions ?? []), ...moved]
+}
+
+/** The shard of each partition that is in use. */
 export function usedShards(entries: readonly TopicEntry[]): number[] {
-  return entries.flatMap(({ layout }) => layout?.partitions.map(({ shard }) => shard) ?? [])
+  return entries.flatMap(({ layout }) => partitionsInUse(layout).map(({ shard }) => shard))
 }
 
 /** Undefined unless the channel exists. */
