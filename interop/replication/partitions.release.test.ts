@@ -160,19 +160,26 @@ test('the catalog and partitioned topics', async (t) => {
     const { warnings } = await withAdmin((admin) =>
       admin.setTopicSettings('invoices', { ...INVOICES, retain_for: '1h' }),
     )
-    assert.ok(warnings.join().includes(`1 earlier messages remain on ${nodes.get(2)!.httpAddress}`))
+    // The count can be raised only once the ordered backlog is gone.
+    assert.match(warnings.join(), /invoices keeps partitions=1/)
+    const earlier = await consume('billing')
+    await untilBacklog('billing', 0)
+    earlier.close()
+    assert.deepEqual(
+      earlier.got.map(({ text }) => text),
+      [invoice(1000)],
+    )
+    await withAdmin((admin) => admin.setTopicSettings('invoices', INVOICES))
     const ids = []
     for (let i = 0; i < 21; i++) ids.push(await publish(1 + (i % 3), invoice(i), '&answer=id'))
     assert.equal(new Set(ids).size, 21)
     for (const nodeId of nodes.keys())
       assert.equal(await publish(nodeId, invoice(5), '&answer=id'), 'OK')
-    assert.deepEqual([await backlog('billing'), await backlog('audit')], [22, 21])
+    assert.deepEqual([await backlog('billing'), await backlog('audit')], [21, 21])
     const { got, close } = await consume('billing')
     await untilBacklog('billing', 0)
     close()
-    const fresh = got.filter(({ text }) => text !== invoice(1000))
-    assert.deepEqual(fresh.map(({ id }) => id).toSorted(), ids.toSorted())
-    assert.equal(got.length, 22)
+    assert.deepEqual(got.map(({ id }) => id).toSorted(), ids.toSorted())
   })
 
   await t.test('statistics and metrics name the leaders and their backlog', async () => {

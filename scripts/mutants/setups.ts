@@ -22,9 +22,9 @@ export const SETUP_MUTANTS: readonly Mutant[] = [
   {
     name: "setups: leaves a queue unpartitioned after a schedule's run",
     file: 'admin/dist/src/responses/merging.js',
-    text: "return 'none';",
+    text: 'return pending.some(',
     replacement:
-      "return responses.some(({ topics }) => topics?.[0]?.only_scheduled) ? 'guaranteed' : 'none';",
+      'return responses.some(({ topics }) => topics?.[0]?.only_scheduled) || pending.some(',
     caughtBy: ORACLE,
   },
   {

@@ -49,7 +49,13 @@ export type { RunSteps, Taken } from './dead/dead-letter-queue.ts'
 export { countUnstored, returnFailed } from './dead/unstored.ts'
 export { AdoptedTopics } from './mounts/adopted-topics.ts'
 export { ShardTopics } from './mounts/shard-topics.ts'
-export { partitionIdPrefix, restoredIdPrefix, scheduleIdPrefix } from './storage/id-ranges.ts'
+export { Switchover } from './topic/switchover.ts'
+export {
+  deadLetterIdPrefix,
+  partitionIdPrefix,
+  restoredIdPrefix,
+  scheduleIdPrefix,
+} from './storage/id-ranges.ts'
 export { decodeChecked, encodeChecked } from './json/checked-json.ts'
 export { Partitioner } from './publishing/partitioner.ts'
 export type { Publisher, Receipt, TopicRouter } from './publishing/publisher.ts'
@@ -126,6 +132,7 @@ export { doAll } from './base/steps.ts'
 export type { Steps } from './base/steps.ts'
 
 // On-disk formats, for programs that read or create a data path without a broker.
+export { encodeWhole } from './checkpoint/chain.ts'
 export { encodeForReplica } from './part/channel-writer.ts'
 export { decodeCheckpoint, encodeCheckpoint } from './checkpoint/checkpoint.ts'
 export { continuesCheckpoint, isCheckpoint, readCheckpoint } from './checkpoint/format/reading.ts'
@@ -197,6 +204,7 @@ export {
   HOLD_UNTIL,
   holdEndOf,
   encodeDeclared,
+  splitDeclared,
 } from './settings/declared.ts'
 export {
   DEFAULT_MAX_MSG_TIMEOUT_MS,

@@ -33,6 +33,7 @@ export {
   ChangeRefused,
   TopicProtected,
   ResizeFailed,
+  StillCopying,
 } from './partitions/errors.ts'
 export { responseOf } from './partitions/leases/response.ts'
 export type { LeaseAction } from './partitions/leases/formats.ts'

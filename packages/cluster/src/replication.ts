@@ -156,6 +156,8 @@ export class Replication implements ReplicationView {
         dataPath,
         isStandby: this.#settings.replicateStandby === true,
         adoptAfterMs,
+        freeDiskBytes: () => this.#context.freeBytes(),
+        written: () => this.written([...(this.#adoptions?.adopted.values() ?? [])]),
         answerRoute: (call) => (signal.aborted ? undefined : this.answerRoute?.(call)),
       })
     if (transport !== undefined)

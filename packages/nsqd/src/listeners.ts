@@ -30,6 +30,7 @@ import type { NsqdOptions } from './options/options.ts'
 import type { Sessions } from './session/sessions.ts'
 import { TcpServer } from './tcp/tcp-server.ts'
 import { openKeyLog } from './tls/key-log.ts'
+import { awaitSwitchover } from './http/middleware/await-switchover.ts'
 
 /**
  * `headers_json` carries a message's headers in the URL, where one byte can take eight: Go writes
@@ -174,7 +175,8 @@ export function routesOf(nsqd: HttpHost, { authenticator }: Access): Route[] {
   const { replication, gossip } = nsqd
   let routes = nsqdRoutes(nsqd)
   if (gossip !== undefined) routes = withLookupDeletes(routes, gossip)
-  if (replication !== undefined) routes = awaitReplication(routes, replication)
+  if (replication !== undefined)
+    routes = awaitSwitchover(awaitReplication(routes, replication), nsqd.broker, replication)
   routes = withClusterScope(routes, nsqd)
   const needsSecret = nsqd.options.httpAuth && authenticator !== undefined
   // Tools that take this node for an nsqlookupd send tombstones without a secret, so the guard is

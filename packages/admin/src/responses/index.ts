@@ -11,6 +11,7 @@ import { DECLARED, SETTINGS, SETTINGS_COPY_STATE } from './settings.ts'
 import { STATS_SHAPES } from './stats/index.ts'
 import { STRANDED_COPIES, STRANDED_COPY, STRANDED_DELIVERY } from './stranded.ts'
 import { RERUN } from './records.ts'
+import { GROWTH } from './growth.ts'
 
 export { SCHEDULE_DEFINITION_FIELDS } from './schedules.ts'
 export { SETTINGS_COPY_FIELDS } from './settings.ts'
@@ -56,6 +57,7 @@ export const RESPONSES = {
   Schedules: SCHEDULES,
   StrandedCopies: STRANDED_COPIES,
   StrandedCopy: STRANDED_COPY,
+  Growth: GROWTH,
   StrandedDelivery: STRANDED_DELIVERY,
   Draining: nodes.DRAINING,
   Unregistered: nodes.UNREGISTERED,

@@ -39,19 +39,13 @@ export function totalKeys(
 /** Matches the entries of `setting_hashes` for the settings that give messages an order or ids. */
 const ORDER_OR_IDS = /(?:^|\/)(?:order_by|dedupe_by|track_ids)=/
 
-export const EARLIER_MESSAGES =
-  'messages from before this declaration stay outside the partitions: they are delivered, but new ones can overtake them or reuse their ids'
-
 /**
- * Describes the pending messages that would stay outside if the topic were partitioned now. They are
- * `guaranteed` if a setting gives them an order or ids, which they would lose. Those of schedules
- * are not counted, because their log becomes a partition.
+ * Whether an unpartitioned topic has pending messages to which a setting gives an order or ids. Those
+ * of schedules are not counted, because their log is in a shard already.
  *
  * @param responses of `/stats` for one topic.
  */
-export function earlierBacklog(
-  responses: readonly Pick<StatsSnapshot, 'topics'>[],
-): 'none' | 'plain' | 'guaranteed' {
+export function hasGuaranteedBacklog(responses: readonly Pick<StatsSnapshot, 'topics'>[]): boolean {
   const pending = responses
     .flatMap(({ topics }) => topics ?? [])
     .filter((topic) => topic.partitions === undefined && topic.only_scheduled !== true)
@@ -59,11 +53,9 @@ export function earlierBacklog(
       ({ depth, channels }) =>
         depth || channels.some((one) => one.depth || one.in_flight_count || one.deferred_count),
     )
-  if (pending.length === 0) return 'none'
   // An older node reports that it has settings, but not which.
-  const isGuaranteed = pending.some(
+  return pending.some(
     ({ setting_hashes: hashes, settings_fingerprint: fingerprint }) =>
       hashes?.some((one) => ORDER_OR_IDS.test(one)) ?? fingerprint !== undefined,
   )
-  return isGuaranteed ? 'guaranteed' : 'plain'
 }

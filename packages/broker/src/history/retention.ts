@@ -182,6 +182,11 @@ export class Retention implements AlarmTarget {
     this.#discardedBelow = this.#oldest(end)?.endSequence ?? this.#discardedBelow
   }
 
+  /** Stops retaining the messages below a sequence number. */
+  discardBelow(end: number): void {
+    this.#discardedBelow = end
+  }
+
   #withMargin(limitMs: number): number {
     return limitMs + ageMarginOf(this.#clock, limitMs)
   }

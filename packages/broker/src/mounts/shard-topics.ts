@@ -15,6 +15,7 @@ import type { TopicPart } from '../topic/part.ts'
 import { FRESH_STATE } from '../storage/stored-state.ts'
 import { MountedDataPath } from './mounted-data-path.ts'
 import { recoverRecords } from '../finished/recovery.ts'
+import type { TopicFolder } from '../storage/topic-folder.ts'
 
 /** The local copy is rebuilt from the stream in every term, so syncing it gains nothing. */
 const UNSYNCED = {
@@ -104,6 +105,30 @@ export class ShardTopics extends MountedDataPath {
     const part = this.openPart(this.#store.adopt(draft))
     part.saver.saveState()
     return part
+  }
+
+  /** A folder with a new epoch, into which a node's log can be copied. @throws file system errors. */
+  draft(name: TopicName): TopicFolder {
+    return this.#store.draft(name)
+  }
+
+  /** Opens complete drafts, which belong to one topic and are frozen. @throws file system errors. */
+  *openDrafts(
+    copies: readonly {
+      readonly draft: TopicFolder
+      readonly preparedIds: PreparedIds | undefined
+    }[],
+  ): Steps<void> {
+    const parts: TopicPart[] = []
+    for (const { draft, preparedIds } of copies) {
+      if (this.isUnmounted) throw new Error('the shard is closed')
+      const part = this.openPart(this.#store.adopt(draft))
+      parts.push(part)
+      yield
+      yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds)
+    }
+    // A message is settled only once its dead letter is acknowledged, which may have come too late for the checkpoint.
+    recoverDeadLetters(parts, 'write')
   }
 
   /** Serves a log to the subscribers of the broker's topic, unless that topic cannot be opened now. */

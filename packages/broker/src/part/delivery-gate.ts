@@ -15,7 +15,7 @@ type LogReason =
   | 'no mandate'
   /** One of the log's messages is being replaced by one in another log, which is not stored yet. Or a replay is still being searched for replacements. */
   | 'replacement pending'
-  /** A shutdown or the move of a shard waits for the messages in flight. */
+  /** A shutdown or the move of a shard waits for the messages in flight, or the log is moving into a shard. */
   | 'handover'
 
 /**
@@ -37,6 +37,7 @@ interface GatedPart {
   readonly isReplicated: boolean
   readonly isExiting: boolean
   readonly leadership: Leadership | undefined
+  readonly conversion: object | undefined
   readonly fanout: Fanout
   readonly channels: ReadonlyMap<ChannelName, ChannelLog>
 }
@@ -75,6 +76,7 @@ export class DeliveryGate implements Gate<ChannelLog> {
   }
 
   #whyClosed(log: ChannelLog): LogReason | undefined {
+    if (this.#part.conversion !== undefined) return 'handover'
     if (this.#part.leadership?.mayDeliver === false) return 'no mandate'
     if (this.#pendingReplacements > 0 || this.#replaying?.has(log) === true)
       return 'replacement pending'
@@ -155,7 +157,7 @@ export class DeliveryGate implements Gate<ChannelLog> {
 
   get servesLeases(): boolean {
     if (this.#part.isExiting || this.#host.isUnreachable === true) return false
-    return this.#part.leadership?.mayDeliver !== false
+    return this.#part.conversion === undefined && this.#part.leadership?.mayDeliver !== false
   }
 
   /** Gives every lease a whole period. Call it when {@link servesLeases} has become true. */

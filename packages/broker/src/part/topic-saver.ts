@@ -20,6 +20,8 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   readonly isReplicated: boolean
   readonly isExiting: boolean
   readonly moves: Moves
+  readonly conversion: TopicState['conversion']
+  readonly timesMoved: number
   readonly lastRetention: LastRetention | undefined
   readonly retention: { readonly deletedUntilMs: number }
   readonly kept: { state(): Partial<TopicState> } | undefined
@@ -425,6 +427,7 @@ export class TopicSaver {
 
   #state(): TopicState {
     const { isPaused, releasedSequence, log, idPrefixes, channels, catalogVersion } = this.#topic
+    const { conversion, timesMoved } = this.#topic
     const holes = this.#durableHoles()
     const marks = this.#topic.marks.all
     const deletedUntilMs = Math.ceil(this.#topic.retention.deletedUntilMs)
@@ -454,6 +457,8 @@ export class TopicSaver {
       ...(replays.length > 0 && { replays }),
       ...(removals && { removals }),
       ...this.#topic.kept?.state(),
+      ...(conversion && { conversion }),
+      ...(timesMoved > 0 && { timesMoved }),
     }
   }
 

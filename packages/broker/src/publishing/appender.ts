@@ -21,6 +21,7 @@ import { type LimitedPart, refuseWhenFull } from './max-depth.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from '../log/outcomes.ts'
 
 export interface IntakePart extends LimitedPart, TrackedPart {
+  readonly conversion: object | undefined
   readonly hasMaxDepth: boolean
   ensureChannel(name: ChannelName): void
   commit(): void
@@ -38,7 +39,8 @@ export abstract class Appender {
   readonly #topic: IntakePart
   readonly #host: IntakeHost
   readonly #reserve: DiskReserve | undefined
-  readonly #idPrefix: number
+  /** The id prefix of new messages. */
+  protected idPrefix: number
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
   readonly #waiters = new Set<AckWaiter>()
   /** Whether `max_depth` is unchecked in this turn, because every publish so far was exempt. */
@@ -53,7 +55,7 @@ export abstract class Appender {
     this.#topic = topic
     this.#host = host
     this.#reserve = topic.isEphemeral ? undefined : host.reserve
-    this.#idPrefix = idPrefix
+    this.idPrefix = idPrefix
   }
 
   /**
@@ -114,7 +116,7 @@ export abstract class Appender {
 
   protected append(source: Buffer, start: number, end: number, dueMs: number): number {
     const sequence = this.#topic.log.endSequence
-    this.#topic.log.append(source, start, end, this.#stamp, this.#idPrefix, dueMs)
+    this.#topic.log.append(source, start, end, this.#stamp, this.idPrefix, dueMs)
     this.messageCount += 1
     this.messageBytes += end - start
     return sequence
@@ -123,14 +125,14 @@ export abstract class Appender {
   protected appendWithHeaders(source: Buffer, start: number, end: number, dueMs: number): number {
     this.#topic.saver.raiseVersion(HEADERS_FORMAT)
     const sequence = this.#topic.log.endSequence
-    this.#topic.log.appendWithHeaders(source, start, end, this.#stamp, this.#idPrefix, dueMs)
+    this.#topic.log.appendWithHeaders(source, start, end, this.#stamp, this.idPrefix, dueMs)
     this.messageCount += 1
     this.messageBytes += end - start - HEADERS_LENGTH_BYTES - source.readUInt16BE(start)
     return sequence
   }
 
   protected appendMany(source: Buffer, start: number, count: number, bodyBytes: number): void {
-    this.#topic.log.appendMany(source, start, count, this.#stamp, this.#idPrefix)
+    this.#topic.log.appendMany(source, start, count, this.#stamp, this.idPrefix)
     this.messageCount += count
     this.messageBytes += bodyBytes
   }
@@ -140,7 +142,7 @@ export abstract class Appender {
     const { log, saver } = this.#topic
     saver.raiseVersion(HEADERS_FORMAT)
     log.forceWrite()
-    log.appendWithHeaders(source, start, end, this.#stamp, this.#idPrefix, CANCELLATION_MARKER)
+    log.appendWithHeaders(source, start, end, this.#stamp, this.idPrefix, CANCELLATION_MARKER)
     return log.endSequence - 1
   }
 
@@ -155,6 +157,7 @@ export abstract class Appender {
     isDeadLetter = false,
   ): void {
     if (this.#topic.isExiting) throw new PublishFailure('maintenance', 'exiting')
+    if (this.#topic.conversion !== undefined) throw frozenFailure()
     if (hostRefusal !== undefined) throw hostRefusal
     const { replica } = this.#topic
     const refusal = isDeadLetter ? replica?.deadLetterRefusal : replica?.refusal
@@ -211,7 +214,7 @@ export abstract class Appender {
   /** The message id, as 16 hex digits, of a sequence number that this intake has appended. */
   idOf(sequence: number): string {
     const id = Buffer.allocUnsafe(MESSAGE_ID_BYTES)
-    writeMessageId(id, 0, this.#idPrefix, sequence)
+    writeMessageId(id, 0, this.idPrefix, sequence)
     return id.toString('latin1')
   }
 
@@ -259,4 +262,9 @@ export abstract class Appender {
     }
     if (this.#waiters.size > 0) this.wakeWaiters()
   }
+}
+
+/** Refuses a write to a log that has been copied into a shard, since the copy would lack it. */
+export function frozenFailure(): PublishFailure {
+  return new PublishFailure('maintenance', 'the topic is moving into its partitions; retry')
 }

@@ -44,7 +44,6 @@ export class Intake extends Appender {
   replayReader: ReplayReader | undefined
   readonly #topic: IntakePart
   readonly #host: IntakeHost
-  readonly #idPrefix: number
   /** The ids published within `dedupe_for`. Undefined while `dedupe_by` is off. */
   #duplicates: Duplicates | undefined
   /** The messages that may not be stored, so that their ids must stay out of any new window. */
@@ -57,7 +56,6 @@ export class Intake extends Appender {
     super(topic, host, idPrefix)
     this.#topic = topic
     this.#host = host
-    this.#idPrefix = idPrefix
   }
 
   /** Whether `dedupe_by` is on. */
@@ -147,7 +145,7 @@ export class Intake extends Appender {
     // an earlier epoch may never have reached NATS, so its publisher's retry must not be discarded.
     // A partition restores all ids: it has earlier prefixes only after a restore from a backup, and
     // its stream then has those messages.
-    const prefix = replica === undefined || kind === 'partition' ? undefined : this.#idPrefix
+    const prefix = replica === undefined || kind === 'partition' ? undefined : this.idPrefix
     return { sinceMs: clock.wallMs() - dedupeForMs - marginMs, marginMs, prefix }
   }
 
@@ -157,6 +155,13 @@ export class Intake extends Appender {
     if (this.tracked === undefined || (channel.isEphemeral && !this.#topic.isEphemeral)) return
     this.replayReader ??= new ReplayReader(this.#topic, this, this.#host.clock)
     this.replayReader.add(channel)
+  }
+
+  /** Forgets all ids, because their messages have moved to another log. {@link apply} must follow. */
+  startOver(idPrefix: number): void {
+    this.idPrefix = idPrefix
+    this.tracked?.acked(Infinity)
+    this.tracked = this.#duplicates = undefined
   }
 
   /** Applies new effective settings. */

@@ -8,6 +8,8 @@ export interface Publisher {
   readonly name: TopicName
   /** Whether the connection must open a new publisher before its next publish. */
   readonly isStale: boolean
+  /** Whether it is stale only because the same topic continues in partitions. */
+  readonly isMoved?: boolean
   /** The next message's number. Read before and after a publish, it delimits that publish. */
   readonly endSequence: number
   readonly intake: Pick<

@@ -38,6 +38,8 @@ import { type Logger, PrefixedLogger } from '../base/logger.ts'
 import { KeptLog } from '../kept/kept-log.ts'
 import { ReusedIds } from '../kept/reused-ids.ts'
 import type { RecordLog } from '../channel/finished/recorder.ts'
+import { frozenFailure } from '../publishing/appender.ts'
+import type { ConversionMark } from '../storage/stored-state.ts'
 
 /** The topic that a node's own part belongs to. */
 export interface PartOwner {
@@ -99,10 +101,14 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   /** The term in which this node leads a partition; undefined for the other kinds. */
   readonly leadership: Leadership | undefined
   catalogVersion: number | undefined
+  /** While it is set, the log is frozen: it takes no publishes or responses, and delivers nothing. */
+  conversion: ConversionMark | undefined
+  /** See `TopicState.timesMoved`. */
+  timesMoved: number
   lastRetention: LastRetention | undefined
   readonly #host: PartHost
   readonly #files: TopicFiles | undefined
-  readonly #idPrefix: number
+  #idPrefix: number
   readonly #owner: PartOwner | undefined
   /**
    * While {@link keepForLateChannels} is on: the channels that existed at its start or were created
@@ -136,8 +142,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.gate = new DeliveryGate(this, host)
     this.removals = new Removals(this, host.clock)
     this.catalogVersion = folder?.state.catalogVersion
+    this.conversion = folder?.state.conversion
+    this.timesMoved = folder?.state.timesMoved ?? 0
     const keptPrefix = this.traits.keepsIdPrefix ? folder?.state.idPrefixes[0] : undefined
-    this.#idPrefix = keptPrefix ?? ownIdPrefix(host.nodeId, epoch)
+    this.#idPrefix = keptPrefix ?? ownIdPrefix(host.nodeId, epoch, this.timesMoved)
     this.idPrefixes = [this.#idPrefix]
     this.intake = new Intake(this, host, this.#idPrefix)
     /** The callbacks by which the log and its replica report the results of publishes. */
@@ -186,6 +194,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#apply(this.settings.forTopic())
     this.applyTtl()
     if (folder === undefined) return
+    this.#checkConversion()
     this.retention.warnOfEarlyDeletion(this.logger)
     if (!this.traits.restoresIdsInSlices) doAll(this.restoreIds())
     host.compactor.add(this, context)
@@ -381,10 +390,12 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    * @throws {PublishFailure} if that topic cannot be opened or created.
    */
   deadTopic(channel: ChannelLog): DeadLetterTopic {
+    if (this.conversion !== undefined) throw frozenFailure()
     return this.#host.deadTopic(deadTopicName(this.name, channel.name)!, this.#idPrefix)
   }
 
   recordLog(channel: ChannelLog): RecordLog | undefined {
+    if (this.conversion !== undefined) return undefined
     const { droppedTo } = channel.settings
     const name = droppedTo ?? recordTopicName(this.name, channel.name)
     // The function is its own inverse, so this gives the prefix of the jobs' own log.
@@ -645,6 +656,61 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
       refusedCount: this.intake.refusedCount,
       duplicateCount: this.intake.duplicateCount,
     }
+  }
+
+  // ---- Moving into a shard --------------------------------------------------------------------------------------
+
+  /**
+   * Freezes the log for the last step of its copy, until {@link thaw} or {@link discardMoved}. That
+   * survives a restart.
+   *
+   * @throws {PublishFailure} if it cannot be saved.
+   */
+  freeze(topic: string, id: string): void {
+    if (this.intake.isDirty) this.commit()
+    this.saver.syncMoves()
+    this.conversion = { topic, id, end: this.log.endSequence }
+    this.saver.saveStateNow()
+  }
+
+  /** Lets a frozen log continue: the source of a cancelled conversion, or the copy of a committed one. */
+  thaw(): void {
+    this.conversion = undefined
+    this.saver.saveState()
+    this.gate.resumeLeases()
+  }
+
+  /** Without replication nobody would thaw the log. And an earlier release may have added messages that the copy lacks. */
+  #checkConversion(): void {
+    const { conversion, log } = this
+    if (conversion === undefined) return
+    if (this.isReplicated && log.countBetween(conversion.end, log.endSequence) === 0) return
+    this.logger.warn('keeping its messages, although a partition may have a copy of them')
+    this.thaw()
+  }
+
+  /**
+   * Empties a frozen log whose copy continues. The log also gives up its id prefixes, so that
+   * responses and searches pass it by. Its mark goes last, so a crash repeats all of this.
+   */
+  discardMoved(): void {
+    const { log } = this
+    this.fanout.releasedSequence = log.endSequence
+    for (const channel of this.channels.values()) {
+      channel.admin.empty('recovered')
+      channel.recorder?.clear()
+      this.saver.saveChannel(channel, true)
+    }
+    log.holes.add(1, log.endSequence)
+    log.seal()
+    this.retention.discardBelow(log.endSequence)
+    this.deleteUnneeded()
+    this.timesMoved += 1
+    this.#idPrefix = ownIdPrefix(this.#host.nodeId, this.epoch, this.timesMoved)
+    this.idPrefixes.splice(0, Infinity, this.#idPrefix)
+    this.intake.startOver(this.#idPrefix)
+    this.#apply(this.settings.forTopic())
+    this.thaw()
   }
 
   // ---- Lifecycle ------------------------------------------------------------------------------------------------

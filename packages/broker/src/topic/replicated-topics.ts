@@ -6,6 +6,7 @@ import { ClosedTopic } from './closed-topic.ts'
 import type { CatalogHooks, TopicWatcher } from './observers.ts'
 import type { PartHost } from './part-host.ts'
 import type { ReplicationState, Topic } from './topic.ts'
+import type { PublishFailure } from '../log/outcomes.ts'
 
 interface ReplicatingBroker extends PartHost {
   readonly watcher: TopicWatcher | undefined
@@ -29,6 +30,7 @@ interface OpenTopics {
  * node has compared them with their replica, and close again if it loses the replica.
  */
 export class ReplicatedTopics implements ReplicationState {
+  readonly switchovers = new Map<string, PublishFailure>()
   readonly #broker: ReplicatingBroker
   readonly #folders: TopicFolders
   readonly #topics: OpenTopics

@@ -29,6 +29,8 @@ export interface TopicHost extends PartHost {
 }
 
 export interface ReplicationState {
+  /** The topics whose logs are moving into shards, each with the refusal of its publishes. See `Switchover`. */
+  readonly switchovers: ReadonlyMap<string, PublishFailure>
   /** Whether the node is configured to replicate, but has not opened its replicated topics yet. */
   readonly areClosed: boolean
   /** Why a partitioned topic without a router refuses publishes; undefined if it accepts them. */
@@ -137,6 +139,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
    * @throws {PublishFailure} if the topic is partitioned and cannot be published to now.
    */
   openPublisher(): Publisher {
+    const { switchover } = this
+    if (switchover !== undefined) throw switchover
     if (this.router !== undefined) return this.router.openPublisher()
     const refusal = this.settings.isPartitioned ? this.#host.replicated.refusalOf(this) : undefined
     if (refusal !== undefined) throw new PublishFailure('replication', refusal)
@@ -155,7 +159,17 @@ export class Topic implements PartSet, PartOwner, Publisher {
   }
 
   get isStale(): boolean {
-    return this.own.isExiting || this.router !== undefined
+    return this.own.isExiting || this.router !== undefined || this.switchover !== undefined
+  }
+
+  get isMoved(): boolean {
+    return this.isStale && !this.own.isExiting
+  }
+
+  /** Set while the topic's logs are exchanged for their copies in the shards. */
+  get switchover(): PublishFailure | undefined {
+    const { switchovers } = this.#host.replicated
+    return switchovers.size === 0 ? undefined : switchovers.get(this.name)
   }
 
   receiptOf(sequence: number): Receipt {

@@ -170,8 +170,9 @@ class ClusterBackup {
   }
 }
 
-/** Whether keys have moved to other partitions, or a restore has replaced the logs, between two versions of an entry. */
+/** Whether keys or a node's logs have moved to other partitions, or a restore has replaced the logs, between two versions of an entry. */
 function wasRearranged(before: TopicEntry | undefined, after: TopicEntry): boolean {
   const versions = [...Object.values(after.layout?.formerCounts ?? {}), after.restore?.version ?? 0]
+  versions.push(...allPartitions(after.layout).flatMap(({ movedAt }) => movedAt ?? []))
   return versions.some((version) => version > (before?.version ?? 0))
 }

@@ -57,7 +57,7 @@ export function beginRestore(entry: TopicEntry, topic: SavedTopic, context: Entr
   for (const channel of entry.channels) delete channel.settings['order_by']
   copyScopes(entry, saved, true)
   // These prefixes are for the empty logs that leaders create until the restored ones replace them.
-  const renew = ({ shard }: Partition): Partition => ({ shard, idPrefix: newIdPrefix() })
+  const renew = (one: Partition): Partition => ({ ...one, idPrefix: newIdPrefix() })
   const { partitions, retired, formerCounts } = saved.layout
   entry.layout = {
     generation: version,

@@ -85,6 +85,8 @@ async function writeMetadata(writer: ShardWriter, shard: number, copy: LogCopy):
     idPrefixes: [restore.idPrefixes[shard]!, ...log.state.idPrefixes],
     // No earlier deletion, empty or seek applies to it.
     catalogVersion: restore.version,
+    // The restored entry does not have the conversion's outcome, without which the log would be removed.
+    conversion: undefined,
     channels: log.state.channels.filter((name) => !deletedChannels.has(name)),
   }
   await writer.add(ENTRY.topic, epoch, encodeChecked(state))

@@ -7,6 +7,7 @@ import {
   PublishFailure,
   systemMsOf,
   TopicFull,
+  type TopicPart,
   UseAnotherNode,
 } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
@@ -49,6 +50,8 @@ import { Shards } from './shards/shards.ts'
 import { HANDOVER_MS } from './shards/times.ts'
 import { StoredTombstones } from './stored-tombstones.ts'
 import type { ClusterTransport } from '../replication/transport.ts'
+import { shareQueues } from './catalog/joining.ts'
+import { Participant } from './conversion/participant.ts'
 
 /** Without partitions, a node announces itself and polls the catalog once in this many seconds. */
 const IDLE_TICKS = 3
@@ -71,6 +74,10 @@ export interface CoordinatorContext {
   /** `--replicate-standby` */
   readonly isStandby: boolean
   readonly adoptAfterMs: number
+  /** Undefined if the system does not report it. */
+  readonly freeDiskBytes: () => number | undefined
+  /** Whether the own and the adopted streams have, in time, stored everything done so far. */
+  readonly written: () => Promise<boolean>
   /** Runs an HTTP route for another node. Returns undefined while this one starts or stops. */
   readonly answerRoute: (call: RouteCall) => Promise<RouteAnswer> | undefined
 }
@@ -79,6 +86,7 @@ export interface CoordinatorContext {
 export class Coordinator implements RouterHost {
   readonly backlogs: Backlogs
   readonly catalog: Catalog
+  readonly conversions: Participant
   readonly departure: Departure
   readonly idLocks: IdLocks
   readonly idRequests: IdRequests
@@ -88,8 +96,8 @@ export class Coordinator implements RouterHost {
   readonly reachWatch: ReachWatch
   readonly routes: RouteCalls
   readonly shards: Shards
-  /** The addresses of the nodes that last announced messages from before their topic was partitioned. */
-  readonly withEarlierLogs = new Set<string>()
+  /** By address, the nodes that last announced messages outside the partitions, with their topics if known. */
+  readonly withEarlierLogs = new Map<string, readonly string[] | undefined>()
   readonly #context: CoordinatorContext
   readonly #id: string
   readonly #startMs: number
@@ -136,6 +144,7 @@ export class Coordinator implements RouterHost {
     this.#restored = new RestoredNode(streams.files, context.dataPath, streams.logger)
     const topics = new LocalTopics(broker, catalog, this.#restored, {
       routerOf: (entry) => this.#routerOf(entry),
+      opened: (part) => this.conversions.opened(part),
       updateShards: (name) => this.shards.led.forEach((led) => led.update(name)),
       // The newest message counts, not the end of the log: an unclean shutdown skips sequence numbers.
       hasFollowed: (part) =>
@@ -149,6 +158,7 @@ export class Coordinator implements RouterHost {
       catalog,
       folder: path.join(context.dataPath, COPIES_FOLDER),
       isStandby: context.isStandby,
+      onUndecided: (part: TopicPart) => this.conversions.opened(part),
       ownerRecord: () => own.ownerRecord(NO_INHERITED_STATE),
     } as const
     this.shards = new Shards(shardContext, peers, requests)
@@ -169,6 +179,18 @@ export class Coordinator implements RouterHost {
       ...shared,
       logger: streams.logger,
       adoptAfterMs: context.adoptAfterMs,
+    })
+    this.conversions = new Participant({
+      ...streams,
+      ...shared,
+      earlierLogs: this.#remote.earlierLogs,
+      freeDiskBytes: context.freeDiskBytes,
+      written: context.written,
+      leaseInFlight: (parts) => this.#remote.handOver(parts),
+      useShard: (shard) => {
+        this.useShard(shard)
+        this.#maintain()
+      },
     })
     const tombstones = new StoredTombstones(streams.files, context.dataPath, streams.logger)
     this.departure = new Departure({ ...streams, ...shared }, tombstones)
@@ -215,7 +237,7 @@ export class Coordinator implements RouterHost {
     await retryForever(
       broker.clock,
       signal,
-      () => this.catalog.refresh(),
+      () => this.catalog.refresh().then(() => shareQueues(broker, this.catalog)),
       (error) =>
         streams.logger.warn(`cannot read the catalog yet - ${error.message}`, { about: 'cluster' }),
     )
@@ -234,7 +256,7 @@ export class Coordinator implements RouterHost {
       clocks.observe(status)
       if (status.id !== this.#id) {
         if (status.earlierLogs === undefined) this.withEarlierLogs.delete(status.address)
-        else this.withEarlierLogs.add(status.address)
+        else this.withEarlierLogs.set(status.address, status.earlierTopics)
         this.reachWatch.heard(status)
         this.#trust.heard(status)
       }
@@ -272,6 +294,11 @@ export class Coordinator implements RouterHost {
     return this.#context.transport
   }
 
+  /** Whether this node serves messages of a topic outside the shards. */
+  hasEarlierLog(topic: TopicName): boolean {
+    return this.#remote.earlierLogs.has(topic)
+  }
+
   /** Makes sure that a shard exists and has a leader. */
   useShard(shard: number): void {
     this.#otherShards.add(shard)
@@ -298,6 +325,7 @@ export class Coordinator implements RouterHost {
   #status(): Status {
     const { network, own } = this.#context
     const { http, tcp } = own.ownerRecord(NO_INHERITED_STATE)
+    const earlierLogs = this.#remote.earlierLogs.announced
     const intervalMs = this.#hasShards ? POLL_MS : IDLE_TICKS * POLL_MS
     return {
       id: this.#id,
@@ -309,7 +337,8 @@ export class Coordinator implements RouterHost {
       isMoving: this.shards.isMoving,
       shards: this.shards.status,
       standbys: this.shards.standbys,
-      earlierLogs: this.#remote.earlierLogs,
+      earlierLogs,
+      earlierTopics: earlierLogs && this.#remote.earlierLogs.announcedTopics,
       slowNodes: this.pace?.slowNodes,
       isFailing: this.shards.isFailing || undefined,
       isNew: (own.hasNewDataPath && this.#upMs < PROBATION.firstMs) || undefined,
@@ -333,6 +362,7 @@ export class Coordinator implements RouterHost {
         if (tick % IDLE_TICKS === 0) void this.#refresh()
         this.#trust.tick()
         this.idLocks.tick()
+        this.conversions.tick()
         if (this.#hasShards) this.pace?.tick()
         if (this.#hasShards) this.#maintain()
         if (this.#hasShards) this.#remote.tick()
@@ -370,7 +400,8 @@ export class Coordinator implements RouterHost {
       const values = broker.find(name)?.settings.forTopic()
       // A delayed message may keep its id in a former partition for any time.
       const windowMs = values?.trackIds === false ? values.dedupeForMs : Infinity
-      router.probeOnly(this.operations.resizer.recentCounts(name, windowMs))
+      const { resizer } = this.operations
+      router.probeOnly(resizer.recentCounts(name, windowMs), resizer.recentlyMoved(name, windowMs))
     }
     const used = [...usedShards(this.catalog.entries), ...this.#otherShards]
     this.shards.poll(used).catch((error: unknown) => this.onDefect(error))
@@ -390,12 +421,16 @@ export class Coordinator implements RouterHost {
     this.departure.entryChanged(entry, isNew)
     this.operations.resizer.entryChanged(entry)
     const isNewLayout = entry.layout?.generation !== this.#routers.get(entry.name)?.generation
-    this.#hasShards ||= entry.partitionCount > 0 || entry.restore !== undefined
+    this.#hasShards ||=
+      entry.partitionCount > 0 || (entry.restore ?? entry.conversions) !== undefined
     this.#isUnrecorded ||= entry.layout !== undefined
     if (entry.layout === undefined) this.backlogs.forget(entry.name)
     try {
       this.#routerOf(entry)
+      const hasSwitched = this.conversions.entryChanged(entry)
       this.#topics.entryChanged(entry)
+      // The copies of dead letters and records have no entry of their own.
+      if (hasSwitched) for (const led of this.shards.led.values()) led.updateAll()
     } catch (error) {
       this.onDefect(error)
     }
@@ -442,7 +477,7 @@ export class Coordinator implements RouterHost {
   #routerOf(entry: TopicEntry): Router | undefined {
     const { name, layout } = entry
     const known = this.#routers.get(name)
-    if (known?.generation === layout?.generation) return known
+    if (known?.isFor(layout) ?? layout === undefined) return known
     if (known !== undefined) known.isClosed = true
     this.#routers.delete(name)
     if (layout !== undefined) this.#routers.set(name, new Router(entry, layout, this))

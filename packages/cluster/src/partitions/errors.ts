@@ -24,6 +24,11 @@ export class ResizeFailed extends Error {
   override readonly name = 'ResizeFailed'
 }
 
+/** The topic's messages are being copied into its partitions. The change takes effect when that ends. */
+export class StillCopying extends Error {
+  override readonly name = 'StillCopying'
+}
+
 /** A request may mean a deletion or a tombstone. The message completes "cannot tell, because". */
 export class AmbiguousDeletion extends Error {
   override readonly name = 'AmbiguousDeletion'

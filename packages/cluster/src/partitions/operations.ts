@@ -7,6 +7,7 @@ import {
   beginChange,
   type Change,
   checkChannelOrders,
+  type LocalTopic,
   partition,
   type Partitioning,
 } from './catalog/changes.ts'
@@ -20,8 +21,13 @@ import {
   type TopicEntry,
 } from './catalog/entry.ts'
 import { checkUnprotected } from './catalog/protection.ts'
+import { agreementOf, withOrderOnTopic } from './conversion/agreement.ts'
+import type { ConversionRequest } from './conversion/conversion.ts'
+import { Converter } from './conversion/converter.ts'
+import { type Growth, growthOf } from './conversion/growth.ts'
+import { sourcesOf, survey } from './conversion/survey.ts'
 import { Deadline } from './deadline.ts'
-import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
+import { ChangeOutdated, ChangeRefused, ResizeFailed, StillCopying } from './errors.ts'
 import { featureFor } from './peers/setting-features.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
@@ -31,6 +37,12 @@ import { Resizer } from './resizer.ts'
 /** For a topic without partitions. Long enough for a NATS election, and shorter than the commands' request timeout. */
 const WRITE_MS = 8_000
 const SYNC_MS = 3_000
+/** How long a request to grow waits before it reports the progress. */
+const PROGRESS_MS = 2_000
+/** How long a change waits for a conversion. Each is shorter than the timeout of its usual client. */
+const COPY_WAIT_MS = { operator: 45_000, declaration: 5_000 }
+
+const OUTDATED = 'the topic was changed at the same time'
 
 export interface ChangeOptions {
   /** Makes a request that is sent to several nodes count once. */
@@ -41,14 +53,27 @@ export interface ChangeOptions {
   readonly ifVersion?: number | undefined
 }
 
+export interface GrowOptions extends Pick<ChangeOptions, 'maxPauseMs'> {
+  /** The partitions of a topic that has none yet. */
+  readonly count: number
+  readonly isDryRun: boolean
+}
+
 /** Changes a topic in the whole cluster. */
 export class Operations {
   readonly resizer: Resizer
   readonly #context: OperationsContext
+  readonly #converter: Converter
 
   constructor(context: OperationsContext) {
     this.#context = context
     this.resizer = new Resizer(context)
+    this.#converter = new Converter(context, (name) => this.#confirm(name, this.#deadline(), []))
+  }
+
+  #deadline(): Deadline {
+    const { clock, quorumTimeoutMs, signal } = this.#context
+    return new Deadline(clock, quorumTimeoutMs, signal)
   }
 
   /** A node id that no node has used, for the message ids of a new log in a shard. */
@@ -64,11 +89,17 @@ export class Operations {
   async change(name: TopicName, change: Change, options: ChangeOptions = {}): Promise<void> {
     const { requestId = this.#newRequestId(), maxPauseMs = PAUSE_MS.default } = options
     const { catalog, clock, quorumTimeoutMs, signal } = this.#context
-    const before = catalog.get(name)?.layout
     const values = change.kind === 'set' ? change.values : {}
     this.#checkSupported(values)
+    let before = catalog.get(name)?.layout
+    let local: LocalTopic | undefined
+    if (before === undefined && values['partitions']) {
+      local = await this.#moveMessages(name, { values, maxPauseMs, requestId }, options.ifVersion)
+      before = catalog.get(name)?.layout
+    }
     const isPartitioning = before === undefined && Boolean(values['partitions'])
-    if (before !== undefined && values['partitions']) {
+    // A conversion may have settled for one partition, and the same request must not undo that.
+    if (before && !local && values['partitions'] && !hasApplied(catalog.get(name)!, requestId)) {
       const isOther =
         values['partitions'] !== before.partitions.length || before.resize !== undefined
       if (isOther) await this.resizer.resize(name, values, maxPauseMs, requestId)
@@ -78,11 +109,11 @@ export class Operations {
     if (before !== undefined && this.#mayFill(name, change))
       await this.#checkRoom(name, change, requestId, deadline)
     const write = async (): Promise<void> => {
-      const plan = isPartitioning ? await this.#plan(name, values) : undefined
+      const plan = isPartitioning ? await this.#plan(name, values, local!) : undefined
       await catalog.update(name, (entry) => {
         const isOutdated = entry.version > (options.ifVersion ?? Infinity)
         if (!beginChange(entry, clock.wallMs(), requestId)) return false
-        if (isOutdated) throw new ChangeOutdated('the topic was changed at the same time')
+        if (isOutdated) throw new ChangeOutdated(OUTDATED)
         checkCount(entry, values)
         checkUnprotected(entry, change)
         if (plan !== undefined && entry.layout === undefined) partition(entry, plan)
@@ -99,6 +130,58 @@ export class Operations {
       deadline,
       allPartitions(before).map(({ shard }) => shard),
     )
+  }
+
+  /**
+   * The first step of partitioning a topic. If the nodes have messages, this converts their logs, which
+   * partitions it. A node that does not answer keeps its log, since that must not stop a new queue.
+   *
+   * @returns the topic as the nodes had it.
+   */
+  async #moveMessages(
+    name: TopicName,
+    request: ConversionRequest,
+    ifVersion = Infinity,
+  ): Promise<LocalTopic> {
+    const { catalog, topics } = this.#context
+    const { values } = request
+    checkPartitionable(name)
+    const { members } = await this.#deadline().retry(() => survey(this.#context, name))
+    if (sourcesOf(members).length > 0 && catalog.get(name)?.layout === undefined) {
+      if ((catalog.get(name)?.version ?? 0) > ifVersion) throw new ChangeOutdated(OUTDATED)
+      const waitMs = ifVersion === Infinity ? COPY_WAIT_MS.operator : COPY_WAIT_MS.declaration
+      if (!(await this.#converter.convert(name, request, waitMs)))
+        throw new StillCopying(
+          `its messages are still being copied, as "tsq cluster grow ${name}" shows`,
+        )
+    }
+    const local = agreementOf(members, values).topic ?? topics.describe(name)
+    return 'order_by' in values ? local : withOrderOnTopic(local)
+  }
+
+  /**
+   * Partitions a topic if necessary, and moves every log of it into a partition. The work goes on in
+   * the background, so the caller repeats this until it is done.
+   *
+   * @throws like {@link change}.
+   */
+  async grow(name: TopicName, options: GrowOptions): Promise<Growth> {
+    const { count, isDryRun, maxPauseMs = PAUSE_MS.default } = options
+    checkPartitionable(name)
+    const values = { partitions: count }
+    if (isDryRun || !this.#converter.has(name)) {
+      const growth = await growthOf(this.#context, name)
+      if (isDryRun || growth.state === 'done' || growth.state === 'missing') return growth
+      if (growth.problems.length > 0) throw new ResizeFailed(growth.problems.join('; '))
+      if (growth.sources.length === 0 && growth.partitions === 0)
+        await this.change(name, { kind: 'set', values }, { maxPauseMs })
+    }
+    const request = { values, maxPauseMs, requestId: this.#newRequestId() }
+    const hasEnded = await this.#converter.convert(name, request, PROGRESS_MS)
+    const after = await growthOf(this.#context, name)
+    return hasEnded && after.state !== 'needed'
+      ? after
+      : { ...after, state: 'copying', problems: [] }
   }
 
   /**
@@ -164,11 +247,11 @@ export class Operations {
     return Math.floor(this.#context.random() * 2 ** 52).toString(36)
   }
 
-  async #plan(name: TopicName, values: Partitioning['values']): Promise<Partitioning> {
-    if (isKeptTopic(name)) {
-      const what = isRecordTopic(name) ? 'records' : 'dead letters'
-      throw new ChangeRefused(`partitions: ${what} stay in the partition of their message`)
-    }
+  async #plan(
+    name: TopicName,
+    values: Partitioning['values'],
+    local: LocalTopic,
+  ): Promise<Partitioning> {
     const old = (await liveOwners(this.#context)).filter(({ catalog }) => catalog === undefined)
     if (old.length > 0) {
       const nodes = old.map(({ node }) => node).join(', ')
@@ -176,7 +259,6 @@ export class Operations {
     }
     const requiredShard = (await this.#mayHaveScheduleLog(name)) ? SCHEDULES_SHARD : undefined
     const placed = await placement(this.#context)
-    const local = this.#context.topics.describe(name)
     for (const { settings } of [local, ...local.channels]) this.#checkSupported(settings)
     return { ...placed, requiredShard, values, local }
   }
@@ -241,6 +323,13 @@ export class Operations {
       throw new Error(`not confirmed by shard ${shard}: ${(cause as Error).message}`, { cause })
     }
   }
+}
+
+/** @throws {ChangeRefused} */
+function checkPartitionable(name: TopicName): void {
+  if (!isKeptTopic(name)) return
+  const what = isRecordTopic(name) ? 'records' : 'dead letters'
+  throw new ChangeRefused(`partitions: ${what} stay in the partition of their message`)
 }
 
 function seekIn(change: Change): Operation | undefined {

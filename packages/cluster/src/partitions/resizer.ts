@@ -19,6 +19,7 @@ import {
   type Settings,
 } from './catalog/changes.ts'
 import {
+  allPartitions,
   hasApplied,
   type Layout,
   PAUSE_MS,
@@ -66,6 +67,7 @@ export class Resizer {
     const before = this.#seenMs.get(name)
     const nowMs = this.#context.clock.now()
     const versions = Object.values(layout?.formerCounts ?? {})
+    versions.push(...allPartitions(layout).flatMap(({ movedAt }) => movedAt ?? []))
     if (layout?.resize !== undefined) versions.push(layout.generation)
     if (versions.length === 0) this.#seenMs.delete(name)
     else this.#seenMs.set(name, new Map(versions.map((one) => [one, before?.get(one) ?? nowMs])))
@@ -259,6 +261,13 @@ export class Resizer {
       })
     }
     return recent(known).map(([count]) => count)
+  }
+
+  /** The shards with a former log of a node that may still have ids. */
+  recentlyMoved(name: TopicName, windowMs: number): number[] {
+    return allPartitions(this.#context.catalog.get(name)?.layout)
+      .filter(({ movedAt }) => movedAt && this.#ageOf(name, movedAt) < windowMs + PROBE_MARGIN_MS)
+      .map(({ shard }) => shard)
   }
 
   #editLater(name: TopicName, edit: (entry: TopicEntry, layout: Layout) => boolean): void {

@@ -12,6 +12,8 @@ import {
 import {
   ChangeOutdated,
   ChangeRefused,
+  ResizeFailed,
+  StillCopying,
   channelIn,
   FIXED_SETTINGS,
   type Replication,
@@ -232,7 +234,15 @@ export class Declaration {
     // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
     if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))
       await this.#write(this.#channel, () => ({ change: {}, warnings: [] }))
-    await this.#write(undefined, planTopic)
+    try {
+      await this.#write(undefined, planTopic)
+    } catch (error) {
+      // An application must start even if its messages cannot move into partitions, or not yet.
+      if (!(error instanceof ResizeFailed || error instanceof StillCopying) || !wantsPartitions)
+        throw error
+      this.warnings.push(`partitions is not applied yet: ${error.message}`)
+      return this.applySettings(select(given, (name) => name !== 'partitions'))
+    }
     await this.#write(this.#channel, planChannel)
     if (this.#version > 0) {
       await this.#recordVersion(stated)
@@ -251,7 +261,7 @@ export class Declaration {
     )
       this.warnings.push(
         `the topic is not partitioned, so ids and order hold on each node only, and workers must connect to every node. ` +
-          `While nothing is pending, run "tsq topic set ${this.#name} partitions=6 order_by=${settings.view(this.#channel).settings['order_by']}"; that frees the ids of finished jobs`,
+          `Run "tsq cluster grow ${this.#name}", which keeps its messages and ids`,
       )
   }
 

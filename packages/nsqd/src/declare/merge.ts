@@ -57,7 +57,9 @@ export function merge(
     const wanted = settings[name] ?? earlier ?? defaults[name] ?? null
     const fixed = scope.fixed(name)
     const kept = fixed ?? override ?? scope.inherited(name)
-    if (kept !== undefined && wanted !== null && kept !== wanted) {
+    // A queue that has grown from one node rightly has another count than the default.
+    const isDefaultCount = name === 'partitions' && fixed !== undefined && !settings[name]
+    if (kept !== undefined && wanted !== null && kept !== wanted && !isDefaultCount) {
       const reason =
         fixed === undefined
           ? `an operator has set ${name}=${kept}`

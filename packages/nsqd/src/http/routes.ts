@@ -25,6 +25,7 @@ import { strandedRoutes } from './stranded-routes.ts'
 import { warnOfLocalTimes } from './middleware/local-times.ts'
 import { oncePerRequestId } from './middleware/repeats.ts'
 import { withTombstones } from './middleware/tombstones.ts'
+import { growRoute } from './admin/grow-route.ts'
 
 /** All HTTP routes of nsqd. */
 export function nsqdRoutes(nsqd: HttpHost): Route[] {
@@ -42,6 +43,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     messageRoute(nsqd),
     ...adminRoutes(nsqd).map((route) => oncePerRequestId(withTombstones(route, nsqd))),
     ...scheduleRoutes(nsqd).map(oncePerRequestId),
+    growRoute(nsqd),
     declareRoute(nsqd),
     replaceRoute(nsqd),
     listRoute(nsqd),

@@ -67,14 +67,14 @@ export class LeaseResponses {
     const { broker, replication } = this.#host
     const passed = leases.filter((_, i) => local[i] === 'elsewhere')
     if (passed.length === 0) return local.map((outcome) => outcomeOf(outcome, action))
-    const wasWhole = this.#isClusterWhole()
+    const wasWhole = this.#isClusterWhole(origin)
     const endMs = broker.clock.now() + TRY_MS
     const verdicts = await replication!.coordinator?.leaseCalls.send(
       { topic: origin.topic, channel: origin.channel, action },
       passed,
       () => broker.clock.now() < endMs,
     )
-    const isWhole = wasWhole && this.#isClusterWhole()
+    const isWhole = wasWhole && this.#isClusterWhole(origin)
     return leases.map((lease, i) => {
       const verdict = local[i] === 'elsewhere' ? verdicts?.get(lease) : local[i]
       if (verdict !== undefined) return outcomeOf(verdict, action)
@@ -82,9 +82,10 @@ export class LeaseResponses {
     })
   }
 
-  /** Whether every shard has a leader that this node reaches. */
-  #isClusterWhole(): boolean {
+  /** Whether every shard has a leader that this node reaches, and no log of the topic is frozen. */
+  #isClusterWhole({ topic }: Origin): boolean {
     const { broker, replication } = this.#host
+    if (broker.replicated.switchovers.has(topic)) return false
     if (broker.isStopping || replication!.whyNotDelivering !== undefined) return false
     return replication!.coordinator!.reachesAllShards
   }

@@ -1,6 +1,6 @@
 // Hot: splits everything that a connection sends into commands.
 
-import { type Clock, READ_SHARE_MS, type Reader, type Turn } from '@tsq/broker'
+import { type Clock, READ_SHARE_MS, Switchover, type Reader, type Turn } from '@tsq/broker'
 import { ReadBuffer } from '@tsq/daemon'
 import { MAGIC_V2 } from '@tsq/protocol'
 
@@ -232,7 +232,13 @@ export class CommandReader implements Reader {
     let at = start
     while (at < end && !this.#isStopped) {
       let next = input.readLine(at)
-      if (next >= 0) next = executor.execute(input)
+      try {
+        if (next >= 0) next = executor.execute(input)
+      } catch (error) {
+        if (!(error instanceof Switchover)) throw error
+        void error.ended.then(() => this.retry())
+        next = WAIT
+      }
       if (next < 0) return this.#pauseAt(at, next, end)
       at = next
       this.#untilClockCheck -= 1

@@ -66,7 +66,7 @@ export class PublishTargets {
       if (known === undefined) this.#all.set(name, this.#last)
     }
     const target = this.#last!
-    if (target.topic.isStale) target.topic = this.#open(target.topic.name, true)
+    if (target.topic.isStale) target.topic = this.#open(target.topic.name, !target.topic.isMoved)
     this.#checkTopic(target.topic.name)
     target.count += count
     return target.topic

@@ -12,7 +12,7 @@ export interface StaleDepths {
   readonly channels: ReadonlyMap<string, number>
 }
 
-/** Undefined unless the topic is partitioned. Lists a retired partition only while it has a backlog. */
+/** Undefined unless the topic is partitioned. Lists a retired partition while it has a backlog, or if searches must cover it. */
 export function partitionSnapshots(
   coordinator: Coordinator | undefined,
   topic: Topic,
@@ -21,11 +21,12 @@ export function partitionSnapshots(
   const layout = coordinator?.catalog.get(topic.name)?.layout
   if (coordinator === undefined || layout === undefined) return undefined
   const { backlogs, peers, shards } = coordinator
-  return allPartitions(layout).flatMap(({ shard }, partition): PartitionSnapshot[] => {
+  return allPartitions(layout).flatMap(({ shard, movedAt }, partition): PartitionSnapshot[] => {
     const known = backlogs.get(topic.name, shard)
     const total = known?.channels.reduce((sum, [, depth]) => sum + depth, known.depth)
     const isRetired = partition >= layout.partitions.length
-    if (isRetired && !total) return []
+    // The known backlog leaves out delayed jobs, dead letters and records.
+    if (isRetired && !total && movedAt === undefined) return []
     const leader = peers.leaderOf(shard)
     const address = leader?.isServing === true ? leader.node.address : null
     const led = shards.led.get(shard)

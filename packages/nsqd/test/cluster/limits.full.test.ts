@@ -6,6 +6,7 @@ import { DeadLetterQueue, doAll } from '@tsq/broker'
 import { TOPIC } from './simulation/clients.ts'
 import type { SimulatedCluster } from './simulation/cluster.ts'
 import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from './support.ts'
+import { partitionWithoutMoving } from './simulation/earlier/earlier-release.ts'
 
 const IDS = Array.from({ length: 30 }, (_, id) => id)
 
@@ -27,14 +28,15 @@ async function returnAll({ listening, timeline }: SimulatedCluster): Promise<num
 
 for (const [origin, before] of [
   ['in partitions', { partitions: 4 }],
-  ['before partitioning', {}],
+  ['outside the partitions', {}],
 ] as const) {
   test(`messages that expired ${origin} return as far as each partition has room`, async () => {
     const cluster = await clusterWith({ ...before, ttl: '1s', when_expired: 'dead_letter' })
     const { timeline, listening } = cluster
     for (const id of IDS) assert.ok(await publishTo(cluster, listening[0]!, { id, key: id }))
     await timeline.pass(30_000)
-    const values = { partitions: 4, ttl: null, max_depth: 2, when_full: 'drop_oldest' }
+    await partitionWithoutMoving(cluster, 4)
+    const values = { ttl: null, max_depth: 2, when_full: 'drop_oldest' }
     await cluster.change({ kind: 'set', values })
     await timeline.pass(1_000)
     assert.equal(await returnAll(cluster), IDS.length - 4 * 2)

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { SEED } from '@tsq/testing'
 
 import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
+import { partitionWithoutMoving } from '../cluster/simulation/earlier/earlier-release.ts'
 import type { SimulatedNode } from '../cluster/simulation/node.ts'
 import { SimulatedApi } from '../support/simulated-api.ts'
 
@@ -33,6 +34,7 @@ interface Node {
 }
 
 interface Cluster {
+  readonly simulated: SimulatedCluster
   readonly nodes: readonly Node[]
   until(what: string, holds: () => Promise<boolean>, stepMs?: number): Promise<void>
 }
@@ -48,6 +50,7 @@ async function start(): Promise<Cluster> {
     return { process, request: (...args) => timeline.wait(api.request(...args)) }
   })
   const cluster: Cluster = {
+    simulated,
     nodes,
     async until(what, holds, stepMs = 500) {
       for (const endMs = timeline.now + 120_000; !(await holds()); await timeline.pass(stepMs))
@@ -299,7 +302,7 @@ test('a silent node leaves a change in doubt, and is missed for its messages fro
   const cluster = await start()
   const [asked, silent] = cluster.nodes as [Node, Node]
   await publish(silent, 'topic=plain&id=early')
-  await clientOf(cluster, 'plain')('PUT /topic/settings', { partitions: 2 })
+  await partitionWithoutMoving(cluster.simulated, 2, 'plain')
   silent.process.clock.pauseFor(Infinity)
   const query = 'topic=plain&publish_id=early&cluster=true'
   assert.equal((await send(asked, `POST /message/promote?${query}`))['message'], 'NOT_REPLICATED')

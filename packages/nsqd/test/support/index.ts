@@ -11,3 +11,8 @@ export { SimulatedMachine } from './simulated-machine.ts'
 export { ENDPOINTS } from '../../src/http/spec/endpoints.ts'
 export { parseDefinition as parseSchedule } from '../../src/schedules/definition.ts'
 export { ScheduleError } from '../../src/schedules/error.ts'
+export {
+  CONVERSION_STEPS,
+  type ConversionStep,
+  hasReached,
+} from '../cluster/simulation/growing/steps.ts'

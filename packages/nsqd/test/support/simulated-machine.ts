@@ -29,7 +29,7 @@ export class SimulatedMachine {
   readonly tcpAddress: string
   readonly httpAddress: string
   readonly #cluster: SimulatedCluster
-  readonly #options: NsqdOptions
+  #options: NsqdOptions
   #node: SimulatedNode | PlainNode | undefined
   #api: SimulatedApi | undefined
   #discovery: Discovery | undefined
@@ -75,6 +75,11 @@ export class SimulatedMachine {
     })
     while (!node.isListening) await new Promise<void>((resolve) => node.clock.after(50, resolve))
     await discovery.join()
+  }
+
+  /** From its next start on, the node replicates, under another id. */
+  joinCluster(nodeId: number): void {
+    this.#options = { ...this.#options, nodeId, replicateTo: 'nats://simulated' }
   }
 
   #newProcess(): SimulatedNode | PlainNode {

@@ -18,35 +18,28 @@ async function runSchedule(world: NatsWorld): Promise<void> {
   await world.must('schedule run s')
 }
 
-/** Each leaves `count` messages. `isOutside` says that they are not in a partition afterwards. */
+/** Each leaves `count` messages. */
 const BEGINNINGS = {
-  'a schedule has run': { begin: runSchedule, count: 1, isOutside: false },
+  'a schedule has run': { begin: runSchedule, count: 1 },
   'a schedule has run on a topic that deduplicates': {
     begin: (world) => world.must('topic set t dedupe_by=id').then(() => runSchedule(world)),
     count: 1,
-    isOutside: false,
   },
   'a message was published': {
     begin: (world) => world.http(world.first, 'POST', '/pub?topic=t&id=early', 'x'),
     count: 1,
-    isOutside: true,
   },
   'a consumer has subscribed': {
     begin: (world) => world.http(world.first, 'POST', '/receive?topic=t&channel=c&wait=0s'),
     count: 0,
-    isOutside: false,
   },
   'an operator has set track_ids': {
     begin: (world) => world.must('topic set t dedupe_by=id track_ids=yes'),
     count: 0,
-    isOutside: false,
   },
-} satisfies Record<
-  string,
-  { begin(world: NatsWorld): Promise<unknown>; count: number; isOutside: boolean }
->
+} satisfies Record<string, { begin(world: NatsWorld): Promise<unknown>; count: number }>
 
-for (const [name, { begin, count, isOutside }] of Object.entries(BEGINNINGS)) {
+for (const [name, { begin, count }] of Object.entries(BEGINNINGS)) {
   for (const through of ['one node', 'every node']) {
     test(`a queue that is declared through ${through} has unique ids after ${name}`, async (t) => {
       const world = await NatsWorld.start(t, 'partitioned')
@@ -61,7 +54,7 @@ for (const [name, { begin, count, isOutside }] of Object.entries(BEGINNINGS)) {
         settings: REQUIRED,
         defaults: SERVER_DEFAULTS,
       })
-      assert.match(warnings.join(), isOutside ? /outside the partitions/ : /^$/)
+      assert.deepEqual(warnings, [])
       await world.settle(30_000)
       for (const node of world.nodes) await world.http(node, 'POST', '/pub?topic=t&id=a', 'x')
       assert.equal((await admin.countMessages('t', 'c')).waiting, count + 1)

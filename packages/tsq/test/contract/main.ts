@@ -10,6 +10,7 @@ import type { Step } from './script.ts'
 import { findMismatch, type Mismatch } from './simulated/play.ts'
 import { preload } from './simulated/preload.ts'
 import { type Kind, SETUPS, setupsOf } from './simulated/setups.ts'
+import { withGrowing } from './simulated/growing.ts'
 
 const MAX_FAILURES = Number(process.env['TSQ_FAILURES'] ?? 1)
 const MAX_SHRINK_TRIES = 30
@@ -39,7 +40,8 @@ let failures = 0
 for (let seed = first; seed < first + count; seed++) {
   const script = scriptOf(seed)
   for (const name of names.length > 0 ? names : setupsOf(seed)) {
-    const mismatch = await findMismatch(script, SETUPS[name]!).catch((cause: unknown) => {
+    const played = SETUPS[name]!.grows ? withGrowing(script) : script
+    const mismatch = await findMismatch(played, SETUPS[name]!).catch((cause: unknown) => {
       throw new Error(`seed ${seed} has failed on ${name}`, { cause })
     })
     if (mismatch === undefined) continue

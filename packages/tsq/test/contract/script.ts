@@ -4,6 +4,8 @@
 import type { SettingsChange } from '@tsq/admin/api'
 import type { ListOptions } from '@tsq/queue'
 
+import type { ConversionStep } from '@tsq/nsqd/testing'
+
 /** The channel of a queue, and the first channel of a plain topic. */
 export const MAIN_CHANNEL = 'workers'
 
@@ -57,7 +59,14 @@ export type Fault =
   | { call: 'nodeDown'; node: number; how: 'stop' | 'kill' | 'fail' }
   | { call: 'nodeUp' }
 
-export type Step = Readonly<QueueCall | TopicCall | Fault>
+/** A single node becomes one of three, and its log a partition. A node may be killed on the way. */
+export interface Growing {
+  call: 'nodesAdded'
+  partitions: number
+  kill?: { node: number; at: ConversionStep } | undefined
+}
+
+export type Step = Readonly<QueueCall | TopicCall | Fault | Growing>
 
 export interface Script {
   readonly seed: number

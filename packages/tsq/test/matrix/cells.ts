@@ -32,7 +32,6 @@ const also = (what: string): Cell => discarded(new RegExp(`^also discarded: .*${
 function column(cells: {
   inChannel: Cell
   inTopic: Cell
-  earlier: Cell
   dead: Cell
   records: Cell
   history: Cell
@@ -45,7 +44,6 @@ function column(cells: {
     'deferred messages': cells.inChannel,
     'running messages': cells.inChannel,
     'messages in a paused topic': cells.inTopic,
-    'messages from before partitioning': cells.earlier,
     'dead letters': cells.dead,
     records: cells.records,
     history: cells.history,
@@ -63,7 +61,6 @@ function every(cell: Cell): Parameters<typeof column>[0] {
   return {
     inChannel: cell,
     inTopic: cell,
-    earlier: cell,
     dead: cell,
     records: cell,
     history: cell,
@@ -114,7 +111,6 @@ const REPLICATED: Record<OperationName, Column> = {
     ...column({
       ...KEPT,
       inChannel: counted,
-      earlier: counted,
       dead: deadKept,
       records: recordsKept,
     }),
@@ -123,13 +119,12 @@ const REPLICATED: Record<OperationName, Column> = {
     'channel pauses': also(String.raw`pauses \(c\)`),
   },
   'empty the topic': column({ ...KEPT, inTopic: counted }),
-  'empty the channel': column({ ...KEPT, inChannel: counted, earlier: counted }),
-  'seek to the end': column({ ...KEPT, inChannel: skipped, earlier: skipped }),
-  partition: column({ ...KEPT, ids: discarded(/lack the ids of earlier messages/) }),
+  'empty the channel': column({ ...KEPT, inChannel: counted }),
+  'seek to the end': column({ ...KEPT, inChannel: skipped }),
+  partition: column(KEPT),
   resize: column(KEPT),
   'back up and restore': column({
     ...every(left(/not covered: .*%/)),
-    earlier: left(/from before a topic was partitioned/),
     schedules: kept,
     shared: kept,
   }),
@@ -139,12 +134,11 @@ const REPLICATED: Record<OperationName, Column> = {
 
 const PARTITIONED: Record<OperationName, Column> = {
   ...REPLICATED,
-  '`tsq drain`': column({ ...KEPT, earlier: waits }),
-  '`POST /drain`': column({ ...KEPT, earlier: waits }),
+  '`tsq drain`': column(KEPT),
+  '`POST /drain`': column(KEPT),
   'remove a node': column(KEPT),
   'lose a node': column(KEPT),
-  partition: column(KEPT),
-  'back up and restore': column({ ...KEPT, earlier: left(/from before a topic was partitioned/) }),
+  'back up and restore': column(KEPT),
 }
 
 const needsNats = column(every({ kind: 'refused', output: /requires nsqd with --replicate-to/ }))
@@ -165,9 +159,6 @@ const PLAIN: Record<OperationName, Column> = {
 }
 
 export function cellOf(mode: Mode, operation: OperationName, state: StateName): Cell {
-  // Once such a topic is partitioned, it is the third kind.
-  if (state === 'messages from before partitioning' && mode !== 'partitioned')
-    return { kind: 'none' }
   // Only a partitioned topic has a partition count to change.
   if (operation === 'resize' && mode === 'replicated') return { kind: 'none' }
   return { 'without NATS': PLAIN, replicated: REPLICATED, partitioned: PARTITIONED }[mode][

@@ -67,14 +67,6 @@ export const STATES = {
       return isDelivered(world, topic)
     },
   },
-  'messages from before partitioning': {
-    topic: 'earlier',
-    async stage(world, topic) {
-      await publish(world, topic)
-      await world.must(`topic set ${topic} partitions=2`)
-    },
-    probe: isDelivered,
-  },
   'dead letters': {
     topic: 'failed',
     stage: (world, topic) => handle(world, topic, 'reject'),
@@ -177,8 +169,7 @@ export type StateName = keyof typeof STATES
 /** Creates a state's topic and channel, and the state itself unless a command does that. */
 export async function prepare(world: World, state: State): Promise<void> {
   const { topic, needs = '' } = state
-  const isPartitioned =
-    world.mode === 'partitioned' && state !== STATES['messages from before partitioning']
+  const isPartitioned = world.mode === 'partitioned'
   const settings = `${needs} ${isPartitioned ? 'partitions=2' : ''}`.trim()
   await world.must(settings === '' ? `topic create ${topic}` : `topic set ${topic} ${settings}`)
   if (state !== STATES.channels) await world.must(`channel create ${topic} c`)

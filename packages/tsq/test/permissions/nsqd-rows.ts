@@ -102,6 +102,8 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
   'POST /topic/unregister': [again(MANAGERS, TOPIC)],
   'POST /channel/unregister': [again(['subscribe'], MINE)],
   'POST /topic/empty': [again(MANAGERS, TOPIC)],
+  // The node does not replicate.
+  'POST /topic/grow': [row(MANAGERS, TOPIC, { status: 400 })],
   'POST /topic/pause': [again(MANAGERS, TOPIC)],
   'POST /topic/unpause': [again(MANAGERS, TOPIC)],
   'GET /topic/settings': [row(PUBLISHERS, TOPIC), row(PUBLISHERS, MINE)],

@@ -2,6 +2,9 @@
 // only for the partitions that it leads at that moment, so one that moves may be in no answer.
 
 import { statsIn } from '../../responses/stats/index.ts'
+import { SourceError } from '../../http/upstream-error.ts'
+import { readAs } from '../../responses/fields.ts'
+import { SCOPE } from '../../responses/scope.ts'
 import { mergePartitions, partitionSummaries } from '../../stats/partitions.ts'
 import type { Operation } from '../operation.ts'
 import { statsParams } from '../transport.ts'
@@ -15,7 +18,7 @@ const MOVED = 'a partition may not have been searched, because its leader has ch
  * yet to write some. Failures are left to the operation's own requests.
  */
 export function watchPartitions(
-  { transport }: Operation,
+  operation: Operation,
   nodes: readonly string[],
   topic: string,
 ): () => Promise<string[]> {
@@ -23,12 +26,37 @@ export function watchPartitions(
   const watch = new LeaderWatch()
   return async () => {
     const reports = await Promise.allSettled(
-      nodes.map(async (node) => statsIn(await transport.request(node, request)).topics ?? []),
+      nodes.map(
+        async (node) => statsIn(await operation.transport.request(node, request)).topics ?? [],
+      ),
     )
     const topics = reports.flatMap((report) => (report.status === 'fulfilled' ? report.value : []))
     if (topics.some(({ restoring }) => restoring === true))
       return [`the restore of topic ${topic} has not finished`]
-    return watch.gapsIn(topics.flatMap(partitionSummaries))
+    const partitions = topics.flatMap(partitionSummaries)
+    const gaps = watch.gapsIn(partitions)
+    return gaps.length > 0 || partitions.length === 0 ? gaps : outsideGaps(operation, nodes, topic)
+  }
+}
+
+/**
+ * Says which absent nodes have messages of a partitioned topic outside its partitions. Only the other
+ * nodes know that. Nodes before 0.6.0 do not, and ignore or refuse the question.
+ */
+export async function outsideGaps(
+  { transport, discovered }: Operation,
+  [node]: readonly string[],
+  topic: string,
+): Promise<string[]> {
+  if (node === undefined || !discovered?.missed?.length) return []
+  const params = { ...statsParams(topic), cluster: 'true' }
+  try {
+    const json = await transport.request(node, { method: 'GET', path: '/stats', params })
+    return [...(readAs(SCOPE, json).missing ?? [])]
+  } catch (error) {
+    if (!(error instanceof SourceError)) throw error
+    const isOld = error.status === 400 || error.serverCode === 'UPGRADE_PENDING'
+    return isOld ? [] : [`${node} cannot say what the absent nodes have: ${error.message}`]
   }
 }
 

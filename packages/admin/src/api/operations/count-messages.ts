@@ -5,7 +5,7 @@ import type { Counts } from '../../search/members.ts'
 import { AdminError } from '../error.ts'
 import type { MessageCounts } from '../job-types.ts'
 import { HttpMembers } from '../members/http-members.ts'
-import { LeaderWatch } from '../members/leaders.ts'
+import { LeaderWatch, outsideGaps } from '../members/leaders.ts'
 import { CHECKED_BY_NSQD } from '../members/topology.ts'
 import { incomplete, type Operation } from '../operation.ts'
 import type { AdminResult } from '../types.ts'
@@ -58,6 +58,14 @@ async function askEachNode(
     return { nodes, isPartitioned: partitions.length > 0, gaps: watch.gapsIn(partitions) }
   }
   const { nodes, isPartitioned, gaps } = await read()
+  if (isPartitioned && gaps.length === 0)
+    gaps.push(
+      ...(await outsideGaps(
+        operation,
+        nodes.map(({ node }) => node),
+        topic,
+      )),
+    )
   if (gaps.length > 0) return { replies: [], gaps: () => Promise.resolve(gaps) }
   if (!isPartitioned) operation.requireAllNodes()
   const dead = await listDeadLetters(operation, topic, channel, { limit: 1, maxBytes: 1 })

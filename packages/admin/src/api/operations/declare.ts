@@ -1,5 +1,5 @@
 import { readAs, type TypeOf } from '../../responses/fields.ts'
-import { EARLIER_MESSAGES, earlierBacklog } from '../../responses/merging.ts'
+import { hasGuaranteedBacklog } from '../../responses/merging.ts'
 import { DECLARED } from '../../responses/settings.ts'
 import { statsIn } from '../../responses/stats/index.ts'
 import type { Declaration, Declared } from '../job-types.ts'
@@ -28,12 +28,14 @@ export async function declare(
     schedules &&
     (await nodesForSchedules(operation, topic, Object.keys(schedules), Boolean(given.version)))
   const able = await operation.supporting(await operation.allNodes(), 'jobs', 'declarations')
-  // A default must not take their order or their ids from pending messages. With `cluster=true`,
-  // nsqd checks that itself.
+  // Only an explicit request partitions pending messages that have an order or ids. With
+  // `cluster=true`, nsqd checks that itself.
   const { partitions, ...unpartitioned } = values.defaults ?? {}
   const mustCheck = Boolean(partitions) && operation.transport.scope !== 'cluster'
-  const backlog = mustCheck ? earlierBacklog(await statsOf(operation, able, topic)) : 'none'
-  const defaults = backlog === 'guaranteed' ? unpartitioned : values.defaults
+  const isInUse = mustCheck && hasGuaranteedBacklog(await statsOf(operation, able, topic))
+  // A queue that has run without replication has jobs on a node that may not have joined yet.
+  const hasRunAlone = Object.values(appliedOn).some((one) => one.startsWith('node.'))
+  const defaults = isInUse || hasRunAlone ? unpartitioned : values.defaults
   const features = holdForMs === undefined ? undefined : await operation.features(able)
   const nodes = await operation.each(features ? [...features.keys()] : able, async (node) => {
     const names = scheduling?.get(node)
@@ -51,8 +53,6 @@ export async function declare(
     operation.warnings.push(...declared.warnings)
     return declaredOf(declared)
   })
-  if (backlog === 'plain' && nodes.some(({ settings }) => Number(settings['partitions']) > 0))
-    operation.warnings.push(EARLIER_MESSAGES)
   await divideRate(operation, { topic, channel }, nodes)
   if (nodes.length > 0 && nodes.every(isInCatalog)) excuseAbsent(operation)
   const lowest = (name: keyof Declared['limits']): number =>

@@ -114,9 +114,9 @@ export class Administration {
   // ---- Removing messages ----------------------------------------------------------------------------------------
 
   /** Drops all messages: waiting, in flight and deferred. */
-  empty(): void {
+  empty(outcome: Outcome = 'dropped'): void {
     const { window, messages, redelivery, deferral } = this.#state
-    messages.countSettled(this.#channel.pendingCount, 'dropped')
+    messages.countSettled(this.#channel.pendingCount, outcome)
     messages.reset(Math.max(this.#released, window.cursor))
     redelivery.clear()
     deferral.clear(this.#released)

@@ -43,11 +43,15 @@ export function holdingsOf(
           ),
         ]
       : allPartitions(layout).map(({ shard }) => shard),
-    // A node's stream has a part of a partitioned topic only from before it was partitioned.
+    // A node's stream has a part of a partitioned topic only until a conversion has moved it.
     neededStreams:
       layout === undefined
         ? streams
-        : (streams ?? []).filter(({ address }) => withEarlierLogs.has(address)),
+        : (streams ?? []).filter(
+            ({ address }) =>
+              withEarlierLogs.has(address) &&
+              withEarlierLogs.get(address)?.includes(topic!) !== false,
+          ),
     isRestoring: layout?.isRestoring === true,
   }
 }

@@ -50,6 +50,10 @@ export interface LocalChannel extends LocalScope {
   readonly name: ChannelName
 }
 
+export interface LocalTopic extends LocalScope {
+  readonly channels: readonly LocalChannel[]
+}
+
 /** Records requests that are older than those of the entry. */
 export function addRequests(entry: TopicEntry, requests: readonly string[]): void {
   const missing = requests.filter((id) => !entry.requests.includes(id))
@@ -179,12 +183,16 @@ export interface Placement {
 export interface Partitioning extends Placement {
   /** The new settings, with `partitions`. */
   readonly values: Settings
-  /** The topic on the node that got the request. From now on the catalog alone decides. */
-  readonly local: LocalScope & { readonly channels: readonly LocalChannel[] }
+  /** The topic as its nodes have it. From now on the catalog alone decides. */
+  readonly local: LocalTopic
 }
 
-/** @throws {ChangeRefused} */
-export function partition(entry: TopicEntry, plan: Partitioning): void {
+/** @param existing partitions that have their logs already. @throws {ChangeRefused} */
+export function partition(
+  entry: TopicEntry,
+  plan: Partitioning,
+  existing: readonly Partition[] = [],
+): void {
   const { local } = plan
   const values = { ...settingsOf(entry), ...local.settings, ...plan.values }
   checkChannelOrders(values, local.channels)
@@ -194,8 +202,10 @@ export function partition(entry: TopicEntry, plan: Partitioning): void {
   for (const { settings } of entry.channels) {
     if (settings['order_by']?.value !== 'off') delete settings['order_by']
   }
-  const partitions = atLeast(entry, Number(values['partitions']), plan)
-  entry.layout = { generation: entry.version, partitions }
+  const count = Number(values['partitions'])
+  const all = atLeast(entry, count, plan, existing)
+  const retired = all.length > count && { retired: all.slice(count) }
+  entry.layout = { generation: entry.version, partitions: all.slice(0, count), ...retired }
 }
 
 /** Checks that a topic with these settings and channels can be partitioned. @throws {ChangeRefused} */
@@ -211,9 +221,13 @@ export function checkChannelOrders(values: Settings, channels: readonly LocalCha
 }
 
 /** The topic's partitions, and new ones in the least used shards if it has fewer than `count`. */
-function atLeast(entry: TopicEntry, count: number, placement: Placement): Partition[] {
+function atLeast(
+  entry: TopicEntry,
+  count: number,
+  placement: Placement,
+  existing: readonly Partition[] = allPartitions(entry.layout),
+): Partition[] {
   const { spareNodeId, usedShards, requiredShard } = placement
-  const existing = allPartitions(entry.layout)
   const load = (shard: number): number =>
     shard === requiredShard ? -1 : usedShards.filter((used) => used === shard).length
   const added = Array.from({ length: MAX_PARTITIONS }, (_, shard) => shard)

@@ -31,6 +31,8 @@ export interface LocalTopicsHost {
   updateShards(name: TopicName): void
   /** Whether all messages of a log that was read from disk were published while this node followed the catalog. */
   hasFollowed(part: TopicPart): boolean
+  /** Called first for each log that was read from disk. */
+  opened(part: TopicPart): void
 }
 
 /** Keeps the broker's topics in sync with the catalog. */
@@ -60,11 +62,13 @@ export class LocalTopics implements CatalogHooks {
   }
 
   topicOpened(topic: Topic): void {
+    this.#host.opened(topic.own)
     const may = onlyIf((part) => this.#host.hasFollowed(part))
     this.#update(topic.name, this.#restored.restrict(may))
   }
 
   catchUp(part: TopicPart, hasFollowed: boolean): 'deleted' | undefined {
+    this.#host.opened(part)
     const entry = this.#catalog.get(part.name)
     if (entry === undefined) return undefined
     const may = this.#restored.restrict(hasFollowed ? ALWAYS : IF_EMPTY)
@@ -140,7 +144,8 @@ export class LocalTopics implements CatalogHooks {
     const isSet = ([setting]: [string, unknown]): boolean =>
       Object.hasOwn(own, setting) || Object.hasOwn(from, setting)
     return {
-      settings: Object.fromEntries(Object.entries(settings).filter(isSet)),
+      // The overrides also say which values an application has declared.
+      settings: { ...own, ...Object.fromEntries(Object.entries(settings).filter(isSet)) },
       isPaused: topic?.isPaused === true,
       channels: topic === undefined ? [] : durableChannels(topic),
     }

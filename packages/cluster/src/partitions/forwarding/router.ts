@@ -58,6 +58,8 @@ export class Router implements TopicRouter, Routes {
   readonly #former: readonly FormerRouting[]
   /** The former routings whose ids may still be within `dedupe_for`. */
   #probed: readonly FormerRouting[]
+  /** The shards with a former log of a node, whose ids may still count. */
+  #moved: readonly number[]
   readonly #probers: Forwarder[] = []
   /** Set if messages with one id can belong to different partitions, because they are routed by key. */
   readonly #sharedIds: SharedIds | undefined
@@ -82,6 +84,9 @@ export class Router implements TopicRouter, Routes {
       count,
     }))
     this.#probed = this.#former
+    const moved = allPartitions(layout).filter(({ movedAt }) => movedAt !== undefined)
+    const mayMissIds = dedupeBy !== 'off' && this.#shards.length > 1
+    this.#moved = mayMissIds ? moved.map(({ shard }) => shard) : []
     if (orderBy === 'off' || dedupeBy === 'off' || this.#shards.length === 1) return
     this.#sharedIds = {
       target: { topic: entry.name, generation },
@@ -91,6 +96,13 @@ export class Router implements TopicRouter, Routes {
       running: new Set(),
       waitingBytes: 0,
     }
+  }
+
+  /** Whether it routes by this layout. A conversion can add retired partitions within a generation. */
+  isFor(layout: Layout | undefined): boolean {
+    return (
+      layout?.generation === this.generation && allPartitions(layout).length === this.#shards.length
+    )
   }
 
   get sharedIds(): SharedIds | undefined {
@@ -114,16 +126,20 @@ export class Router implements TopicRouter, Routes {
     return this.#host.refusal()
   }
 
-  /** Stops probing for the other former counts. */
-  probeOnly(counts: readonly string[]): void {
+  /** Stops probing for the other former counts, and in the other moved logs. */
+  probeOnly(counts: readonly string[], shards: readonly number[]): void {
+    this.#moved = this.#moved.filter((shard) => shards.includes(shard))
     this.#probed = this.#former.filter(({ count }) => counts.includes(count))
   }
 
   probersFor(source: Buffer, headers: number, body: number, end: number): readonly Forwarder[] {
     const probers = this.#probers
     if (probers.length > 0) probers.length = 0
-    if (this.#probed.length === 0) return probers
+    if (this.#probed.length === 0 && this.#moved.length === 0) return probers
     const current = this.#partitioner.partitionOf(source, headers, body, end)
+    for (const shard of this.#moved)
+      if (current !== -1 && shard !== this.#shards[current])
+        probers.push(this.#host.proberOf(shard))
     for (const { partitioner } of this.#probed) {
       const former = partitioner.partitionOf(source, headers, body, end)
       if (former === current) continue

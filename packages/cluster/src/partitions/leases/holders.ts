@@ -61,7 +61,8 @@ export class Holders {
     const holder = { id: half() + half(), connection: 1, graceMs: 0 }
     const { token, sequences } = log.leases.convert(subscriber, holder)
     const bits = sequences.map((sequence) => sequence % SEQUENCE_MODULUS)
-    return { holder, token, prefixes: part.idPrefixes, sequences: bits }
+    // Copied, because a log that moves into a shard gives its prefixes up.
+    return { holder, token, prefixes: [...part.idPrefixes], sequences: bits }
   }
 
   /**

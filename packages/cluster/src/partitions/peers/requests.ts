@@ -30,6 +30,8 @@ const METHOD = {
   lock_ids: 13,
   unlock_ids: 14,
   remove_moved: 15,
+  convert: 16,
+  give: 17,
 } as const
 export type Method = keyof typeof METHOD
 const DIRECT_METHODS: ReadonlySet<number> = new Set([

@@ -1,11 +1,13 @@
-// A node's own log and the adopted ones keep the messages from before their topic was partitioned.
-// Other nodes fetch those like a partition's.
+// A node's own log or an adopted one can have messages of a partitioned topic: if an earlier release
+// has partitioned it, or the node was down at the time. Until a conversion moves those into a shard,
+// other nodes fetch them like a partition's.
 
 import { AdoptedTopics, type Broker, type TopicPart } from '@tsq/broker'
 
 import type { Catalog } from '../catalog/catalog.ts'
 
 const OWN = 0
+const MAX_ANNOUNCED_TOPICS = 50
 
 /**
  * Numbers the data paths that this node serves outside the shards: its own, and one for each adopted
@@ -31,6 +33,27 @@ export class EarlierLogs {
     return logs.length > 0 ? logs : undefined
   }
 
+  /** The partitioned topics that have messages here. Undefined if there are none, or too many to announce. */
+  get announcedTopics(): string[] | undefined {
+    const names = this.#catalog.entries
+      .filter(({ name, layout }) => layout !== undefined && this.has(name))
+      .map(({ name }) => name)
+    return names.length > 0 && names.length <= MAX_ANNOUNCED_TOPICS ? names : undefined
+  }
+
+  has(topic: string): boolean {
+    return [this.find(OWN, topic), ...this.#adopted.map((one) => one.find(topic))].some(hasMessages)
+  }
+
+  /** The logs of each data path, by its number. */
+  get all(): Map<number, readonly TopicPart[]> {
+    const own = this.#broker.list().map((topic) => topic.own)
+    return new Map([
+      [OWN, own.filter(({ isReplicated }) => isReplicated)],
+      ...this.#adopted.map((one) => [this.#numberOf(one), one.parts] as const),
+    ])
+  }
+
   find(log: number, topic: string): TopicPart | undefined {
     if (log === OWN) return this.#broker.find(topic)?.own
     return this.#adopted.find((one) => this.#numbers.get(one) === log)?.find(topic)
@@ -47,8 +70,14 @@ export class EarlierLogs {
 }
 
 /** History counts too, because an ephemeral channel on another node may begin with it. */
-function hasMessages(part: TopicPart | undefined): boolean {
+export function hasMessages(part: TopicPart | undefined): boolean {
   if (part === undefined) return false
   if (part.stats().depth > 0 || part.cleaner.retains(0, part.log.committedSequence)) return true
   return [...part.channels.values()].some(({ pendingCount }) => pendingCount > 0)
+}
+
+/** The pending messages of the channel that has the most. */
+export function pendingIn(part: TopicPart): number {
+  const counts = Array.from(part.channels.values(), ({ pendingCount }) => pendingCount)
+  return part.stats().depth + counts.reduce((most, count) => Math.max(most, count), 0)
 }

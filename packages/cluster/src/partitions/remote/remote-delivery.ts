@@ -49,9 +49,8 @@ export class RemoteDelivery {
     return this.#context.holders.calls
   }
 
-  /** For this node's announcement. */
-  get earlierLogs(): number[] | undefined {
-    return this.#context.earlierLogs.announced
+  get earlierLogs(): EarlierLogs {
+    return this.#context.earlierLogs
   }
 
   /**

@@ -252,7 +252,7 @@ export class ServedWatch implements OfferTaker {
 function unacceptedLeases(part: TopicPart, subscriber: RemoteSubscriber): Moved | undefined {
   const { holder, token = 0 } = subscriber
   if (holder === undefined) return undefined
-  const prefixes = part.idPrefixes
+  const prefixes = [...part.idPrefixes]
   const sequences: number[] = []
   subscriber.forEachUnaccepted((run, at) => sequences.push(readSequence(run, at, prefixes, 0)))
   return { holder, token, prefixes, sequences }

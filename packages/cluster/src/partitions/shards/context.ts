@@ -1,4 +1,4 @@
-import type { Broker } from '@tsq/broker'
+import type { Broker, TopicPart } from '@tsq/broker'
 
 import type { StreamContext } from '../../replication/term/stream-term.ts'
 import type { OwnerRecord } from '../../replication/term/owner-record.ts'
@@ -19,4 +19,6 @@ export interface ShardContext extends StreamContext {
   readonly isStandby: boolean
   /** Builds the owner record that starts a term. */
   ownerRecord(): OwnerRecord
+  /** Called for the frozen copy of a node's log, while the catalog has no outcome for it. */
+  onUndecided(part: TopicPart): void
 }

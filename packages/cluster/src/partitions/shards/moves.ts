@@ -99,9 +99,15 @@ export class Moves {
       return
     }
     const target = nextMove(self, others)
-    if (target === undefined || serving.length === 0) return
-    const followed = serving.findLast(({ shard }) => standbyOf(shard, others) === target)
-    void this.#move(followed ?? serving.at(-1)!, target.id)
+    const movable = serving.filter(({ isReserved }) => !isReserved)
+    if (target === undefined || movable.length === 0) return
+    const followed = movable.findLast(({ shard }) => standbyOf(shard, others) === target)
+    void this.#move(followed ?? movable.at(-1)!, target.id)
+  }
+
+  /** Hands a shard to a node that has asked for it, unless it is needed here. */
+  give(led: ShardLeader, id: string): void {
+    if (led.state === 'serving' && !led.isReserved) void this.#move(led, id)
   }
 
   /** Hands all shards over, with or without a successor. @param graceEndMs until when handlers may run. */

@@ -16,7 +16,7 @@ import { StreamTerm, type TermState } from '../../replication/term/stream-term.t
 import { BrokerSource } from '../../replication/compaction/broker-source.ts'
 import type { Claim } from '../../replication/term/claim.ts'
 import { ALWAYS, applyEntry, IF_EMPTY, isDeleted, NEVER } from '../catalog/apply.ts'
-import { hasHadLog } from '../catalog/entry.ts'
+import { hasHadLog, outcomeOf, partitionsInUse } from '../catalog/entry.ts'
 import { appendBatch } from '../forwarding/append.ts'
 import type { Stall } from '../forwarding/forwarder.ts'
 import type { Target } from '../peers/messages.ts'
@@ -27,6 +27,17 @@ import type { LocalCopy } from './local-copy.ts'
 import type { ShardContext } from './context.ts'
 import { renewedPrefixes } from './stream-instances.ts'
 import { CHECK_MS, MAX_UNREADABLE_POLLS } from './times.ts'
+import type { StreamWriter } from '../../replication/stream/writer.ts'
+
+/** What it takes to copy logs into a shard. */
+export interface ShardAccess {
+  readonly context: ShardContext
+  readonly topics: ShardTopics
+  readonly writer: StreamWriter
+  isServing(): boolean
+  /** Must be called once, when the copies are open or removed. */
+  release(): void
+}
 
 /** One term of this node as the leader of a shard. It sends heartbeats from the claim on, and takes publishes while `serving` or `finishing`. */
 export class ShardLeader implements Leadership {
@@ -182,7 +193,25 @@ export class ShardLeader implements Leadership {
   }
 
   find(topic: string): TopicPart | undefined {
-    return this.takesPublishes ? this.#topics?.find(topic) : undefined
+    const part = this.takesPublishes ? this.#topics?.find(topic) : undefined
+    return part?.conversion === undefined ? part : undefined
+  }
+
+  /** Whether logs are being copied into the shard. A handover would undo that work. */
+  get isReserved(): boolean {
+    return this.#term.incomingCopies > 0
+  }
+
+  /** Call only while {@link isServing}. */
+  reserve(): ShardAccess {
+    this.#term.incomingCopies += 1
+    return {
+      context: this.#context,
+      topics: this.#topics!,
+      writer: this.#term.writer,
+      isServing: () => this.isServing,
+      release: () => void (this.#term.incomingCopies -= 1),
+    }
   }
 
   // ---- Start ----------------------------------------------------------------------------------------------------
@@ -257,7 +286,18 @@ export class ShardLeader implements Leadership {
     }
   }
 
+  /** Keeps or removes the frozen copy of a node's log. Returns false while the catalog does not say which. */
+  #settleCopy(topics: ShardTopics, part: TopicPart | undefined): boolean {
+    if (part?.conversion === undefined) return true
+    const outcome = outcomeOf(this.#context.catalog.get(part.conversion.topic), part.conversion.id)
+    if (outcome === 'committed') part.thaw()
+    else if (outcome === 'cancelled') topics.remove(part.name)
+    else this.#context.onUndecided(part)
+    return outcome !== undefined
+  }
+
   #update(topics: ShardTopics, name: TopicName): void {
+    if (!this.#settleCopy(topics, topics.find(name))) return
     const entry = this.#context.catalog.get(name)
     let part = topics.find(name)
     // Earlier releases create a log of dead letters without a version, so it may be newer than the deletion of its topic.
@@ -266,7 +306,7 @@ export class ShardLeader implements Leadership {
       topics.remove(name)
       part = undefined
     }
-    const partition = entry?.layout?.partitions.find(({ shard }) => shard === this.shard)
+    const partition = partitionsInUse(entry?.layout).find(({ shard }) => shard === this.shard)
     if (part === undefined && partition !== undefined) {
       if (!this.#hasMandate && hasHadLog(entry!, this.shard)) {
         // Another node may lead by now, so a log that this copy lacks need not be missing from the stream.
@@ -372,7 +412,7 @@ export class ShardLeader implements Leadership {
     const entry = catalog.get(topic)
     const part = this.#topics!.find(topic)
     const known = entry?.version ?? 0
-    if (known < Math.max(generation, part?.catalogVersion ?? 0)) {
+    if (known < Math.max(generation, part?.catalogVersion ?? 0) || part?.conversion !== undefined) {
       catalog.refresh().catch(() => undefined)
       throw new NotDelivered('its catalog lags')
     }
@@ -384,23 +424,23 @@ export class ShardLeader implements Leadership {
   /** Durable channels deliver nothing more. Publishes and responses are still taken. */
   stopDeliveries(): void {
     if (this.#term.setFinishing(true)) this.onChange()
-    for (const part of this.#servedParts) part.gate.setHandingOver(true)
+    for (const part of this.servedParts) part.gate.setHandingOver(true)
   }
 
   resumeDeliveries(): void {
     if (this.#term.setFinishing(false)) this.onChange()
-    for (const part of this.#servedParts) part.gate.setHandingOver(false)
+    for (const part of this.servedParts) part.gate.setHandingOver(false)
   }
 
   /** Holds back deliveries and waits for those in flight. Returns how many are left at `endMs`. */
   finishHandlers(endMs: number, awaited: AwaitedLeases): Promise<number> {
     this.stopDeliveries()
-    return finishHandlers(this.#context.clock, () => this.#servedParts, endMs, awaited)
+    return finishHandlers(this.#context.clock, () => this.servedParts, endMs, awaited)
   }
 
   /** Whether it delivers to a connection of this node that has not asked for leases. */
   get hasPlainSubscribers(): boolean {
-    const channels = this.#servedParts.flatMap((part) => [...part.channels.values()])
+    const channels = this.servedParts.flatMap((part) => [...part.channels.values()])
     return channels.some(
       ({ isEphemeral, channel }) =>
         !isEphemeral && channel.subscribers.some(({ holder }) => holder === undefined),
@@ -408,10 +448,10 @@ export class ShardLeader implements Leadership {
   }
 
   runningHandlers(awaited: AwaitedLeases): number {
-    return runningHandlers(this.#servedParts, awaited)
+    return runningHandlers(this.servedParts, awaited)
   }
 
-  get #servedParts(): readonly TopicPart[] {
+  get servedParts(): readonly TopicPart[] {
     return this.takesPublishes ? this.#topics!.parts : []
   }
 

@@ -8,7 +8,7 @@ import type { Peers, ShardStatus, StandbyStatus } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import { ReadAhead } from './standby/read-ahead.ts'
-import { ShardLeader } from './shard-leader.ts'
+import { type ShardAccess, ShardLeader } from './shard-leader.ts'
 import { FormerFolders } from './stranded/former-folders.ts'
 import { Moves, type MovesHost } from './moves.ts'
 import { ShardDisk } from './shard-disk.ts'
@@ -43,6 +43,8 @@ export class Shards implements VacanciesHost {
   readonly #moves: Moves
   readonly #stopping = new AbortController()
   #stopped: Promise<void> | undefined
+  /** Those that {@link reserve} could not provide yet. */
+  readonly #wanted = new Set<number>()
   #closedPolls = 0
   #claimsAfterMs = 0
   #isPolling = false
@@ -94,6 +96,9 @@ export class Shards implements VacanciesHost {
         throw new NotDelivered('it is restoring another shard')
       return Buffer.from(this.#readAhead.follow(shard, json.parse(FOLLOW, body)) ?? '')
     })
+    requests.handle('give', async (shard, id) =>
+      this.#moves.give(this.#leading(shard), id.toString()),
+    )
     requests.handle('release', async (shard) => {
       const led = this.#leading(shard)
       await led.finishHandlers(context.clock.now() + RELEASE_GRACE_MS, 'of plain consumers')
@@ -260,6 +265,21 @@ export class Shards implements VacanciesHost {
       const led = this.led.get(shard)
       return { shard, term: led?.isServing === true && led.stall === undefined ? led.term : 0 }
     })
+  }
+
+  /** Keeps a shard on this node, so that logs can be copied into it. Undefined unless it is here to stay. */
+  reserve(shard: number): ShardAccess | undefined {
+    const { leader, move } = this.#table.of(shard)
+    if (leader?.isServing !== true || move !== undefined) {
+      this.#wanted.add(shard)
+      return undefined
+    }
+    this.#wanted.delete(shard)
+    return leader.reserve()
+  }
+
+  wants(shard: number): boolean {
+    return this.#wanted.has(shard)
   }
 
   mayClaim(shard: number): boolean {

@@ -27,6 +27,8 @@ export interface CompactorParts {
   readonly outgoing: EntrySink
   /** Records after `record` must not be purged, because the local disk may not have synced their content. */
   readonly file: { readonly record: number }
+  /** Whether the stream is getting messages that {@link source} does not list yet, and that would be purged. */
+  readonly isSuspended?: () => boolean
   readonly clock: Clock
   readonly logger: Logger
   /** Called when a round fails. The next round continues the work. */
@@ -101,7 +103,7 @@ export class Compactor {
 
   async #round(): Promise<void> {
     const { streamIndex, source, file } = this.#parts
-    for (;;) {
+    while (this.#parts.isSuspended?.() !== true) {
       const due = await this.#slicer.run(
         findNextStep(streamIndex, file.record, source, this.#limits),
       )

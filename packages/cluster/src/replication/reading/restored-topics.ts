@@ -13,7 +13,7 @@ import type { Limits } from '../compaction/due.ts'
 import type { BatchSink } from './contents.ts'
 
 /** Small, because a broker scans the last segment of each topic when it opens it. */
-const SEGMENT_BYTES = 8 * 1024 * 1024
+export const SEGMENT_BYTES = 8 * 1024 * 1024
 /** The write buffer, for all topics together. */
 const WAITING_BYTES = 8 * 1024 * 1024
 

@@ -95,6 +95,8 @@ export class StreamTerm {
   onLost: (() => void) | undefined
   /** Set before {@link begin} if the stream has unreadable records. Nothing is purged from it then. */
   isPreserved = false
+  /** How many logs are being copied into the stream. Nothing is purged meanwhile. */
+  incomingCopies = 0
   /** Whether the stream has the record that ends the term on {@link stop}. */
   isStopRecorded = false
   /** Called after each acknowledged record. */
@@ -307,6 +309,7 @@ export class StreamTerm {
       {
         streamName: this.name,
         rewritesAll: role === 'shard',
+        isSuspended: () => this.incomingCopies > 0,
         replicaStreams,
         streamIndex,
         source,

@@ -17,6 +17,7 @@ import { parseTime, typographyHint } from '@tsq/protocol/values'
 import { changeTopic } from './cluster-changes.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
 import { checkChange, warningsAfter } from '../setting-checks.ts'
+import { checkPartitionable, partitionWarnings } from './partitioning.ts'
 
 const MAX_BODY_BYTES = 64 * 1024
 const NOT_IN_CATALOG =
@@ -53,7 +54,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const name = changing.topic(request)
         const of = channel === undefined ? 'topic' : 'channel'
         const values = checkChange(given, { topic: name, channel, of }, broker.topicRules.limits)
-        if (values['partitions']) checkPartitionable(name)
+        if (values['partitions']) checkPartitionable(nsqd, name)
         if (changing.dry_run(request)) return dryRun(name, channel, values)
         // After validation, so that a refused change does not create the topic.
         const opened = isCreatedByCatalog(request, values) ? undefined : open(request)
@@ -74,8 +75,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.logger.warn(scope + text, { about: 'request' })
         if (values['partitions'])
-          for (const warn of [backlogWarning, idsWarning])
-            warnings.push(...warn(topic, nsqd.replication!.coordinator!.peers.self.address))
+          warnings.push(...partitionWarnings(nsqd, name, Number(values['partitions'])))
         const isLocal = changing.cluster(request) === false
         if (isLocal && topic.isReplicated && topic.router === undefined)
           warnings.push(NOT_IN_CATALOG)
@@ -134,17 +134,6 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
     return topic
   }
 
-  function checkPartitionable(name: string): void {
-    const { replication } = nsqd
-    if (replication?.isReplicated(name) !== true) {
-      const needs = replication
-        ? 'a durable topic in --replicated-topics'
-        : 'nsqd with --replicate-to'
-      throw new HttpError(400, `INVALID_SETTING partitions: requires ${needs}`)
-    }
-    if (replication.coordinator === undefined) throw new HttpError(503, 'NOT_REPLICATED')
-  }
-
   /** Removing this node's override brings back the cluster's value. */
   function withCatalogValues(request: HttpRequest, values: Values, channel?: ChannelName): Values {
     const entry = nsqd.replication?.coordinator?.catalog.get(changing.topic(request))
@@ -163,26 +152,6 @@ function unsavedWarning({ own }: Topic): string[] {
   return [
     `the settings are in effect but not saved, so a crash would undo the change until a retry succeeds - ${error.message}`,
   ]
-}
-
-/** The partitions begin with no ids. This node's log keeps its messages for as long as their ids count. */
-function idsWarning({ settings, log }: Topic, address: string): string[] {
-  if (settings.forTopic().dedupeBy === 'off') return []
-  if (log.countBetween(log.firstSequence, log.endSequence) === 0) return []
-  return [
-    `the partitions lack the ids of earlier messages on ${address}, so a repetition of one is stored again`,
-  ]
-}
-
-/** Messages from before the topic was partitioned stay in this node's logs. */
-function backlogWarning({ parts }: Topic, address: string): string[] {
-  let count = 0
-  for (const part of parts.filter(({ kind }) => kind !== 'partition')) {
-    const pending = Array.from(part.channels.values(), ({ pendingCount }) => pendingCount)
-    count += part.stats().depth + Math.max(0, ...pending)
-  }
-  const text = `${count} earlier messages remain on ${address}; they are delivered, but not in order with new ones`
-  return count === 0 ? [] : [text]
 }
 
 function change(

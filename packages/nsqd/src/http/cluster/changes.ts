@@ -1,7 +1,7 @@
 // The routes for whole topics, channels and schedules, with `cluster=true`. The catalog brings most of
 // their changes to the other nodes, so one node that has the topic or channel carries them out.
 
-import { EARLIER_MESSAGES, earlierBacklog } from '@tsq/admin/merging'
+import { hasGuaranteedBacklog } from '@tsq/admin/merging'
 import type { ResponseBody } from '@tsq/admin/responses'
 import type { StatsSnapshot } from '@tsq/admin/stats'
 import { HttpError, HttpRequest, type Route } from '@tsq/daemon'
@@ -143,7 +143,7 @@ export async function move(inquiry: Inquiry, host: HttpHost, route: Route): Resp
   return { ...body, ...counts, scope: 'cluster' }
 }
 
-/** Leaves out the default for `partitions` if a node has messages that would lose their order or their ids. */
+/** Leaves out the default for `partitions` if a node has pending messages with an order or ids. */
 export async function declare(inquiry: Inquiry, host: HttpHost, route: Route): Response {
   const { request, members } = inquiry
   const { partitions, ...defaults } = declarationIn(request).defaults ?? {}
@@ -159,12 +159,7 @@ export async function declare(inquiry: Inquiry, host: HttpHost, route: Route): R
   }
   // A node that is down must not keep an application from starting.
   const { bodies } = await inquiry.askAll<StatsSnapshot>({ route: 'GET /stats', params })
-  const backlog = earlierBacklog(bodies)
-  if (backlog !== 'guaranteed') {
-    const declared = (await here(inquiry, host, route)) as ResponseBody<'Declared'>
-    if (backlog === 'none' || !isPartitioned(inquiry, host)) return declared
-    return { ...declared, warnings: [...declared.warnings, EARLIER_MESSAGES] }
-  }
+  if (!hasGuaranteedBacklog(bodies)) return here(inquiry, host, route)
   const body = Buffer.from(JSON.stringify({ ...settingsIn(request.body), defaults }))
   return here(new Inquiry(new HttpRequest(request.raw, request.params, body), members), host, route)
 }

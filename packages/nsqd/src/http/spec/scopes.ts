@@ -46,6 +46,7 @@ export const SCOPES = {
   ],
   /** Any node passes these on to the leaders of a partitioned topic. */
   routed: [
+    'POST /topic/grow',
     'POST /pub',
     'POST /mpub',
     'POST /pub/batch',

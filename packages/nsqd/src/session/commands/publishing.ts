@@ -1,4 +1,4 @@
-import { PublishFailure, UseAnotherNode } from '@tsq/broker'
+import { PublishFailure, Switchover, UseAnotherNode } from '@tsq/broker'
 import {
   type ErrorCode,
   HeaderError,
@@ -45,7 +45,8 @@ export function recordRefusal(
 
 /** Turns a topic's PublishFailure into the command's error. Other errors are returned unchanged. */
 export function publishError(error: unknown, command: PublishCommand): unknown {
-  if (!(error instanceof PublishFailure)) return error
+  // The session waits for a switchover, and then runs the command again.
+  if (!(error instanceof PublishFailure) || error instanceof Switchover) return error
   return failedPublish(command, error)
 }
 

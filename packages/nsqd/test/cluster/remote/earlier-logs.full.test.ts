@@ -4,11 +4,12 @@ import { test } from 'node:test'
 import { type ChannelName } from '@tsq/protocol'
 
 import { TOPIC } from '../simulation/clients.ts'
+import { partitionWithoutMoving } from '../simulation/earlier/earlier-release.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
 import { CHANNEL, clusterWith, leaderOf, publishTo } from '../support.ts'
 import { consumerOn } from './support.ts'
 
-/** A topic that is partitioned after each node has taken `count` messages of one key: 10…, 20… and 30…. */
+/** A topic that an earlier release has partitioned after each node has taken `count` messages of one key: 10…, 20… and 30…. */
 async function stage(count: number, values: object = {}) {
   const cluster = await clusterWith(values)
   const { nodes, timeline } = cluster
@@ -17,7 +18,7 @@ async function stage(count: number, values: object = {}) {
   for (const node of nodes) {
     for (const id of idsAt(node)) assert.ok(await publishTo(cluster, node, { id, key: 0 }))
   }
-  await cluster.change({ kind: 'set', values: { partitions: 1 } })
+  await partitionWithoutMoving(cluster, 1)
   await timeline.pass(2_000)
   const leader = leaderOf(cluster)!
   const [holder, relay] = nodes.filter((one) => one !== leader) as [SimulatedNode, SimulatedNode]

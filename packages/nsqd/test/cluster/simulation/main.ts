@@ -6,6 +6,7 @@
 // `rates` runs a channel with `rate_scope=cluster` and `hold_until`, and only when it is named.
 // The same holds for `clocks`, whose seeds take the rows of a wrong clock in turn, and `outages`, in which all machines stop.
 // It also holds for `ids`, which uses ids under changing keys, with faults for odd seeds.
+// And for `growing`, in which the nodes' logs become partitions, with a fault at each step in turn.
 // TSQ_TRACE=1 prints the nodes' logs.
 
 import { longRunSeed, parseNumber } from '@tsq/testing'
@@ -13,6 +14,7 @@ import { longRunSeed, parseNumber } from '@tsq/testing'
 import { ACTIONS } from './actions/index.ts'
 import { ROWS as CLOCK_ROWS, runWrongClock } from './clocks/scenario.ts'
 import { runEarlierMessages } from './earlier/scenario.ts'
+import { runGrowing } from './growing/scenario.ts'
 import { runIds } from './ids/scenario.ts'
 import { runLeases } from './leases/scenario.ts'
 import { type Outage, OUTAGES, runOutage } from './outage/scenario.ts'
@@ -28,10 +30,12 @@ const LEASES = ['leases', 'leasesAndFaults']
 const RECEIVES = ['receives', 'receivesAndFaults']
 const isAlone =
   isRollback ||
-  [...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids'].includes(actions?.join() ?? '')
+  [...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids', 'growing'].includes(
+    actions?.join() ?? '',
+  )
 if (!isAlone && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
   console.error(
-    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids'].join(' ')}`,
+    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids', 'growing'].join(' ')}`,
   )
   process.exit(2)
 }
@@ -47,6 +51,7 @@ async function run(seed: number): Promise<Outcome> {
       ...uncounted,
       violations: await runOutage(seed, inTurn(Object.keys(OUTAGES) as Outage[])),
     }
+  if (kind === 'growing') return { ...uncounted, violations: await runGrowing(seed) }
   if (kind === 'ids') return { ...uncounted, violations: await runIds(seed, seed % 2 === 1) }
   if (kind === 'rates') return { ...(await runRates(seed)), judged: { refusals: 0, stalls: 0 } }
   if (kind !== undefined && LEASES.includes(kind))

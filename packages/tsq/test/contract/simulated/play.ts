@@ -53,6 +53,10 @@ function play<T>(script: Script, kind: Kind, player: Player<T>): Promise<T> {
         if (kind.hasFaults) await loop.sleep(savedMs - loop.now()).then(() => setup.disturb(step))
         return {}
       }
+      if (step.call === 'nodesAdded') {
+        if (kind.grows) await loop.sleep(savedMs - loop.now()).then(() => setup.grow(step))
+        return {}
+      }
       await loop.sleep(STEP_MS)
       const answer = await application.take(step)
       if (isDelivery(step)) savedMs = loop.now() + CHECKPOINT_MS

@@ -1,12 +1,12 @@
 // The simulated setups. Clients are configured as the guides say, and keep their defaults.
 
-import { SimulatedMachine } from '@tsq/nsqd/testing'
+import { hasReached, SimulatedMachine } from '@tsq/nsqd/testing'
 import type { Nsqlookupd } from '@tsq/nsqlookupd'
 import type { EmbeddedBroker } from '@tsq/queue'
 
 import { openBroker } from '../../../src/index.ts'
 import { MemoryTable } from '../../simulation/queue/memory-table.ts'
-import type { Fault } from '../script.ts'
+import type { Fault, Growing } from '../script.ts'
 import type { Setup, Traits } from '../setup.ts'
 import { startLookupd } from './lookupd.ts'
 import type { Process } from './process.ts'
@@ -15,6 +15,8 @@ import { runRelay } from './relay.ts'
 export interface Kind extends Traits {
   /** With `one address`, a load balancer stands before the nodes, and their own addresses cannot be reached. */
   readonly access: 'embedded' | 'one address' | 'nsqlookupd'
+  /** Whether it is one node without replication until the step `nodesAdded`. */
+  readonly grows?: true
 }
 
 export const ORACLE: Kind = { layout: 'one node', access: 'one address', hasFaults: false }
@@ -25,14 +27,21 @@ export const SETUPS: Readonly<Record<string, Kind>> = {
   partitioned: { layout: 'partitioned', access: 'one address', hasFaults: false },
   'node-down': { layout: 'partitioned', access: 'one address', hasFaults: true },
   discovered: { layout: 'partitioned', access: 'nsqlookupd', hasFaults: true },
+  growing: { layout: 'partitioned', access: 'one address', hasFaults: true, grows: true },
   replicated: { layout: 'replicated', access: 'nsqlookupd', hasFaults: true },
   independent: { layout: 'independent', access: 'nsqlookupd', hasFaults: true },
 }
 
-/** A cluster takes the most time, so a seed runs one kind with partitions and one without. */
+/** A cluster takes the most time, so a seed runs one kind with partitions, one without, and one that grows. */
 export function setupsOf(seed: number): string[] {
   const partitioned = ['node-down', 'partitioned', 'node-down', 'discovered', 'node-down']
-  return ['embedded', 'restarting', partitioned[seed % 5]!, seed % 4 ? 'independent' : 'replicated']
+  return [
+    'embedded',
+    'restarting',
+    partitioned[seed % 5]!,
+    seed % 4 ? 'independent' : 'replicated',
+    'growing',
+  ]
 }
 
 const BALANCER = '10.0.2.1'
@@ -40,10 +49,11 @@ const BALANCER = '10.0.2.1'
 const QUIET_MS = 1_000
 /** Until the cluster has moved its partitions, and clients have found a node that is back. */
 const RECOVERY_MS = 6_500
+const GROWING_MS = 120_000
 
 export class SimulatedSetup implements Setup, AsyncDisposable {
   readonly topic = 'jobs'
-  readonly layout: Kind['layout']
+  layout: Kind['layout']
   readonly outbox = new MemoryTable()
   queue!: Setup['queue']
   admin!: Setup['admin']
@@ -54,9 +64,9 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
   #lookupd: Nsqlookupd | undefined
   #down: SimulatedMachine | undefined
 
-  private constructor(process: Process, { layout }: Kind) {
+  private constructor(process: Process, { layout, grows }: Kind) {
     this.#process = process
-    this.layout = layout
+    this.layout = grows ? 'one node' : layout
   }
 
   static async start(process: Process, kind: Kind): Promise<SimulatedSetup> {
@@ -125,6 +135,40 @@ export class SimulatedSetup implements Setup, AsyncDisposable {
     if (fault.how === 'kill') await machine.leaveDiscovery()
     if (this.layout === 'one node') await this.#startAgain()
     else await this.#process.loop.sleep(RECOVERY_MS)
+  }
+
+  /** As the guide says: the node restarts with replication beside two new ones, and then the topic grows. */
+  async grow({ partitions, kill }: Growing): Promise<void> {
+    const { cluster, loop, network } = this.#process
+    const machines = this.#machines
+    await machines[0]!.stop()
+    machines[0]!.joinCluster(11)
+    for (const nodeId of [2, 3]) {
+      const host = `10.0.0.${nodeId}`
+      machines.push(
+        new SimulatedMachine(cluster, { nodeId, host, isReplicated: true, lookupds: [] }),
+      )
+      network.servers.set(host, network.servers.get(machines[0]!.host)!)
+    }
+    this.layout = 'partitioned'
+    await Promise.all(machines.map((machine) => machine.start()))
+    await loop.sleep(RECOVERY_MS)
+    const target = `/topic/grow?topic=${this.topic}&partitions=${partitions}`
+    if (kill !== undefined) {
+      const first = { isOver: false }
+      void machines[1]!
+        .request('POST', target)
+        .then(({ text }) => (first.isOver = !text.includes('"copying"')))
+      // A topic without messages has no conversion.
+      while (!first.isOver && !hasReached(cluster, this.topic, kill.at)) await loop.sleep(1)
+      await this.disturb({ call: 'nodeDown', node: kill.node, how: 'kill' })
+      await this.#startAgain()
+    }
+    for (const endMs = loop.now() + GROWING_MS; ; await loop.sleep(QUIET_MS)) {
+      const { text: body } = await machines[2]!.request('POST', target)
+      if (body.includes('"done"')) return
+      if (loop.now() > endMs) throw new Error(`the topic does not grow: ${body}`)
+    }
   }
 
   async #startAgain(): Promise<void> {

@@ -20,6 +20,8 @@ export interface VacanciesHost {
   readonly isAvailable: boolean
   /** Whether the node with this id is slow, and has had its time to step aside. */
   isOverdue(id: string): boolean
+  /** Whether this node is waiting for the shard, to copy a log into it. */
+  wants(shard: number): boolean
   /** Whether this node could claim the shard now. */
   mayClaim(shard: number): boolean
   startClaim(shard: number, find: () => Promise<Vacancy>, withdrawn?: AbortSignal): void
@@ -167,7 +169,8 @@ export class Vacancies {
 
   #considerUnused(shard: number, { view, polls }: StreamWatch): void {
     const { replicaStreams, broker } = this.#context
-    if (!isFirstClaimDue(this.#precedence(shard), polls)) return
+    const wanted = this.#host.wants(shard) && { isSuccessor: true }
+    if (!isFirstClaimDue({ ...this.#precedence(shard), ...wanted }, polls)) return
     this.#host.startClaim(shard, async () => {
       const key = view?.key ?? Math.floor(broker.random() * 2 ** 48).toString(16)
       if (view === undefined) await replicaStreams.create(String(shard), broker.nodeId, key)

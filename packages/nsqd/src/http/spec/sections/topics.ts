@@ -1,5 +1,7 @@
 // The routes that manage topics and settings.
 
+import { MAX_PARTITIONS } from '@tsq/broker'
+
 import type { Section } from '../endpoint.ts'
 import { count, flag } from '../parameter.ts'
 import { anyTopic, channel, inCluster, LIST_LIMIT, maxPause, topic } from '../parameters.ts'
@@ -110,6 +112,29 @@ export const TOPICS = {
       ...NO_CHANNEL,
       409: 'SETTINGS_DAMAGED PARTITIONS_UNCHANGED',
       503: 'NOT_REPLICATED EXITING',
+    },
+  },
+  'POST /topic/grow': {
+    summary: "Move a topic's logs on all nodes into partitions",
+    notes:
+      'Needs replication. Any node acts for the cluster. It responds within a few seconds and continues in the background, so repeat the request until `state` is `done`.',
+    permission: 'manage',
+    required: { topic },
+    optional: {
+      partitions: count('The partition count, unless the topic is partitioned already.', {
+        default: 1,
+        maximum: MAX_PARTITIONS,
+      }),
+      max_pause: maxPause,
+      dry_run: flag('Report what would move and what prevents it, and change nothing.'),
+    },
+    refuses: 'all',
+    returns: ['Growth'],
+    errors: {
+      400: 'INVALID_SETTING',
+      ...NO_TOPIC,
+      409: 'PARTITIONS_UNCHANGED',
+      503: 'NOT_REPLICATED',
     },
   },
   'GET /topic/settings/copy': {

@@ -1,4 +1,4 @@
-// One random scenario: a topic is partitioned while every node has a backlog of it, and its consumer
+// One random scenario: an earlier release partitions a topic while every node has a backlog of it, and its consumer
 // is ready on only one node during a few faults.
 
 import type { ChannelName } from '@tsq/protocol'
@@ -8,6 +8,7 @@ import { TOPIC } from '../clients.ts'
 import { SimulatedCluster } from '../cluster.ts'
 import type { SimulatedNode } from '../node.ts'
 import { subscribeAtOneAddress, subscribeWithOneReady } from '../remote/subscriptions.ts'
+import { partitionWithoutMoving } from './earlier-release.ts'
 
 const CHANNEL = 'billing' as ChannelName
 const FAULTS = ['kill', 'replace', 'stop', 'stall', 'cut', 'cutDirect', 'isolate', 'resetDirect']
@@ -31,7 +32,7 @@ export async function runEarlierMessages(
   await cluster.change({ kind: 'create', channel: CHANNEL })
   await timeline.pass(1_000)
   for (const node of cluster.nodes) await publish(cluster, node, node.name, messages)
-  await cluster.change({ kind: 'set', values: { partitions: random.between(1, 3) } })
+  await partitionWithoutMoving(cluster, random.between(1, 3))
   await publish(cluster, random.pick(cluster.nodes), 'partitions', messages)
   // The adopter of a lost node then has a whole backlog to deliver.
   if (random.chance(0.3)) ACTIONS['replace']!(cluster, random.pick(cluster.nodes), 1_000)

@@ -1,0 +1,60 @@
+// A node that has run without replication brings its queues into the catalog when it first joins.
+// Otherwise an application would declare them on the new nodes, which know neither their pauses nor
+// an operator's settings, and that declaration would then replace the settings here too.
+
+import { type Broker, type ClosedTopic, DECLARED, splitDeclared, TopicSettings } from '@tsq/broker'
+import type { ChannelName } from '@tsq/protocol'
+
+import type { Catalog } from './catalog.ts'
+import { applyChange, beginChange, type LocalScope, type LocalTopic } from './changes.ts'
+import { channelIn, FIXED_SETTINGS, settingsOf, type TopicEntry } from './entry.ts'
+
+/** Call before the replicated topics are opened. It can be repeated. @throws errors of NATS or the disk. */
+export async function shareQueues(broker: Broker, catalog: Catalog): Promise<void> {
+  for (const closed of broker.replicated.closedTopics()) {
+    const { name, epoch, state, isStateLost } = closed.folder
+    const queue = state.catalogVersion === undefined && !isStateLost && queueIn(broker, closed)
+    if (!queue) continue
+    await catalog.update(name, (entry) => {
+      if (entry.deleted !== undefined) return false
+      if (!beginChange(entry, broker.clock.wallMs(), `join-${broker.nodeId}-${epoch}`)) return false
+      share(entry, undefined, queue)
+      for (const channel of queue.channels) {
+        const known = entry.channels.find((one) => one.name === channel.name)
+        if (known?.deleted === undefined) share(entry, channel.name, channel)
+      }
+      return true
+    })
+  }
+}
+
+/** Undefined unless an application has declared the topic. */
+function queueIn({ topicRules }: Broker, closed: ClosedTopic): LocalTopic | undefined {
+  const { folder } = closed
+  const settings = new TopicSettings(folder.name, topicRules, folder.readSettings())
+  const { own, channels } = settings.view()
+  const isDeclared = [own, ...Object.values(channels)].some((one) => DECLARED in one)
+  if (!isDeclared || settings.isDamaged || settings.isPartitioned) return undefined
+  return {
+    settings: own,
+    isPaused: folder.state.isPaused,
+    channels: Array.from(closed.checkpoints, ([name, checkpoint]) => ({
+      name: name as ChannelName,
+      settings: channels[name] ?? {},
+      isPaused: checkpoint?.isPaused === true,
+    })),
+  }
+}
+
+/** The cluster's values stay, except that an operator's value from here replaces a declared one. */
+function share(entry: TopicEntry, channel: ChannelName | undefined, local: LocalScope): void {
+  const scope = channel === undefined ? entry : channelIn(entry, channel)
+  const current = scope === undefined ? {} : settingsOf(scope)
+  const [, byOperator] = splitDeclared(current)
+  const offered = DECLARED in current ? splitDeclared(local.settings)[1] : local.settings
+  const values = Object.entries(offered).filter(
+    ([name]) => !(name in byOperator) && !(entry.layout && FIXED_SETTINGS.includes(name)),
+  )
+  applyChange(entry, { kind: 'set', channel, values: Object.fromEntries(values) })
+  if (local.isPaused) applyChange(entry, { kind: 'pause', channel, paused: true })
+}

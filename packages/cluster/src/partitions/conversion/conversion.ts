@@ -1,0 +1,281 @@
+// Turns the logs that nodes have of a topic into partitions. See docs/dev/adr/0089-logs-become-partitions.md.
+//
+//   join    every node agrees to take part in no other conversion of the topic
+//   copy    each node with a log takes over a shard, and copies the log into it while both serve
+//   pause   the topic's publishes and requests wait on every node
+//   seal    the sources freeze; the copies get the rest and the checkpoints, and are opened and verified
+//   commit  one compare-and-set in the catalog, on which each node empties its source and serves the copy
+//
+// Any node may cancel instead, with another compare-and-set. The sources then go on as before.
+
+import { partitionIdPrefix } from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
+
+import { pause } from '../../replication/retry.ts'
+import {
+  beginChange,
+  checkChannelOrders,
+  type LocalTopic,
+  type Partitioning,
+  type Placement,
+  type Settings,
+} from '../catalog/changes.ts'
+import {
+  emptyEntry,
+  FIXED_SETTINGS,
+  outcomeOf,
+  type Partition,
+  SCHEDULES_SHARD,
+  settingsOf,
+  type TopicEntry,
+} from '../catalog/entry.ts'
+import { Deadline } from '../deadline.ts'
+import { ChangeRefused, ResizeFailed } from '../errors.ts'
+import type { OperationsContext } from '../operations-context.ts'
+import { placement } from '../owners.ts'
+import { agreementOf, withOrderOnTopic, withRatesForCluster } from './agreement.ts'
+import { type Commit, commitConversion } from './entry-changes.ts'
+import type { Destination, Member, Step, StepRequest } from './messages.ts'
+import { ask, freeShards, obstaclesTo, type Source, sourcesOf } from './survey.ts'
+
+const DRAIN_CHECK_MS = 100
+
+export interface ConversionRequest {
+  /** The settings to set, with `partitions`. They are ignored for a topic that is partitioned. */
+  readonly values: Settings
+  /** How long publishes may wait for ordered channels to drain. */
+  readonly maxPauseMs: number
+  readonly requestId: string
+}
+
+/** Another conversion is running, or the logs are no longer those that were planned for. */
+export class PlanOutdated extends Error {}
+
+/** The topic as the catalog should have it. @throws {ResizeFailed}, {ChangeRefused} */
+export function agreedTopic(members: readonly Member[], values: Settings): LocalTopic {
+  const { topic, differences } = agreementOf(members, values)
+  if (topic === undefined) throw new ResizeFailed('the topic was deleted')
+  if (differences.length > 0) throw new ResizeFailed(differences.join('; '))
+  const agreed = 'order_by' in values ? topic : withOrderOnTopic(topic)
+  checkChannelOrders({ ...agreed.settings, ...values }, agreed.channels)
+  if (isOrdered(agreed, values))
+    checkBacklogs(sourcesOf(members).filter(({ isDraining }) => !isDraining))
+  return agreed
+}
+
+function isOrdered({ settings }: LocalTopic, values: Settings): boolean {
+  return ({ ...settings, ...values }['order_by'] ?? 'off') !== 'off'
+}
+
+/** @param left the logs of an ordered topic that keep a backlog. @throws {ResizeFailed} */
+function checkBacklogs(left: readonly Source[]): void {
+  if (left.length <= 1) return
+  const each = left.map(({ member, unsettled }) => `on ${member.address}, ${unsettled}`)
+  throw new ResizeFailed(
+    `the order can be kept only if at most one log has a backlog, but ${each.join('; ')}. Let consumers catch up, or allow a longer pause (tsq: --max-pause)`,
+  )
+}
+
+/** One attempt, on the node that runs it. */
+export class Conversion {
+  readonly #context: OperationsContext
+  readonly #topic: TopicName
+  readonly #request: ConversionRequest
+  readonly #id: string
+  /** The entry when the attempt began. */
+  readonly #before: TopicEntry
+  /** With their latest reports. */
+  #members: readonly Member[]
+  readonly #destinations: (Destination & { readonly node: string })[] = []
+
+  constructor(
+    context: OperationsContext,
+    topic: TopicName,
+    members: readonly Member[],
+    request: ConversionRequest,
+  ) {
+    this.#context = context
+    this.#topic = topic
+    this.#members = members
+    this.#request = request
+    this.#id = Math.floor(context.random() * 2 ** 52).toString(36)
+    this.#before = context.catalog.get(topic) ?? emptyEntry(topic)
+  }
+
+  /** @throws {PlanOutdated}, {ChangeRefused} or {ResizeFailed} if nothing has changed, and another error if that is unknown. */
+  async run(): Promise<void> {
+    try {
+      const commit = await this.#prepare().catch((cause: unknown) => {
+        if (cause instanceof PlanOutdated || cause instanceof ChangeRefused) throw cause
+        throw new ResizeFailed((cause as Error).message, { cause })
+      })
+      await this.#commit(commit)
+    } catch (error) {
+      // A node that misses this gives up by itself.
+      await Promise.allSettled(this.#members.map((member) => this.#ask(member, 'leave')))
+      throw error
+    }
+  }
+
+  async #prepare(): Promise<Commit> {
+    const isPartitioned = this.#before.layout !== undefined
+    const placed = await placement(this.#context)
+    await this.#join()
+    const obstacles = obstaclesTo(this.#context, this.#topic, this.#members)
+    if (obstacles.length > 0) throw new Error(obstacles.join('; '))
+    if (!isPartitioned) agreedTopic(this.#members, this.#request.values)
+    this.#chooseShards(placed)
+    await this.#reach('copy')
+    await this.#reach('pause')
+    const partitioning = isPartitioned ? undefined : await this.#plan(placed)
+    const version = Math.min(...sourcesOf(this.#members).map(({ member }) => member.report.version))
+    const commit = { id: this.#id, partitioning, version, ...this.#partitions(placed) }
+    const settings = partitioning && { ...partitioning.local.settings, ...partitioning.values }
+    await this.#reach('seal', settings ?? settingsOf(this.#before))
+    return commit
+  }
+
+  /** Every conversion asks the nodes in the same order, so of two, one gets them all. */
+  async #join(): Promise<void> {
+    const joined: Member[] = []
+    for (const member of this.#members.toSorted((a, b) => (a.id < b.id ? -1 : 1))) {
+      joined.push(await this.#ask(member, 'join'))
+      if (joined.at(-1)!.report.conversion !== this.#id) throw new PlanOutdated()
+    }
+    this.#members = joined
+    await this.#context.catalog.refresh()
+    if (sourcesOf(joined).length === 0) throw new PlanOutdated()
+    this.#checkLayout(this.#context.catalog.get(this.#topic) ?? this.#before)
+  }
+
+  #checkLayout({ layout, deleted, partitionCount }: TopicEntry): void {
+    const before = this.#before
+    if (deleted !== before.deleted) throw new ResizeFailed('the topic was deleted')
+    if (
+      layout?.generation !== before.layout?.generation ||
+      partitionCount !== before.partitionCount
+    )
+      throw new PlanOutdated()
+  }
+
+  /** Takes the least used shards, and among those one that needs no handover. */
+  #chooseShards(placed: Placement): void {
+    const { peers } = this.#context
+    const free = freeShards(this.#context, this.#topic, this.#members)
+    const load = (shard: number): number => placed.usedShards.filter((one) => one === shard).length
+    for (const [i, { member, source }] of sourcesOf(this.#members).entries()) {
+      const leads = (shard: number): number => Number(peers.leaderOf(shard)?.node.id === member.id)
+      free.sort((a, b) => load(a) - load(b) || leads(b) - leads(a))
+      const idPrefix = this.#idPrefix(placed, i)
+      this.#destinations.push({ node: member.id, source, shard: free.shift()!, idPrefix })
+    }
+  }
+
+  #idPrefix({ spareNodeId }: Placement, index: number): number {
+    return partitionIdPrefix(spareNodeId, this.#before.partitionCount + index)
+  }
+
+  #destinationOf({ member, source }: Source): Destination {
+    const found = this.#destinations.find((one) => one.node === member.id && one.source === source)
+    // The node has got its first message since the start.
+    if (found === undefined) throw new PlanOutdated()
+    return found
+  }
+
+  #ask(member: Member, step: StepRequest['step'], settings?: Settings): Promise<Member> {
+    const destinations = this.#destinations.filter(({ node }) => node === member.id)
+    const request = { topic: this.#topic, id: this.#id, step, destinations, settings }
+    return ask(this.#context, member, request)
+  }
+
+  /** Resolves once every node has completed a step. */
+  async #reach(step: Step, settings?: Settings): Promise<void> {
+    const { peers, signal } = this.#context
+    do {
+      signal.throwIfAborted()
+      this.#members = await Promise.all(this.#members.map((one) => this.#ask(one, step, settings)))
+      for (const { address, report } of this.#members) {
+        if (report.failure !== undefined) throw new Error(`${address}: ${report.failure}`)
+        if (report.conversion !== this.#id) throw new Error(`${address} has given up`)
+      }
+      for (const source of sourcesOf(this.#members)) this.#destinationOf(source)
+      // A node that has started meanwhile must pause too.
+      if (peers.others.some(({ id }) => !this.#members.some((one) => one.id === id)))
+        throw new PlanOutdated()
+    } while (!this.#members.every(({ report }) => report.isReady))
+  }
+
+  /**
+   * A key's new messages must follow its unfinished ones. So if one log keeps an ordered backlog, it
+   * becomes the only partition that takes publishes. If several do, no partition is right.
+   */
+  async #plan(placed: Placement): Promise<Partitioning> {
+    const values = { ...this.#currentValues() }
+    if (isOrdered(agreedTopic(this.#members, values), values)) {
+      const left = await this.#drain(values['partitions'] === 1 ? 1 : 0)
+      checkBacklogs(left)
+      if (left.length === 1) values['partitions'] = 1
+    }
+    const local = agreedTopic(this.#members, values)
+    const spreads = this.#destinations.length === 1 && values['partitions'] !== 1
+    return { ...placed, values, local: spreads ? withRatesForCluster(local) : local }
+  }
+
+  /** The requested settings, without those that a later request has set during the copy. */
+  #currentValues(): Settings {
+    const { settings } = this.#context.catalog.get(this.#topic) ?? this.#before
+    const isCurrent = ([name]: [string, unknown]): boolean =>
+      FIXED_SETTINGS.includes(name) || (settings[name]?.version ?? 0) <= this.#before.version
+    return Object.fromEntries(Object.entries(this.#request.values).filter(isCurrent))
+  }
+
+  /** Waits until only `allowed` logs have a backlog, as long as that can help. Returns those that have one. */
+  async #drain(allowed: number): Promise<Source[]> {
+    const { clock, signal } = this.#context
+    for (const endMs = clock.now() + this.#request.maxPauseMs; ;) {
+      const left = sourcesOf(this.#members).filter(({ unsettled }) => unsettled !== undefined)
+      const stuck = left.filter(({ isDraining }) => !isDraining).length
+      if (left.length <= Math.max(allowed, stuck) || stuck > 1 || clock.now() >= endMs) return left
+      await pause(clock, DRAIN_CHECK_MS, signal)
+      await this.#reach('pause')
+    }
+  }
+
+  /** The log of the topic's schedules is in a shard already, and becomes a partition where it is. */
+  #partitions(placed: Placement): Pick<Commit, 'moved' | 'others'> {
+    const { peers, shards } = this.#context
+    const hasBacklog = ({ unsettled }: Source): number => Number(unsettled !== undefined)
+    const moved = sourcesOf(this.#members)
+      .toSorted((a, b) => hasBacklog(b) - hasBacklog(a) || b.bytes - a.bytes)
+      .map((source) => this.#destinationOf(source))
+      .map(({ shard, idPrefix }): Partition => ({ shard, idPrefix }))
+    if (moved.length < this.#destinations.length) throw new PlanOutdated()
+    if (this.#before.layout !== undefined) return { moved, others: [] }
+    const isOfSchedules = ({ shard }: { shard: number }): boolean => shard === SCHEDULES_SHARD
+    const log = this.#members.flatMap(({ report }) => report.occupied).find(isOfSchedules)
+    const isUnknown =
+      shards.servedTerms.some(isOfSchedules) && peers.leaderOf(SCHEDULES_SHARD)?.isServing !== true
+    const scheduled = { shard: SCHEDULES_SHARD, idPrefix: this.#idPrefix(placed, moved.length) }
+    if (log?.hasPending === true) return { moved: [...moved, scheduled], others: [] }
+    return { moved, others: log !== undefined || isUnknown ? [scheduled] : [] }
+  }
+
+  async #commit(commit: Commit): Promise<void> {
+    const { catalog, clock, logger, quorumTimeoutMs, signal } = this.#context
+    const write = (): Promise<void> =>
+      catalog.update(this.#topic, (entry) => {
+        const outcome = outcomeOf(entry, this.#id)
+        if (outcome === 'committed') return false
+        if (outcome === 'cancelled') throw new ResizeFailed('a node has failed or given up')
+        this.#checkLayout(entry)
+        if (!beginChange(entry, clock.wallMs(), this.#request.requestId))
+          beginChange(entry, clock.wallMs())
+        commitConversion(entry, commit)
+        return true
+      })
+    await new Deadline(clock, quorumTimeoutMs, signal).retry(write, (error) =>
+      [ResizeFailed, PlanOutdated, ChangeRefused].some((kind) => error instanceof kind),
+    )
+    logger.info(`topic ${this.#topic}: moved ${this.#destinations.length} logs into partitions`)
+  }
+}

@@ -1,0 +1,144 @@
+// Finds out where a topic has messages outside the shards, and whether they can be moved.
+
+import { MAX_PARTITIONS } from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
+
+import * as json from '../../json-codec.ts'
+import { pause } from '../../replication/retry.ts'
+import { allOwners } from '../../replication/term/owners.ts'
+import { allPartitions, SCHEDULES_SHARD, unfinishedRestore } from '../catalog/entry.ts'
+import type { OperationsContext } from '../operations-context.ts'
+import {
+  type Member,
+  REPORT,
+  type SourceReport,
+  STEP_REQUEST,
+  type StepRequest,
+} from './messages.ts'
+
+const REQUEST_MS = 6_000
+/** A node without shards announces itself every 3 s. */
+const ANNOUNCEMENT_MS = 4_000
+const CHECK_MS = 200
+/** Checkpoints, the headers of records and further publishes need room too. */
+const ROOM_FACTOR = 1.25
+const MIB = 1024 * 1024
+
+export interface Survey {
+  /** The nodes that have answered, this one first. */
+  readonly members: readonly Member[]
+  /** A sentence for each node that may have messages, and has not. */
+  readonly absent: readonly string[]
+}
+
+export interface Source extends SourceReport {
+  readonly member: Member
+}
+
+/** @throws if the node does not answer. */
+export async function ask(
+  { peers, requests }: OperationsContext,
+  { id, address }: Pick<Member, 'id' | 'address'>,
+  request: StepRequest,
+): Promise<Member> {
+  const body = json.toBytes(STEP_REQUEST, request)
+  const isHeard = (): boolean => peers.find(id) !== undefined
+  try {
+    const response = await requests.send(id, 'convert', 0, body, REQUEST_MS, isHeard)
+    return { id, address, report: json.parse(REPORT, response) }
+  } catch (cause) {
+    throw new Error(`${address} did not answer (${(cause as Error).message})`, { cause })
+  }
+}
+
+/** @throws if NATS does not respond. */
+export async function survey(context: OperationsContext, topic: TopicName): Promise<Survey> {
+  const { peers } = context
+  const absent = (await unheardOwners(context)).map(
+    (address) => `${address} is down, and may have messages: start it, or wait for its adoption`,
+  )
+  // Such a node would neither pause its publishes, nor know an unfinished copy in a shard.
+  const old = peers.lacking('conversions')
+  if (old.length > 0)
+    return { members: [], absent: [`upgrade every nsqd first; too old: ${old.join(', ')}`] }
+  const answers = await Promise.allSettled(
+    [peers.self, ...peers.others].map((node) =>
+      ask(context, node, { topic, id: '', step: 'report' }),
+    ),
+  )
+  const members: Member[] = []
+  for (const answer of answers) {
+    if (answer.status === 'fulfilled') members.push(answer.value)
+    else absent.push((answer.reason as Error).message)
+  }
+  return { members, absent }
+}
+
+/** The addresses of the nodes that own a replica stream, and do not announce themselves. */
+async function unheardOwners(context: OperationsContext): Promise<string[]> {
+  const { clock, peers, replicaStreams, signal } = context
+  const owners = (await allOwners(replicaStreams))
+    .map(({ ownerRecord }) => ownerRecord)
+    .filter(({ isRetired, waitMs }) => isRetired !== true && waitMs !== 0)
+  for (;;) {
+    const unheard = owners.filter(({ http }) => !peers.all.some(({ address }) => address === http))
+    if (unheard.length === 0 || peers.self.upMs > ANNOUNCEMENT_MS)
+      return [...new Set(unheard.map(({ http }) => http))]
+    await pause(clock, CHECK_MS, signal)
+  }
+}
+
+export function sourcesOf(members: readonly Member[]): Source[] {
+  return members.flatMap((member) => member.report.sources.map((one) => ({ ...one, member })))
+}
+
+/** The shards that can take a copy. A schedule may create a log in its shard at any time. */
+export function freeShards(
+  { catalog }: OperationsContext,
+  topic: TopicName,
+  members: readonly Member[],
+): number[] {
+  const layout = catalog.get(topic)?.layout
+  const taken = [
+    ...(layout === undefined ? [{ shard: SCHEDULES_SHARD }] : allPartitions(layout)),
+    ...members.flatMap(({ report }) => report.occupied),
+  ]
+  return Array.from({ length: MAX_PARTITIONS }, (_, shard) => shard).filter(
+    (shard) => !taken.some((one) => one.shard === shard),
+  )
+}
+
+/** Says in a sentence each why the members' logs cannot be copied now. */
+export function obstaclesTo(
+  context: OperationsContext,
+  topic: TopicName,
+  members: readonly Member[],
+): string[] {
+  const entry = context.catalog.get(topic)
+  const sources = sourcesOf(members)
+  if (sources.length === 0) return []
+  const free = freeShards(context, topic, members).length
+  return [
+    entry && unfinishedRestore(entry),
+    entry?.layout?.resize && 'its partition count is changing',
+    sources.length > free
+      ? `${sources.length} logs need a shard each, and only ${free} have no log of the topic yet`
+      : undefined,
+    lackOfRoom('NATS', sources, context.replicaStreams.space?.freeBytes),
+    ...members.flatMap(({ address, report }) => [
+      lackOfRoom(`the disk of ${address}`, report.sources, report.freeDiskBytes),
+      report.failure && `${address}: ${report.failure}`,
+    ]),
+  ].filter((text) => text !== undefined)
+}
+
+function lackOfRoom(
+  where: string,
+  sources: readonly SourceReport[],
+  freeBytes = Infinity,
+): string | undefined {
+  const needed = ROOM_FACTOR * sources.reduce((sum, one) => sum + one.bytes - one.copiedBytes, 0)
+  if (needed <= freeBytes) return undefined
+  const free = Math.max(Math.floor(freeBytes / MIB), 0)
+  return `the copy needs ${Math.ceil(needed / MIB)} MiB, and ${where} has ${free} MiB free`
+}

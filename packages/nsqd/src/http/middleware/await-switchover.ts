@@ -1,0 +1,38 @@
+import { type Broker, Switchover } from '@tsq/broker'
+import type { Replication } from '@tsq/cluster'
+import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+
+/** The routes that work on a topic's messages over several turns. */
+const ON_MESSAGES =
+  /^\/(?:message|dead\/|peek|channel\/(?:messages|counts|keys|seek|empty)|topic\/empty)/
+/** The other routes that change a topic. */
+const CHANGING = /^\/(?:pub|mpub|topic\/(?!grow)|channel\/|schedule\/run)/
+
+/**
+ * Makes a topic's requests wait while its logs are exchanged for their copies in the shards. A change
+ * to a log that has been copied would be lost.
+ */
+export function awaitSwitchover(
+  routes: readonly Route[],
+  { replicated: { switchovers } }: Broker,
+  replication: Pick<Replication, 'coordinator'>,
+): Route[] {
+  return routes.map((route) => {
+    const isOnMessages = ON_MESSAGES.test(route.path)
+    if (!isOnMessages && (route.method === 'GET' || !CHANGING.test(route.path))) return route
+    const handle: Route['handle'] = (request) => {
+      const refusal = switchovers.size === 0 ? undefined : switchovers.get(topicOf(request))
+      if (refusal instanceof Switchover) return refusal.ended.then(() => handle(request))
+      if (refusal !== undefined) throw new HttpError(503, 'NOT_REPLICATED', {}, refusal.message)
+      if (!isOnMessages || replication.coordinator === undefined) return route.handle(request)
+      return replication.coordinator.conversions.track(topicOf(request), () =>
+        route.handle(request),
+      )
+    }
+    return { ...route, handle }
+  })
+}
+
+function topicOf({ query }: HttpRequest): string {
+  return query.get('topic') ?? ''
+}
