@@ -132,9 +132,27 @@ export function buildPythonForFeeds(): Promise<string> {
   return buildPythonWith(join(interopFolder, 'feeds', 'requirements.txt'))
 }
 
-/** Creates an environment with the Python library's dependencies, and returns its interpreter's path. */
+const LIBRARY_TEST_REQUIREMENTS = join(repositoryFolder, 'clients/python/requirements-test.txt')
+
+/** Creates an environment for the Python library's tests, and returns its interpreter's path. */
 export function buildPythonForLibrary(): Promise<string> {
-  return buildPythonWith(join(interopFolder, 'python', 'requirements-library.txt'))
+  return buildPythonWith(LIBRARY_TEST_REQUIREMENTS)
+}
+
+/** The same with Django 6. If this machine's Python is too old for that, conda-forge supplies one. */
+export async function buildPythonForDjango(): Promise<string> {
+  const minor = await probe('python3', ['-c', 'import sys; print(sys.version_info[1])'], 'Python 3')
+  if (Number(minor) >= 12) return buildPythonForLibrary()
+  const folder = join(cacheFolder, 'conda-python-3.13')
+  // A conda environment cannot be moved into place, so a second folder marks it as complete.
+  await makeOnce(`${folder}.complete`, async (marker) => {
+    await probe('micromamba', ['--version'], 'Python 3.12, or micromamba to install it,')
+    await rm(folder, { recursive: true, force: true })
+    const args = ['create', '-y', '-q', '-p', folder, '-c', 'conda-forge', 'python=3.13']
+    await run('micromamba', args, { timeout: BUILD_TIMEOUT_MS })
+    await mkdir(marker)
+  })
+  return buildPythonWith(LIBRARY_TEST_REQUIREMENTS, join(folder, 'bin', 'python3'))
 }
 
 /** Installs a linter for Dockerfiles and gives its path. */
@@ -144,12 +162,12 @@ export async function installHadolint(): Promise<string> {
 }
 
 /** Creates an environment from a file of pinned requirements, and returns its interpreter's path. */
-export async function buildPythonWith(requirements: string): Promise<string> {
+export async function buildPythonWith(requirements: string, python = 'python3'): Promise<string> {
   const probeCode = 'import sys, venv, ensurepip; print(sys.version, sys.prefix)'
-  const version = await probe('python3', ['-c', probeCode], 'Python 3 with venv')
+  const version = await probe(python, ['-c', probeCode], 'Python 3 with venv')
   const key = hash(version, await readFile(requirements, 'utf8'))
   const folder = await makeOnce(join(cacheFolder, `python-${key}`), async (output) => {
-    await run('python3', ['-m', 'venv', output], { timeout: BUILD_TIMEOUT_MS })
+    await run(python, ['-m', 'venv', output], { timeout: BUILD_TIMEOUT_MS })
     const install = ['-m', 'pip', 'install', '--quiet', '--requirement', requirements]
     await run(join(output, 'bin', 'python'), install, { timeout: BUILD_TIMEOUT_MS })
   })
@@ -313,6 +331,7 @@ async function installOtherPeers(): Promise<void> {
   console.log(await buildPythonForLibrary())
   console.log(await installBullMq())
   await installNsqjs()
+  console.log(await buildPythonForDjango())
 }
 
 /** `node dist/build.js [name…]` builds the named programs, or everything, and says where. */

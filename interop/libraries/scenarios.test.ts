@@ -1,15 +1,13 @@
 // Runs every scenario against the Python and the Go library.
 
-import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { promisify } from 'node:util'
 
 import { hashPassword } from '@tsq/daemon'
 import { makeCertificates, NsqdProcess, TempFolder } from '@tsq/testing'
 
 import { prepareOrSkip } from '../skip.ts'
-import { buildDriver, LANGUAGES, pythonCommand } from './driver.ts'
+import { buildDriver, LANGUAGES } from './driver.ts'
 import { CALLS } from './scenarios/calls.ts'
 import { CONNECTIONS } from './scenarios/connections.ts'
 import { HANDLERS } from './scenarios/handlers.ts'
@@ -45,12 +43,6 @@ test('the libraries', { concurrency: 4, timeout: 300_000 }, async (t) => {
   const login = { urls, secret: 'app:pw\n', ca, cert: clientCert, key: clientKey }
   const servers: Servers = { folder, nsqd, other, secured, login }
 
-  const pythonOnly = t.test('python: forks, threads, event loops and signals', async () => {
-    const [program, ...args] = await pythonCommand('python_only.py')
-    await promisify(execFile)(program!, [...args, `http://${nsqd.httpAddress}`], {
-      signal: t.signal,
-    })
-  })
   const shared = LANGUAGES.flatMap((language, i) => {
     // Python's two sets of classes share their connections' code.
     const scenarios = { ...HANDLERS, ...CALLS, ...(language !== 'asyncio' && CONNECTIONS) }
@@ -58,5 +50,5 @@ test('the libraries', { concurrency: 4, timeout: 300_000 }, async (t) => {
       t.test(`${language}: ${name}`, (own) => play(new Stage(own, servers, drivers[i]!))),
     )
   })
-  await Promise.all([pythonOnly, ...shared])
+  await Promise.all(shared)
 })

@@ -3,9 +3,11 @@
 import asyncio
 import json
 import os
+import signal
 import ssl
 import sys
 import time
+from collections.abc import Iterator
 from dataclasses import asdict
 from datetime import datetime, timedelta, timezone
 from typing import Any
@@ -22,6 +24,7 @@ connection = {"url": config["urls"], "secret": config.get("secret"), "tls": tls}
 for option in "lease", "timeout":
     if f"{option}Ms" in config:
         connection[option] = timedelta(milliseconds=config[f"{option}Ms"])
+schedules = {name: tsq.Schedule(**one) for name, one in config.get("schedules", {}).items()}
 is_async = language == "asyncio"
 client: Any = (tsq.AsyncClient if is_async else tsq.Client)(**connection)
 queue: Any = (tsq.AsyncQueue if is_async else tsq.Queue)(
@@ -30,6 +33,8 @@ queue: Any = (tsq.AsyncQueue if is_async else tsq.Queue)(
     retry=config.get("retry"),
     order_by=config.get("orderBy"),
     settings=config.get("settings"),
+    schedules=schedules if "schedules" in config else None,
+    outbox_table=config.get("outboxTable", "tsq_outbox"),
     **connection,
 )
 
@@ -46,6 +51,19 @@ def say(event: str, subject: str, **details: object) -> None:
 def begin(job: tsq.Job) -> None:
     say("begin", job.data["to"], id=job.id, key=job.key, name=job.name, attempts=job.attempts)
     time.sleep(job.data.get("blockMs", 0) / 1000)
+    if job.data.get("crash"):
+        os.kill(os.getpid(), signal.SIGKILL)
+
+
+def steps(job: tsq.Job) -> Iterator[float]:
+    """The pauses that make up a job's work."""
+    deadline = time.monotonic() + job.data.get("ms", 0) / 1000
+    has_seen_shutdown = False
+    while (left := deadline - time.monotonic()) > 0:
+        if job.stopping and not has_seen_shutdown:
+            has_seen_shutdown = True
+            say("stopping", job.data["to"])
+        yield min(left, 0.02)
 
 
 def end(job: tsq.Job) -> None:
@@ -62,19 +80,19 @@ def end(job: tsq.Job) -> None:
 
 def run_job(job: tsq.Job) -> None:
     begin(job)
-    deadline = time.monotonic() + job.data.get("ms", 0) / 1000
-    while time.monotonic() < deadline:
+    for pause in steps(job):
         if job.lease_lost:
             say("lost", job.data["to"])
             return
-        time.sleep(0.02)
+        time.sleep(pause)
     end(job)
 
 
 async def run_job_async(job: tsq.Job) -> None:
     begin(job)
     try:
-        await asyncio.sleep(job.data.get("ms", 0) / 1000)
+        for pause in steps(job):
+            await asyncio.sleep(pause)
     except asyncio.CancelledError:
         say("lost", job.data["to"])
         raise
@@ -85,13 +103,36 @@ def show(message: tsq.Message) -> None:
     say("message", message.body.hex(), id=message.id, key=message.key, headers=message.headers)
 
 
-def perform(call: str, **given: Any) -> object:
+class RecordingCursor:
+    def __init__(self) -> None:
+        self.statements: list[object] = []
+
+    def execute(self, text: str, values: list[str]) -> None:
+        self.statements.append({"text": text % "$1", "values": values})
+
+
+def with_delay(given: dict[str, Any]) -> dict[str, Any]:
     if "delayMs" in given:
         given["delay"] = timedelta(milliseconds=given.pop("delayMs"))
     if "atMs" in given:
         given["delay"] = datetime.fromtimestamp(given.pop("atMs") / 1000, timezone.utc)
+    return given
+
+
+def describe(added: tsq.Added, given: dict[str, Any]) -> object:
+    return {k: v for k, v in asdict(added).items() if k != "status" or "replace" in given}
+
+
+def perform(call: str, **given: Any) -> object:
+    given = with_delay(given)
     if call == "add":
-        return asdict(result_of(queue.add(**given)))
+        return describe(result_of(queue.add(**given)), given)
+    if call == "addInTransaction":
+        result_of(queue.add(**given, transaction=(cursor := RecordingCursor())))
+        return cursor.statements
+    if call == "addBulk":
+        results = result_of(queue.add_bulk(tsq.NewJob(**with_delay(one)) for one in given["jobs"]))
+        return [describe(*pair) for pair in zip(results, given["jobs"], strict=True)]
     if call == "cancel":
         return result_of(queue.cancel(**given))
     if call == "declare":
@@ -105,7 +146,10 @@ def perform(call: str, **given: Any) -> object:
 if "channel" in config:
     result_of(client.consume(topic, config["channel"], show))
 elif "concurrency" in config:
-    result_of(queue.work(run_job_async if is_async else run_job, concurrency=config["concurrency"]))
+    handler = run_job_async if is_async else run_job
+    handlers = dict.fromkeys(config["names"], handler) if "names" in config else handler
+    limit = config["shutdownMs"] / 1000 if "shutdownMs" in config else None
+    result_of(queue.work(handlers, concurrency=config["concurrency"], shutdown_timeout=limit))
 else:
     for line in sys.stdin:
         try:

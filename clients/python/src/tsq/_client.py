@@ -4,13 +4,20 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from functools import partial
 
-from ._background import run, run_async
-from ._channel import Channel, publish_query
-from ._handlers import Handlers
-from ._models import Duration, Message, Settings, encode_json, read_message
-from ._signals import Stop
-from ._topic import ClientChannel, DeclaredTopic
-from ._transport import DEFAULT_LEASE, DEFAULT_URL, Node, Tls, Transport
+from ._calls import fake
+from ._calls.channel import Channel
+from ._calls.declaration import format_settings
+from ._calls.outgoing import outgoing
+from ._calls.topic import ClientChannel, DeclaredTopic
+from ._errors import TsqError
+from ._http.closing import AsyncClosing, Closing
+from ._http.node import DEFAULT_URL, Node, Tls
+from ._http.transport import DEFAULT_LEASE, Transport, timeout_of
+from ._http.waiting import AsyncWaiter, Waiter, run
+from ._models import Duration, Encoder, Message, NewJob, Settings, encode_json, read_message
+from ._worker.handlers import Around, Handlers
+from ._worker.session import Session
+from ._worker.signals import Stop
 
 
 class _BaseClient:
@@ -22,6 +29,7 @@ class _BaseClient:
         tls: Tls | None = None,
         lease: Duration = DEFAULT_LEASE,
         timeout: Duration | None = None,
+        encoder: Encoder | None = None,
     ) -> None:
         """Create a client. It connects at its first call, and need not be closed.
 
@@ -32,29 +40,46 @@ class _BaseClient:
             lease: How long a message stays with a worker that has died or is cut off. It does
                 not limit a handler's time. All timeouts are derived from it.
             timeout: How long a call is repeated while nsqd is unavailable; two leases by default.
+            encoder: A subclass of `json.JSONEncoder`, such as `DjangoJSONEncoder`.
         """
         self._transport = Transport(url, secret, tls, lease, timeout)
         self._declared: dict[str, DeclaredTopic] = {}
+        self._encoder = encoder
 
-    async def _publish(self, query: dict[str, str], body: bytes) -> None:
-        if topic := self._declared.get(query["topic"]):
-            query = query | {"existing": topic.channels}
+    async def _publish(self, waiter: Waiter, name: str, given: NewJob) -> None:
+        message = outgoing(given, _encode(given.data, self._encoder))
+        if fake.servers:
+            fake.servers[-1]._topic(name).append(message)
+            return
+        query = {"topic": name, **message.query(message.headers)}
+        if topic := self._declared.get(name):
+            query["existing"] = topic.channels
 
-        async def send(node: Node, timeout: float) -> bytes:
-            return await node.send("POST", "/pub", timeout, query, body)
+        async def send(node: Node, waiter: Waiter) -> bytes:
+            return await node.send("POST", "/pub", waiter, query, message.body)
 
-        await self._transport.call(partial(topic.while_declared, send) if topic else send)
+        try:
+            await self._transport.call(
+                waiter, partial(topic.while_declared, send) if topic else send
+            )
+        except TsqError as error:
+            error.ids = [message.id]
+            raise
 
-    async def _declare(self, topic: str, name: str, settings: Settings | None) -> None:
+    async def _declare(self, waiter: Waiter, topic: str, name: str, given: Settings | None) -> None:
+        settings = format_settings(given)
+        if fake.servers:
+            return
         channel = Channel(self._transport, topic, name)
-        declare = partial(channel.declare, declaration={"settings": dict(settings or {})})
-        for scope in await channel.scopes():
-            await self._transport.call(declare, scope)
-        declared = self._declared.setdefault(topic, DeclaredTopic(self._transport, topic))
-        declared.remember(name, dict(settings or {}))
+        declare = partial(channel.declare, declaration={"settings": settings})
+        for scope in await self._transport.scopes(waiter):
+            await self._transport.call(waiter, declare, scope)
+        first = DeclaredTopic(self._transport, topic)
+        first.remember(name, settings)  # Another thread must not see it without a channel.
+        self._declared.setdefault(topic, first).remember(name, settings)
 
 
-class Client(_BaseClient):
+class Client(_BaseClient, Closing):
     """Publishes to and consumes any topic. It may be shared by threads, and survives a fork."""
 
     def declare(self, topic: str, channel: str, settings: Settings | None = None) -> None:
@@ -63,7 +88,7 @@ class Client(_BaseClient):
         A channel gets only what is published after it exists, so call this before publishing.
         The client repeats its declarations if it finds the topic deleted.
         """
-        run(self._declare(topic, channel, settings))
+        run(self._declare(Waiter(), topic, channel, settings))
 
     def publish(
         self,
@@ -75,14 +100,15 @@ class Client(_BaseClient):
         delay: Duration | datetime | None = None,
         priority: int = 0,
         headers: Mapping[str, str] | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Publish bytes or a string as they are, or any other value as JSON.
 
         The options and errors are those of `Queue.add`. A repeated request is stored once only if
         the topic has `dedupe_by=id`.
         """
-        query = publish_query(topic, id, key, delay, priority, headers)
-        run(self._publish(query, _encode(body)))
+        given = NewJob(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
+        run(self._publish(Waiter(call_timeout=timeout_of(timeout)), topic, given))
 
     def consume(
         self,
@@ -92,18 +118,23 @@ class Client(_BaseClient):
         *,
         concurrency: int = 1,
         stop: Stop | None = None,
+        signals: bool = True,
+        shutdown_timeout: Duration | None = None,
+        around: Around[Message] | None = None,
+        processes: bool = False,
     ) -> None:
         """Handle a channel's messages as `Queue.work` does jobs. Creates a missing channel."""
         source = ClientChannel(self._transport, topic, channel, self._declared)
-        Handlers(source, read_message, handler, concurrency).run(stop)
+        handlers = Handlers(topic, read_message, handler, around)
+        Session(source, handlers, concurrency, shutdown_timeout, processes).run(stop, signals)
 
 
-class AsyncClient(_BaseClient):
+class AsyncClient(_BaseClient, AsyncClosing):
     """`Client` for asyncio. It is not bound to an event loop."""
 
     async def declare(self, topic: str, channel: str, settings: Settings | None = None) -> None:
         """Create a topic and a channel. See `Client.declare`."""
-        await run_async(self._declare(topic, channel, settings))
+        await self._declare(AsyncWaiter(), topic, channel, settings)
 
     async def publish(
         self,
@@ -115,10 +146,11 @@ class AsyncClient(_BaseClient):
         delay: Duration | datetime | None = None,
         priority: int = 0,
         headers: Mapping[str, str] | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Publish a message. See `Client.publish`."""
-        query = publish_query(topic, id, key, delay, priority, headers)
-        await run_async(self._publish(query, _encode(body)))
+        given = NewJob(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
+        await self._publish(AsyncWaiter(call_timeout=timeout_of(timeout)), topic, given)
 
     async def consume(
         self,
@@ -128,13 +160,17 @@ class AsyncClient(_BaseClient):
         *,
         concurrency: int = 1,
         stop: Stop | None = None,
+        signals: bool = True,
+        shutdown_timeout: Duration | None = None,
+        around: Around[Message] | None = None,
     ) -> None:
         """Handle a channel's messages as `AsyncQueue.work` does jobs."""
         source = ClientChannel(self._transport, topic, channel, self._declared)
-        await Handlers(source, read_message, handler, concurrency).run_async(stop)
+        handlers = Handlers(topic, read_message, handler, around)
+        await Session(source, handlers, concurrency, shutdown_timeout).run_async(stop, signals)
 
 
-def _encode(body: object) -> bytes:
+def _encode(body: object, encoder: Encoder | None) -> bytes:
     if isinstance(body, bytes | bytearray | memoryview):
         return bytes(body)
-    return body.encode() if isinstance(body, str) else encode_json(body)
+    return (body if isinstance(body, str) else encode_json(body, encoder)).encode()

@@ -1,15 +1,25 @@
 """The exceptions that the library raises, and those with which a handler responds."""
 
+from collections.abc import Sequence
+
 from ._models import Duration, seconds_of
 
 
 class TsqError(Exception):
     """A call has failed. `code` is nsqd's error code, such as `TOPIC_FULL`, or the library's."""
 
+    ids: Sequence[str] = ()
+    """After an add or a publish: the id of each job, with which it is safe to add it again."""
+
     def __init__(self, code: str, detail: str) -> None:
         super().__init__(code, detail)
         self.code = code
         self.detail = detail
+
+    @property
+    def id(self) -> str | None:
+        """The one id in `ids`, if the call had one job."""
+        return self.ids[0] if len(self.ids) == 1 else None
 
     def __str__(self) -> str:
         return f"{self.code}: {self.detail}"

@@ -4,20 +4,69 @@ import json
 import math
 from base64 import b64decode
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime, timedelta, timezone
-from typing import Any
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
+
+# The default keeps a plain `Job` or `Queue` valid. Only type checkers need to know of it.
+if TYPE_CHECKING:
+    import typing_extensions
+
+    Data = typing_extensions.TypeVar("Data", default=Any)
+else:
+    Data = TypeVar("Data")
 
 Duration = timedelta | float
 """A `timedelta`, or a number of seconds."""
 
-Settings = Mapping[str, str | float | None]
+Retry = str | Duration | tuple[Duration, Duration]
+"""The first and the longest delay before a retry, as `"10s..1h"` or a pair, or one fixed delay."""
+
+JobState = Literal[
+    "waiting",
+    "delayed",
+    "running",
+    "finished",
+    "dead",
+    "cancelled",
+    "replaced",
+    "expired",
+    "dropped",
+]
+AddStatus = Literal["added", "duplicate", "replaced", "running", "outbox"]
+Settings = Mapping[str, Retry | datetime | None]
+Encoder = type[json.JSONEncoder]
 Json = dict[str, Any]
 
 _STATES = {"deferred": "delayed", "in_flight": "running"}
 
 
-@dataclass(kw_only=True, slots=True)
+@dataclass(slots=True)
+class Notices:
+    """What a worker has told a running handler."""
+
+    is_stopping: bool = False
+    is_lost: bool = False
+    has_seen_loss: bool = False
+    """A handler that has not seen it cannot have stopped halfway, so its result still counts."""
+
+
+class _LeaseLost:
+    """The field `lease_lost`, which records that the handler has seen it become true."""
+
+    def __get__(self, delivery: "Delivery | None", owner: object = None) -> bool:
+        if delivery is None or not delivery._notices.is_lost:
+            return False
+        delivery._notices.has_seen_loss = True
+        return True
+
+    def __set__(self, delivery: "Delivery", value: object) -> None:
+        if value is not self:  # A dataclass passes the descriptor itself as the default.
+            delivery._notices.is_lost = bool(value)
+
+
+@dataclass(kw_only=True)
 class Delivery:
     """What a job and a message have in common."""
 
@@ -28,11 +77,27 @@ class Delivery:
     """Which attempt this is, from 1."""
     headers: Mapping[str, Any] = field(default_factory=dict)
     """Names that begin with `##` are tsq's own."""
-    lease_lost: bool = False
+    lease_lost: _LeaseLost = field(default=_LeaseLost(), repr=False, compare=False)
     """Becomes true when another worker may get it. Return or raise then: it will run again."""
 
+    @cached_property
+    def _notices(self) -> Notices:
+        return Notices()
 
-@dataclass(slots=True)
+    @property
+    def stopping(self) -> bool:
+        """Whether the worker is shutting down.
+
+        Returning still finishes the job. To leave the rest to another worker, `raise Postpone(0)`.
+        """
+        return self._notices.is_stopping
+
+    @stopping.setter
+    def stopping(self, value: bool) -> None:
+        self._notices.is_stopping = value
+
+
+@dataclass
 class Message(Delivery):
     """A message of a topic."""
 
@@ -43,12 +108,50 @@ class Message(Delivery):
         return json.loads(self.body)
 
 
-@dataclass(slots=True)
-class Job(Delivery):
+@dataclass
+class Job(Delivery, Generic[Data]):
     """A job of a queue. To test a handler, call it with `Job(data)`."""
 
-    data: Any
+    data: Data
     name: str | None = None
+
+
+@dataclass
+class NewJob(Generic[Data]):
+    """A job for `Queue.add_bulk`. The fields are the arguments of `Queue.add`."""
+
+    data: Data
+    _: KW_ONLY
+    id: str | None = None
+    key: str | None = None
+    delay: Duration | datetime | None = None
+    priority: int = 0
+    headers: Mapping[str, str] | None = None
+    name: str | None = None
+    attempts: int | None = None
+    retry: Retry | None = None
+    replace: bool | Literal["after"] = False
+
+
+@dataclass
+class Schedule:
+    """A job that nsqd adds again and again. Give either `cron` or `every`."""
+
+    data: object
+    """`{{due}}` in a string is replaced by the due time."""
+    _: KW_ONLY
+    cron: str | None = None
+    zone: str | None = None
+    """The time zone of `cron`, such as `Europe/Berlin`; UTC by default."""
+    every: Duration | str | None = None
+    name: str | None = None
+    key: str | None = None
+    priority: int = 0
+    attempts: int | None = None
+    retry: Retry | None = None
+    missed: Literal["once", "skip", "all"] | None = None
+    """Which of the times that nsqd has missed get a job; the latest by default."""
+    max_missed: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +161,8 @@ class Added:
     id: str
     duplicate: bool
     """Whether nsqd already had this id from another call."""
+    status: AddStatus = field(default="added", compare=False)
+    """With `running`, the job to replace has started, and nothing has changed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +170,7 @@ class FoundJob:
     """What nsqd knows of a job. A field is None if it is unknown."""
 
     id: str
-    state: str
+    state: JobState
     """`waiting`, `delayed`, `running`, `finished` or `dead`. With the setting `keep_finished`,
     also `cancelled`, `replaced`, `expired` or `dropped`."""
     completed: bool
@@ -91,9 +196,11 @@ def format_duration(seconds: float) -> str:
     return f"{math.ceil(seconds * 1000)}ms"
 
 
-def encode_json(value: object) -> bytes:
+def encode_json(value: object, encoder: Encoder | None = None) -> str:
     # Other languages cannot read NaN.
-    return json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":")).encode()
+    return json.dumps(
+        value, cls=encoder, allow_nan=False, ensure_ascii=False, separators=(",", ":")
+    )
 
 
 def read_message(received: Json) -> Message:
@@ -159,7 +266,7 @@ def read_found(id: str, status: Json) -> FoundJob | None:
         data = None  # The body is no longer stored, or another client's is not JSON.
     return FoundJob(
         id=id,
-        state=_STATES.get(state, state),
+        state=cast(JobState, _STATES.get(state, state)),
         completed=completed,
         data=data,
         name=headers.get("name"),

@@ -36,7 +36,7 @@ def stop_on_signals() -> Iterator[Stop]:
     try:
         yield event
     finally:
-        del _workers[event]
+        _workers.pop(event, None)
         if is_main and thread not in list(_workers.values()):
             _restore_handlers()
 

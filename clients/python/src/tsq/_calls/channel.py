@@ -1,0 +1,27 @@
+"""A channel of a topic, as a worker and a declaration see it."""
+
+from .._http.node import Node
+from .._http.transport import Transport
+from .._http.waiting import Waiter
+from .._models import Json
+from .._runtime import log, printable
+
+
+class Channel:
+    """A channel that is used as it is."""
+
+    def __init__(self, transport: Transport, topic: str, name: str) -> None:
+        self.transport = transport
+        self.topic = topic
+        self.name = name
+        self.names = {"topic": topic, "channel": name}
+
+    async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
+        return await node.send_json("POST", "/receive", waiter, None, self.names | fields, worker)
+
+    async def declare(self, node: Node, waiter: Waiter, declaration: Json, **query: str) -> Json:
+        query |= {**self.names, "cluster": "true"}
+        declared = await node.send_json("PUT", "/channel/declare", waiter, query, declaration)
+        for warning in declared["warnings"]:
+            log.warning("%s: %s", self.topic, printable(warning))
+        return declared

@@ -1,0 +1,87 @@
+"""Turns settings and schedules into nsqd's syntax."""
+
+from collections.abc import Mapping
+from datetime import datetime, timedelta, timezone
+
+from .._models import (
+    Encoder,
+    Json,
+    Retry,
+    Schedule,
+    Settings,
+    encode_json,
+    format_duration,
+    seconds_of,
+)
+
+DURATION_SETTINGS = (
+    "dedupe_for",
+    "keep_dead_for",
+    "max_delay",
+    "max_run_time",
+    "retain_for",
+    "ttl",
+)
+"""For these, a number means seconds. nsqd would read it as milliseconds."""
+
+
+def format_settings(settings: Settings | None) -> Json:
+    return {name: _format_setting(name, value) for name, value in (settings or {}).items()}
+
+
+def _format_setting(name: str, value: Retry | datetime | None) -> object:
+    if value is None or isinstance(value, bool):
+        return value
+    if isinstance(value, datetime):
+        if value.tzinfo is None:
+            raise ValueError(f"a datetime for {name} needs a time zone")
+        return value.astimezone(timezone.utc).isoformat("T", "milliseconds").replace("+00:00", "Z")
+    if name == "retry":
+        return format_retry(value)
+    if isinstance(value, str):
+        return value
+    if not isinstance(value, timedelta | int | float):
+        raise TypeError(f"{name} must be a string, a number or a timedelta, not {value!r}")
+    if isinstance(value, timedelta) or name.replace("-", "_") in DURATION_SETTINGS:
+        seconds = seconds_of(value, name)
+        return format_duration(seconds) if seconds else 0
+    return value
+
+
+def format_retry(retry: Retry) -> str:
+    if retry in ("off", "0", 0, timedelta(0)):
+        return "off"
+    if isinstance(retry, str):
+        return retry if ".." in retry or not retry else f"{retry}..{retry}"
+    delays = retry if isinstance(retry, tuple | list) else (retry, retry)
+    return "..".join(format_duration(seconds_of(delay, "retry")) for delay in delays)
+
+
+def format_schedules(
+    topic: str, schedules: Mapping[str, Schedule], encoder: Encoder | None
+) -> Json:
+    return {f"{topic}.{name}": _definition(name, one, encoder) for name, one in schedules.items()}
+
+
+def _definition(name: str, schedule: Schedule, encoder: Encoder | None) -> Json:
+    if not isinstance(schedule, Schedule):
+        raise TypeError(f"schedule {name!r} must be a tsq.Schedule, not {schedule!r}")
+    if (schedule.cron is None) == (schedule.every is None):
+        raise ValueError(f"schedule {name!r} needs either cron or every")
+    every = schedule.every
+    if every is not None and not isinstance(every, str):
+        every = format_duration(seconds_of(every, "every"))
+    fields = {
+        "body": encode_json(schedule.data, encoder),
+        "cron": schedule.cron,
+        "zone": schedule.zone and str(schedule.zone),
+        "every": every,
+        "job_name": schedule.name,
+        "key": schedule.key,
+        "priority": schedule.priority or None,
+        "max_attempts": schedule.attempts,
+        "retry": None if schedule.retry is None else format_retry(schedule.retry),
+        "missed": schedule.missed,
+        "max_missed": schedule.max_missed,
+    }
+    return {field: value for field, value in fields.items() if value is not None}

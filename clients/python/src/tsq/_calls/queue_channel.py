@@ -1,0 +1,155 @@
+"""Keeps a queue's settings and schedules declared."""
+
+import math
+import threading
+import time
+from contextlib import suppress
+from functools import partial
+from typing import TypeVar
+
+from .._errors import RefusedError, TsqError, UnavailableError
+from .._http.node import Node
+from .._http.transport import Attempt, Transport
+from .._http.waiting import Waiter, run
+from .._models import Json
+from .._runtime import PerProcess, log
+from .channel import Channel
+from .outgoing import settings_for
+
+T = TypeVar("T")
+Needs = frozenset[str]
+"""Settings that have a cost, so that only the first job that needs one turns it on."""
+
+_UNDECLARED = ("IDS_NOT_TRACKED", "INVALID_ARG_PUBLISH_ID", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
+
+
+class QueueChannel(Channel):
+    """A queue's channel. It is declared at each address before its use, and after a deletion.
+
+    Threads share it without a lock. At worst, two of them send the same declaration.
+    """
+
+    def __init__(
+        self,
+        transport: Transport,
+        topic: str,
+        name: str,
+        settings: Json,
+        schedules: Json | None,
+        version: int,
+    ) -> None:
+        super().__init__(transport, topic, name)
+        self._settings = settings
+        self._schedules = schedules
+        self._version = {"version": version} if version else {}
+        self._declare_schedules_at = 0.0
+        self._incarnation: str | None = None
+        self._declared: dict[Node, Needs] = {}
+        self._declaring: PerProcess[set[Needs]] = PerProcess(set)
+
+    async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
+        send = partial(super().receive, fields=fields | {"declared": "true"}, worker=worker)
+        return await self._while_declared(send, frozenset(), node, waiter)
+
+    async def call(
+        self,
+        waiter: Waiter,
+        send: Attempt[T],
+        only: Node | None = None,
+        patience: int = 1,
+        needs: Needs = frozenset(),
+    ) -> T:
+        """Like `Transport.call`, at a node where the queue is declared."""
+        attempt = partial(self._while_declared, send, needs)
+        return await self.transport.call(waiter, attempt, only, patience)
+
+    async def declare_now(self, waiter: Waiter) -> None:
+        self._declared.clear()
+        for scope in await self.transport.scopes(waiter):
+            await self.transport.call(waiter, partial(self._declare_settings, frozenset()), scope)
+        await self.transport.call(waiter, self._declare_schedules)
+
+    def declare_soon(self, needs: Needs) -> None:
+        """Declare the queue for a job in the outbox, whose transaction must not wait for nsqd."""
+        declaring = self._declaring.get()
+        if needs in declaring or any(needs <= had for had in list(self._declared.values())):
+            return
+
+        def declare() -> None:
+            waiter = Waiter(call_timeout=self.transport.request_timeout)
+            try:
+                run(self.call(waiter, Node.info, needs=needs))
+            except TsqError as error:
+                log.warning("%s: cannot declare the queue yet: %s", self.topic, str(error))
+            finally:
+                declaring.discard(needs)
+
+        declaring.add(needs)
+        with suppress(RuntimeError):  # Python starts no threads while it exits.
+            # A short script waits for this thread when it ends.
+            threading.Thread(target=declare, name="tsq-declare", daemon=False).start()
+
+    async def _while_declared(
+        self, send: Attempt[T], needs: Needs, node: Node, waiter: Waiter
+    ) -> T:
+        await self._declare_settings(needs, node, waiter)
+        if self._declare_schedules_at <= time.monotonic():
+            try:
+                await self._declare_schedules(node, waiter)
+            except UnavailableError as error:
+                # They may belong to a node that is down, and jobs need not wait for that.
+                log.warning("%s: cannot declare the schedules yet: %s", self.topic, str(error))
+                self._declare_schedules_at = time.monotonic() + 2 * self.transport.lease
+        try:
+            return await send(node, waiter)
+        except RefusedError as error:
+            if error.code not in _UNDECLARED:
+                raise
+            # The topic was deleted, or a node behind a load balancer has yet to learn of it.
+            self._incarnation = None
+            self._declared.clear()
+            self._declare_schedules_at = 0
+            raise UnavailableError(error.code, error.detail) from error
+
+    async def _declare_settings(self, needs: Needs, node: Node, waiter: Waiter) -> None:
+        if (enabled := self._declared.get(node)) is None:
+            # With `repeat`, nsqd keeps what newer code has declared in the meantime.
+            repeat = {"repeat": known} if (known := self._incarnation) else {}
+            declaration: Json = {"settings": self._settings, **self._version}
+            # nsqd warns of schedules that a queue gets only after its first declaration.
+            if self._schedules is not None and self._covers_all(node):
+                declaration["schedules"] = self._schedules
+            declared = await self.declare(node, waiter, declaration, queue="true", **repeat)
+            self._incarnation = declared["incarnation"]
+            enabled = self._declared[node] = frozenset()
+        if missing := needs - enabled:
+            declared = await self.declare(node, waiter, {"defaults": dict.fromkeys(missing, "yes")})
+            for name in missing:
+                if declared["settings"][name] != "yes":
+                    log.warning("%s: a job's option has no effect with %s=no", self.topic, name)
+            self._declared[node] = enabled | needs
+
+    async def _declare_schedules(self, node: Node, waiter: Waiter) -> None:
+        if (schedules := self._schedules) is not None:
+            needs = settings_for(f"##{field}" for one in schedules.values() for field in one)
+            await self._declare_settings(needs, node, waiter)
+            if not self._covers_all(node):
+                for holder, own in (await self._place_schedules(schedules, waiter)).items():
+                    await self._declare_settings(needs, holder, waiter)
+                    await self.declare(holder, waiter, {"schedules": own, **self._version})
+        self._declare_schedules_at = math.inf
+
+    def _covers_all(self, node: Node) -> bool:
+        return len(self.transport.nodes) == 1 or "peers" in node.known_info
+
+    async def _place_schedules(self, schedules: Json, waiter: Waiter) -> dict[Node, Json]:
+        """Without replication, each node that has a schedule would add its job, so one gets it."""
+        nodes = sorted(self.transport.nodes, key=lambda one: one.url)
+        placed: dict[Node, Json] = {}
+        for one in nodes:
+            listed = (await one.send_json("GET", "/schedules", waiter))["schedules"]
+            if names := {its["name"] for its in listed if its["topic"] == self.topic}:
+                placed[one] = {name: schedules[name] for name in names & schedules.keys()}
+        new = schedules.keys() - {name for own in placed.values() for name in own}
+        placed.setdefault(nodes[0], {}).update({name: schedules[name] for name in new})
+        return placed

@@ -1,0 +1,1 @@
+"""HTTP requests to nsqd, made on the thread or the event loop of the caller."""

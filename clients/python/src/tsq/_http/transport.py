@@ -1,0 +1,149 @@
+"""Requests to nsqd: which address gets one, how long it may take, and when it is repeated."""
+
+import os
+import random
+import ssl
+import time
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import suppress
+from typing import TypeVar
+
+from .._errors import TsqError, UnavailableError
+from .._models import Duration, seconds_of
+from .._runtime import PerProcess, start_thread
+from .node import Node, Tls, context_of
+from .waiting import CallLimit, Waiter, run, too_many_calls
+
+T = TypeVar("T")
+Attempt = Callable[[Node, Waiter], Awaitable[T]]
+
+DEFAULT_LEASE = 15.0
+
+
+def timeout_of(timeout: Duration | None) -> float | None:
+    seconds = None if timeout is None else seconds_of(timeout, "timeout")
+    if seconds == 0:
+        raise ValueError("timeout must be positive")
+    return seconds
+
+
+class Transport:
+    """The addresses of a client, and the times that follow from its lease, in seconds."""
+
+    def __init__(
+        self,
+        url: str | Sequence[str],
+        secret: str | None,
+        tls: Tls | None,
+        lease: Duration,
+        timeout: Duration | None,
+    ) -> None:
+        self.lease = seconds_of(lease, "lease")
+        if self.lease < 1:
+            raise ValueError("lease must be at least 1 second")
+        self._call_timeout = timeout_of(timeout)
+        # Several requests can go unanswered before a lease ends.
+        self.request_timeout = min(max(self.lease / 5, 1), 10)
+        self.interval = min(self.lease / 10, 5)
+
+        self.headers = headers = {"User-Agent": "tsq-python"}
+        if secret is not None:
+            secret = secret.rstrip("\r\n")  # As it is read from a file.
+            if not secret or not secret.isprintable():
+                raise ValueError("secret must be one line of text")
+            headers["Authorization"] = f"Bearer {secret}"
+        if tls is not None and not isinstance(tls, ssl.SSLContext):
+            tls = os.path.abspath(tls)
+            context_of(tls)  # Reports a wrong file now. Each process then loads it again.
+        self.tls = tls
+        self.nodes = [Node(one, tls, headers) for one in ([url] if isinstance(url, str) else url)]
+        if not self.nodes:
+            raise ValueError("url must have at least one address")
+        self._current = self.nodes[0]
+        self._calls = PerProcess(CallLimit)
+
+    def close(self) -> None:
+        for node in self.nodes:
+            node.disconnect()
+
+    def starting_at(self, node: Node) -> list[Node]:
+        index = self.nodes.index(node)
+        return self.nodes[index:] + self.nodes[:index]
+
+    def after(self, node: Node) -> Node:
+        return self.nodes[(self.nodes.index(node) + 1) % len(self.nodes)]
+
+    def pick(self, preferred: Node | None = None) -> Node:
+        """Return the first healthy node from `preferred` on, or else each node in turn."""
+        if len(self.nodes) == 1:
+            return self._current
+        for node in self.starting_at(preferred or self.nodes[0]):
+            if node.is_healthy:
+                return node
+            if node.probe_at <= time.monotonic():
+                node.probe_at = time.monotonic() + self.interval
+                with suppress(RuntimeError):  # Python starts no threads while it exits.
+                    start_thread("probe", self._probe, node)
+        self._current = self.after(self._current)
+        return self._current
+
+    def _probe(self, node: Node) -> None:
+        """A success marks the node as healthy, so no job has to wait for a silent one."""
+        with suppress(TsqError):
+            run(node.send("GET", "/delivering", Waiter(self.request_timeout)))
+
+    def pauses(self) -> Iterator[float]:
+        """The pauses between the attempts of a request."""
+        pause = self.interval / 32
+        while True:
+            yield pause * random.uniform(0.5, 1)
+            pause = min(2 * pause, self.interval)
+
+    def may_retry(self, error: TsqError) -> bool:
+        if error.code in ("BAD_CERTIFICATE", "NOT_SUPPORTED"):
+            return any(node.is_healthy for node in self.nodes)
+        return isinstance(error, UnavailableError)
+
+    async def scopes(self, waiter: Waiter) -> list[Node | None]:
+        """Whom to ask so that every node is covered. None stands for any node of a cluster."""
+        if len(self.nodes) == 1 or "peers" in await self.call(waiter, Node.info):
+            return [None]
+        return [*self.starting_at(self.pick())]
+
+    async def call(
+        self, waiter: Waiter, attempt: Attempt[T], only: Node | None = None, patience: int = 1
+    ) -> T:
+        """Repeat `attempt` until it succeeds, is refused, or the call's time is up.
+
+        If `only` is given, no other node is asked. `patience` multiplies an attempt's timeout.
+        """
+        given = waiter.call_timeout or self._call_timeout
+        seconds = given or 2 * self.lease
+        deadline = time.monotonic() + seconds
+        # Only a limit that the application has chosen cuts off a transfer that makes progress.
+        if given:
+            waiter.deadline = deadline
+
+        async def repeat() -> T:
+            timeout = patience * self.request_timeout
+            if only is None and len(self.nodes) > 1:
+                timeout = min(timeout, seconds / 3)  # Leaves time for another address.
+            pauses = self.pauses()
+            left = deadline - time.monotonic()
+            while left > 0:
+                node = only or self.pick()
+                waiter.timeout = min(timeout, left)
+                try:
+                    await node.info(waiter)
+                    return await attempt(node, waiter)
+                except TsqError as error:
+                    if not self.may_retry(error):
+                        raise
+                    if error.code == "TIMEOUT":
+                        timeout *= 1.5  # nsqd may be slow rather than gone.
+                    await waiter.sleep(min(next(pauses), deadline - time.monotonic()))
+                    if (left := deadline - time.monotonic()) <= 0:
+                        raise
+            raise too_many_calls()
+
+        return await waiter.in_turn(self._calls.get(), seconds, repeat)

@@ -1,0 +1,135 @@
+"""The only difference between a blocking call and one for asyncio: how it waits.
+
+Calls are written once, as coroutines that do all their waiting through a `Waiter`. The blocking
+`Waiter` never suspends, so `run` completes such a coroutine without an event loop. Sockets are
+non-blocking and belong to no loop, so any thread or loop can reuse a connection.
+"""
+
+import asyncio
+import math
+import select
+import socket
+import threading
+import time
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, TypeVar, cast
+from weakref import WeakValueDictionary
+
+from .._errors import UnavailableError
+
+T = TypeVar("T")
+
+MAX_CALLS = 64
+"""How many calls of one client send requests at the same time."""
+
+
+def run(call: Coroutine[Any, Any, T]) -> T:
+    """Complete a coroutine that uses a blocking `Waiter`."""
+    try:
+        call.send(None)
+    except StopIteration as end:
+        return cast(T, end.value)
+    call.close()
+    raise RuntimeError("a blocking call has tried to use an event loop")
+
+
+def is_ready(sock: socket.socket, to_write: bool, seconds: float) -> bool:
+    """Block until a socket is ready. `select` is looked up each time, since gevent patches it."""
+    if not hasattr(select, "poll"):
+        readers, writers = ([], [sock]) if to_write else ([sock], [])
+        return any(select.select(readers, writers, [sock], seconds))
+    poll = select.poll()
+    poll.register(sock.fileno(), select.POLLOUT if to_write else select.POLLIN)
+    return bool(poll.poll(math.ceil(seconds * 1000)))
+
+
+def too_many_calls() -> UnavailableError:
+    return UnavailableError("TIMEOUT", "too many calls were ahead of this one")
+
+
+class CallLimit:
+    """The semaphores for `MAX_CALLS`. That of an event loop exists only while a call uses it."""
+
+    def __init__(self) -> None:
+        self.threads = threading.Semaphore(MAX_CALLS)
+        self.loops: WeakValueDictionary[object, asyncio.Semaphore] = WeakValueDictionary()
+
+
+class Waiter:
+    """Waits on the caller's thread, and holds the time limits of one call, in seconds."""
+
+    def __init__(self, timeout: float = 0, call_timeout: float | None = None) -> None:
+        self.timeout = timeout
+        """How long a request may go without progress."""
+        self.call_timeout = call_timeout
+        """The application's limit for this call, if it has given one."""
+        self.deadline = math.inf
+        """When even a request that makes progress is given up."""
+
+    def limit(self, seconds: float) -> float:
+        return max(min(seconds, self.deadline - time.monotonic()), 0)
+
+    async def until_ready(self, sock: socket.socket, to_write: bool, seconds: float) -> None:
+        if not await self._is_ready(sock, to_write, self.limit(seconds)):
+            raise TimeoutError("timed out")
+
+    async def _is_ready(self, sock: socket.socket, to_write: bool, seconds: float) -> bool:
+        return is_ready(sock, to_write, seconds)
+
+    async def sleep(self, seconds: float) -> None:
+        time.sleep(max(seconds, 0))
+
+    async def in_turn(
+        self, limit: CallLimit, seconds: float, call: Callable[[], Awaitable[T]]
+    ) -> T:
+        """Make a call once there is room for it, if that is within `seconds`."""
+        if not limit.threads.acquire(timeout=seconds):
+            raise too_many_calls()
+        try:
+            return await call()
+        finally:
+            limit.threads.release()
+
+
+class AsyncWaiter(Waiter):
+    """Waits on the caller's event loop."""
+
+    async def _is_ready(self, sock: socket.socket, to_write: bool, seconds: float) -> bool:
+        loop = asyncio.get_running_loop()
+        woken: asyncio.Future[bool] = loop.create_future()
+
+        def wake(result: bool) -> None:
+            if not woken.done():
+                woken.set_result(result)
+
+        descriptor = sock.fileno()
+        try:
+            (loop.add_writer if to_write else loop.add_reader)(descriptor, wake, True)
+        except NotImplementedError:  # The default event loop of Windows.
+            return await asyncio.to_thread(is_ready, sock, to_write, seconds)
+        timer = loop.call_later(seconds, wake, False)
+        try:
+            # A loop that was blocked may run the timer first, although the response has arrived.
+            return await woken or is_ready(sock, to_write, 0)
+        finally:
+            timer.cancel()
+            (loop.remove_writer if to_write else loop.remove_reader)(descriptor)
+
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    async def in_turn(
+        self, limit: CallLimit, seconds: float, call: Callable[[], Awaitable[T]]
+    ) -> T:
+        semaphore = limit.loops.setdefault(asyncio.get_running_loop(), asyncio.Semaphore(MAX_CALLS))
+        if semaphore.locked():
+            try:
+                await asyncio.wait_for(semaphore.acquire(), seconds)
+            except asyncio.TimeoutError:
+                raise too_many_calls() from None
+        else:
+            await semaphore.acquire()
+        try:
+            return await call()
+        finally:
+            semaphore.release()

@@ -1,0 +1,42 @@
+"""The log, threads, and state that must not cross a fork."""
+
+import logging
+import os
+import threading
+from collections.abc import Callable
+from typing import Generic, TypeVar
+
+T = TypeVar("T")
+
+log = logging.getLogger("tsq")
+
+
+class PerProcess(Generic[T]):
+    """A value that each process creates at its first use.
+
+    It goes by the process id, because uWSGI forks without running Python's fork hooks. Creating
+    locks and sockets late also gives gevent the time to replace them.
+    """
+
+    def __init__(self, create: Callable[[], T]) -> None:
+        self._create = create
+        self._values: dict[int, T] = {}
+
+    def get(self) -> T:
+        pid = os.getpid()
+        if (value := self._values.get(pid)) is None:
+            value = self._values.setdefault(pid, self._create())
+            self._values = {pid: value}
+        return value
+
+
+def start_thread(name: str, target: Callable[..., object], *args: object) -> threading.Thread:
+    """Start a thread that does not keep the process from exiting."""
+    thread = threading.Thread(target=target, args=args, name=f"tsq-{name}", daemon=True)
+    thread.start()
+    return thread
+
+
+def printable(text: str) -> str:
+    """Escape line breaks and control characters, for a log."""
+    return "".join(one if one.isprintable() else repr(one)[1:-1] for one in text)

@@ -1,0 +1,59 @@
+"""One delivery of a message, and the responses that end it."""
+
+import math
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+
+from .._http.node import Node
+from .._models import Json, Notices
+from .._runtime import printable
+
+Response = tuple[str, Json]
+"""A route, with its parameters other than the token."""
+
+FINISH: Response = ("/finish", {})
+GIVE_BACK: Response = ("/postpone", {})
+"""For a job that has not started."""
+INTERRUPTED: Response = ("/postpone", {"reason": "interrupted"})
+TOO_LONG: Response = ("/requeue", {"error": "the handler ran longer than max_run_time"})
+
+
+@dataclass(eq=False, slots=True)
+class Lease:
+    """A message, from its arrival until nsqd has confirmed the response. Times are monotonic."""
+
+    received: Json
+    node: Node
+    received_at: float
+    renewed_at: float
+    overdue_at: float = math.inf
+    """nsqd ends no lease within its first period, so the worker enforces a shorter run time."""
+    abandon_at: float = math.inf
+    """When the worker stops waiting for a handler that it has told to stop."""
+    failed_at: float = -math.inf
+    """When the latest renewal that has failed was sent."""
+    node_down_at: float = -math.inf
+    """When nsqd was last seen to be down. It grants a whole lease when it is back."""
+    is_pinned: bool = False
+    """Whether another address has said that only `node` takes the token."""
+    response: Response | None = None
+    notices: Notices = field(default_factory=Notices)
+    on_notice: Callable[[], object] | None = None
+    """Passes `notices` on to a coroutine or a child process. It must not block."""
+
+    @property
+    def id(self) -> str:
+        return id_of(self.received)
+
+    def notify(self) -> None:
+        if (on_notice := self.on_notice) is not None:
+            on_notice()
+
+
+def id_of(received: Json) -> str:
+    """For the log. An id may be made from a user's text."""
+    return printable(str(received.get("publish_id") or received["id"]))
+
+
+def tokens_of(leases: Iterable[Lease]) -> list[str]:
+    return [lease.received["token"] for lease in leases]

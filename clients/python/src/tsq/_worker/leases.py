@@ -1,0 +1,206 @@
+"""Renews a worker's leases, and repeats its responses until nsqd confirms them."""
+
+import random
+import threading
+import time
+from collections.abc import Callable, Sequence
+
+from .._errors import RefusedError, TsqError
+from .._http.node import Node, TokensPending
+from .._http.transport import Transport
+from .._http.waiting import Waiter, run
+from .._models import Json, format_duration
+from .._runtime import log, start_thread
+from .lease import FINISH, Lease, Response, tokens_of
+
+_MAX_TOKENS = 1000
+_OUTAGE = 60.0
+"""How long jobs continue while nsqd is known to be down."""
+
+
+class Leases:
+    """Each request has a thread, so that none waits for an earlier one at a silent node.
+
+    The worker's lock guards all state. Callers hold it, except for `renew`, and it is never held
+    during a request.
+    """
+
+    def __init__(
+        self,
+        transport: Transport,
+        topic: str,
+        worker_id: str,
+        changed: threading.Condition,
+        on_lost: Callable[[Lease], None],
+    ) -> None:
+        self.held: set[Lease] = set()
+        """The leases to renew."""
+        self.unconfirmed: set[Lease] = set()
+        """The leases whose response is being sent. Each takes a slot."""
+        self.is_stopping = False
+        self.is_closed = False
+        self.run_limit = 0.0
+        """The channel's `max_run_time`. nsqd 0.6.0 does not report it."""
+        self._transport = transport
+        self._topic = topic
+        self._worker_id = worker_id
+        self._changed = changed
+        self._on_lost = on_lost
+        self._finishes: dict[Node, list[Lease]] = {}
+
+    def note_limit(self, reply: Json) -> None:
+        if limit_ms := reply.get("run_limit_ms"):
+            self.run_limit = limit_ms / 1000
+
+    def is_in_doubt(self, lease: Lease, now: float) -> bool:
+        """Whether nsqd may be about to give the message to another worker."""
+        if lease.failed_at < lease.renewed_at:
+            return False  # At most this process is slow, and then the backup renews the lease.
+        period = self._transport.lease - self._transport.interval
+        silence = now - max(lease.renewed_at, lease.node_down_at)
+        return silence >= period or now - lease.renewed_at >= max(period, _OUTAGE)
+
+    def renew_older_than(self, renewed_at: float) -> None:
+        due: dict[Node, list[Lease]] = {}
+        for lease in self.held:
+            if lease.renewed_at <= renewed_at:
+                due.setdefault(lease.node, []).append(lease)
+        for leases in due.values():
+            for start in range(0, len(leases), _MAX_TOKENS):
+                start_thread("renewal", self.renew, leases[start : start + _MAX_TOKENS])
+
+    def renew(self, leases: list[Lease]) -> set[Lease]:
+        """Send one renewal, for leases from one node. Returns those that nsqd has confirmed."""
+        sent_at = time.monotonic()
+        outcomes, error = self._send(
+            leases, ("/extend", {"stopping": "true"} if self.is_stopping else {})
+        )
+        if isinstance(error, RefusedError):
+            log.error("%s: cannot renew leases: %s", self._topic, str(error))
+        confirmed = set()
+        with self._changed:
+            for lease, outcome in zip(leases, outcomes, strict=True):
+                if outcome == "ok":
+                    lease.renewed_at = max(lease.renewed_at, sent_at)
+                    confirmed.add(lease)
+                elif outcome == "lost":
+                    self.held.discard(lease)
+                    self._on_lost(lease)
+                else:
+                    lease.failed_at = max(lease.failed_at, sent_at)
+        return confirmed
+
+    def respond(self, lease: Lease, response: Response) -> None:
+        """Send the first response for a lease, unless that is lost."""
+        if lease.response is not None or lease not in self.held:
+            return
+        lease.response = response
+        self.unconfirmed.add(lease)
+        if response != FINISH:
+            start_thread("response", self._deliver, [lease], response, False)
+        elif lease.node in self._finishes:
+            self._finishes[lease.node].append(lease)
+        else:
+            self._finishes[lease.node] = [lease]
+            start_thread("finishes", self._send_finishes, lease.node)
+
+    def repeat_finishes(self, leases: list[Lease]) -> None:
+        """Take over finishes from one node, whose first request has failed."""
+        if leases:
+            self.unconfirmed.update(leases)
+            start_thread("response", self._deliver, leases, FINISH, True)
+
+    def warn_unconfirmed(self, lease: Lease, reason: str) -> None:
+        log.warning("%s: %s may run again: %s", self._topic, lease.id, reason)
+
+    def _send_finishes(self, node: Node) -> None:
+        """The jobs that end during one request share the next."""
+        failed: list[Lease] = []
+        while True:
+            with self._changed:
+                self.repeat_finishes(failed)
+                if not (leases := self._finishes.pop(node)):
+                    return
+                self._finishes[node] = []
+            failed, _ = self._try_response(leases, FINISH, is_repeat=False)
+
+    def _deliver(self, leases: list[Lease], response: Response, is_repeat: bool) -> None:
+        period = self._transport.lease
+        began = time.monotonic()
+        for pause in self._transport.pauses():
+            leases, error = self._try_response(leases, response, is_repeat)
+            if not leases or error is None or self.is_closed:
+                break
+            now = time.monotonic()
+            is_invalid = isinstance(error, RefusedError) and error.code.startswith("INVALID")
+            if self.is_stopping or error.code == "WRONG_NODE":
+                end = min(max(began, leases[0].node_down_at) + period, began + max(period, _OUTAGE))
+            else:
+                end = began + max(10 * period, _OUTAGE)
+            if is_invalid or now > end:
+                for lease in leases:
+                    self.warn_unconfirmed(lease, str(error))
+                break
+            is_repeat = True
+            time.sleep(pause)
+        self._forget(leases)
+
+    def _try_response(
+        self, leases: list[Lease], response: Response, is_repeat: bool
+    ) -> tuple[list[Lease], TsqError | None]:
+        """Returns the leases for which it must be repeated, and why."""
+        outcomes, error = self._send(leases, response)
+        ended: list[Lease] = []
+        failed: list[Lease] = []
+        for lease, outcome in zip(leases, outcomes, strict=True):
+            (ended if outcome in ("ok", "lost") else failed).append(lease)
+            # A repeat gets `lost` also if the earlier request was applied.
+            if outcome == "lost" and not is_repeat:
+                self.warn_unconfirmed(lease, "its lease had ended")
+        self._forget(ended)
+        return failed, error
+
+    def _forget(self, leases: list[Lease]) -> None:
+        with self._changed:
+            self.held.difference_update(leases)
+            self.unconfirmed.difference_update(leases)
+            self._changed.notify_all()
+
+    def _send(self, leases: list[Lease], request: Response) -> tuple[list[str], TsqError | None]:
+        """Returns an outcome for each lease, and the error if the request has failed."""
+        transport = self._transport
+        origin = leases[0].node
+        node = origin if any(lease.is_pinned for lease in leases) else transport.pick(origin)
+        path, fields = request
+        body = fields | {"tokens": tokens_of(leases)}
+        waiter = Waiter(transport.request_timeout)
+        try:
+            reply = run(node.send_json("POST", path, waiter, None, body, self._worker_id))
+        except TsqError as error:
+            if error.code == "UNSUPPORTED_ARG" and fields.keys() & {"reason", "stopping"}:
+                return self._send(leases, (path, _for_older_nsqd(fields)))
+            if error.code == "INVALID_ARG_DELAY":  # A handler's `Postpone` is beyond the limit.
+                log.error("%s: %s has failed: %s", self._topic, leases[0].id, str(error))
+                return self._send(leases, ("/requeue", {"error": str(error)}))
+            # In a cluster, any node that is still up may take over and let the lease expire.
+            holders = transport.nodes if "peers" in origin.known_info else [origin]
+            for lease in leases:
+                lease.is_pinned |= error.code == "WRONG_NODE" and "peers" not in origin.known_info
+                if all(holder.is_down for holder in holders):
+                    lease.node_down_at = time.monotonic()
+            if isinstance(error, TokensPending):
+                return _outcomes(error.results), error
+            return ["unavailable"] * len(leases), error
+        self.note_limit(reply)
+        return _outcomes(reply["results"]), None
+
+
+def _outcomes(results: Sequence[Json]) -> list[str]:
+    return [result["outcome"] for result in results]
+
+
+def _for_older_nsqd(fields: Json) -> Json:
+    """nsqd 0.6.0 knows no reasons, and would deliver an unhandled job again at once."""
+    if fields.get("reason") == "unhandled":
+        return {"delay": format_duration(random.uniform(1, 2))}
+    return {}

@@ -1,0 +1,151 @@
+"""Runs handlers in child processes. This is the parent's side, and `child.py` is the other."""
+
+import os
+import queue
+import signal
+import socket
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+
+from .._runtime import log, start_thread
+from .child import Link, fork, serve_forks
+from .handlers import Handlers
+from .lease import GIVE_BACK, INTERRUPTED, Lease, Response
+from .worker import Worker
+
+_EXIT_TIMEOUT = 3.0
+
+
+class ForkServer:
+    """A copy of the process from before the worker had threads, which forks its children.
+
+    A fork of a process with threads may inherit a lock that is held. The server also kills the
+    children when the worker dies, since nothing would renew their leases.
+    """
+
+    def __init__(self, handlers: Handlers) -> None:
+        if not hasattr(os, "fork"):
+            raise ValueError("processes=True needs os.fork, which this platform lacks")
+        ours, theirs = socket.socketpair()
+        self._link = Link(ours)
+        self._lock = threading.Lock()
+        with theirs:
+            self._pid = fork(lambda: serve_forks(Link(theirs), handlers))
+
+    def start_child(self) -> tuple[int, Link]:
+        ours, theirs = socket.socketpair()
+        link = Link(ours)
+        with self._lock, theirs:
+            socket.send_fds(self._link.socket, [b"f"], [theirs.fileno()])
+            pid = self._link.receive()
+        if isinstance(pid, OSError):
+            link.close()
+            raise pid
+        return pid, link
+
+    def kill_child(self, pid: int) -> str:
+        """Kill a child with its own subprocesses, and describe how it has ended."""
+        with self._lock:
+            self._link.socket.sendall(b"k")
+            self._link.send(pid)
+            code = self._link.receive()
+        if code >= 0:
+            return f"has exited with code {code}"
+        hint = ", perhaps for lack of memory" if -code == signal.SIGKILL else ""
+        return f"was killed by signal {-code} ({signal.strsignal(-code)}){hint}"
+
+    def close(self) -> None:
+        self._link.shut_down()
+        with suppress(ChildProcessError):
+            os.waitpid(self._pid, 0)
+        self._link.close()
+
+
+class ProcessRunner:
+    """Has a thread for each slot, which passes one job at a time to its child."""
+
+    def __init__(
+        self,
+        worker: Worker,
+        server: ForkServer,
+        topic: str,
+        count: int,
+        on_failure: Callable[[BaseException], None],
+    ) -> None:
+        self._worker = worker
+        self._server = server
+        self._topic = topic
+        self._on_failure = on_failure
+        self._inbox: queue.SimpleQueue[Lease | None] = queue.SimpleQueue()
+        self._links: dict[Lease, Link] = {}
+        self._threads = [start_thread("child", self._serve) for _ in range(count)]
+
+    def start(self, leases: list[Lease]) -> None:
+        for lease in leases:
+            self._inbox.put(lease)
+
+    def abandon(self, lease: Lease) -> None:
+        if (link := self._links.pop(lease, None)) is not None:
+            link.shut_down()  # Its thread then kills the child.
+
+    def close(self) -> None:
+        for _ in self._threads:
+            self._inbox.put(None)
+        end = time.monotonic() + _EXIT_TIMEOUT
+        for thread in self._threads:
+            thread.join(end - time.monotonic())
+
+    def _serve(self) -> None:
+        child: tuple[int, Link] | None = None
+        while (lease := self._inbox.get()) is not None:
+            response = GIVE_BACK
+            try:
+                if child is not None and child[1].has_ended():
+                    self._kill(*child)
+                    child = None
+                child = child or self._server.start_child()
+                response, is_alive = self._run(lease, *child)
+                if not is_alive:
+                    child = None
+            except (OSError, EOFError) as error:
+                self._on_failure(RuntimeError(f"cannot manage child processes: {error!r}"))
+                child = None
+            self._worker.handled(lease, response)
+        if child is not None:
+            child[1].close_and_wait()
+
+    def _run(self, lease: Lease, pid: int, link: Link) -> tuple[Response, bool]:
+        """Returns the response, and whether the child can take another job."""
+
+        def on_notice() -> None:
+            with suppress(OSError):
+                link.send(lease.notices)
+
+        response: Response | None = None
+        self._links[lease] = link
+        if self._worker.begin(lease):
+            with suppress(OSError, EOFError):
+                link.send(lease.received)
+                lease.on_notice = on_notice
+                if lease.notices.is_lost or lease.notices.is_stopping:
+                    on_notice()
+                response = link.receive()
+        else:
+            response = GIVE_BACK
+        is_abandoned = self._links.pop(lease, None) is None
+        if response is not None and not is_abandoned:
+            return response, True
+        lease.on_notice = None
+        ending = self._kill(pid, link)
+        if is_abandoned:
+            return INTERRUPTED, False
+        log.error("%s: %s has failed: its process %s", self._topic, lease.id, ending)
+        return ("/requeue", {"error": f"its process {ending}"}), False
+
+    def _kill(self, pid: int, link: Link) -> str:
+        try:
+            return self._server.kill_child(pid)
+        finally:
+            link.close()

@@ -1,0 +1,98 @@
+"""Asks for as many messages as the worker has free slots, with one request at a time."""
+
+import math
+import os
+import socket
+import time
+
+from .._calls.channel import Channel
+from .._errors import TsqError
+from .._http.node import Node
+from .._http.waiting import Waiter, run
+from .._models import format_duration
+from .._runtime import log
+from .lease import Lease, tokens_of
+from .worker import Worker
+
+
+class Receiver:
+    def __init__(self, channel: Channel, worker: Worker) -> None:
+        self._channel = channel
+        self._transport = channel.transport
+        self._topic = channel.topic
+        self._worker = worker
+        self._fields = {
+            "lease": format_duration(self._transport.lease),
+            "client_id": f"{socket.gethostname()[:50]}-{os.getpid()}",
+        }
+        self._has_warned_of_scope = False
+
+    def run(self) -> None:
+        """Returns at a shutdown, and raises if nsqd refuses the first request."""
+        transport = self._transport
+        node = transport.nodes[0]
+        pauses = transport.pauses()
+        has_received = False
+        empty_polls = 0
+        move_at = 0.0
+        while True:
+            slots, finished = self._worker.wait_for_slots()
+            if slots == 0:
+                return
+            node = transport.pick(node)
+            # Without partitions each node has its own messages, so wait only if all were empty.
+            # The outcome of finishes must be known in time to repeat them.
+            count = len(transport.nodes)
+            wait = transport.interval / count if empty_polls >= count - 1 and not finished else 0
+            sent_at = time.monotonic()
+            try:
+                leases = self._receive(node, slots, wait, finished)
+            except TsqError as error:
+                self._worker.settle(finished, is_applied=False)
+                if transport.may_retry(error):
+                    time.sleep(next(pauses))
+                elif has_received:
+                    log.error("%s: cannot receive, and will try again: %s", self._topic, str(error))
+                    node = transport.after(node)
+                    time.sleep(transport.request_timeout)
+                else:
+                    raise
+                continue
+            self._worker.settle(finished, is_applied=True)
+            has_received = True
+            pauses = transport.pauses()
+            empty_polls = 0 if leases else empty_polls + 1
+            now = time.monotonic()
+            if not leases or now >= move_at:
+                node = transport.after(node)
+                move_at = now + transport.interval
+            self._worker.dispatch(leases, now - sent_at > transport.lease / 3, node)
+
+    def _receive(self, node: Node, slots: int, wait: float, finished: list[Lease]) -> list[Lease]:
+        timeout = self._transport.request_timeout
+        fields = self._fields | {
+            "max": slots,
+            "wait": format_duration(wait),
+            "finish": tokens_of(finished),
+        }
+        run(node.info(Waiter(timeout)))
+        reply = run(self._channel.receive(node, Waiter(wait + timeout), fields, self._worker.id))
+        self._worker.leases.note_limit(reply)
+        for lease, result in zip(finished, reply.get("results", ()), strict=False):
+            if result["outcome"] != "ok":
+                self._worker.leases.warn_unconfirmed(lease, "its lease had ended")
+        if reply.get("scope") == "node" and not reply["messages"]:
+            self._look_elsewhere(node)
+        now = time.monotonic()
+        overdue_at = now + reply.get("max_run_time_ms", math.inf) / 1000
+        return [Lease(received, node, now, now, overdue_at) for received in reply["messages"]]
+
+    def _look_elsewhere(self, node: Node) -> None:
+        """Other nodes may have messages. A load balancer may choose one for a new connection."""
+        if len(self._transport.nodes) > len(node.known_info.get("peers", ())):
+            return
+        node.disconnect()
+        if not self._has_warned_of_scope:
+            self._has_warned_of_scope = True
+            advice = "partition it, or list the address of every node"
+            log.warning("%s: each node has its own messages of this topic; %s", self._topic, advice)

@@ -1,0 +1,166 @@
+"""One call of `work` or `consume`: starts a worker's threads, and waits for their end."""
+
+import asyncio
+import math
+import threading
+import time
+from collections.abc import Sequence
+from concurrent.futures import Future
+from contextlib import AbstractContextManager, ExitStack, nullcontext
+
+from .._calls import fake
+from .._calls.channel import Channel
+from .._models import Duration, seconds_of
+from .._runtime import start_thread
+from .handlers import Handlers
+from .in_process import LoopRunner, ThreadRunner
+from .processes import ForkServer, ProcessRunner
+from .receiver import Receiver
+from .signals import Stop, stop_on_signals
+from .worker import Worker
+
+MAX_CONCURRENCY = 1000
+"""The most messages that nsqd puts in one response."""
+_TICK = 0.05
+"""How often time limits and the stop event are checked. Only `is_set` is common to all events."""
+
+
+class Session:
+    def __init__(
+        self,
+        channel: Channel,
+        handlers: Handlers,
+        concurrency: int,
+        shutdown_timeout: Duration | None,
+        processes: bool = False,
+    ) -> None:
+        if not isinstance(concurrency, int) or not 1 <= concurrency <= MAX_CONCURRENCY:
+            raise ValueError(f"concurrency must be an integer from 1 to {MAX_CONCURRENCY}")
+        if not isinstance(processes, bool):
+            raise TypeError("processes must be True or False; their number is the concurrency")
+        if fake.servers:
+            raise RuntimeError("a FakeServer has no workers; call its run() instead")
+        limit = (
+            math.inf
+            if shutdown_timeout is None
+            else seconds_of(shutdown_timeout, "shutdown_timeout")
+        )
+        self._channel = channel
+        self._handlers = handlers
+        self._concurrency = concurrency
+        self._stop: Stop = threading.Event()
+        self._is_cancelled = False
+        self._failure: BaseException | None = None
+        self._ended: Future[None] = Future()
+        self._needs_caller = threading.Event()  # To return, or to start an event loop.
+        self._worker = Worker(channel, concurrency, limit, self._should_stop)
+        self._coroutines = LoopRunner(self._worker, handlers, self._needs_caller.set)
+        self._fork_server = ForkServer(handlers) if processes else None
+
+    def run(self, stop: Stop | None, signals: bool) -> None:
+        # Outside `asyncio.run`, whose own handler of SIGINT would raise KeyboardInterrupt.
+        with _stop_event(stop, signals) as self._stop:
+            start_thread("worker", self._supervise)
+            try:
+                self._wait_until_needed()
+            except BaseException:
+                self._is_cancelled = True
+                self._wait_until_needed()
+                raise
+            finally:
+                if self._needs_caller.is_set() and not self._ended.done():
+                    asyncio.run(self._serve_coroutines())
+            self._ended.result()
+
+    async def run_async(self, stop: Stop | None, signals: bool) -> None:
+        with _stop_event(stop, signals) as self._stop:
+            start_thread("worker", self._supervise)
+            await self._serve_coroutines()
+
+    @staticmethod
+    def run_all(sessions: "Sequence[Session]") -> None:
+        """Run workers without coroutines until a signal comes, or one of them fails."""
+        with stop_on_signals() as stop:
+            for session in sessions:
+                session._stop = stop
+                start_thread("worker", session._supervise)
+            try:
+                while not any(session._should_stop() for session in sessions):
+                    time.sleep(_TICK)
+            finally:
+                for session in sessions:
+                    session._is_cancelled = True
+                for session in sessions:
+                    session._wait_until_needed()
+        for session in sessions:
+            session._ended.result()
+
+    def _wait_until_needed(self) -> None:
+        # A signal that reaches another thread does not wake this one, which must run its handler.
+        while not self._needs_caller.wait(4 * _TICK):
+            pass
+
+    async def _serve_coroutines(self) -> None:
+        watching = self._coroutines.attach()
+        working = asyncio.wrap_future(self._ended)
+        working.add_done_callback(lambda _: watching.cancel())
+        try:
+            await asyncio.shield(working)
+        except asyncio.CancelledError:
+            self._is_cancelled = True
+            try:
+                await asyncio.shield(working)
+            except asyncio.CancelledError:
+                if self._coroutines.is_loop_ending:
+                    await asyncio.shield(working)  # Until the jobs have been given back.
+            raise
+
+    def _should_stop(self) -> bool:
+        return self._is_cancelled or self._coroutines.is_loop_ending or self._stop.is_set()
+
+    def _fail(self, error: BaseException) -> None:
+        self._failure = self._failure or error
+        self._is_cancelled = True
+
+    def _supervise(self) -> None:
+        worker = self._worker
+        try:
+            with ExitStack() as stack:
+                if self._fork_server is not None:
+                    stack.callback(self._fork_server.close)
+                self._start_runner()
+                stack.callback(worker.close)
+                receiving = start_thread("receiver", self._receive)
+                while not worker.has_ended(receiving.is_alive()):
+                    time.sleep(_TICK)
+                    worker.tick()
+        except BaseException as error:
+            self._fail(error)
+        if self._failure is None:
+            self._ended.set_result(None)
+        else:
+            self._ended.set_exception(self._failure)
+        self._needs_caller.set()
+
+    def _start_runner(self) -> None:
+        worker, handlers, count = self._worker, self._handlers, self._concurrency
+        if (server := self._fork_server) is not None:
+            worker.runner = ProcessRunner(worker, server, handlers.topic, count, self._fail)
+            return
+        if handlers.are_coroutines:
+            worker.runner = self._coroutines
+        else:
+            worker.runner = ThreadRunner(worker, handlers, count, self._coroutines)
+        worker.backup.start()
+
+    def _receive(self) -> None:
+        try:
+            Receiver(self._channel, self._worker).run()
+        except BaseException as error:
+            self._fail(error)
+
+
+def _stop_event(stop: Stop | None, signals: bool) -> AbstractContextManager[Stop]:
+    if stop is not None:
+        return nullcontext(stop)
+    return stop_on_signals() if signals else nullcontext(threading.Event())

@@ -1,0 +1,272 @@
+"""Decides when a job starts, when its handler is told to stop, and when its slot is free."""
+
+import math
+import random
+import threading
+import time
+import uuid
+from collections.abc import Callable
+from typing import Protocol
+
+from .._calls.channel import Channel
+from .._http.node import Node
+from .._models import format_duration
+from .._runtime import PerProcess, log
+from .backup import Backup
+from .lease import FINISH, GIVE_BACK, INTERRUPTED, TOO_LONG, Lease, Response
+from .leases import Leases
+
+_LINGER = 0.005
+"""How long the next request waits for the handlers of a batch, to finish their messages with it."""
+_GRACE = 1.0
+"""How long a handler that was told to stop has to clean up, before it is abandoned."""
+_MAX_ABANDONED = 100
+
+# A suspect is a job that may have crashed its workers. With one at a time in a process, nsqd can
+# tell it from the jobs that only ran beside it.
+_suspect_lock = PerProcess(lambda: threading.Lock())
+
+
+class Runner(Protocol):
+    """Runs handlers. For each lease it calls `Worker.begin`, and after that `Worker.handled`."""
+
+    def start(self, leases: list[Lease]) -> None: ...
+
+    def abandon(self, lease: Lease) -> None:
+        """Make room for another job, although this one has not ended."""
+
+    def close(self) -> None: ...
+
+
+class Worker:
+    """The slots of a worker. Any thread may call it.
+
+    A job takes a slot from its arrival until its handler has ended or is abandoned, and nsqd has
+    confirmed the response. Jobs that succeed between two `/receive` requests are finished by the
+    second, so a busy worker needs one request per batch.
+    """
+
+    runner: Runner
+
+    def __init__(
+        self,
+        channel: Channel,
+        concurrency: int,
+        shutdown_timeout: float,
+        should_stop: Callable[[], bool],
+    ) -> None:
+        self.id = uuid.uuid4().hex
+        self.backup = Backup(channel.transport, self.id)
+        self._transport = channel.transport
+        self._topic = channel.topic
+        self._concurrency = concurrency
+        self._shutdown_timeout = shutdown_timeout
+        self._should_stop = should_stop
+        self._changed = threading.Condition()
+        self.leases = Leases(self._transport, self._topic, self.id, self._changed, self._on_lost)
+        self._running: set[Lease] = set()  # Those that the runner has, unless they are abandoned.
+        self._unstarted: set[Lease] = set()  # Those that the runner has yet to look at.
+        self._abandoned: set[Lease] = set()
+        self._batch: set[Lease] = set()  # The last batch's leases whose handlers are running.
+        self._finished: list[Lease] = []  # The leases that the next request will finish.
+        self._next_node: Node | None = None  # None unless that request is about to be sent.
+        self._suspect: Lease | None = None
+        self._renew_at = 0.0
+        self._deadline = math.inf
+        self._has_passed_on = False
+
+    @property
+    def is_stopping(self) -> bool:
+        return self.leases.is_stopping or self._should_stop()
+
+    def wait_for_slots(self) -> tuple[int, list[Lease]]:
+        """Return how many jobs to ask for, which is 0 at a shutdown, and the leases to finish."""
+        with self._changed:
+            self._changed.wait_for(lambda: not self._batch, _LINGER)
+            self._batch.clear()
+            while not self.is_stopping and self._free_slots() <= 0:
+                self._send_finished()
+                self._changed.wait()
+            self._next_node = None
+            if self.is_stopping:
+                self._send_finished()
+                return 0, []
+            finished, self._finished = self._finished, []
+            return self._free_slots(), finished
+
+    def _free_slots(self) -> int:
+        if self._unstarted or len(self._abandoned) >= max(_MAX_ABANDONED, self._concurrency):
+            return 0
+        return self._concurrency - len(self._running | self.leases.unconfirmed)
+
+    def _send_finished(self) -> None:
+        for lease in self._finished:
+            self.leases.respond(lease, FINISH)
+        self._finished.clear()
+
+    def settle(self, finished: list[Lease], is_applied: bool) -> None:
+        """Take the result of the request that had the leases from `wait_for_slots`."""
+        with self._changed:
+            if is_applied:
+                self.leases.held.difference_update(finished)
+            else:
+                self.leases.repeat_finishes(finished)
+
+    def dispatch(self, leases: list[Lease], is_late: bool, next_node: Node) -> None:
+        """Start jobs. If their response `is_late`, their leases may have ended already."""
+        with self._changed:
+            self.leases.held.update(leases)
+        self.backup.add(leases)
+        leases = [lease for lease in leases if self._admit(lease)]
+        # A renewal also tells nsqd that a suspect starts, so that a crash counts against it.
+        to_confirm = [lease for lease in leases if is_late or lease is self._suspect]
+        unconfirmed = set(to_confirm) - self.leases.renew(to_confirm) if to_confirm else set()
+        with self._changed:
+            is_stopping = self.is_stopping
+            for lease in leases:
+                if is_stopping or lease in unconfirmed or lease not in self.leases.held:
+                    self.leases.respond(lease, GIVE_BACK if is_stopping else _postponed(1))
+                    self._release(lease)
+                else:
+                    self._batch.add(lease)
+            self._running |= self._batch
+            self._unstarted |= self._batch
+            self._next_node = next_node
+            starting = [lease for lease in leases if lease in self._batch]
+        if starting:
+            self.runner.start(starting)
+
+    def _admit(self, lease: Lease) -> bool:
+        if not lease.received.get("suspect"):
+            return True
+        with self._changed:
+            if _suspect_lock.get().acquire(blocking=False):
+                self._suspect = lease
+                return True
+            self.leases.respond(lease, _postponed(random.uniform(0.5, 3)))
+            return False
+
+    def begin(self, lease: Lease) -> bool:
+        """Whether the runner is still to call the handler."""
+        with self._changed:
+            self._unstarted.discard(lease)
+            if not self._unstarted and not self._batch:
+                self._changed.notify_all()
+            return lease in self._running
+
+    def handled(self, lease: Lease, response: Response) -> None:
+        """Take the outcome of a handler."""
+        with self._changed:
+            lease.on_notice = None
+            self._abandoned.discard(lease)
+            self._release(lease)
+            is_open = lease.response is None and lease in self.leases.held
+            if is_open and response == FINISH and lease.node is self._next_node:
+                self._finished.append(lease)
+                return
+            self.leases.respond(lease, response)
+            if response[1].get("reason") == "unhandled" and not self._has_passed_on:
+                self._has_passed_on = True
+                reason = response[1]["error"]
+                log.warning(
+                    "%s: %s, so it passes such jobs on to other workers", self._topic, reason
+                )
+
+    def _release(self, lease: Lease) -> None:
+        self._running.discard(lease)
+        self._batch.discard(lease)
+        if lease is self._suspect:
+            self._suspect = None
+            _suspect_lock.get().release()
+        if not self._batch:
+            self._changed.notify_all()
+
+    def tick(self) -> None:
+        """Do whatever has become due."""
+        with self._changed:
+            now = time.monotonic()
+            if self.is_stopping and not self.leases.is_stopping:
+                self._begin_shutdown(now)
+            for lease in list(self._running):
+                self._check(lease, now)
+            if now >= self._renew_at:
+                self._renew_at = now + self._transport.interval
+                self.leases.renew_older_than(now - self._transport.interval / 2)
+                self.backup.replace(self.leases.held, self.leases.is_stopping)
+
+    def has_ended(self, is_receiving: bool) -> bool:
+        with self._changed:
+            if not (is_receiving or self._running or self.leases.unconfirmed):
+                return True
+            end = self._deadline + _GRACE + self._transport.request_timeout
+            return not self._running and time.monotonic() > end
+
+    def close(self) -> None:
+        with self._changed:
+            self.leases.is_closed = self.leases.is_stopping = True
+            for lease in self.leases.unconfirmed:
+                self.leases.warn_unconfirmed(lease, "the worker has stopped without a confirmation")
+            for lease in list(self._running):
+                self._release(lease)
+            self._changed.notify_all()
+        self.runner.close()
+        self.backup.close()
+
+    def _begin_shutdown(self, now: float) -> None:
+        self.leases.is_stopping = True
+        self._deadline = now + self._shutdown_timeout
+        self._next_node = None
+        self._send_finished()
+        # This tells nsqd that a SIGKILL from now on is not the fault of these jobs.
+        self.leases.renew_older_than(now)
+        for lease in self._running:
+            lease.notices.is_stopping = True
+            lease.notify()
+        self._changed.notify_all()
+
+    def _check(self, lease: Lease, now: float) -> None:
+        if lease in self._unstarted and now - lease.received_at >= self._transport.lease:
+            self._tell(lease, "it cannot start, because other handlers block the worker")
+        elif now >= lease.abandon_at:
+            self._abandon(lease)
+        elif now >= lease.overdue_at:
+            self._tell(lease, "it has reached max_run_time", now)
+            self.leases.respond(lease, TOO_LONG)
+        elif now >= self._deadline:
+            self._tell(lease, "the worker has reached its shutdown_timeout", now)
+        elif self.leases.is_in_doubt(lease, now):
+            self._tell(lease, "nsqd has not confirmed its renewals")
+
+    def _on_lost(self, lease: Lease) -> None:
+        if lease in self._running:
+            limit_at = max(lease.received_at + self.leases.run_limit, time.monotonic())
+            reason = "it has expired or reached max_run_time, or its message is gone"
+            self._tell(lease, reason, limit_at)
+
+    def _tell(self, lease: Lease, reason: str, wait_until: float = math.inf) -> None:
+        """Tell a handler to stop. nsqd may still honour its token, as after a restart."""
+        lease.abandon_at = min(lease.abandon_at, wait_until + _GRACE)
+        if lease.notices.is_lost:
+            return
+        log.warning("%s: lease lost for %s: %s", self._topic, lease.id, reason)
+        lease.notices.is_lost = True
+        lease.notify()
+        if lease in self._unstarted:
+            self.leases.respond(lease, GIVE_BACK)
+            self._release(lease)
+
+    def _abandon(self, lease: Lease) -> None:
+        log.warning(
+            "%s: the handler of %s has not stopped, and is abandoned", self._topic, lease.id
+        )
+        self.runner.abandon(lease)
+        self._abandoned.add(lease)
+        self.leases.respond(lease, INTERRUPTED)
+        self._release(lease)
+        if (count := len(self._abandoned)) == max(_MAX_ABANDONED, self._concurrency):
+            advice = "the worker takes no jobs until one ends; see processes=True"
+            log.error("%s: %d abandoned handlers still run, so %s", self._topic, count, advice)
+
+
+def _postponed(seconds: float) -> Response:
+    return "/postpone", {"delay": format_duration(seconds)}

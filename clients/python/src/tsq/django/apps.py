@@ -1,0 +1,6 @@
+from django.apps import AppConfig
+
+
+class TsqConfig(AppConfig):
+    name = "tsq.django"
+    label = "tsq"

@@ -1,0 +1,204 @@
+"""Tests an application without nsqd.
+
+with FakeServer() as server:
+    sign_up("ann@example.com")
+    assert [job.data for job in server.jobs("mail")] == [{"to": "ann@example.com"}]
+    server.run("mail", send_mail)
+"""
+
+import asyncio
+import time
+from base64 import b64encode
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import Context
+from dataclasses import dataclass
+from datetime import datetime, timezone
+
+from ._calls import fake
+from ._calls.outgoing import Outgoing
+from ._errors import Postpone, Reject
+from ._http.waiting import Waiter
+from ._models import (
+    Added,
+    AddStatus,
+    Duration,
+    FoundJob,
+    Job,
+    JobState,
+    Json,
+    Message,
+    Notices,
+    read_job,
+    read_message,
+    seconds_of,
+)
+from ._worker.handlers import Around, Handler, Handlers, Remainder
+
+__all__ = ["FakeServer"]
+
+_DEDUPE_FOR = 3600
+_MAX_RUNS = 10_000
+
+
+class FakeServer:
+    """Within `with`, it gets the calls of every queue and client, and keeps their jobs in memory.
+
+    It knows ids, delays, priorities, `replace`, `find` and `cancel`. It has no settings, schedules
+    or retries, and a job with a `transaction` is added at once.
+    """
+
+    def __init__(self) -> None:
+        self._now = time.time()
+        self._topics: dict[str, _FakeTopic] = {}
+
+    def __enter__(self) -> "FakeServer":
+        fake.servers.append(self)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        fake.servers.remove(self)
+
+    def jobs(self, queue: str) -> list[Job]:
+        """The waiting and delayed jobs of a queue, in the order in which they were added."""
+        return [read_job(entry.received()) for entry in self._topic(queue).pending()]
+
+    def messages(self, topic: str) -> list[Message]:
+        """The messages that were published to a topic."""
+        return [read_message(entry.received()) for entry in self._topic(topic).pending()]
+
+    def advance(self, duration: Duration) -> None:
+        """Move the server's clock, which otherwise stands still."""
+        self._now += seconds_of(duration, "duration")
+
+    def run(self, queue: str, handler: Handler[Job], *, around: Around[Job] | None = None) -> None:
+        """Run the jobs that are due on this thread, including those that they add.
+
+        An exception other than `Reject` and `Postpone` is raised here, and its job stays waiting.
+        """
+        handlers = Handlers(queue, read_job, handler, around)
+        for entry in self._due(queue):
+            with self._running(entry):
+                context = Context()
+                if remainder := context.run(handlers.call, entry.received(), Notices()):
+                    context.run(asyncio.run, _complete(remainder))
+
+    async def run_async(
+        self, queue: str, handler: Handler[Job], *, around: Around[Job] | None = None
+    ) -> None:
+        """Like `run`, with coroutines on the caller's event loop."""
+        handlers = Handlers(queue, read_job, handler, around)
+        for entry in self._due(queue):
+            with self._running(entry):
+                if remainder := Context().run(handlers.call, entry.received(), Notices()):
+                    await asyncio.create_task(_complete(remainder))
+
+    def _topic(self, name: str) -> "_FakeTopic":
+        return self._topics.setdefault(name, _FakeTopic(self))
+
+    def _due(self, queue: str) -> "Iterator[_Entry]":
+        for _ in range(_MAX_RUNS):
+            if not (due := [one for one in self._topic(queue).pending() if one.due <= self._now]):
+                return
+            yield min(due, key=lambda one: (int(one.job.headers.get("##priority", 0)), one.due))
+        raise RuntimeError(f"{queue} still has jobs that are due, after {_MAX_RUNS} runs")
+
+    @contextmanager
+    def _running(self, entry: "_Entry") -> Iterator[None]:
+        entry.state = "running"
+        entry.attempts += 1
+        try:
+            yield
+        except Postpone as postponement:
+            entry.state, entry.due = "waiting", self._now + postponement.seconds
+            entry.attempts -= 1
+        except BaseException as error:
+            entry.error = f"{type(error).__name__}: {error}"
+            entry.state = "dead" if isinstance(error, Reject) else "waiting"
+            if entry.state == "waiting":
+                raise
+        else:
+            entry.state = "finished"
+
+
+async def _complete(remainder: Remainder) -> None:
+    await remainder()
+
+
+@dataclass(eq=False)
+class _Entry:
+    job: Outgoing
+    added: float
+    due: float
+    state: JobState = "waiting"
+    attempts: int = 0
+    error: str | None = None
+
+    def received(self) -> Json:
+        return {
+            "id": self.job.id,
+            "key": self.job.key,
+            "headers": self.job.headers,
+            "attempts": self.attempts + (self.state == "waiting"),
+            "body_base64": b64encode(self.job.body),
+        }
+
+
+class _FakeTopic:
+    """Has the methods of `Jobs`."""
+
+    def __init__(self, server: FakeServer) -> None:
+        self._server = server
+        self._entries: list[_Entry] = []
+        self._by_id: dict[str, _Entry] = {}
+
+    def pending(self) -> list[_Entry]:
+        return [entry for entry in self._entries if entry.state == "waiting"]
+
+    def append(self, job: Outgoing) -> None:
+        now = self._server._now
+        self._by_id[job.id] = entry = _Entry(job, now, now + (job.delay or 0))
+        self._entries.append(entry)
+
+    async def declare(self, waiter: Waiter) -> None:
+        """There are no settings to keep."""
+
+    async def add(self, waiter: Waiter, jobs: list[Outgoing], transaction: object) -> list[Added]:
+        results = [job.result(self._add(job)) for job in jobs]
+        return results if transaction is None else [job.result("outbox") for job in jobs]
+
+    def _add(self, job: Outgoing) -> AddStatus:
+        status: AddStatus = "added"
+        if (earlier := self._by_id.get(job.id)) is not None:
+            is_recent = self._server._now - earlier.added < _DEDUPE_FOR
+            if not job.replace and (is_recent or earlier.state in ("waiting", "running")):
+                return "duplicate"
+            if earlier.state == "running" and job.replace != "after":
+                return "running"
+            if earlier.state == "waiting":
+                earlier.state = status = "replaced"
+        self.append(job)
+        return status
+
+    async def find(self, waiter: Waiter, id: str) -> FoundJob | None:
+        if (entry := self._by_id.get(id)) is None:
+            return None
+        job = read_job(entry.received())
+        is_delayed = entry.due > self._server._now
+        return FoundJob(
+            id=id,
+            state="delayed" if is_delayed else entry.state,
+            completed=entry.state == "finished",
+            data=job.data,
+            name=job.name,
+            key=job.key,
+            attempts=entry.attempts,
+            due=datetime.fromtimestamp(entry.due, timezone.utc) if is_delayed else None,
+            error=entry.error,
+        )
+
+    async def cancel(self, waiter: Waiter, id: str) -> bool:
+        if id not in self._by_id or self._by_id[id].state != "waiting":
+            return False
+        self._by_id.pop(id).state = "cancelled"
+        return True

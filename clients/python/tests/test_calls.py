@@ -1,0 +1,153 @@
+"""Adding and declaring. A test with `any_queue` also shows that `FakeServer` agrees with nsqd."""
+
+import asyncio
+import json
+import pickle
+import re
+from contextlib import nullcontext
+from dataclasses import asdict, replace
+from datetime import timedelta
+from decimal import Decimal
+
+import pytest
+from support import TESTS, Nsqd, get, reaches, until, working
+
+from tsq import Added, Client, Job, NewJob, Postpone, Queue, Reject, Schedule, UnavailableError
+from tsq.testing import FakeServer
+
+
+@pytest.fixture(params=[nullcontext, FakeServer])
+def any_queue(request, queue):
+    with request.param():
+        yield queue
+
+
+def test_ids_replacing_and_cancelling(any_queue):
+    queue = any_queue
+    assert queue.add(1, id="a", delay=60, replace=True).status == "added"
+    assert queue.add(2, id="a") == Added("a", True)
+    assert queue.find("a").state == "delayed"
+    assert queue.add("ü", id="a", name="n", replace=True).status == "replaced"
+    found = queue.find("a")
+    assert (found.state, found.data, found.name) == ("waiting", "ü", "n")
+    assert [queue.cancel("a"), queue.cancel("a"), queue.find("a")] == [True, False, None]
+    assert queue.add(3, id="a") == Added("a", False)
+
+
+def test_a_bulk_has_a_result_for_each_job(any_queue):
+    jobs = [NewJob(1, id="a"), NewJob(2, id="a"), NewJob(3, id="a", replace=True), NewJob(4)]
+    statuses = [added.status for added in any_queue.add_bulk(jobs)]
+    assert statuses == ["added", "duplicate", "replaced", "added"]
+    assert any_queue.add_bulk([]) == []
+    with pytest.raises(ValueError, match="replace needs an id"):
+        any_queue.add_bulk([NewJob(1, id="b"), NewJob(1, replace=True)])
+    assert any_queue.find("b") is None
+
+
+def test_a_bulk_of_several_requests_keeps_its_order(queue):
+    queue.add_bulk(NewJob([i, '"' * (400_000 if i == 50 else 0)]) for i in range(1200))
+    seen = []
+
+    async def handle(job):
+        seen.append(job.data[0])
+
+    with working(queue, handle, concurrency=100):
+        until(lambda: len(seen) >= 1200)
+    assert seen == list(range(1200))
+
+
+def test_a_job_has_its_own_attempts_and_retry(queue):
+    queue.add(1, id="a", attempts=3, retry=timedelta(milliseconds=10))
+    with working(queue, lambda job: 1 / 0):
+        assert reaches(queue, "a", "dead").attempts == 3
+
+
+def test_a_failed_call_reveals_its_ids(listener_url):
+    queue = Queue("mail", listener_url)
+    with pytest.raises(UnavailableError) as one:
+        queue.add(1, timeout=0.05)
+    assert len(pickle.loads(pickle.dumps(one.value)).id) == 36
+    with pytest.raises(UnavailableError) as many:
+        queue.add_bulk([NewJob(1, id="a"), NewJob(2, id="b")], timeout=0.05)
+    assert many.value.ids == ["a", "b"]
+
+
+@pytest.mark.parametrize("hour", [3600, 3600.0, timedelta(hours=1), "1h"])
+def test_every_duration_in_the_reference_takes_seconds(url, topic, hour):
+    reference = (TESTS.parents[2] / "docs/reference/settings.md").read_text()
+    names = re.findall(r"(?m)^\| `(\w+)` +\| \w+ +\| (?:off, or )?a duration", reference)
+    assert "ttl" in names
+    settings = dict.fromkeys(names, hour)
+    Queue(topic, url, settings=settings, retry=hour).declare()
+    Client(url).declare(f"{topic}2", "workers", settings | {"retry": hour})
+    for name in topic, f"{topic}2":
+        stored = get(f"{url}/topic/settings?topic={name}")["settings"]
+        stored |= get(f"{url}/topic/settings?topic={name}&channel=workers")["settings"]
+        assert {stored[name] for name in names} == {"1h"}
+        assert stored["retry"] == "1h..1h"
+
+
+def test_an_encoder_applies_to_jobs_and_messages():
+    class Encoder(json.JSONEncoder):
+        def default(self, value):
+            return str(value)
+
+    with FakeServer() as server:
+        Queue("a", encoder=Encoder).add(Decimal("1.10"))
+        Client(encoder=Encoder).publish("b", [Decimal("1.10")])
+    assert (server.jobs("a")[0].data, server.messages("b")[0].json()) == ("1.10", ["1.10"])
+
+
+def test_one_of_several_nodes_has_a_schedule_and_a_replacement(url, topic, tmp_path_factory):
+    def counts():
+        lists = [get(f"{one}/schedules")["schedules"] for one in urls]
+        return [sum(one["topic"] == topic for one in listed) for listed in lists]
+
+    with Nsqd(tmp_path_factory.mktemp("other")) as other:
+        urls = sorted([url, other.url])
+        schedules = {"nightly": Schedule(1, cron="0 2 * * *", zone="Europe/Berlin", attempts=2)}
+        Queue(topic, urls[1], schedules=schedules).add(1, id="a")
+        both = Queue(topic, urls, schedules=schedules)
+        assert both.add(2, id="a", replace=True).status == "replaced"
+        assert counts() == [0, 1]
+        Queue(topic, urls, schedules={}).declare()
+        assert counts() == [0, 0]
+
+
+def test_an_older_version_changes_no_schedule(url, topic, caplog):
+    Queue(topic, url, version=2, schedules={"a": Schedule(1, every=3600, priority=1)}).declare()
+    assert caplog.messages == []
+    Queue(topic, url, version=1, schedules={}).declare()
+    assert get(f"{url}/schedule?name={topic}.a")["priority"] == 1
+    settings = get(f"{url}/topic/settings?topic={topic}&channel=workers")["settings"]
+    assert (settings["priorities"], str(settings["max_attempts"])) == ("yes", "5")
+
+
+def test_a_job_is_a_plain_dataclass():
+    job = Job({"a": 1}, id="x", lease_lost=True)
+    assert pickle.loads(pickle.dumps(job)) == replace(job) == job
+    assert [asdict(one)["lease_lost"] for one in (job, Job(1))] == [True, False]
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_the_fake_server_runs_the_jobs_that_are_due(is_async):
+    queue, seen = Queue("mail"), []
+    errors = {"reject": Reject(), "postpone": Postpone(90), "late": KeyError()}
+
+    async def handle(job):
+        seen.append(job.id)
+        if job.id in errors:
+            raise errors[job.id]
+
+    def run():
+        asyncio.run(server.run_async("mail", handle)) if is_async else server.run("mail", handle)
+
+    with FakeServer() as server:
+        queue.add_bulk(NewJob(1, id=id, delay=60 * (id == "late")) for id in errors)
+        queue.add(1, id="urgent", priority=-1)
+        run()
+        assert seen == ["urgent", "reject", "postpone"]
+        server.advance(60)
+        with pytest.raises(KeyError):
+            run()
+        assert [queue.find(id).state for id in seen] == ["finished", "dead", "delayed", "waiting"]

@@ -1,0 +1,215 @@
+"""The project in `site/`, with its worker and under real web servers."""
+
+import json
+import re
+import sys
+import textwrap
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+import django
+import psycopg
+import pytest
+from psycopg.conninfo import conninfo_to_dict
+from support import TESTS, get, reaches
+
+from tsq import Queue
+
+
+class Site:
+    def __init__(self, start, url, topic):
+        self._start = start
+        self.options = {"url": url, "prefix": f"{topic}.", "attempts": 1, "lease": 5}
+        self.database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
+        self.queue = Queue(f"{topic}.default", url)
+
+    def use_postgres(self, url, **settings):
+        target = conninfo_to_dict(url)
+        name = target.pop("dbname")
+        self.database = {
+            "ENGINE": "django.db.backends.postgresql",
+            "NAME": name,
+            "OPTIONS": target,
+            **settings,
+        }
+
+    def python(self, *args, **options):
+        env = {
+            "DJANGO_SETTINGS_MODULE": "shop.settings",
+            "SHOP_OPTIONS": json.dumps(self.options),
+            "SHOP_DATABASE": json.dumps(self.database),
+        }
+        return self._start(sys.executable, *args, env=env | options.pop("env", {}), **options)
+
+    def worker(self, *flags):
+        return self.python("-m", "django", "tsq_worker", "--concurrency=1", *flags)
+
+    def run(self, source):
+        preamble = "import django; django.setup(); from shop.tasks import *\n"
+        program = self.python("-c", preamble + textwrap.dedent(source))
+        assert program.wait() == 0, program.output
+        return program.output
+
+
+@pytest.fixture
+def site(start, url, topic):
+    return Site(start, url, topic)
+
+
+@pytest.mark.parametrize("flags", [[], ["--threads"]])
+def test_the_worker_runs_the_tasks_of_all_queues(site, flags):
+    site.options["around"] = "shop.tasks.around"
+    site.run("""
+        import asyncio, datetime
+        from django.utils import timezone
+        echo.enqueue("usual")
+        echo.using(priority=10).enqueue(text="urgent")
+        due = timezone.now() + datetime.timedelta(days=30)
+        assert job_options(echo, id="later").using(run_after=due).enqueue("later").id == "later"
+        job_options(fail, id="fail").enqueue()
+        asyncio.run(job_options(send, id="receipt").aenqueue("ann"))
+    """)
+    unknown = [site.queue.add({}, name=name).id for name in ("os.abort", "shop.new.task", None)]
+    worker = site.worker(*flags)
+    assert reaches(site.queue, "fail", "dead").error == "ValueError: attempt 2"
+    assert worker.printed(r"> echo (\w+)\n", 2) == ["urgent", "usual"]
+    site.queue.add({}, name="shop.tasks.export", id="export")
+    for line in (
+        "mail to ann as receipt",
+        "around shop.tasks.send",
+        "echo is SUCCESSFUL",
+        "fail is FAILED",
+        "exporting",
+    ):
+        worker.printed(line)
+    worker.stop()
+    assert [site.queue.find(id).state for id in ("later", "export")] == ["delayed", "waiting"]
+    assert {site.queue.find(id).state for id in unknown} <= {"waiting", "delayed"}
+
+
+def test_the_worker_declares_schedules(site, url, topic):
+    site.options["schedules"] = {
+        "often": {"task": "shop.tasks.echo", "every": 1, "args": ["again"]},
+        "nightly": {"task": "shop.tasks.fail", "cron": "0 2 * * *"},
+    }
+    site.worker("--queues=default").printed("echo again")
+    nightly = get(f"{url}/schedule?name={topic}.default.nightly")
+    assert (nightly["zone"], nightly["max_attempts"]) == ("Europe/Berlin", 2)
+
+
+@pytest.mark.parametrize(
+    ("options", "flags", "message"),
+    [
+        ({"URL": ""}, [], "unknown option 'URL'"),
+        ({"schedules": {"a": {"task": "shop.tasks.eco", "every": 1}}}, [], "not 'shop.tasks.eco'"),
+        ({"queues": {"mail": {"settings": {"rat": 1}}}}, [], "CommandError: INVALID_SETTING"),
+        ({}, ["--queues=mial"], "CommandError: unknown queue 'mial'"),
+    ],
+)
+def test_a_mistake_ends_the_worker(site, options, flags, message):
+    site.options |= options
+    worker = site.worker(*flags)
+    assert worker.wait() == 1
+    assert message in worker.output
+
+
+@pytest.mark.parametrize("max_age", [0, None])
+def test_a_dropped_database_connection_fails_no_task(site, postgres, max_age):
+    site.use_postgres(postgres, CONN_MAX_AGE=max_age)
+    worker = site.worker()
+    with psycopg.connect(postgres) as db:
+        for count in 1, 2:
+            reaches(site.queue, site.queue.add({}, name="shop.tasks.query").id, "finished")
+            pid = int(worker.printed(r"session (\d+)", count)[-1])
+            db.execute("select pg_terminate_backend(%s::int, 10000)", [pid])
+
+
+def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox_table):
+    site.use_postgres(postgres)
+    site.options["outbox_table"] = outbox_table
+    site.queue.declare()
+    site.run("""
+        import asyncio
+        from django.db import transaction
+        for id in "undone", "done":
+            with transaction.atomic():
+                job_options(echo, id=id).enqueue(1)
+                transaction.set_rollback(id == "undone")
+        asyncio.run(job_options(echo, id="async").aenqueue(1))
+    """)
+    reaches(site.queue, "async", "waiting")
+    assert (reaches(site.queue, "done", "waiting").name, site.queue.find("undone")) == (
+        "shop.tasks.echo",
+        None,
+    )
+
+
+def test_tasks_are_tested_without_a_server(site, listener_url):
+    site.options = {"url": listener_url}
+    output = site.run("""
+        from django.test import override_settings
+        from tsq.testing import FakeServer
+        with FakeServer() as server:
+            echo.enqueue("faked")
+            server.run("default", backend.run)
+        immediate = signals.__package__ + ".backends.immediate.ImmediateBackend"
+        with override_settings(TASKS={"default": {"BACKEND": immediate}}):
+            fail.enqueue()
+    """)
+    assert "echo faked" in output and "fail is FAILED" in output
+
+
+GUNICORN = "-m gunicorn --workers=2 --bind=fd://{fd} shop.web:wsgi"
+SERVERS = {
+    "gunicorn": GUNICORN,
+    "gunicorn-preload": f"{GUNICORN} --preload --threads=4",
+    "gevent": f"{GUNICORN} --worker-class=gevent",
+    "gevent-preload": f"{GUNICORN} --worker-class=gevent --preload --config=python:patch_early",
+    "uwsgi": "-c __import__('pyuwsgi').run() --master --processes=2 --http-socket=fd://{fd}"
+    " --module=shop.web:wsgi",
+    "uvicorn": "-m uvicorn --fd={fd} shop.web:asgi",
+}
+
+
+@pytest.mark.parametrize("server", SERVERS)
+def test_under_a_web_server(site, server, listener, listener_url, tmp_path):
+    site.options["url"] = site.options["url"].replace("127.0.0.1", "localhost")
+    fd = listener.fileno()
+    web = site.python(
+        *SERVERS[server].format(fd=fd).split(), pass_fds=[fd], env={"HOME": str(tmp_path)}
+    )
+    texts = [str(i) for i in range(40)]
+    with ThreadPoolExecutor(8) as pool:
+        replies = pool.map(get, [f"{listener_url}/add/{text}" for text in texts])
+        assert [reply["args"][0] for reply in replies] == texts
+    if "gevent" not in server:  # Django has no asynchronous views there.
+        assert site.queue.find(get(f"{listener_url}/async/a")["id"]).data["args"] == ["a"]
+    assert "Traceback" not in web.output
+
+
+def test_the_guide_runs(start, url, tmp_path):
+    page = (TESTS.parents[2] / "docs/guides/build/django.md").read_text()
+    page = page.replace('"http://127.0.0.1:4151"', repr(url))
+    apps = ["shop"]
+    if django.VERSION < (6, 0):
+        page = page.replace("django.tasks", "django_tasks")
+        apps.append("django_tasks")
+    blocks = re.findall(r"(?s)```python\n(.*?)```", page)
+    settings, task, enqueue, long_task, by_id, schedules, faked = blocks
+    (shop := tmp_path / "shop").mkdir()
+    (shop / "__init__.py").touch()
+    (shop / "settings.py").write_text(f"INSTALLED_APPS = {apps}\n{settings}{schedules}")
+    (shop / "tasks.py").write_text(task + long_task)
+    manage = partial(
+        start,
+        sys.executable,
+        "-m",
+        "django",
+        cwd=tmp_path,
+        env={"DJANGO_SETTINGS_MODULE": "shop.settings"},
+    )
+    shell = manage("shell", "-c", f"from shop.tasks import *\n{enqueue}{by_id}{faked}")
+    assert (shell.wait(), shell.printed(r"order (\d+)")) == (0, ["19"])
+    worker = manage("tsq_worker", "--concurrency", "8")
+    assert worker.printed(r"order (\d+)") == ["17"]
+    worker.stop()

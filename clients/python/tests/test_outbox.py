@@ -1,0 +1,78 @@
+"""Adding in a transaction, with real drivers and a real relay."""
+
+import asyncio
+
+import asyncpg
+import psycopg
+import pytest
+import sqlalchemy.orm
+from psycopg.conninfo import conninfo_to_dict
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from support import reaches, until
+
+from tsq import AsyncQueue, NewJob, Queue
+
+DATA = {"text": "%s :rows $1 ' \0 ü"}
+
+
+def test_a_job_is_added_only_if_its_transaction_commits(postgres, outbox_table, topic, url):
+    queue = Queue(topic, url, outbox_table=outbox_table)
+    async_queue = AsyncQueue(topic, url, outbox_table=outbox_table)
+    target = conninfo_to_dict(postgres)
+    engine = {
+        "url": "postgresql+psycopg://",
+        "connect_args": target,
+        "poolclass": sqlalchemy.NullPool,
+    }
+    added = {"rollback": [], "commit": []}
+    queue.declare()
+
+    async def add(end):
+        with (
+            psycopg.connect(postgres) as db,
+            sqlalchemy.orm.Session(sqlalchemy.create_engine(**engine)) as session,
+        ):
+            with pytest.raises(ValueError, match="NUL"):
+                queue.add(1, id="\0", transaction=db)
+            for given, owner in (db, db), (db.cursor(), db), (session, session):
+                added[end].append(queue.add(DATA, transaction=given))
+                getattr(owner, end)()
+        for db in (
+            await psycopg.AsyncConnection.connect(postgres),
+            AsyncSession(create_async_engine(**engine)),
+        ):
+            with pytest.raises(TypeError, match="AsyncQueue"):
+                queue.add(DATA, transaction=db)
+            added[end].append(await async_queue.add(DATA, transaction=db))
+            await getattr(db, end)()
+            await db.close()
+        db = await asyncpg.connect(postgres, host=target["host"], port=target.get("port"))
+        await db.execute("begin")
+        added[end].append(await async_queue.add(DATA, transaction=db))
+        await db.execute(end)
+        await db.close()
+
+    for end in added:
+        asyncio.run(add(end))
+    for job in added["commit"]:
+        assert (job.status, reaches(queue, job.id, "waiting").data) == ("outbox", DATA)
+    assert [queue.find(job.id) for job in added["rollback"]] == [None] * 6
+
+    with psycopg.connect(postgres) as db:
+        jobs = [
+            NewJob(1, id="a", key="k"),
+            NewJob(2, id="a", key="k", name="n", delay=600, replace=True),
+        ]
+        queue.add_bulk(jobs, transaction=db)
+    found = reaches(queue, "a", "delayed")
+    assert (found.data, found.key, found.name) == (2, "k", "n")
+
+
+def test_a_transaction_does_not_need_nsqd(listener_url, caplog):
+    class Cursor(list):
+        def execute(self, text, values):
+            self.append(text)
+
+    queue, cursor = Queue("mail", listener_url, lease=1), Cursor()
+    assert (queue.add(1, transaction=cursor).status, len(cursor)) == ("outbox", 1)
+    until(lambda: "cannot declare the queue yet" in caplog.text)

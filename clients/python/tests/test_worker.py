@@ -1,0 +1,186 @@
+"""What is particular to Python's workers. `interop/libraries` has the rules of all languages."""
+
+import os
+import signal
+import threading
+import time
+
+import pytest
+from support import is_running, reaches, until, working
+
+from tsq import NewJob, Postpone, Queue
+
+KINDS = pytest.mark.parametrize(
+    ("prefix", "processes"), [("", False), ("async ", False), ("", True), ("async ", True)]
+)
+
+
+@KINDS
+def test_each_job_has_its_own_context_within_the_hook(queue, script, prefix, processes):
+    queue.add_bulk([NewJob("ann"), NewJob(None)])
+    worker = script(f"""
+        import contextlib, contextvars, logging, sentry_sdk
+        from sentry_sdk.integrations.logging import LoggingIntegration
+        sentry_sdk.init(
+            dsn="",
+            before_send=lambda event, _: print("> filed under", event.get("user")),
+            integrations=[LoggingIntegration(event_level=logging.ERROR)],
+            auto_enabling_integrations=False,
+        )
+        sentry_sdk.set_tag("role", "worker")
+        user = contextvars.ContextVar("user", default=None)
+        @contextlib.contextmanager
+        def around(job):
+            say("> before", user.get())
+            try:
+                yield
+            finally:
+                say("> after", user.get())
+        {prefix}def handle(job):
+            if job.data:
+                user.set(job.data)
+                sentry_sdk.set_user(dict(id=job.data))
+            raise ValueError
+        queue.work(handle, around=around, processes={processes})
+    """)
+    assert worker.printed("(?m)^> (.*)", 6) == [
+        *["before None", "after ann", "filed under {'id': 'ann'}"],
+        *["before None", "after None", "filed under None"],
+    ]
+    worker.stop()
+
+
+@KINDS
+def test_a_shutdown_is_seen_and_gives_jobs_back_at_its_deadline(queue, script, prefix, processes):
+    queue.add_bulk([NewJob(0, id="short"), NewJob(600, id="long")])
+    sleep = "await asyncio.sleep" if prefix else "time.sleep"
+    worker = script(f"""
+        {prefix}def handle(job):
+            say("begun in", os.getpid())
+            while not job.stopping:
+                {sleep}(0.01)
+            {sleep}(job.data)
+        queue.work(handle, concurrency=2, shutdown_timeout=1, processes={processes})
+    """)
+    pids = set(map(int, worker.printed(r"begun in (\d+)", 2)))
+    for pid in pids - {worker.pid}:
+        os.kill(pid, signal.SIGTERM)  # As systemd does.
+    worker.stop()
+    assert (queue.find("short").completed, queue.find("long").state) == (True, "waiting")
+    assert ("abandoned" in worker.output) == (not prefix)
+    assert not any(map(is_running, pids))
+
+
+@pytest.mark.parametrize("processes", [False, True])
+def test_a_job_that_holds_the_gil_keeps_its_lease(queue, script, processes):
+    queue.add(1, id="a")
+    worker = script(f"""
+        def handle(job):
+            say("begun")
+            ctypes.PyDLL(None).sleep(6)
+            time.sleep(0.2)
+            say("lost", job.lease_lost)
+        queue.work(handle, processes={processes})
+    """)
+    reaches(queue, "a", "finished")
+    worker.stop()
+    assert worker.output == "begun\nlost False\n"
+
+
+def test_a_hung_child_is_killed_with_its_subprocess(queue, url, script):
+    Queue(queue.name, url, settings={"max_run_time": 2}).declare()
+    queue.add_bulk([NewJob(True, id="hung"), NewJob(False, id="next")])
+    worker = script("""
+        def handle(job):
+            if job.data:
+                say("pids", os.getpid(), subprocess.Popen(["sleep", "100"]).pid)
+                ctypes.PyDLL(None).sleep(100)
+        queue.work(handle, processes=True)
+    """)
+    assert "max_run_time" in reaches(queue, "hung", "dead").error
+    reaches(queue, "next", "finished")
+    until(lambda: not any(map(is_running, worker.printed(r"pids (\d+) (\d+)")[0])))
+    worker.stop()
+
+
+def test_the_death_of_a_child_fails_only_its_own_job(queue, script):
+    queue.add_bulk([NewJob(1, id="neighbour"), NewJob(1, id="crash"), NewJob(1, id="idle")])
+    worker = script("""
+        def handle(job):
+            say(job.id, "in", os.getpid())
+            if job.id == "crash":
+                os.kill(os.getpid(), 9)
+            while job.id == "neighbour" and not job.stopping:
+                time.sleep(0.01)
+        queue.work(handle, concurrency=2, processes=True)
+    """)
+    assert "killed by signal 9" in reaches(queue, "crash", "dead").error
+    reaches(queue, "idle", "finished")
+    os.kill(pid := int(worker.printed(r"idle in (\d+)")[0]), signal.SIGKILL)
+    until(lambda: not is_running(pid))
+    reaches(queue, queue.add(1).id, "finished")
+    worker.stop()
+    assert queue.find("neighbour").completed
+    assert worker.output.count("neighbour in") == 1
+
+
+@pytest.mark.parametrize("processes", [False, True])
+def test_no_process_outlives_a_killed_worker(queue, script, processes):
+    queue.add(1)
+    worker = script(f"""
+        worker = os.getpid()
+        def handle(job):
+            helpers = subprocess.check_output(["pgrep", "-P", str(worker)], text=True)
+            say("pids", os.getpid(), *helpers.split())
+            ctypes.PyDLL(None).sleep(100)
+        queue.work(handle, processes={processes})
+    """)
+    pids = worker.printed("pids (.*)")[0].split()
+    assert len(pids) == 2
+    worker.kill()
+    until(lambda: not any(map(is_running, pids)))
+
+
+def test_a_hung_thread_is_replaced_and_ends_with_its_handler(url, topic):
+    queue = Queue(topic, url, attempts=1, lease=5, settings={"max_run_time": 1})
+    queue.add_bulk([NewJob(1, id="hung", name="hang"), NewJob(1, id="next", name="pass")])
+    release, threads = threading.Event(), []
+
+    def hang(job):
+        threads.append(threading.current_thread())
+        release.wait()
+
+    with working(queue, {"hang": hang, "pass": lambda job: None}):
+        reaches(queue, "next", "finished")
+        release.set()
+        threads[0].join()
+    assert queue.find("hung").state == "dead"
+
+
+def test_a_job_that_a_blocked_loop_cannot_start_uses_no_attempt(url, topic):
+    queue = Queue(topic, url, attempts=1, lease=5, settings={"max_run_time": 1})
+    queue.add_bulk([NewJob(1.5, id="blocking"), NewJob(0, id="next")])
+
+    async def handle(job):
+        time.sleep(job.data)
+
+    with working(queue, handle, concurrency=2):
+        reaches(queue, "next", "finished")
+
+
+def test_a_postponement_that_nsqd_refuses_is_a_failure(queue):
+    def handle(job):
+        raise Postpone(1e11)
+
+    with working(queue, handle):
+        assert "INVALID_ARG_DELAY" in reaches(queue, queue.add(1).id, "dead").error
+
+
+def test_the_log_escapes_ids_and_names(queue, caplog):
+    text = "a\x1b[31m\n\u2028b"
+    queue.add_bulk([NewJob(1, name=text, id="unknown"), NewJob(1, id=text, name="known")])
+    with working(queue, {"known": lambda job: 1 / 0}):
+        reaches(queue, text, "dead")
+    assert queue.find("unknown").state in ("waiting", "delayed")
+    assert "no handler" in caplog.text and "has failed" in caplog.text
+    assert all(message.isprintable() for message in caplog.messages)
