@@ -74,7 +74,7 @@ export type { Setting, SettingLimits, RawValue } from './settings/values/kinds.t
 export { MAX_PARTITIONS } from './settings/table.ts'
 export { checkRule, TopicRules } from './settings/rules.ts'
 export type { TopicRule } from './settings/rules.ts'
-export { checkProtectable, effectWarnings } from './settings/effects.ts'
+export { checkFilterable, checkProtectable, effectWarnings } from './settings/effects.ts'
 export { maySkip, protectorOf } from './topic/protection.ts'
 export {
   CHANNEL_SETTINGS,
@@ -124,6 +124,16 @@ export type { PeekState } from './peek/listing.ts'
 export type { ChannelView } from './channel/interfaces.ts'
 export { peekChannel, peekTopic } from './peek/peek.ts'
 export { listPages } from './peek/page.ts'
+export type { FieldCounts } from './channel/filter/matcher.ts'
+export { countUnmatched, type FilterPreview, previewFilter } from './history/unmatched.ts'
+export {
+  coversFilter,
+  type Filter,
+  filterOf,
+  formatField,
+  formatFilter,
+  uniteFilters,
+} from './settings/values/filter.ts'
 export { samplePointer } from './peek/pointer-sample.ts'
 export { isSameOrLater, locateMessage, type Whereabouts } from './peek/locate.ts'
 export type { Peeked, PeekLimits } from './peek/peek.ts'

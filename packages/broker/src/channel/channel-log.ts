@@ -42,6 +42,7 @@ import type { ChannelState } from './state.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import { ChannelWarnings } from './stats/warnings.ts'
 import type { WindowView } from '../window/window.ts'
+import { ChannelFilter } from './filter/channel-filter.ts'
 import { Recorder } from './finished/recorder.ts'
 import { recordTopicName } from '../base/dead-letter-names.ts'
 
@@ -75,6 +76,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   remoteConsumers: RemoteConsumers | undefined
   /** The channel's settings, as far as they apply to this kind of log. */
   settings: ChannelValues = CHANNEL_DEFAULTS
+  /** Undefined without the setting `filter`. Only {@link apply} sets it. */
+  filter: ChannelFilter | undefined
   #leases: Leases | undefined
   readonly #host: ChannelHost<ChannelLog>
   readonly #shared: ChannelContext
@@ -133,7 +136,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
       screening: this.#screening,
       clock: shared.clock,
       hasConsumers: () => this.channel.subscribers.length > 0 || this.remoteConsumers !== undefined,
-      isWithholding: () => host.isWithholding,
+      isWithholding: () =>
+        host.isWithholding && (this.filter === undefined || !this.usage.hasUnread),
       releasedSequence: () => host.releasedSequence,
       onChanged,
     })
@@ -241,8 +245,14 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
    */
   get deliverableCount(): number {
     if (this.isPaused || this.isExiting || !this.#host.gate.isOpen(this)) return 0
-    const released = this.deferral.limit(this.#host.releasedSequence)
+    const released = this.#deliverableEnd()
     return this.#dispatcher.countDeliverable(released, this.scheduler, this.channel.throttle?.limit)
+  }
+
+  /** The exclusive end of the messages that may be delivered. A filter must have read them first. */
+  #deliverableEnd(): number {
+    if (this.filter !== undefined) return this.#window.cursor
+    return this.deferral.limit(this.#host.releasedSequence)
   }
 
   get suspectCount(): number {
@@ -253,9 +263,10 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#wakeups.onTurn()
     this.#messages.replacedRuns?.endRuns()
     if (!this.deferral.isComplete) this.deferral.continueScan(this.#host.releasedSequence)
+    this.#activeFilter()?.run()
     if (this.#expiry.passHeld()) this.#wakeups.requestTurn()
     if (this.#host.gate.isOpen(this)) {
-      const released = this.deferral.limit(this.#host.releasedSequence)
+      const released = this.#deliverableEnd()
       const { keys } = this.#scheduling
       const { isPaused, throttle, isolation } = this.channel
       this.#screening.passExpiredSegments(released)
@@ -349,9 +360,15 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
 
   // ---- State ----------------------------------------------------------------------------------------------------
 
-  /** Counts newly committed messages, for `message_count`. */
-  received(count: number): void {
-    this.#counts.received += count
+  /** Called when a commit has released `count` messages from `from` on, once the deferred ones are registered. */
+  received(from: number, count: number): void {
+    this.#messages.countReceived(count)
+    this.#activeFilter()?.released(from)
+  }
+
+  /** A log that has not joined its topic skips nothing, since its stored filter may be outdated. */
+  #activeFilter(): ChannelFilter | undefined {
+    return this.filter === undefined || this.channel instanceof NoChannel ? undefined : this.filter
   }
 
   #onEmptied(): void {
@@ -382,10 +399,24 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     // they do not discard a message that would have been dead-lettered.
     const highest = settings.isDamaged ? CLIENT_MAX_ATTEMPTS : MAX_ATTEMPTS
     this.#window.maxAttempts = settings.messageRetries ? highest : settings.maxAttempts || highest
+    this.#setFilter(settings)
     this.#expiry.apply(settings)
     // The backlog may exceed the new limit.
     if (this.#backlog.apply(settings)) this.#wakeups.requestTurn()
     this.#scheduling.apply(settings, keySeed)
+  }
+
+  #setFilter({ filter }: ChannelValues): void {
+    if (filter.length > 0) {
+      this.filter ??= new ChannelFilter(this.#state, this.#host, () =>
+        this.checkpoints.markChanged(),
+      )
+      this.filter.apply(filter)
+    } else if (this.filter !== undefined) {
+      this.filter = undefined
+      this.#wakeups.requestTurn()
+    }
+    this.#messages.filter = this.filter
   }
 
   #setRecording(isOn: boolean): void {

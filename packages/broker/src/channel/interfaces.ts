@@ -5,6 +5,7 @@ import type { ChannelName } from '@tsq/protocol'
 import type { SaveState } from '../checkpoint/save-state.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { WindowView } from '../window/window.ts'
+import type { MessageFilter } from './messages.ts'
 import type { Quota } from './rate/rate.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
 import type { Administration } from './operations/administration.ts'
@@ -31,6 +32,7 @@ export interface ChannelView {
   readonly dueTimes: Pick<DueTimes, 'offsetMs'>
   readonly times: Pick<ChannelTimes, 'searchDueTimes'>
   readonly messages: {
+    readonly filter: MessageFilter | undefined
     interruptionsOf(sequence: number): number
     subscriberIdOf(sequence: number): number
     readonly completions: { has(sequence: number): boolean } | undefined

@@ -35,7 +35,6 @@ export function makeState(
     {
       clock: shared.clock,
       singleChannelMarker: singleChannelMarkerOf(name),
-      counts,
       onAbsorbed: () => events.onChanged(),
       onDue: (sequence) => events.cameDue(sequence),
     },

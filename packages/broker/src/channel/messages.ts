@@ -35,7 +35,7 @@ const VALID_TRANSITION = 'a message changes its state as the transition table sa
  * How a message ends, and the counter that records it. `recovered` has no counter, because the
  * message was counted before a crash.
  */
-export type Outcome = 'finished' | 'dropped' | 'expired' | 'dead' | 'recovered'
+export type Outcome = 'finished' | 'dropped' | 'expired' | 'dead' | 'filtered' | 'recovered'
 
 /**
  * Observes the state changes of a channel's messages, to measure the backlog for a `max_depth` in
@@ -49,6 +49,24 @@ export interface SizeObserver {
   /** Called when a message is about to leave `Window.held`. */
   released(sequence: number): void
   clear(): void
+}
+
+/** A channel's filter, as its other components see it. While there is one, only it reads at the cursor. */
+export interface MessageFilter {
+  /** False while the channel's pending messages may include some that do not match. */
+  readonly isCaughtUp: boolean
+  /** Whether a message that is about to be delivered must be skipped instead. */
+  rejects(
+    sequence: number,
+    bytes: Buffer,
+    offset: number,
+    hasHeaders: boolean,
+    dueMs: number,
+  ): boolean
+  /** Whether a stored message is not the channel's. It may block on a read, and is false if that fails. */
+  excludes(sequence: number): boolean
+  /** Called when the channel is given another position. */
+  moved(): void
 }
 
 /** Postpones the replacements of messages that were replaced while in flight. */
@@ -77,6 +95,8 @@ export class Messages {
    * The key scheduler, if there is one. It is told when messages are settled or leave flight.
    */
   order: Order | undefined
+  /** Undefined without the setting `filter`. */
+  filter: MessageFilter | undefined
   /** Measures the backlog in bytes; undefined unless `max_depth` is a size. */
   sizes: SizeObserver | undefined
   /** Undefined until the channel has had a holder. */
@@ -198,6 +218,11 @@ export class Messages {
 
   // ---- Unread messages ------------------------------------------------------------------------------------------
 
+  /** Adds unread messages to `message_count`. A filter counts them itself, once they have matched. */
+  countReceived(count: number): void {
+    if (this.filter === undefined) this.#counts.received += count
+  }
+
   /** Puts the `count` messages at the cursor in flight. */
   deliverNext(count: number, subscriber: Subscriber, now: number): void {
     const { cursor } = this.#window
@@ -206,7 +231,7 @@ export class Messages {
     this.#enterFlight(cursor, count, owner, now)
   }
 
-  /** Holds the `count` messages at the cursor for the key scheduler. */
+  /** Holds the `count` messages at the cursor, for the key scheduler or because they match the filter. */
   holdNext(count: number): void {
     const { cursor } = this.#window
     this.#window.holdNext(count)

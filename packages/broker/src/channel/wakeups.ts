@@ -8,6 +8,8 @@ export const FOR_DEFERRED_SCAN = 8
 export const FOR_INDEX = 16
 export const FOR_KEYED_DELIVERY = 32
 export const FOR_SIZES = 64
+export const FOR_RECHECK = 128
+export const FOR_HELD = 256
 
 /**
  * Knows why a channel is waiting, and runs it again.

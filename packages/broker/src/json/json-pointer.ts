@@ -43,6 +43,8 @@ export class JsonPointer {
   start = 0
   /** Where it ends, exclusive. */
   end = 0
+  /** Whether the bytes that were searched last are valid JSON. */
+  wasJson = false
   readonly #names: readonly Buffer[]
   /** Each name as an array index; -1 if it is not one. */
   readonly #indexes: readonly number[]
@@ -65,6 +67,7 @@ export class JsonPointer {
       viewed = bytes
       view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     }
+    this.wasJson = false
     const names = this.#names
     let start = 0
     let end = 0
@@ -125,6 +128,7 @@ export class JsonPointer {
         if (matched > level) matched = level
       }
       if (level === 0) {
+        this.wasJson = at >= to
         if (at < to || end === 0) return false
         this.start = start
         this.end = end

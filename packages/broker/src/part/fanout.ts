@@ -103,14 +103,15 @@ export class Fanout {
       else if (channels.size === 0) log.dropDrained(Infinity)
       return
     }
+    const from = this.releasedSequence
     this.releasedSequence = this.endSequence
     // A channel that has fallen behind the tail reads from disk, so it needs nothing in memory.
     let cursor = Infinity
     for (const channel of channels.values()) {
-      channel.received(count)
       for (const [sequence, dueMs] of deferred) {
         if (log.exists(sequence)) channel.deferral.register(sequence, dueMs)
       }
+      channel.received(from, count)
       channel.requestTurn()
       if (channel.cursor < log.tailSequence) continue
       cursor = Math.min(cursor, channel.usage.firstUndelivered(log.tailSequence))
@@ -175,8 +176,8 @@ export class Fanout {
     const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
     if (all.length === 0 || all.some(({ whenFull }) => whenFull === 'refuse')) return
     // A limit that drops by key cannot be applied here: a message's key is unknown until it is
-    // released.
-    if (all.some((one) => keyUsageUnitOf(one) !== undefined)) return
+    // released. So is whether it matches a filter.
+    if (all.some((one) => keyUsageUnitOf(one) !== undefined || one.filter.length > 0)) return
     const { releasedSequence: from, endSequence: end } = this
     const limit = (this.#unreleasedLimit ??= new UnreleasedLimit(log))
     const oldest = all.map(({ maxDepth }) => limit.firstWithin(from, end, maxDepth))

@@ -11,9 +11,10 @@ export function recordUnreleased(
   sequences: readonly number[],
   ending: Ending,
 ): void {
-  for (const { name, recorder } of channels.values()) {
+  for (const { name, recorder, filter } of channels.values()) {
     if (recorder === undefined) continue
     for (const sequence of sequences) {
+      if (filter?.excludes(sequence) === true) continue
       let due = 0
       log.forEachDeferred(sequence, (_, dueMs) => (due = dueMs), sequence + 1)
       if (!isForAnother(due, singleChannelMarkerOf(name))) recorder.add(sequence, ending)

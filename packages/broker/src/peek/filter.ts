@@ -10,9 +10,10 @@ import {
 } from '@tsq/protocol'
 
 import { type Failure, FAILURES } from '../channel/responses/failures.ts'
-import { JsonPointer } from '../json/json-pointer.ts'
+import { Matcher } from '../channel/filter/matcher.ts'
 import { JsonValue } from '../json/json-value.ts'
 import type { FoundFrame } from '../log/reading/log-reader.ts'
+import { type Filter, filterOrProblem, type FilterValue } from '../settings/values/filter.ts'
 import { isPointer, pointerHint } from '../settings/values/kinds.ts'
 import { ValueFinder } from '../json/value-finder.ts'
 
@@ -20,31 +21,41 @@ const POINTER = 'json:'
 const DEAD_ID = new HeaderFinder('##dead_id')
 const NAME = new HeaderFinder('name')
 const VALUE = new JsonValue()
-const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i
-const JSON_WORD = /^(?:true|false|null)$/
-/** The first letters of words. `JsonValue` reads only strings and numbers. */
-const LETTERS = new Set(Buffer.from('tfnNI'))
 const JSON_STRING = /^"(?:[^"\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/
 
 /** The syntax of `where=`, for error messages. */
 export const WHERE = 'json:/path=value'
 
-/** A value in the body. */
-export interface Where {
-  readonly pointer: string
-  readonly value: string
-}
+/** The conditions that a message must meet. */
+export type Where = Filter
 
-/** Returns undefined unless the text has the form {@link WHERE}. */
+/**
+ * Accepts the form {@link WHERE}, or a channel's filter without any `=`; undefined for other text. In
+ * the first form, all that follows the `=` is one value, even if it has commas or an asterisk.
+ */
 export function parseWhere(text: string): Where | undefined {
   const equals = text.indexOf('=')
-  const pointer = text.slice(0, equals)
-  if (equals === -1 || !isPointer(pointer)) return undefined
-  return { pointer: pointer.slice(POINTER.length), value: text.slice(equals + 1) }
+  if (equals === -1) {
+    const filter = filterOrProblem(text)
+    return typeof filter === 'string' ? undefined : filter
+  }
+  const field = text.slice(0, equals)
+  if (!isPointer(field)) return undefined
+  const value = text.slice(equals + 1)
+  const values: FilterValue[] = [{ text: value, kind: 'any' }]
+  if (JSON_STRING.test(value)) values.push({ text: unquoted(value), kind: 'string' })
+  return [{ field, isNegated: false, values }]
+}
+
+/** Unlike JSON, it allows control characters such as tabs. */
+function unquoted(text: string): string {
+  return JSON.parse(text.replace(/\p{Cc}/gu, (one) => JSON.stringify(one).slice(1, -1))) as string
 }
 
 /** Describes the expected syntax for text that {@link parseWhere} rejects, including any limit that it exceeds. */
 export function expectedWhere(text: string): string {
+  const problem = / in\b/i.test(text) ? filterOrProblem(text) : undefined
+  if (typeof problem === 'string') return `${WHERE} or a filter: ${problem}`
   return `${WHERE}${pointerHint(text.split('=', 1)[0]!) || ', such as json:/customer/id=c7'}`
 }
 
@@ -71,10 +82,9 @@ export interface DeadLetterSelector {
 
 export class DeadLetterFilter {
   readonly #choice: DeadLetterSelector
-  readonly #pointer: JsonPointer | undefined
+  readonly #where: Matcher
   readonly #publishId: ValueFinder
   readonly #publishIds: ReadonlySet<string>
-  readonly #values: ReadonlySet<string>
   readonly #name: string | undefined
   readonly #why = new HeaderFinder('##dead_why')
 
@@ -84,13 +94,7 @@ export class DeadLetterFilter {
     if (name !== undefined) this.#name = canonical(Buffer.from(JSON.stringify(name)))
     this.#publishId = new ValueFinder(dedupeBy.startsWith(POINTER) ? dedupeBy : 'id', '##id')
     this.#publishIds = new Set(publishIds.flatMap(idFormsOf).map((id) => id.toString('latin1')))
-    if (where !== undefined) this.#pointer = new JsonPointer(where.pointer, true)
-    // Matches the string as well as the number or word, so that users need not know the JSON type.
-    const value = where?.value ?? ''
-    const spellings = [JSON.stringify(value)]
-    if ([JSON_NUMBER, JSON_STRING, JSON_WORD].some((form) => form.test(value)))
-      spellings.push(value)
-    this.#values = new Set(spellings.map((json) => canonical(Buffer.from(json))))
+    this.#where = new Matcher(where ?? [])
   }
 
   /** Whether it matches every dead letter. */
@@ -111,10 +115,7 @@ export class DeadLetterFilter {
     if (!isNamed) return false
     if (why !== undefined && headerOf(this.#why, frames, start, hasHeaders) !== why) return false
     if (this.#name !== undefined && nameOf(frames, start, hasHeaders) !== this.#name) return false
-    const pointer = this.#pointer
-    if (pointer === undefined) return true
-    if (!pointer.find(frames, body, end)) return false
-    return this.#values.has(canonical(frames, pointer.start, pointer.end))
+    return this.#where.matches(frames, start, hasHeaders)
   }
 
   /** A copy of the id that the publisher gave a dead letter's message, in canonical form. */
@@ -152,9 +153,8 @@ function nameOf(frames: Buffer, start: number, hasHeaders: boolean): string | un
   return text === undefined ? undefined : canonical(Buffer.from(`"${text}"`, 'latin1'))
 }
 
-function canonical(json: Buffer, start = 0, end = json.length): string {
-  if (LETTERS.has(json[start]!)) VALUE.set(json, start, end)
-  else VALUE.read(json, start, end)
+function canonical(json: Buffer): string {
+  VALUE.read(json, 0, json.length)
   return textOf(VALUE)
 }
 

@@ -31,7 +31,7 @@ export interface Whereabouts {
 export interface Located {
   /** Whether the log still has the message. */
   readonly isStored: boolean
-  /** Without the channels that the message was not published to. */
+  /** Without the channels that the message was not published to, or whose filter it does not match. */
   readonly channels: ReadonlyMap<ChannelName, Whereabouts>
 }
 
@@ -54,6 +54,7 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
         ? withRuns(whereabouts(view, sequence, laterMs), view, sequence)
         : { state: 'finished' }
       const isCompleted = view.messages.completions?.has(sequence) === true
+      if (isStored && !isCompleted && channel.filter?.excludes(sequence) === true) continue
       channels.set(channel.name, isCompleted ? { ...found, completed: true } : found)
     }
     return { isStored, channels }

@@ -16,7 +16,7 @@ import type { Topic } from '../topic/topic.ts'
 import type { Listed, PeekState } from './listing.ts'
 import { whereabouts } from './locate.ts'
 import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
-import { type PeekedMessage, type PeekLimits, showMessage } from './peek.ts'
+import { isFilteredOut, type PeekedMessage, type PeekLimits, showMessage } from './peek.ts'
 
 const MIB = 1024 * 1024
 // Work is counted in bytes read, and other costs are converted to those.
@@ -190,6 +190,7 @@ class LogSearch {
     const { window, deferral } = this.#view
     const { state: wanted, wallMs } = this.#query
     if (isForAnother(frame.dueMs, this.#marker)) return undefined
+    if (isFilteredOut(this.#view, sequence, frame)) return undefined
     const wasAbsorbed = frame.isDeferred && sequence < deferral.absorbedSequence
     if (wasAbsorbed && window.stateOf(sequence) === SETTLED) return undefined
     const laterMs = frame.dueMs > wallMs ? frame.dueMs : undefined

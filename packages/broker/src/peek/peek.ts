@@ -10,7 +10,7 @@ import {
 
 import type { ChannelView } from '../channel/interfaces.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
-import { DUE, SETTLED } from '../window/cells.ts'
+import { DUE, IN_FLIGHT, SETTLED } from '../window/cells.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Steps } from '../base/steps.ts'
 import { listByKey } from './delivery-order.ts'
@@ -86,16 +86,28 @@ export function* peekChannel(
   for (const listed of all) {
     if (request.isDone) break
     const found = request.jumpTo(listed.sequence)
-    if (found.kind === 'frame') request.take(found, listed, clientOf(listed.owner))
+    if (found.kind === 'frame' && !isFilteredOut(view, listed.sequence, found))
+      request.take(found, listed, clientOf(listed.owner))
     yield* request.pause()
   }
   if (state !== 'waiting') return request.result()
   // Checked for each message, since the channel keeps running between steps.
-  const isUnread = (sequence: number, isDeferred: boolean): boolean =>
-    window.stateOf(sequence) === (isDeferred ? DUE : SETTLED) &&
-    isWaiting(window, sequence, isDeferred)
+  const isUnread = (sequence: number, frame: FoundFrame): boolean =>
+    window.stateOf(sequence) === (frame.isDeferred ? DUE : SETTLED) &&
+    isWaiting(window, sequence, frame.isDeferred) &&
+    !isFilteredOut(view, sequence, frame)
   yield* request.walk(window.cursor, view.releasedSequence, isUnread)
   return request.result()
+}
+
+/** Whether a pending message is one that the channel's filter has yet to skip. */
+export function isFilteredOut(
+  { window, messages: { filter } }: ChannelView,
+  sequence: number,
+  { bytes, start, hasHeaders, dueMs }: FoundFrame,
+): boolean {
+  if (filter === undefined || window.stateOf(sequence) === IN_FLIGHT) return false
+  return filter.rejects(sequence, bytes, start, hasHeaders, dueMs)
 }
 
 /** The waiting messages that go before the unread ones. Those that the key scheduler has not indexed come last, oldest first. */
@@ -114,7 +126,7 @@ function* listWaiting(view: ChannelView, limit: number): Steps<Listed[]> {
 /** Shows the messages that a topic keeps for its first channel. */
 export function* peekTopic(log: TopicLog, limits: PeekLimits): Steps<Peeked> {
   const request = new PeekRequest(log, limits)
-  yield* request.walk(log.firstSequence, log.committedSequence, (_, isDeferred) => !isDeferred)
+  yield* request.walk(log.firstSequence, log.committedSequence, (_, { isDeferred }) => !isDeferred)
   return request.result()
 }
 
@@ -175,7 +187,7 @@ class PeekRequest {
   *walk(
     from: number,
     to: number,
-    isUnread: (sequence: number, isDeferred: boolean) => boolean,
+    isUnread: (sequence: number, frame: FoundFrame) => boolean,
   ): Steps<void> {
     let sequence = from
     while (sequence < to && !this.isDone) {
@@ -183,7 +195,7 @@ class PeekRequest {
       if (found.kind === 'gap') {
         sequence = found.next
       } else {
-        if (isUnread(sequence, found.isDeferred)) this.take(found, freshAt(sequence), undefined)
+        if (isUnread(sequence, found)) this.take(found, freshAt(sequence), undefined)
         sequence += 1
       }
       yield* this.pause()

@@ -7,6 +7,7 @@ import {
 
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { type ResolvedPosition, previewSeek } from '../history/positions.ts'
+import type { Unmatched } from '../history/unmatched.ts'
 import { BATCH_HEADER_BYTES } from '../log/batch.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { type ChannelValues, channelTable } from '../settings/table.ts'
@@ -19,26 +20,47 @@ import { TopicFull } from '../log/outcomes.ts'
  * replayed messages, or make the topic refuse all publishes. As for publishes, each partition has the
  * whole limit.
  *
+ * @param unmatched what the channel's filter would skip, from `countUnmatched`.
  * @throws {TopicFull}
  */
-export function checkRoomFrom(all: PartSet, channel: ChannelName, start: ResolvedPosition): void {
+export function checkRoomFrom(
+  all: PartSet,
+  channel: ChannelName,
+  start: ResolvedPosition,
+  unmatched?: ReadonlyMap<PartState, Unmatched>,
+): void {
   const { own, parts } = all
-  checkRoomIn({ own, parts: parts.filter(({ kind }) => kind !== 'partition') }, channel, start)
+  checkRoomIn(
+    { own, parts: parts.filter(({ kind }) => kind !== 'partition') },
+    channel,
+    start,
+    unmatched,
+  )
   for (const part of parts) {
-    if (part.kind === 'partition') checkRoomIn({ own: part, parts: [part] }, channel, start)
+    if (part.kind === 'partition')
+      checkRoomIn({ own: part, parts: [part] }, channel, start, unmatched)
   }
 }
 
-function checkRoomIn(all: PartSet, channel: ChannelName, start: ResolvedPosition): void {
+function checkRoomIn(
+  all: PartSet,
+  channel: ChannelName,
+  start: ResolvedPosition,
+  unmatched: ReadonlyMap<PartState, Unmatched> | undefined,
+): void {
   const topic = all.own
   const { maxDepth } = topic.settings.forChannel(channel)
   if (isEphemeralName(channel) || topic.isEphemeral) return
   if (maxDepth.messages < Infinity) {
-    const { messages } = previewSeek(all, start)
+    let { messages } = previewSeek(all, start)
+    for (const part of all.parts) messages -= unmatched?.get(part)?.messages ?? 0
     if (messages >= maxDepth.messages) throw full(messages, 'messages')
   } else if (maxDepth.bytes < Infinity) {
     const like = start.sourceChannel && topic.channels.get(start.sourceChannel)
-    const bytes = like?.waitingBytes() ?? bytesFrom(topic.log, start.sequenceIn(topic))
+    const bytes =
+      unmatched?.get(topic)?.matchingBytes ??
+      like?.waitingBytes() ??
+      bytesFrom(topic.log, start.sequenceIn(topic))
     if (bytes >= maxDepth.bytes) throw full(bytes, 'bytes')
   }
 
@@ -111,7 +133,8 @@ export function refuseWhenFull(topic: LimitedPart): void {
   if (channels.size === 0) refuse(topic.name, settings.forChannel(), held)
   for (const channel of channels.values()) {
     if (channel.isEphemeral) continue
-    const waiting = held + channel.depth.waiting
+    // Whether an unreleased message matches a filter is not known yet.
+    const waiting = (channel.filter === undefined ? held : 0) + channel.depth.waiting
     refuse(`${topic.name}/${channel.name}`, channel.settings, waiting, channel)
   }
 
@@ -124,7 +147,9 @@ export function refuseWhenFull(topic: LimitedPart): void {
     const { maxDepth, whenFull } = limits
     if (whenFull !== 'refuse' && channel?.isLargestUnknown !== true) return
     let bytes = 0
-    if (maxDepth.bytes < Infinity) {
+    if (maxDepth.bytes < Infinity && channel?.filter !== undefined) {
+      bytes = channel.waitingBytes(maxDepth.bytes)
+    } else if (maxDepth.bytes < Infinity) {
       const { unreleasedBytes } = topic.fanout
       // Counting the bytes exactly may take a disk read, so it is done only near the limit.
       const needed = maxDepth.bytes - unreleasedBytes.upperBound(releasedSequence)

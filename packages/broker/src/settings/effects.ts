@@ -3,7 +3,7 @@
 
 import { formatDuration, isEphemeralName, parseDuration } from '@tsq/protocol'
 
-import { isDeadLetterTopic } from '../base/dead-letter-names.ts'
+import { isDeadLetterTopic, isKeptTopic, KEPT } from '../base/dead-letter-names.ts'
 import { type SettingOverrides, SettingsError } from './overrides.ts'
 import type { ChannelValues, TopicValues } from './table.ts'
 import { maxDeferMs, maxInFlightMs, type TimeFlags } from './values/time-limits.ts'
@@ -85,4 +85,21 @@ export function checkProtectable(change: SettingOverrides, topic: string, channe
   const problem =
     'protected: an ephemeral topic or channel is deleted when its last consumer leaves'
   throw new SettingsError([problem], [])
+}
+
+/**
+ * Refuses a filter where it would discard messages that nobody meant it for: on a topic, whose every
+ * channel would inherit it, and on the channel that keeps dead letters or records.
+ *
+ * @throws {SettingsError}
+ */
+export function checkFilterable(change: SettingOverrides, topic: string, channel?: string): void {
+  if ((change['filter'] ?? 'off') === 'off') return
+  if (channel === undefined)
+    throw new SettingsError(['filter: can only be set on a channel, not on a topic'], [])
+  if (isKeptTopic(topic) && channel === KEPT)
+    throw new SettingsError(
+      ['filter: this channel keeps all dead letters or records; add another'],
+      [],
+    )
 }

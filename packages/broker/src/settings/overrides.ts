@@ -82,8 +82,7 @@ export function checkSettings(
     } else {
       const value = row.read(raw, limits)
       const ambiguity = source === 'request' ? ambiguityOf(row, raw) : undefined
-      if (value === undefined)
-        problems.push(`${name}=${shown(raw)}: must be ${row.allowed}${hintFor(row, raw)}`)
+      if (value === undefined) problems.push(`${name}=${shown(raw)}: ${problemOf(row, raw)}`)
       else if (ambiguity !== undefined) problems.push(`${name}=${shown(raw)}: ${ambiguity}`)
       else overrides[name] = row.write(value)
     }
@@ -106,6 +105,11 @@ function shown(raw: unknown): string {
     // It is nested too deeply to print.
     return '...'
   }
+}
+
+function problemOf(row: Setting<unknown>, raw: unknown): string {
+  const problem = typeof raw === 'string' ? row.problem?.(raw) : undefined
+  return problem ?? `must be ${row.allowed}${hintFor(row, raw)}`
 }
 
 /** Names the likely cause of an invalid value. */

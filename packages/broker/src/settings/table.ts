@@ -16,6 +16,7 @@ import {
   span,
   yesOrNo,
 } from './values/kinds.ts'
+import { filter } from './values/filter.ts'
 import { holdUntil, rate } from './values/rate.ts'
 import { DAY_MS, formatSize, formatSpan } from './values/units.ts'
 import { fairWeights } from './values/weights.ts'
@@ -195,7 +196,7 @@ const maxDead: Setting<number> = {
   write: (count) => (count === Infinity ? 0 : count || 'none'),
 }
 
-/** Channel settings. Set on a topic, they are the defaults of its channels. */
+/** Channel settings. Set on a topic, all but `filter` are the defaults of its channels. */
 export const channelTable = {
   orderBy: source({
     name: 'order_by',
@@ -325,6 +326,7 @@ export const channelTable = {
   }),
   keepFinished,
   alertAfterMs: alertAfter,
+  filter,
 }
 
 type Table = Readonly<Record<string, Setting<unknown>>>

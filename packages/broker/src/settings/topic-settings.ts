@@ -65,6 +65,7 @@ const KEEP_EVERYTHING: Layer = {
     retain_for: '3650d',
     retain_bytes: 0,
     dedupe_by: 'off',
+    filter: 'off',
     ttl: 'off',
     max_depth: 0,
     max_dead: 0,

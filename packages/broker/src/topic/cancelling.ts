@@ -52,11 +52,14 @@ async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Pr
     (channel) => !isReleased || isWaiting(channel.view().window, sequence, due !== 0),
   )
   const late = channels.filter((channel) => !cancelled.includes(channel))
+  const excluded = channels.filter(({ filter }) => filter?.excludes(sequence) === true)
+  const namesOf = (logs: readonly ChannelLog[]): ChannelName[] =>
+    logs.filter((log) => !excluded.includes(log)).map(({ name }) => name)
   if (!isDryRun && (!isReleased || cancelled.length > 0)) {
     const isGone = late.every((one) => one.isEphemeral || !one.admin.isPending(sequence))
     await remove(owner, sequence, cancelled, isGone)
   }
-  return { cancelled: cancelled.map(({ name }) => name), late: late.map(({ name }) => name) }
+  return { cancelled: namesOf(cancelled), late: namesOf(late) }
 }
 
 /**

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import type { DeadLetterSelector } from '../../src/peek/filter.ts'
+import { type DeadLetterSelector, parseWhere } from '../../src/peek/filter.ts'
 import { DeadLetterQueue, type RunSteps, type Taken } from '../../src/dead/dead-letter-queue.ts'
 import type { BrokerOptions } from '../../src/settings/options.ts'
 import { PublishFailure } from '../../src/log/outcomes.ts'
@@ -49,7 +49,7 @@ async function whileAdvancing<T>(broker: MemoryBroker, work: Promise<T>): Promis
 }
 
 function where(value: string): DeadLetterSelector {
-  return { where: { pointer: '/customer/id', value } }
+  return { where: parseWhere(`json:/customer/id=${value}`) }
 }
 
 function returnDeadLetters(broker: MemoryBroker, selector = ALL, limit = 1_000): Promise<Taken> {

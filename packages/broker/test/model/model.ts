@@ -151,6 +151,7 @@ export class ModelChannel {
         heldCount: 0,
         leasedCount: 0,
         missingKeyCount: 0,
+        filteredCount: 0,
         givenUpCount: 0,
       },
       `stats of ${this.name}`,

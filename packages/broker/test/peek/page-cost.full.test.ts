@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { parseWhere } from '../../src/peek/filter.ts'
 import type { PageQuery } from '../../src/peek/page.ts'
 import { peekChannel } from '../../src/peek/peek.ts'
 import { doAll } from '../../src/base/steps.ts'
@@ -63,7 +64,7 @@ test('a page of a million delayed messages costs about what it does with 100,000
   for (const [i, small] of costs[0]!.entries()) assert.ok(costs[1]![i]! <= 2 * small, `cost ${i}`)
 
   // A filter has to read the messages, so it stops at the limit of a request and says so.
-  const where = { pointer: '/n', value: '999999' }
+  const where = parseWhere('json:/n=999999')
   const after: string[] = []
   for (let more = true; more;) {
     const [page] = pagesOf(broker, { where, after })

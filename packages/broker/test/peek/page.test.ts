@@ -3,6 +3,7 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
+import { parseWhere } from '../../src/peek/filter.ts'
 import { adopt, otherNode } from '../support/adoption.ts'
 import { inputOutput } from '../support/faulty-files.ts'
 import { faultyBroker } from '../support/manual-broker.ts'
@@ -48,7 +49,7 @@ test('a full page says that there is more only if another message matches', () =
   broker.channel('t', 'c')
   broker.pub('{"a":1}', '{"a":2}', '{"a":"1"}', '{"a":3}')
   const more = (limit: number) =>
-    pagesOf(broker, { where: { pointer: '/a', value: '1' }, limit })[0]!.more
+    pagesOf(broker, { where: parseWhere('json:/a=1'), limit })[0]!.more
   assert.deepEqual([more(1), more(2)], [true, false])
 })
 

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
+import { parseWhere } from '../../src/peek/filter.ts'
 import { largestKeys } from '../../src/peek/largest-keys.ts'
 import { DeadLetterQueue } from '../../src/dead/dead-letter-queue.ts'
 import { previewSeek, resolvePosition } from '../../src/history/positions.ts'
@@ -81,7 +82,7 @@ test('a search for dead letters does not report that none is left', async (t) =>
   }
   const broker = await first.reopen()
   const queue = new DeadLetterQueue(broker.topic('t.c.dead'), async (steps) => doAll(steps))
-  const choice = { where: { pointer: '/k', value: 'x' } }
+  const choice = { where: parseWhere('json:/k=x') }
   failReads(t, broker, 1)
   const { messages, left } = await queue.list(choice, LIMITS)
   assert.deepEqual([messages.length, left], [1, 1])

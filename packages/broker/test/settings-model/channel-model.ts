@@ -40,6 +40,8 @@ export interface ModelMessage {
   mayBeDiscarded?: boolean
   /** Whether its limit of attempts has changed since its first delivery. */
   hasNewLimit?: boolean
+  /** Whether a filter that it does not match has been in effect since it was published. */
+  mayBeFiltered?: boolean
 }
 
 /** The order of two messages of a key that were never delivered. It depends on nothing that happened to the channel. */
@@ -59,6 +61,9 @@ export class ChannelModel {
   readonly name: string
   readonly messages = new Map<number, ModelMessage>()
   orderBy = 'off'
+  /** The value of `json:/j` that the filter excludes; undefined without a filter. */
+  excluded: string | undefined
+  hasHadFilter = false
   maxAttempts = 0
   messageRetries = false
   /** In Unix ms. */
@@ -100,6 +105,7 @@ export class ChannelModel {
     assert.ok(message !== undefined, `${this.name} got ${number}, which was never published`)
     assert.notEqual(message.expectation, 'settled', `${this.name} got ${number} again`)
     assert.notEqual(message.expectation, 'in flight', `${this.name} got ${number} twice`)
+    assert.ok(!this.#excludes(message), `${this.name} got ${number}, which its filter excludes`)
     const maxAttempts = this.maxAttemptsOf(message) || Infinity
     // With `message_retries` the limit is read at a failure, so a lowered one applies at the next.
     const mayExceed = this.messageRetries && message.hasNewLimit === true
@@ -139,6 +145,20 @@ export class ChannelModel {
         message.queuePosition !== 'none' ||
         ['none', 'unknown'].includes(other.queuePosition)
       assert.ok(mayGoFirst || !joinedLater, `${violation}, although that one was delivered first`)
+    }
+  }
+
+  #excludes({ keys, isDelayed, dueMs }: ModelMessage): boolean {
+    const isForThisChannel = isDelayed && dueMs === 0
+    return this.excluded !== undefined && keys['json:/j'] === this.excluded && !isForThisChannel
+  }
+
+  /** Only the messages that a filter has excluded may be gone because of it. */
+  observeFilter(): void {
+    for (const message of this.hasHadFilter ? this.messages.values() : []) {
+      message.mayBeFiltered ||= this.#excludes(message)
+      if (message.mayBeFiltered && message.expectation === 'pending')
+        message.expectation = 'optional'
     }
   }
 

@@ -38,15 +38,20 @@ type Step = () => void | Promise<void>
  * Runs one scenario and returns its number of steps.
  *
  * @param hasJobOptions whether the settings in job-options.ts and their headers take part.
+ * @param hasFilters whether the channels get changing filters.
  */
-export async function runScenario(seed: number, { hasJobOptions = false } = {}): Promise<number> {
-  await new Scenario(seed, hasJobOptions).run()
+export async function runScenario(
+  seed: number,
+  { hasJobOptions = false, hasFilters = false } = {},
+): Promise<number> {
+  await new Scenario(seed, hasJobOptions, hasFilters).run()
   return STEPS
 }
 
 class Scenario {
   readonly #seed: number
   readonly #hasJobOptions: boolean
+  readonly #hasFilters: boolean
   readonly #random: Random
   readonly #maxHeld: number
   /** The memory that the indexes of all channels share. */
@@ -66,7 +71,8 @@ class Scenario {
   /** The pending counts of the channels when they were opened. */
   readonly #pendingAtStart = new Map<string, number>()
 
-  constructor(seed: number, hasJobOptions: boolean) {
+  constructor(seed: number, hasJobOptions: boolean, hasFilters: boolean) {
+    this.#hasFilters = hasFilters
     this.#hasJobOptions = hasJobOptions
     this.#seed = seed
     this.#random = new Random(seed)
@@ -125,6 +131,7 @@ class Scenario {
       [1, () => this.#kill()],
       [this.#hasJobOptions ? 3 : 0, () => this.#changeJobOption()],
       [this.#hasJobOptions ? 8 : 0, () => this.#publishJobs()],
+      [this.#hasFilters ? 4 : 0, () => this.#changeFilter()],
     ])
     await run()
     this.#assertCountsAddUp()
@@ -261,6 +268,7 @@ class Scenario {
     this.#observeAcks()
     this.#observeTimeouts()
     for (const [name, model] of this.#models) model.observeDiscards(this.#channel(name))
+    for (const model of this.#models.values()) model.observeFilter()
   }
 
   #observeAcks(): void {
@@ -385,6 +393,17 @@ class Scenario {
     this.#changeSettings(this.#random.pick(CHANNELS), change)
   }
 
+  #changeFilter(): void {
+    const name = this.#random.pick(CHANNELS)
+    const model = this.#models.get(name)!
+    const excluded = this.#random.pick(KEYS)
+    model.observeFilter()
+    model.excluded = excluded
+    model.hasHadFilter = true
+    this.#changeSettings(name, { filter: excluded ? `json:/j not in ${excluded}` : 'off' })
+    model.observeFilter()
+  }
+
   #changeSettings(name: Name, change: Record<string, string | number>): void {
     this.#trace.push(`${name} ${JSON.stringify(change)}`)
     const channel = this.#channel(name)
@@ -414,7 +433,8 @@ class Scenario {
   #inspect(): void {
     const name = this.#random.pick(CHANNELS)
     this.#trace.push(`inspect ${name}`)
-    assertPeekIsComplete(this.#channel(name))
+    // The depth includes messages that a filter has yet to check. filter/twin.model.ts compares both.
+    if (this.#channel(name).own.filter === undefined) assertPeekIsComplete(this.#channel(name))
     assertPeekReportsErrors(this.#channel(name), this.#broker.files)
     doAll(largestKeys(this.#channel(name), 10))
   }
@@ -501,7 +521,8 @@ class Scenario {
       const settled = stats.finishCount + stats.droppedCount + stats.expiredCount + stats.deadCount
       const received = stats.messageCount + (this.#pendingAtStart.get(name) ?? 0)
       this.#assertBytes(name, stats.depth + stats.deferredCount)
-      if (pending + settled !== received)
+      // No counter says how many of the received messages a change of filter has removed.
+      if (pending + settled !== received && !this.#models.get(name)!.hasHadFilter)
         assert.fail(`counts of ${name} do not add up: ${JSON.stringify(stats)}`)
     }
   }

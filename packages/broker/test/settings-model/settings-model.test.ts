@@ -11,3 +11,7 @@ test('messages are delivered as the settings say in a few scenarios', async () =
 test('the settings of a job queue hold in a few scenarios', async () => {
   for (let seed = SEED; seed < SEED + 4; seed++) await runScenario(seed, { hasJobOptions: true })
 })
+
+test('changing filters lose and reorder no matching message in a few scenarios', async () => {
+  for (let seed = SEED; seed < SEED + 4; seed++) await runScenario(seed, { hasFilters: true })
+})

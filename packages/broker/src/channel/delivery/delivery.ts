@@ -10,12 +10,14 @@ import type { TopicLog } from '../../log/topic-log.ts'
 import type { Subscriber } from '../consumers/subscriber.ts'
 import { WAITING } from '../../window/cells.ts'
 import type { Messages } from '../messages.ts'
-import { FOR_REDELIVERY, type Wakeups } from '../wakeups.ts'
+import { FOR_HELD, FOR_REDELIVERY, type Wakeups } from '../wakeups.ts'
 import { CopiedRun } from './copied-run.ts'
 import type { FreshFrames } from './fresh-frames.ts'
 import type { Redelivery } from './redelivery.ts'
 import { deliverReframed, deliverReframedInParts } from './reframing.ts'
 import type { ChannelCounts } from '../stats/stats.ts'
+import { FrameFinder } from '../order/frame-finder.ts'
+import type { HeldMessages } from '../order/held-messages.ts'
 import { FRESH } from '../order/index/entries.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
 import type { DeliveredIds } from '../responses/delivered-ids.ts'
@@ -27,7 +29,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Screening, Verdict } from './screening.ts'
 
 /**
- * How many of the key scheduler's choices may be skipped, for example as expired, before delivery
+ * How many held messages may be skipped, for example as expired, before delivery
  * yields to the next turn.
  */
 const MAX_SKIPPED = 4_096
@@ -40,7 +42,7 @@ interface DeliveryHost {
 
 /**
  * Sends messages to a subscriber. Unread messages are sent as slices of the log. Redeliveries and
- * the choices of the key scheduler are sent as copies.
+ * held messages are sent as copies.
  */
 export class Delivery {
   readonly #channel: { readonly settings: ChannelValues }
@@ -50,6 +52,8 @@ export class Delivery {
   readonly #messages: Messages
   readonly #fresh: FreshFrames
   readonly #redelivery: Redelivery
+  readonly #held: HeldMessages
+  readonly #heldFrames: FrameFinder
   readonly #ids: DeliveredIds
   readonly #counts: ChannelCounts
   readonly #screening: Screening
@@ -73,6 +77,8 @@ export class Delivery {
     this.#messages = state.messages
     this.#fresh = state.fresh
     this.#redelivery = state.redelivery
+    this.#held = state.held
+    this.#heldFrames = new FrameFinder(state, FOR_HELD)
     this.#ids = state.ids
     this.#counts = state.counts
     this.#screening = screening
@@ -222,7 +228,8 @@ export class Delivery {
     const redelivery = this.#redelivery
     const run = this.#run
     run.clear()
-    while (run.count < wanted && redelivery.isDue(this.#window.cursor)) {
+    const position = this.#held.position()
+    while (run.count < wanted && redelivery.isDue(position)) {
       const sequence = redelivery.peek()
       if (redelivery.droppedCount > 0 && this.#window.stateOf(sequence) !== WAITING) {
         redelivery.skip()
@@ -239,7 +246,14 @@ export class Delivery {
       if (!run.reserve(bytes, start, Math.min(wanted, redelivery.length))) break
       const hasHeaders = chunk.hasHeaders(sequence)
       const dueMs = chunk.dueMsOf(sequence)
-      const verdict = this.#screening.verdictFor(subscriber, bytes, start, hasHeaders, dueMs)
+      const verdict = this.#screening.verdictFor(
+        subscriber,
+        sequence,
+        bytes,
+        start,
+        hasHeaders,
+        dueMs,
+      )
       redelivery.shift()
       if (!this.#admit(sequence, subscriber, verdict)) continue
       run.copy(subscriber, bytes, start, hasHeaders)
@@ -248,6 +262,67 @@ export class Delivery {
     this.#logLost()
     if (redelivery.takesSuspects && run.count > 0) subscriber.announceSuspect?.()
     run.send(subscriber)
+  }
+
+  /**
+   * Sends the oldest held messages of a channel without a key scheduler as one run. Returns false if
+   * it must not be called again in this turn.
+   */
+  deliverHeld(subscriber: Subscriber, wanted: number): boolean {
+    const now = this.#clock.now()
+    const run = this.#run
+    // A requeued message goes before those from its turn on.
+    const turn = this.#redelivery.nextTurn()
+    const end = turn > this.#window.cursor ? Infinity : turn
+    run.clear()
+    let sequence = this.#held.oldest
+    let taken = 0
+    while (sequence < end && run.count < wanted && taken - run.count < MAX_SKIPPED) {
+      if (!this.#addHeld(sequence, subscriber, wanted, now)) break
+      taken += 1
+      sequence = this.#held.next(sequence + 1)
+    }
+    const skipped = taken - run.count
+    this.#logLost()
+    run.send(subscriber)
+    this.#heldFrames.prefetch()
+    if (skipped < MAX_SKIPPED) return taken > 0
+    this.#wakeups.requestTurn()
+    return false
+  }
+
+  /** Like `#addChosen`, without a key scheduler. */
+  #addHeld(sequence: number, subscriber: Subscriber, wanted: number, now: number): boolean {
+    if (this.#messages.isSuspect(sequence, this.#window.held.has(sequence))) {
+      this.#redelivery.pushSuspect(sequence)
+      this.#messages.move(sequence, WAITING)
+      return true
+    }
+    const frames = this.#heldFrames
+    const chunk = frames.isWaitingForDisk ? undefined : frames.find(sequence, false)
+    if (chunk === undefined) {
+      if (this.#host.log.exists(sequence)) return false
+      this.#dropLost(sequence)
+      return true
+    }
+    const { bytes } = chunk
+    const { offset } = frames
+    if (!this.#run.reserve(bytes, offset, Math.min(wanted, this.#held.count))) return false
+    const hasHeaders = chunk.hasHeaders(sequence)
+    const dueMs = chunk.dueMsOf(sequence)
+    const verdict = this.#screening.verdictFor(
+      subscriber,
+      sequence,
+      bytes,
+      offset,
+      hasHeaders,
+      dueMs,
+    )
+    if (verdict !== 'deliver' && this.#screening.roomTo(verdict) === 0) return false
+    if (!this.#admit(sequence, subscriber, verdict)) return true
+    this.#run.copy(subscriber, bytes, offset, hasHeaders)
+    this.#keep(sequence, subscriber, now)
+    return true
   }
 
   /**
@@ -301,7 +376,14 @@ export class Delivery {
     }
     const { bytes, offset, hasHeaders } = frames
     if (!this.#run.reserve(bytes, offset, wanted)) return false
-    const verdict = this.#screening.verdictFor(subscriber, bytes, offset, hasHeaders, frames.dueMs)
+    const verdict = this.#screening.verdictFor(
+      subscriber,
+      sequence,
+      bytes,
+      offset,
+      hasHeaders,
+      frames.dueMs,
+    )
     if (verdict !== 'deliver' && this.#screening.roomTo(verdict) === 0) return false
     if (!this.#admit(sequence, subscriber, verdict)) return true
     this.#run.copy(subscriber, bytes, offset, hasHeaders)
@@ -313,7 +395,7 @@ export class Delivery {
   /** Returns whether a message is to be copied for the subscriber, and removes it otherwise. */
   #admit(sequence: number, subscriber: Subscriber, verdict: Verdict): boolean {
     // As in NSQ, a message that sampling skips counts as handed out.
-    if (verdict !== 'expire') this.#counts.handedOut.add(subscriber, 1)
+    if (verdict === 'deliver' || verdict === 'skip') this.#counts.handedOut.add(subscriber, 1)
     if (verdict !== 'deliver') this.#screening.reject(sequence, verdict)
     return verdict === 'deliver'
   }

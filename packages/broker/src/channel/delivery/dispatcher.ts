@@ -6,14 +6,8 @@ import type { Isolation } from './isolation.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
 import { bringNearestForward } from './locality.ts'
 import type { ChannelState } from '../state.ts'
-import { WAITING } from '../../window/cells.ts'
+import { FOR_HELD } from '../wakeups.ts'
 import type { RateLimit } from '../rate/rate.ts'
-
-/**
- * How many held messages are queued for delivery at a time after a channel's key scheduler was
- * removed.
- */
-const MAX_RELEASED = 1_024
 
 /** Distributes a channel's messages among its ready subscribers. */
 export class Dispatcher {
@@ -75,8 +69,7 @@ export class Dispatcher {
     rate: RateLimit | undefined,
     isolation: Isolation,
   ): void {
-    const { redelivery, wakeups, held } = this.#state
-    if (keys === undefined && held.count > 0 && this.hasReady) this.#releaseHeld()
+    const { redelivery, wakeups } = this.#state
     const suspects = redelivery.suspectCount
     if (suspects === 0 && !isolation.isActive) {
       this.#distribute(released, keys, rate)
@@ -97,9 +90,6 @@ export class Dispatcher {
     // The number of suspects has changed, so request another turn: a new suspect needs a
     // subscriber, or a reserved subscriber may be free again.
     if (redelivery.suspectCount !== suspects) wakeups.requestTurn()
-    if (keys === undefined && held.count > 0 && !redelivery.hasRegular && this.hasReady) {
-      wakeups.requestTurn()
-    }
   }
 
   /** About how many messages {@link run} could deliver to idle subscribers. */
@@ -110,25 +100,12 @@ export class Dispatcher {
   ): number {
     const { window, wakeups, redelivery, held } = this.#state
     const unread = Math.max(released - window.cursor, 0)
-    const chosen = keys?.readyCount ?? held.count
+    const chosen = keys?.readyCount ?? (wakeups.isWaitingForDisk(FOR_HELD) ? 0 : held.count)
     const canDeliver =
       chosen + redelivery.suspectCount > 0 ||
-      (keys === undefined && redelivery.isDue(window.cursor)) ||
-      (unread > 0 && wakeups.mayMoveCursor && (keys?.canDeliverAtCursor ?? true))
+      (keys === undefined && redelivery.isDue(held.position())) ||
+      (unread > 0 && wakeups.mayMoveCursor && (keys?.canDeliverAtCursor ?? held.count === 0))
     return canDeliver ? Math.min(chosen + unread + redelivery.length, rate?.room(0) ?? Infinity) : 0
-  }
-
-  /**
-   * Moves the oldest held messages to the redelivery queue. A channel without a key scheduler needs
-   * this for the messages that an earlier scheduler held.
-   */
-  #releaseHeld(): void {
-    const { redelivery, messages, held } = this.#state
-    while (held.count > 0 && redelivery.length - redelivery.suspectCount < MAX_RELEASED) {
-      const sequence = held.oldest
-      redelivery.pushFirst(sequence)
-      messages.move(sequence, WAITING)
-    }
   }
 
   /**
@@ -174,15 +151,22 @@ export class Dispatcher {
   }
 
   #distribute(released: number, keys: KeyScheduler | undefined, rate: RateLimit | undefined): void {
-    const { window, wakeups, redelivery, messages } = this.#state
+    const { window, wakeups, redelivery, messages, held } = this.#state
     const prefersNear = this.#prefersNear && !this.#hasBacklog
+    let mayDeliverHeld = true
     while (this.#ready.length > 0) {
-      const canRedeliver = keys === undefined && redelivery.isDue(window.cursor)
+      // Without a key scheduler, held messages go in log order, and so before all unread ones.
+      const heldCount = keys === undefined ? held.count : 0
+      const position = heldCount > 0 ? held.position() : window.cursor
+      const canRedeliver = keys === undefined && redelivery.isDue(position)
       const canDeliverFresh =
-        window.cursor < released && wakeups.mayMoveCursor && (keys?.canDeliverAtCursor ?? true)
+        heldCount > 0
+          ? mayDeliverHeld
+          : window.cursor < released && wakeups.mayMoveCursor && (keys?.canDeliverAtCursor ?? true)
       const chosen = keys?.readyCount ?? 0
       if (!canRedeliver && !canDeliverFresh && chosen === 0) break
-      const waiting = chosen || Math.max(released - window.cursor, 0) + redelivery.length
+      const waiting =
+        chosen || Math.max(released - window.cursor, 0) + heldCount + redelivery.length
       const allowed = rate === undefined ? Infinity : rate.room(this.#roomFor(waiting))
       if (allowed === 0) break
       const near = prefersNear ? bringNearestForward(this.#ready) : this.#ready.length
@@ -194,7 +178,7 @@ export class Dispatcher {
       }
       const share = Math.min(room, Math.ceil(waiting / near), allowed)
       const before = messages.inFlightCount
-      const isOverdue = redelivery.hasUrgent() || redelivery.nextTurn() <= window.cursor
+      const isOverdue = redelivery.hasUrgent() || redelivery.nextTurn() <= position
       let mayContinue = true
       if (keys !== undefined) {
         if (canDeliverFresh) this.#delivery.deliverInOrder(subscriber, share, released, keys)
@@ -205,6 +189,10 @@ export class Dispatcher {
         this.#redeliversNext = false
         this.#delivery.redeliver(subscriber, share)
         this.#onChanged()
+      } else if (heldCount > 0) {
+        this.#redeliversNext = true
+        mayDeliverHeld = this.#delivery.deliverHeld(subscriber, share)
+        this.#onChanged()
       } else {
         this.#redeliversNext = true
         if (this.#delivery.deliverFresh(subscriber, share, released)) this.#onChanged()
@@ -214,6 +202,7 @@ export class Dispatcher {
       else subscriber.isListed = false
       if (!mayContinue) break
     }
-    this.#hasBacklog = redelivery.length + (keys?.readyCount ?? 0) > 0 || window.cursor < released
+    this.#hasBacklog =
+      redelivery.length + (keys?.readyCount ?? held.count) > 0 || window.cursor < released
   }
 }

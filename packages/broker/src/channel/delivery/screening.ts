@@ -8,8 +8,11 @@ import type { ChannelState } from '../state.ts'
 import { type Expiry, isOver, MAX_PASSES } from './expiry.ts'
 import { MAX_SLICE_BYTES } from './fresh-frames.ts'
 
-/** A skipped message is dropped. An expired one is dropped or dead-lettered, by `when_expired`. */
-export type Verdict = 'deliver' | 'skip' | 'expire'
+/**
+ * A skipped message is dropped. An expired one is dropped or dead-lettered, by `when_expired`. A
+ * filtered one has turned out not to be the channel's.
+ */
+export type Verdict = 'deliver' | 'skip' | 'expire' | 'filter'
 type Rejection = Exclude<Verdict, 'deliver'>
 
 /**
@@ -18,6 +21,7 @@ type Rejection = Exclude<Verdict, 'deliver'>
  *
  * A rule that depends only on the message belongs in `#judge` and `#mayReject`, and then applies on
  * every path. Sampling depends on the subscriber, so it applies only once one has been chosen.
+ * `ChannelFilter` runs ahead of all this, and is asked here only about what it has not checked yet.
  */
 export class Screening {
   readonly #state: ChannelState
@@ -80,11 +84,14 @@ export class Screening {
   /** The verdict on a message that is held, or waits for another delivery. */
   verdictFor(
     subscriber: Subscriber,
+    sequence: number,
     bytes: Buffer,
     offset: number,
     hasHeaders: boolean,
     dueMs: number,
   ): Verdict {
+    const { filter } = this.#state.messages
+    if (filter?.rejects(sequence, bytes, offset, hasHeaders, dueMs) === true) return 'filter'
     this.#nowMs = 0
     const verdict = this.#judge(bytes, offset, hasHeaders, dueMs)
     return verdict === 'deliver' ? this.sample(subscriber) : verdict
@@ -101,7 +108,7 @@ export class Screening {
   /** Removes a message that is held, or has been taken from the redelivery queue. */
   reject(sequence: number, rejection: Rejection): void {
     if (rejection === 'expire') this.#expiry.expire(sequence)
-    else this.#state.messages.settle(sequence, 'dropped')
+    else this.#state.messages.settle(sequence, rejection === 'filter' ? 'filtered' : 'dropped')
     this.#onChanged()
   }
 

@@ -142,6 +142,12 @@ export class Administration {
 
   /** As {@link take}, for messages that are cancelled or replaced. Returns whether any was removed. */
   cancel(sequences: readonly number[], ending: Ending = 'cancelled'): boolean {
+    const { filter } = this.#state.messages
+    // A message that the filter has yet to skip gets no record.
+    if (filter?.isCaughtUp === false) {
+      const excluded = sequences.filter((one) => this.isPending(one) && filter.excludes(one))
+      this.#drop(excluded, 'filtered')
+    }
     const { length } = this.#drop(sequences, 'dropped', ending)
     this.#channel.checkpoints.markChanged()
     this.#state.counts.cancelled += length
@@ -151,7 +157,7 @@ export class Administration {
   /** Removes messages from a replay that began in this turn, as if it had never included them. */
   omit(sequences: readonly number[]): void {
     const { length } = this.#drop(sequences, 'recovered')
-    this.#state.counts.received -= length
+    this.#state.messages.countReceived(-length)
   }
 
   /** As {@link cancel}, for replayed messages. They got their records when they first ended. */
@@ -226,12 +232,13 @@ export class Administration {
    * @param end messages from here on are all delivered again, as after a seek.
    */
   copy(source: { readonly admin: Administration }, end = Infinity): void {
-    const { deferral, counts, wakeups } = this.#state
+    const { window, messages, deferral, counts, wakeups } = this.#state
     const paste = copyBelow(source.admin.#state, end)
     this.#resetForSeek()
     paste(this.#state)
     deferral.continueScan(this.#released)
-    counts.received += this.#channel.pendingCount
+    const behindCursor = window.countUnsettledIn(0, window.cursor) + window.held.count
+    counts.received += messages.filter === undefined ? this.#channel.pendingCount : behindCursor
     wakeups.requestTurn()
   }
 
@@ -240,8 +247,9 @@ export class Administration {
    * again.
    */
   #resetForSeek(): void {
-    const { log, deferral } = this.#state
+    const { log, messages, deferral } = this.#state
     this.empty()
+    messages.filter?.moved()
     this.#channel.epoch = (this.#channel.epoch + 1) % EPOCHS
     deferral.replay(this.#released)
     // An ephemeral topic has no disk to replay from.

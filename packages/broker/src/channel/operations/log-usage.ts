@@ -66,7 +66,8 @@ export class LogUsage {
 
   /** Skips expired segments, even if the channel has no consumers. */
   passExpired(): void {
-    const { deferral, wakeups } = this.#state
+    const { messages, deferral, wakeups } = this.#state
+    if (messages.filter?.isCaughtUp === false) return
     if (deferral.isComplete) this.#expiry.passSegments(this.#host.releasedSequence)
     if (this.#expiry.passHeld()) wakeups.requestTurn()
   }

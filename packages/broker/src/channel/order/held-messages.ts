@@ -4,7 +4,7 @@ import { SequenceSet } from '../../window/sequence-set.ts'
 import type { WindowView } from '../../window/window.ts'
 
 /**
- * Lists the messages in the state `HELD`, which wait for the key scheduler to choose them. They outlive it: after a restart or
+ * Lists the messages in the state `HELD`, which have matched a filter or wait for the key scheduler. They outlive both: after a restart or
  * a change of settings the next scheduler indexes them, and without one they are delivered in log order.
  *
  * Most are in `Window.held`, and have no cells. The others have been deferred or delivered, and keep theirs. Only `Messages`
@@ -31,6 +31,17 @@ export class HeldMessages {
 
   get oldestUndelivered(): number {
     return Math.min(this.#window.held.next(), this.delayed.next())
+  }
+
+  /** The first from `from` on, or Infinity. */
+  next(from: number): number {
+    return Math.min(this.#window.held.next(from), this.delayed.next(from), this.retried.next(from))
+  }
+
+  /** How far delivery in log order has come: the oldest held message, or else the cursor. */
+  position(): number {
+    const { cursor } = this.#window
+    return this.count === 0 ? cursor : Math.min(this.oldest, cursor)
   }
 
   /** Adds a message with cells. */

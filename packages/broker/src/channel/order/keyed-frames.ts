@@ -26,7 +26,7 @@ export class KeyedFrames {
   bytes: Buffer = Buffer.alloc(0)
   offset = 0
   hasHeaders = false
-  /** When it came due, in Unix ms; 0 if it was not deferred. */
+  /** When it came due, in Unix ms, or the marker of a single channel; 0 if it was not deferred. */
   dueMs = 0
   readonly #index: KeyIndex
   readonly #state: ChannelState

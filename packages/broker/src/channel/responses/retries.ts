@@ -60,6 +60,7 @@ export class Retries<C extends RetryingLog> {
   readonly #window: WindowView
   readonly #messages: Messages
   readonly #wakeups: Wakeups
+  readonly #held: ChannelState['held']
   readonly #redelivery: Redelivery
   readonly #counts: ChannelCounts
   readonly #maxDelayMs: number
@@ -81,6 +82,7 @@ export class Retries<C extends RetryingLog> {
     this.#window = state.window
     this.#messages = state.messages
     this.#wakeups = state.wakeups
+    this.#held = state.held
     this.#redelivery = state.redelivery
     this.#counts = state.counts
   }
@@ -339,7 +341,7 @@ export class Retries<C extends RetryingLog> {
   }
 
   #deliverLater(sequence: number): void {
-    this.#redelivery.pushBehind(sequence, this.#window.cursor, this.#host.releasedSequence)
+    this.#redelivery.pushBehind(sequence, this.#held.position(), this.#host.releasedSequence)
     this.#messages.move(sequence, WAITING)
     this.#wakeups.requestTurn()
   }

@@ -77,8 +77,9 @@ export class Backlog {
     return (this.#unreadBytes ??= new UnreadBytes(this.#host.log, this.#state))
   }
 
-  /** The end of the unread messages among which the deferred ones are known. */
-  get #scannedEnd(): number {
+  /** The end of the unread messages that are known to be the channel's, and among which the deferred ones are known. */
+  get scannedEnd(): number {
+    if (this.#messages.filter !== undefined) return this.#window.cursor
     return this.#deferral.scannedBelow(this.#host.releasedSequence)
   }
 
@@ -90,16 +91,17 @@ export class Backlog {
     const known = this.#waitingBytes?.total ?? 0
     const { cursor } = this.#window
     if (known + this.#unread.upperBound(cursor) < needed) return known
-    return known + this.#unread.count(cursor, this.#scannedEnd)
+    return known + this.#unread.count(cursor, this.scannedEnd)
   }
 
   /** The size that a dropping limit is compared with. Unlike {@link bytes} it is too high, not too low, while sizes are being read. */
   get maxDroppableBytes(): number {
     const waiting = this.#waitingBytes
-    if (waiting?.isMeasured !== true || !this.#deferral.isComplete) {
+    const isKnown = this.#deferral.isComplete && this.#messages.filter?.isCaughtUp !== false
+    if (waiting?.isMeasured !== true || !isKnown) {
       return this.#host.log.diskBytesBetween(0, Infinity)
     }
-    const unread = this.#unread.countAll(this.#window.cursor, this.#scannedEnd)
+    const unread = this.#unread.countAll(this.#window.cursor, this.scannedEnd)
     return waiting.total - waiting.deferred + unread
   }
 
@@ -110,7 +112,7 @@ export class Backlog {
     const { cursor } = this.#window
     const unread = this.#unread
     if (unread.upperBound(cursor) < this.#maxBytes / 2) return
-    if (!unread.measure(cursor, this.#scannedEnd)) this.#state.wakeups.requestTurn()
+    if (!unread.measure(cursor, this.scannedEnd)) this.#state.wakeups.requestTurn()
   }
 
   /** Waiting messages that were never delivered, without deferred ones. */
@@ -124,7 +126,7 @@ export class Backlog {
 
   /** Returns whether anything was dropped, in which case the caller should call again. */
   dropExcess(keys: KeyScheduler | undefined): boolean {
-    if (this.#limit === undefined) return false
+    if (this.#limit === undefined || this.#messages.filter?.isCaughtUp === false) return false
     if (keys?.index.usage !== undefined) {
       // The largest key may be among the messages that are about to be indexed.
       if (!keys.isCaughtUp) return false
@@ -191,8 +193,15 @@ export class Backlog {
     return dropped > 0
   }
 
+  /** Without a key scheduler, the messages that a filter holds are dropped as unread ones are. */
+  get #dropsRedeliveriesFirst(): boolean {
+    const { filter, order } = this.#messages
+    return filter !== undefined && order === undefined && this.#memQueueSize === undefined
+  }
+
   /** The held message to drop next, or Infinity. Messages that were delivered before go last, and never in an ephemeral channel. */
   #oldestHeld(): number {
+    if (this.#dropsRedeliveriesFirst && this.#redelivery.length > 0) return Infinity
     const oldest = this.#held.oldestUndelivered
     return oldest === Infinity && this.#memQueueSize === undefined ? this.#held.oldest : oldest
   }
@@ -200,11 +209,8 @@ export class Backlog {
   /** Drops messages awaiting redelivery, which are older than undelivered ones. */
   #dropRedeliveries(max: number): boolean {
     const redelivery = this.#redelivery
-    const excess = Math.min(
-      redelivery.length + this.freshCount - max,
-      redelivery.length,
-      MAX_AT_ONCE,
-    )
+    const undelivered = this.#dropsRedeliveriesFirst ? this.#held.count : this.freshCount
+    const excess = Math.min(redelivery.length + undelivered - max, redelivery.length, MAX_AT_ONCE)
     for (let i = 0; i < excess; i++) {
       this.#messages.settle(redelivery.next(this.#window), 'dropped')
       redelivery.shift()

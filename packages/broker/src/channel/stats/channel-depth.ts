@@ -26,13 +26,13 @@ export class ChannelDepth {
 
   /**
    * Waiting messages, including deferred ones. It leaves out what the scan for deferred messages has yet to reach, since some of
-   * that may be finished or addressed to other channels.
+   * that may be finished or addressed to other channels. It also leaves out what a filter has yet to read.
    */
   get waiting(): number {
     const { log, releasedSequence } = this.#host
-    const { deferral, window } = this.#state
+    const { window } = this.#state
     const unscanned = log.countBetween(
-      Math.max(deferral.scannedBelow(releasedSequence), window.cursor),
+      Math.max(this.#backlog.scannedEnd, window.cursor),
       releasedSequence,
     )
     return (
@@ -98,6 +98,7 @@ export class ChannelDepth {
       missingKeyCount: counts.missingKey,
       givenUpCount: counts.givenUp,
       expiredCount: counts.expired,
+      filteredCount: counts.filtered,
       heldCount: messages.order?.heldCount ?? 0,
     }
   }

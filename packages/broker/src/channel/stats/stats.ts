@@ -12,6 +12,7 @@ export class ChannelCounts {
   /** Messages that used up their attempts. */
   dead = 0
   expired = 0
+  filtered = 0
   missingKey = 0
   givenUp = 0
   /** Deliveries that have used up an attempt by a requeue or timeout, or the last one by a crash. */
@@ -34,6 +35,7 @@ export class ChannelCounts {
     this.cancelled += other.cancelled
     this.dead += other.dead
     this.expired += other.expired
+    this.filtered += other.filtered
     this.missingKey += other.missingKey
     this.givenUp += other.givenUp
     this.handedOut.zone += other.handedOut.zone
@@ -68,6 +70,8 @@ export interface ChannelStats {
   readonly deadCount: number
   /** Expired by the `ttl` setting or a per-message TTL. */
   readonly expiredCount: number
+  /** Skipped by the filter. `messageCount` includes only those that a change of filter removed. */
+  readonly filteredCount: number
   /** Waiting for an earlier message with the same key, or for `max_per_key`. Part of `depth`. */
   readonly heldCount: number
   /** Without a value for `order_by` or `fair_by`. */

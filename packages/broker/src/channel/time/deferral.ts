@@ -32,7 +32,6 @@ interface DeferralContext {
   readonly clock: Clock
   /** The pseudo due time that marks messages addressed to this channel only. */
   readonly singleChannelMarker: number
-  readonly counts: { received: number }
   onAbsorbed(): void
   onDue(sequence: number): void
 }
@@ -98,7 +97,7 @@ export class Deferral {
 
   /** Adds a message that has just been committed and counted as received. */
   register(sequence: number, dueMs: number): void {
-    if (isForAnother(dueMs, this.#context.singleChannelMarker)) this.#context.counts.received -= 1
+    if (isForAnother(dueMs, this.#context.singleChannelMarker)) this.#messages.countReceived(-1)
     // Earlier messages must be absorbed first.
     if (this.isComplete) this.#track(sequence, dueMs, 0)
   }
@@ -143,7 +142,7 @@ export class Deferral {
       this.#wakeups.waitForDisk(FOR_DEFERRED_SCAN)
       return false
     }
-    this.#context.counts.received += received + this.#takeUncounted(to)
+    this.#messages.countReceived(received + this.#takeUncounted(to))
     this.absorbedSequence = Math.max(this.absorbedSequence, to)
     this.#scanSequence = to < released ? to : Infinity
     return !this.isComplete
@@ -248,7 +247,7 @@ export class Deferral {
 
   /** Forgets all deferred messages below `released`. */
   clear(released: number): void {
-    this.#context.counts.received += this.#takeUncounted(Infinity)
+    this.#messages.countReceived(this.#takeUncounted(Infinity))
     this.ahead.clear()
     this.#scanSequence = Infinity
     this.absorbedSequence = Math.max(this.absorbedSequence, released)

@@ -36,6 +36,8 @@ export interface Setting<T> {
   read(raw: unknown, limits: SettingLimits): T | undefined
   /** Formats a value in canonical form. */
   write(value: T): RawValue
+  /** What is wrong with invalid text, if the setting can say more than `allowed`. */
+  problem?(raw: string): string | undefined
   /** Why a valid value may not be what the user meant. */
   caution?(value: T, raw: unknown): string | undefined
   /** Why a text that {@link read} accepts is likely to mean something else, and what to write instead. */

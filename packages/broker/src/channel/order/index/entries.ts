@@ -10,7 +10,7 @@ const VALID_TRANSITION = "an entry changes its state as the key index's transiti
 /** The message is in `Window.held`. */
 export const FRESH = 8
 export const HAS_HEADERS = 16
-/** It was published with a delay, so its TTL counts from its due time. */
+/** It has a due time, from which its TTL counts, or is for this channel only, so that no filter applies. */
 export const IS_DELAYED = 32
 /** The queue of its lane that it was put in, unless that is the main one. */
 export const IN_FIRST = 64

@@ -288,7 +288,7 @@ export class KeyIndex {
     }
     let flags = isFresh ? FRESH : 0
     if (chunk?.hasHeaders(sequence) === true) flags |= HAS_HEADERS
-    if (!isFresh && chunk !== undefined && chunk.dueMsOf(sequence) > 0) flags |= IS_DELAYED
+    if (!isFresh && chunk !== undefined && chunk.dueMsOf(sequence) !== 0) flags |= IS_DELAYED
     const size = chunk === undefined ? 0 : frameBytesAt(chunk.bytes, offset)
     this.entries.add(sequence, this.orderKey === undefined ? lane : key, lane, flags, size, JOINING)
     if (isFresh) this.freshCount += 1

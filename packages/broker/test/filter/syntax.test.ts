@@ -1,0 +1,110 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Random, SEED } from '@tsq/testing'
+
+import { parseWhere } from '../../src/peek/filter.ts'
+import { checkSettings } from '../../src/settings/overrides.ts'
+import { checkRule } from '../../src/settings/rules.ts'
+import { filterOrProblem, formatFilter, parseFilter } from '../../src/settings/values/filter.ts'
+
+const LIMITS = { maxReqTimeoutMs: 0 }
+
+function canonical(filter: unknown): unknown {
+  return checkSettings({ filter }, 'channel', LIMITS)['filter']
+}
+
+test('a filter is stored in one form, however it is typed', () => {
+  const cases = [
+    [' json:/type  IN order.paid , refund.* ', 'json:/type in order.paid,refund.*'],
+    [`json:/type in ('a', "b")`, 'json:/type in a,b'],
+    ['json:/type=a&&header:x-env!=test', 'json:/type in a and header:x-env not in test'],
+    ['header:name == [mail]\nAND json:/n not  in 7,"7"', 'name in mail and json:/n not in 7,"7"'],
+    [`json:'/a b' in 'New York'*,"",*`, 'json:"/a b" in "New York"*,"",*'],
+    ['json:/state in OR,and,Zürich', 'json:/state in OR,and,Zürich'],
+    ['name in a* and name not in ab', 'name in a* and name not in ab'],
+    ['OFF', 'off'],
+  ]
+  for (const [typed, stored] of cases) assert.equal(canonical(typed), stored)
+})
+
+test('a bad filter is refused with its position', () => {
+  const cases = [
+    ['', /position 1 \(the end\): expected json:/],
+    ['type in a', /position 1 .*expected json:/],
+    ['json:type in a', /position 1 .*write a JSON pointer/],
+    ['json:/type', /position 11 .*expected "in"/],
+    ['json:/n>=5', /position 8 .*expected "in"/],
+    ['name =~ a', /position 6 /],
+    ['name in a,', /position 11 .*expected a value/],
+    ['name in a b', /position 11 .*quote a value/],
+    ['name in a or name in b', /position 11 .*no "or"/],
+    ['name in a and name in b', /position 15 .*values of a field once/],
+    ['name in (a', /position 11 .*closing bracket/],
+    ['name in "a', /position 9 .*not closed/],
+    ['name in "a.*"', /position 9 .*after the quotes/],
+    ['name in “a”', /position 9 /],
+    ...['*.paid', 'a.#', 'a.>', 'a%', 'a**'].map(
+      (one) => [`name in ${one}`, /9 .*only wildcard/] as const,
+    ),
+    [Array(9).fill('name != a').join(' and '), /at most 8 conditions/],
+    [`name in ${'a'.repeat(1_000)}`, /limit is 1000/],
+    [{ type: 'a' }, /must be off, or conditions/],
+  ] as const
+  for (const [typed, problem] of cases) assert.throws(() => canonical(typed), problem)
+})
+
+test('any text is refused, or has a canonical form with the same meaning', () => {
+  const random = new Random(SEED)
+  const pieces = [
+    'a',
+    '7',
+    'é',
+    '*',
+    ',',
+    '"',
+    "'",
+    '\\',
+    ' ',
+    '\n',
+    '=',
+    '~0',
+    '/',
+    '\\u002a',
+    '\ud800',
+    'null',
+    ' and name != ',
+  ]
+  const some = (): string =>
+    Array.from({ length: random.below(4) }, () => random.pick(pieces)).join('')
+  const quoted = (text: string): string => random.pick([text, `"${text}"`, `'${text}'`])
+  let accepted = 0
+  for (let i = 0; i < 5_000; i++) {
+    const text = `json:${quoted(`/${some()}`)} in ${quoted(some())}${random.pick(['', '*'])}`
+    const filter = filterOrProblem(text)
+    if (typeof filter === 'string') continue
+    accepted += 1
+    assert.deepEqual(parseFilter(formatFilter(filter)), filter, text)
+  }
+  assert.ok(accepted > 500)
+})
+
+test('the configuration file cannot give all channels of a topic a filter', () => {
+  assert.throws(
+    () => checkRule({ match: '*', filter: 'name in a' }, LIMITS),
+    /only be set on a channel/,
+  )
+})
+
+test('where keeps the meaning of path=value, and also takes a filter', () => {
+  const cases = [
+    ['json:/a=b,c*', 'json:/a in "b,c\\u002a"'],
+    ['json:/a=b and name in c', 'json:/a in "b and name in c"'],
+    ['json:/a!=b', 'json:"/a!" in b'],
+    ['json:/logged in user=5', 'json:"/logged in user" in 5'],
+    ['json:/a=', 'json:/a in ""'],
+    ['json:/a != b', 'json:"/a !" in " b"'],
+    ['json:/a in b* and name not in c', 'json:/a in b* and name not in c'],
+  ] as const
+  for (const [where, filter] of cases) assert.equal(formatFilter(parseWhere(where)!), filter)
+})
