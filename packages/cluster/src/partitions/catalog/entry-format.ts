@@ -70,25 +70,25 @@ const SCOPE = {
 } as const
 
 /**
- * Stores the setting `protected` beside `settings`. Nodes up to 0.4.0 apply none of an unpartitioned topic's settings if one is
+ * Stores a setting beside `settings`. Older nodes apply none of an unpartitioned topic's settings if one is
  * unknown to them, but they keep unknown fields. They keep it through a deletion too, so an older value is dropped.
  */
-function withProtected<T extends Scope>(codec: Codec<T>): Codec<T> {
+function storingApart<T extends Scope>(name: string, codec: Codec<T>): Codec<T> {
   return {
     encode(scope) {
-      const { protected: setting, ...settings } = scope.settings
+      const { [name]: setting, ...settings } = scope.settings
       if (setting === undefined) return codec.encode(scope)
       return {
         ...(codec.encode({ ...scope, settings }) as object),
-        protected: SETTING.encode(setting),
+        [name]: SETTING.encode(setting),
       }
     },
     decode(json) {
-      const { protected: stored, ...others } = json as Record<string, unknown>
+      const { [name]: stored, ...others } = json as Record<string, unknown>
       const scope = codec.decode(others)
       const setting = stored === undefined ? undefined : SETTING.decode(stored)
       if (setting !== undefined && setting.version > (scope.deleted ?? 0))
-        scope.settings['protected'] = setting
+        scope.settings[name] = setting
       return scope
     },
   }
@@ -121,7 +121,10 @@ const ENTRY = object<TopicEntry>({
   format: 'format',
   version: 'version',
   confirmed: 'confirmed',
-  channels: ['channels', array(withProtected(object<ChannelEntry>(SCOPE)))],
+  channels: [
+    'channels',
+    array(storingApart('filter', storingApart('protected', object<ChannelEntry>(SCOPE)))),
+  ],
   layout: ['layout', LAYOUT],
   partitionCount: 'partitionCount',
   operations: ['operations', array(versioned(OPERATION))],
@@ -136,4 +139,4 @@ const ENTRY = object<TopicEntry>({
   ],
 })
 
-export const TOPIC_ENTRY = withProtected(ENTRY)
+export const TOPIC_ENTRY = storingApart('filter', storingApart('protected', ENTRY))
