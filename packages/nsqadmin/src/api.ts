@@ -220,6 +220,13 @@ export interface NodeResult {
   readonly skipped?: number
 }
 
+/** `GET /api/settings/filter`: what a new filter would do to the waiting messages. */
+export interface FilterEffect {
+  readonly may_skip: boolean
+  readonly text: string
+  readonly message: string
+}
+
 /** The response to every action: `message` as in NSQ's nsqadmin, and the result on each node. */
 export interface ActionResult {
   readonly message: string

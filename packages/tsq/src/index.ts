@@ -135,6 +135,7 @@ export type {
   Drained,
   DryRunOptions,
   EffectiveSettings,
+  FilterPreview,
   FinishedRecord,
   KeyBacklog,
   ListDeadLettersOptions,

@@ -23,6 +23,7 @@ import type {
 import { incomplete, Operation } from './operation.ts'
 import { declare, startDeclared } from './operations/declare.ts'
 import { drainNode } from './operations/drain.ts'
+import { previewFilter } from './operations/filters.ts'
 import { forgetNode } from './operations/forget.ts'
 import { channelKeys } from './operations/keys.ts'
 import { inEveryShard } from './operations/kept-topics.ts'
@@ -60,6 +61,7 @@ import type {
   Drained,
   DryRunOptions,
   EffectiveSettings,
+  FilterPreview,
   KeyBacklog,
   ListDeadLettersOptions,
   MessageStatus,
@@ -440,6 +442,21 @@ export class Admin implements Disposable {
       [],
       (op) => changeSettings(op, settings, topic, channel),
       this.#onEachNode(topic, 'if reachable'),
+    )
+  }
+
+  /** Counts the waiting messages that setting this `filter` would skip, and changes nothing. */
+  previewFilter(
+    topic: string,
+    channel: string,
+    filter: string,
+  ): Promise<TotalResult<FilterPreview>> {
+    return this.#runOnAll(
+      'counts',
+      { topic, channel },
+      [],
+      (op) => previewFilter(op, topic, channel, filter),
+      this.#inTotal(topic),
     )
   }
 

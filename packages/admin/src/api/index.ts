@@ -37,6 +37,7 @@ export type {
   Drained,
   DryRunOptions,
   EffectiveSettings,
+  FilterPreview,
   FinishedRecord,
   KeyBacklog,
   ListDeadLettersOptions,
@@ -62,3 +63,4 @@ export { jobHeadersOf } from './job-headers.ts'
 export { failingDeparted, lacksOnlyDeparted } from './departed.ts'
 export { lookUpMessage } from './lookup.ts'
 export { TopicNodes } from './topic-nodes.ts'
+export { describeFilterPreview } from './operations/filters.ts'

@@ -366,3 +366,12 @@ export interface MessageStatus {
   readonly stored: boolean
   readonly channels: readonly MessageInChannel[]
 }
+
+/** What a new filter would do to a channel's waiting and deferred messages. */
+export interface FilterPreview {
+  readonly waiting: number
+  /** How many of them do not match. */
+  readonly skipped: number
+  /** How many of them an nsqd could not read within 2 s. Those may be skipped too. */
+  readonly unchecked: number
+}

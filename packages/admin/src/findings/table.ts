@@ -509,6 +509,14 @@ export const FINDINGS = {
         'A partitioned topic cannot change {setting}. Make the producers send that field, or move them to a new topic with {other}',
     },
   },
+  FILTER_FIELD_MISSING: {
+    levels: ['warning', 'notice'],
+    entry: 'a-filter-skips-too-much',
+    advice: {
+      correct:
+        'Correct the publishers or the filter. Skipped messages can be replayed if the topic has retain_for. To get all messages meanwhile, run: tsq channel set {target} filter=off',
+    },
+  },
   SCHEDULE_FAILING: {
     levels: ['error'],
     entry: DELIVERING,

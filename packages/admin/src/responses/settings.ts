@@ -5,6 +5,16 @@ import { scoped } from './scope.ts'
 
 const damaged = boolean("True if the node could not read the topic's stored settings.")
 
+const preview = object(
+  {
+    waiting: integer('How many messages are waiting or deferred.'),
+    skipped: integer('How many of them the filter would skip.'),
+    unchecked: integer('How many of them could not be read within 2 s. Those may be skipped too.'),
+  },
+  {},
+  { description: 'Present with `preview=true`.' },
+)
+
 export const SETTINGS = object(
   {
     settings: map('The effective value of every setting, by name.'),
@@ -16,6 +26,7 @@ export const SETTINGS = object(
   {
     declared: list(text(), 'The names in `own` whose values an application has declared.'),
     damaged,
+    preview,
     ...scoped,
   },
 )

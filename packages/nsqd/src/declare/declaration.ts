@@ -1,13 +1,17 @@
 import {
   type Broker,
   CHANNEL_SETTINGS,
+  coversFilter,
   DECLARED,
   decodeDeclared,
   encodeDeclared,
+  filterOf,
+  formatFilter,
   HOLD_UNTIL,
   type RawValue,
   SETTINGS,
   type Topic,
+  uniteFilters,
 } from '@tsq/broker'
 import {
   ChangeOutdated,
@@ -179,6 +183,24 @@ export class Declaration {
     return { change, warnings, effects }
   }
 
+  /**
+   * A narrower filter discards messages, and old code that restarts during a deploy would declare one.
+   * So unless this declaration is known to be newer, the channel keeps what it gets so far.
+   */
+  #withoutNarrowing(wanted: Wanted): [Wanted, warnings: string[]] {
+    const given = wanted.settings['filter']
+    if (!given || this.#veto('filter') !== undefined) return [wanted, []]
+    const { filter: current, isProtected } = this.topic.settings.forChannel(this.#channel)
+    const isFirst = this.#declared['filter'] === undefined
+    const mayNarrow =
+      isFirst || (this.#version > versionOf(this.#declared, 'filter') && !isProtected)
+    if (mayNarrow || coversFilter(filterOf(given), current)) return [wanted, []]
+    const filter = formatFilter(uniteFilters(current, filterOf(given)))
+    const reason = isProtected ? 'the channel is protected' : 'that needs a higher version'
+    const warning = `filter=${given} would skip messages that the channel gets so far, but ${reason}. It is declared as filter=${filter}`
+    return [{ ...wanted, settings: { ...wanted.settings, filter } }, [warning]]
+  }
+
   /** Also creates the channel. A dry run only throws what would be refused. */
   async applySettings(given: Wanted, isDryRun = false): Promise<void> {
     const stated = Object.keys(given.settings)
@@ -216,11 +238,13 @@ export class Declaration {
     }
     const planChannel = ({ settings }: Topic): Plan => {
       const ofTopic = settings.view().own
-      return this.#merge(select(wanted, isForChannel), {
+      const [allowed, warnings] = this.#withoutNarrowing(select(wanted, isForChannel))
+      const plan = this.#merge(allowed, {
         own: settings.view(this.#channel).own,
         inherited: (name) => ofTopic[name] ?? settings.configured(name),
         fixed: () => undefined,
       })
+      return { ...plan, warnings: [...warnings, ...plan.warnings] }
     }
     // A refusal must come before the first write. It would otherwise leave a channel that nobody
     // consumes, or a version that keeps the running code from declaring.
@@ -230,7 +254,9 @@ export class Declaration {
     if (isDryRun) return
     // First, so that older code on another node cannot undo the changes below. This also converts
     // the record of nsqd 0.5.0, so a declaration without a version needs it too.
-    if (this.#hasRecord || this.#versions !== this.#declared) await this.#recordVersion(stated)
+    // The version of a filter follows its change, or a repeated request would not count as newer.
+    if (this.#hasRecord || this.#versions !== this.#declared)
+      await this.#recordVersion(stated.filter((name) => name !== 'filter'))
     // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
     if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))
       await this.#write(this.#channel, () => ({ change: {}, warnings: [] }))

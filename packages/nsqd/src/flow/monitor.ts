@@ -6,6 +6,7 @@ import type { FlowSnapshot } from '@tsq/admin/stats'
 
 import { ClientRisks } from './client-risks.ts'
 import { Discards } from './discards.ts'
+import { Filters } from './filters.ts'
 import { Pointers } from './pointers.ts'
 import { Refusals } from './refusals.ts'
 import { Stalls } from './stalls.ts'
@@ -22,6 +23,7 @@ export class FlowMonitor {
   readonly #waits = new Waits()
   readonly #discards = new Discards()
   readonly #pointers = new Pointers()
+  readonly #filters = new Filters()
   readonly #risks = new ClientRisks()
   #cancelTimer: (() => void) | undefined
 
@@ -68,6 +70,7 @@ export class FlowMonitor {
     const pauses = timedPausesOf(topic, this.#broker.clock.wallMs())
     const discards = this.#discards.sample(topic, nowMs)
     const pointers = this.#pointers.sample(topic, nowMs)
+    const fields = this.#filters.sample(topic, nowMs)
     const risks = this.#risks.sample(topic, nowMs)
     return {
       ...(stalls.length > 0 && { stalls }),
@@ -75,6 +78,7 @@ export class FlowMonitor {
       ...(pauses.length > 0 && { timed_pauses: pauses }),
       ...(discards.length > 0 && { discards }),
       ...(pointers.length > 0 && { unmatched_pointers: pointers }),
+      ...(fields.length > 0 && { missing_filter_fields: fields }),
       ...(risks.length > 0 && { client_risks: risks }),
     }
   }

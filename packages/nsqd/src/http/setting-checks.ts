@@ -1,6 +1,7 @@
 // The checks that every route applies to a change of settings.
 
 import {
+  checkFilterable,
   checkProtectable,
   checkSettings,
   effectWarnings,
@@ -18,7 +19,14 @@ import type { ChannelName } from '@tsq/protocol'
 import type { AdminHost } from './params.ts'
 
 type Values = Readonly<Record<string, RawValue>>
-type Feature = 'fair_by' | 'when_expired' | 'jobs' | 'dead_limits' | 'job_options' | 'keep_finished'
+type Feature =
+  | 'fair_by'
+  | 'when_expired'
+  | 'jobs'
+  | 'dead_limits'
+  | 'job_options'
+  | 'keep_finished'
+  | 'filter'
 
 const FAIRNESS = ['fair_by', 'max_per_key', 'fair_weights']
 
@@ -38,6 +46,7 @@ export function checkChange(
   try {
     const values = checkSettings(given, of, limits)
     checkProtectable(values, topic, channel)
+    checkFilterable(values, topic, channel)
     return values
   } catch (error) {
     if (!(error instanceof SettingsError)) throw error
@@ -70,6 +79,7 @@ export function warningsAfter(
       feature === 'jobs' ||
       feature === 'dead_limits' ||
       feature === 'job_options' ||
+      feature === 'filter' ||
       feature === 'keep_finished'
     )
       needed.push([setting, feature])

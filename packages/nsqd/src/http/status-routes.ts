@@ -41,6 +41,7 @@ export const FEATURES = [
   'leases',
   'manage_jobs',
   'keep_finished',
+  'filter',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {

@@ -1,6 +1,7 @@
 import {
   type Broker,
   type ConsumerChannel,
+  formatFilter,
   protectorOf,
   type Steps,
   systemMsOf,
@@ -196,6 +197,10 @@ function topicSnapshot(
         ...(counts.leasedCount > 0 ? { leased_count: counts.leasedCount } : {}),
         ...(counts.heldCount > 0 ? { held_count: counts.heldCount } : {}),
         ...(counts.missingKeyCount > 0 ? { missing_key_count: counts.missingKeyCount } : {}),
+        ...(channel.settings.filter.length > 0 && {
+          filter: formatFilter(channel.settings.filter),
+          filtered_count: counts.filteredCount,
+        }),
         ...(counts.expiredCount > 0 ? { expired_count: counts.expiredCount } : {}),
         ...(counts.deadCount > 0 ? { dead_count: counts.deadCount } : {}),
         ...(stale && { stale_depth: staleDepth }),

@@ -19,7 +19,7 @@ export function whereWarnings(where = ''): string[] {
   const hint = typographyHint(path + unquoted)
   if (hint === '' && !DOUBTFUL_PATH.test(path) && !DOUBTFUL_VALUE.test(unquoted)) return []
   return [
-    `the filter looks for the exact value ${shown(value)} at ${shown(path)}${hint}: only one json:/path=value is understood, without other operators or spaces around "="`,
+    `the filter looks for the exact value ${shown(value)} at ${shown(path)}${hint}: only one json:/path=value is understood, without other operators or spaces around "=". For more, use only "in" and "not in", as in json:/path not in a,b*`,
   ]
 }
 

@@ -39,6 +39,7 @@ export const SETTING_NAMES = [
   'protected',
   'keep_finished',
   'alert_after',
+  'filter',
 ] as const
 
 /** nsqd reads `-` in a name as `_`. */

@@ -155,7 +155,7 @@ export function hint(code: AdminError['code'], advice: string): (error: unknown)
   }
 }
 
-function problemsOf({ warnings, failed }: AdminResult): string[] {
+export function problemsOf({ warnings, failed }: AdminResult): string[] {
   return [
     ...warnings.map((text) => `warning: ${text}`),
     ...failed.map(({ kind, node, message }) => `${kind} ${node} failed: ${message}`),

@@ -28,7 +28,7 @@ const selectors = {
       flag: 'where',
       default: '',
       group,
-      doc: `only dead letters with this value in their JSON body: ${WHERE}`,
+      doc: `only dead letters with this value in their JSON body: ${WHERE}; or those that match a filter, such as "json:/type in a,b*"`,
       check: (value) =>
         value === '' || parseWhere(value) ? undefined : `must be ${expectedWhere(value)}`,
     }),

@@ -39,7 +39,7 @@ export const list = defineVerb({
         flag: 'where',
         default: '',
         group,
-        doc: `only messages with this value in their JSON body: ${WHERE}`,
+        doc: `only messages with this value in their JSON body: ${WHERE}; or those that match a filter, such as "json:/type in a,b*"`,
         check: (value) =>
           value === '' || parseWhere(value) ? undefined : `must be ${expectedWhere(value)}`,
       }),

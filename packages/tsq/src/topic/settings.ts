@@ -26,6 +26,7 @@ import { formatDuration } from '@tsq/protocol'
 
 import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
 import { channelArgs, clusterOptions, hint, onCluster, topicArgs } from '../common/nodes.ts'
+import { confirmFilter } from './filter-change.ts'
 
 type Subject = 'topic' | 'channel'
 type Setting = readonly [name: string, value: string | null]
@@ -135,6 +136,11 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       }
       const set = async (admin: Admin): Promise<SettingsResult> => {
         const advice = `create it first: tsq channel create ${topic} ${channel}`
+        const filter = change['filter'] ?? 'off'
+        if (channel !== undefined && filter !== 'off')
+          await confirmFilter(call, admin, topic, channel, filter).catch(
+            hint('CHANNEL_NOT_FOUND', advice),
+          )
         const request =
           channel === undefined
             ? admin.setTopicSettings(

@@ -2,9 +2,13 @@ import { test } from 'node:test'
 
 import { SEED } from '@tsq/testing'
 
+import { FIRST_FILTER_SEED } from './filters.ts'
 import { expectNoDifference } from './simulated/child.ts'
 
 const COUNT = Number(process.env['TSQ_SCENARIOS'] ?? 12)
 
 void test('every setup answers scripts as one undisturbed node does', () =>
   expectNoDifference((SEED - 1) * COUNT + 1, COUNT))
+
+void test('so does every setup with filters on its channels', () =>
+  expectNoDifference(FIRST_FILTER_SEED + ((SEED * 4) % 999_996), 4))

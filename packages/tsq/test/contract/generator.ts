@@ -6,6 +6,7 @@
 import type { SettingsChange } from '@tsq/admin/api'
 import { Random } from '@tsq/testing'
 
+import { withFilters } from './filters.ts'
 import { type Data, MAIN_CHANNEL, type NewMessage, type Script, type Step } from './script.ts'
 
 const IDS = ['a', 'b', 'c', 'd', 'e', 'f']
@@ -17,7 +18,7 @@ const STEPS = 32
 type Choice = readonly [weight: number, draw: () => Step | Step[]]
 
 export function scriptOf(seed: number): Script {
-  return new Generator(seed).script()
+  return withFilters(new Generator(seed).script())
 }
 
 class Generator {

@@ -45,6 +45,7 @@ export type TopicCall =
   | { call: 'publish' | 'replaceMessage'; message: NewMessage }
   | { call: 'findMessage' | 'cancelMessage' | 'promoteMessage'; id: string }
   | { call: 'set'; settings: SettingsChange; channel?: string | undefined }
+  | { call: 'previewFilter'; channel: string; filter: string }
   | { call: 'createChannel' | 'consume'; channel: string; from?: string | undefined }
   | { call: 'seek'; channel: string; position: string; keepUnread?: boolean | undefined }
   | { call: 'copyChannel' | 'emptyChannel' | 'deleteChannel'; channel: string }

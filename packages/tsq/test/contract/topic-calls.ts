@@ -61,6 +61,12 @@ export class TopicCalls {
         return call.channel === undefined
           ? pick(await admin.setTopicSettings(topic, call.settings))
           : pick(await admin.setChannelSettings(topic, call.channel, call.settings))
+      case 'previewFilter':
+        return pick(
+          await admin.previewFilter(topic, call.channel, call.filter),
+          'waiting',
+          'skipped',
+        )
       case 'createChannel':
         return this.#createChannel(call.channel, call.from)
       case 'copyChannel':
@@ -179,7 +185,15 @@ export class TopicCalls {
   /** The distinct values among the nodes, of the settings that scripts change. */
   async #settingsOf(channel: string): Promise<Answer> {
     const { nodes } = await this.#admin.channelSettings(this.#setup.topic, channel)
-    const names = ['max_attempts', 'max_depth', 'when_full', 'max_dead', 'protected', 'priorities']
+    const names = [
+      'max_attempts',
+      'max_depth',
+      'when_full',
+      'max_dead',
+      'protected',
+      'priorities',
+      'filter',
+    ]
     const texts = nodes.map(({ settings }) => names.map((name) => settings[name]).join())
     return { value: [...new Set(texts)] }
   }

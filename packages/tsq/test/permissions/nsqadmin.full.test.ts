@@ -88,6 +88,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   'GET /config/:opt': viewing(),
 
   'GET /api/audit': reading('', []),
+  'GET /api/settings/filter': reading(`${MINE}&filter=name+in+a`, []),
   'GET /api/peek': reading(MINE, CONTENT),
   'GET /api/messages': reading(MINE, CONTENT),
   'GET /api/message': reading(`${TOPIC}&publish_id=dead&body=true`, DEAD_LETTER),

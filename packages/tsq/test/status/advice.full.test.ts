@@ -304,6 +304,13 @@ for (const [id, body] of [
   })
 }
 
+testAdvice('FILTER_FIELD_MISSING.correct', async (follow, t) => {
+  const { run, look, publish } = await consumed(t, 'retain_for=1h')
+  await run('channel set t c filter=json:/type=paid')
+  await publish('{"Type":"paid"}')
+  await follow(look, ({ commands }) => run(commands[0]!))
+})
+
 // ---- Reaching the cluster ----
 
 testAdvice('NO_CLUSTER.absent', async (follow, t) => {

@@ -11,7 +11,7 @@ import { channelsIn } from './stats.ts'
 
 const PATH = '/topic/settings'
 /** These could discard the destination's backlog, or forbid that, so they are set only once the copy has replaced it. */
-const DISCARDING = new Set(['max_depth', 'when_full', 'ttl', 'when_expired', 'protected'])
+const DISCARDING = new Set(['max_depth', 'when_full', 'ttl', 'when_expired', 'filter', 'protected'])
 const NEEDS_MANAGE = 'because that needs the permission "manage"'
 
 type Change = OnNode<{ readonly values: Readonly<Record<string, unknown>> }>

@@ -9,6 +9,7 @@ const REFUSALS = new Set([
   'INVALID_SCHEDULE',
   'INVALID_SETTING',
   'SETTINGS_DAMAGED',
+  'TOPIC_PROTECTED',
 ])
 
 /** Whether a node has rejected the change itself, as opposed to failing to make it. */

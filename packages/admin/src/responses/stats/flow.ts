@@ -137,6 +137,18 @@ const UNMATCHED = object(
   },
   { near_match: text('A similar pointer that matches the sampled messages.') },
 )
+const MISSING_FIELD = object(
+  {
+    channel: text(),
+    field: text(),
+    reason: text('`absent` if the messages lack the field, or `not_json`.'),
+    count: integer('How many messages were affected.'),
+    last_age_ms: integer('The time since the last of them.'),
+    skipped: boolean('False if the condition is negated, and so has let them pass.'),
+    affects_all: boolean('True if no message has had the field for ten minutes, or ever.'),
+  },
+  { near_match: text('A similar field that the messages have.') },
+)
 
 export const FLOW = object(
   { topic_name: text("The topic's name. `(other)` stands for all topics that do not exist.") },
@@ -156,6 +168,10 @@ export const FLOW = object(
       'Messages that were discarded in the last hour, or lost since the node started.',
     ),
     unmatched_pointers: list(UNMATCHED, 'JSON pointers that match none of the newest messages.'),
+    missing_filter_fields: list(
+      MISSING_FIELD,
+      'The fields that filters could not read in the last hour.',
+    ),
     client_risks: list(
       RISK,
       'Messages that a client may have discarded or handled out of order in the last hour.',

@@ -120,6 +120,8 @@ export const CHANNEL = object(
     missing_key_count: integer(
       'How many messages lacked the key that `order_by` or `fair_by` names.',
     ),
+    filter: text('The setting `filter`, if the channel has one.'),
+    filtered_count: integer('How many messages the filter has skipped.'),
     expired_count: integer(),
     dead_count: integer(),
     ...staleDepth,

@@ -1,10 +1,13 @@
 import {
   checkRoomFrom,
+  type Clock,
+  countUnmatched,
   doAll,
   type Position,
   previewSeek,
   type ResolvedPosition,
   resolvePosition,
+  type Steps,
   type Topic,
   TopicFull,
   type TopicPart,
@@ -45,10 +48,17 @@ export function startOf(
 }
 
 /** Says so if the seek would fill the channel up to its `max_depth` in this partition. */
-export function refusalOfSeek(part: TopicPart, seek: Seek): string | undefined {
+export function* refusalOfSeek(
+  part: TopicPart,
+  seek: Seek,
+  clock: Clock,
+): Steps<string | undefined> {
   const start = startOf(part, seek)
+  if (start === undefined || !part.hasMaxDepth) return undefined
+  const parts = { own: part, parts: [part] }
+  const unmatched = yield* countUnmatched(parts, seek.channel, start, clock)
   try {
-    if (start !== undefined) checkRoomFrom({ own: part, parts: [part] }, seek.channel, start)
+    checkRoomFrom(parts, seek.channel, start, unmatched)
     return undefined
   } catch (error) {
     if (error instanceof TopicFull) return error.message

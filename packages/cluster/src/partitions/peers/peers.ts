@@ -93,6 +93,7 @@ export const FEATURES = [
   'dead_limits',
   'keep_finished',
   'alert_after',
+  'filter',
   'job_options',
   'conversions',
   'routes',

@@ -35,7 +35,10 @@ export function featureFor(
   | 'dead_limits'
   | 'keep_finished'
   | 'alert_after'
+  | 'filter'
   | undefined {
+  // It can be removed at any time, since older nodes do not see it among the catalog's settings.
+  if (name === 'filter') return (value ?? 'off') === 'off' ? undefined : name
   if (name === 'max_dead' || name === 'keep_dead_for') return 'dead_limits'
   if (name === 'when_expired' || name === 'keep_finished' || name === 'alert_after') return name
   // It can be lifted at any time, since older nodes do not see it among the catalog's settings.

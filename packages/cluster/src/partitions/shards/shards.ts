@@ -1,3 +1,5 @@
+import { TimeSlicer } from '@tsq/broker'
+
 import * as json from '../../json-codec.ts'
 import { usedShards } from '../catalog/entry.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
@@ -74,7 +76,9 @@ export class Shards implements VacanciesHost {
       if (asksForLog === true && !this.#leading(shard).find(topic)) return Buffer.from(NO_LOG)
       if (proposed?.kind !== 'seek') return undefined
       const part = this.#leading(shard).find(topic)
-      return Buffer.from((part && refusalOfSeek(part, proposed)) ?? '')
+      const slicer = new TimeSlicer(context.clock)
+      const refusal = part && (await slicer.run(refusalOfSeek(part, proposed, context.clock)))
+      return Buffer.from(refusal ?? '')
     })
     requests.handle('prepare', async (shard, body) => {
       this.#checkAvailable()

@@ -7,12 +7,12 @@ import {
   warningsOf,
 } from '@tsq/broker'
 import { featuresOf, warningMessage } from '@tsq/admin'
-import type { SettingsChange } from '@tsq/admin/api'
+import { describeFilterPreview, type SettingsChange } from '@tsq/admin/api'
 import { HttpError, type HttpRequest, nearest, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'
 import { messageOf, nodeResults } from '../../actions/cluster-admin.ts'
-import type { ActionResult, Features, SettingRow, Settings } from '../../api.ts'
+import type { ActionResult, Features, FilterEffect, SettingRow, Settings } from '../../api.ts'
 import { changeRoute, readRoute } from '../api-route.ts'
 import { jsonBody, onlyFields, optionalChannelIn, queryFields, topicIn } from '../params.ts'
 import type { Target, WriteContext } from '../context.ts'
@@ -26,6 +26,9 @@ export function settingsRoutes(context: WriteContext): Route[] {
       return { nodes: value, message: warningMessage(warnings) }
     }),
     readRoute(gatekeeper, '/api/settings', 'viewer', (request) => show(context, targetIn(request))),
+    readRoute(gatekeeper, '/api/settings/filter', 'operator', (request) =>
+      effectOf(context, request),
+    ),
     changeRoute(gatekeeper, 'PUT', '/api/settings', 'operator', (actor) => change(context, actor)),
   ]
 }
@@ -43,8 +46,20 @@ async function show({ admin }: WriteContext, { topic, channel }: Target): Promis
   return { rows: rowsOf(channel === undefined ? 'topic' : 'channel'), nodes: result.nodes, message }
 }
 
+async function effectOf({ admin }: WriteContext, request: HttpRequest): Promise<FilterEffect> {
+  const { topic, channel } = targetIn(request)
+  if (channel === undefined) throw new HttpError(400, 'INVALID_CHANNEL')
+  const filter = request.query.get('filter') ?? ''
+  settingsIn(Buffer.from(JSON.stringify({ filter })), 'channel')
+  const preview = await admin.previewFilter(topic, channel, filter)
+  const message = messageOf(preview)
+  const maySkip = preview.skipped + preview.unchecked > 0 || !preview.ok
+  return { may_skip: maySkip, text: describeFilterPreview(preview), message }
+}
+
 function rowsOf(subject: 'topic' | 'channel'): SettingRow[] {
-  const rows = subject === 'topic' ? SETTINGS : CHANNEL_SETTINGS
+  const rows =
+    subject === 'topic' ? SETTINGS.filter(({ name }) => name !== 'filter') : CHANNEL_SETTINGS
   return rows.map((row) => ({
     name: row.name,
     doc: row.doc,

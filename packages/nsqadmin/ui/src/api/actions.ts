@@ -2,6 +2,7 @@
 
 import type {
   ActionResult,
+  FilterEffect,
   BulkRequest,
   BulkResult,
   CancelRequest,
@@ -18,7 +19,7 @@ import type {
 } from '../../../src/api.ts'
 import type { RerunRequest } from '../../../src/queue-api.ts'
 import { channelPath, nodePath, topicPath } from '../lib/routes.ts'
-import { get, post, put, remove } from './client.ts'
+import { get, get, post, put, remove } from './client.ts'
 
 export type QueueAction = 'pause' | 'unpause' | 'empty' | 'delete'
 
@@ -47,6 +48,10 @@ export function changeSettings(
   change: Readonly<Record<string, string | null>>,
 ): Promise<ActionResult> {
   return put('/settings', { topic, channel }, change)
+}
+
+export function filterEffect({ topic, channel }: Queue, filter: string): Promise<FilterEffect> {
+  return get('/settings/filter', { topic, channel, filter })
 }
 
 export function seek(request: SeekRequest): Promise<ActionResult> {

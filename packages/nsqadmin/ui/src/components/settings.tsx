@@ -6,7 +6,7 @@ import { Badge, Button, monoInputClass, Notice, Panel, TextInput } from '@tsq/ui
 import { plural } from '@tsq/ui/format'
 
 import type { Settings } from '../../../src/api.ts'
-import { changeSettings, type Queue } from '../api/actions.ts'
+import { changeSettings, filterEffect, type Queue } from '../api/actions.ts'
 import { settingsQuery, liveQueries } from '../api/queries.ts'
 import { channelPath } from '../lib/routes.ts'
 import {
@@ -18,11 +18,12 @@ import {
   settingsCommands,
 } from '../lib/settings.ts'
 import { useMay } from '../state/session.tsx'
+import { ActionDialog } from './actions/action-dialog.tsx'
 import { Command } from './actions/command.tsx'
 import { UnsupportedNodes } from './cluster/features.tsx'
 import { Outcome } from './actions/outcome.tsx'
 import styles from './settings.module.css'
-import { QueryResult, Link, Warnings } from './ui.tsx'
+import { errorText, QueryResult, Link, Warnings } from './ui.tsx'
 
 const NO_EDITS: Edits = {}
 
@@ -55,9 +56,18 @@ function SettingsForm({ queue, settings }: SettingsFormProps) {
       if (results.every(({ ok }) => ok)) setEdits(NO_EDITS)
     },
   })
+  const checking = useMutation({
+    mutationFn: (filter: string) => filterEffect(queue, filter),
+    onSuccess: (effect) => {
+      if (!effect.may_skip) saving.mutate()
+    },
+  })
   const submit = (event: FormEvent): void => {
     event.preventDefault()
-    saving.mutate()
+    const filter = changeOf(edits)['filter'] ?? 'off'
+    checking.reset()
+    if (filter === 'off') saving.mutate()
+    else checking.mutate(filter)
   }
   const merged = mergeSettings(settings.rows, settings.nodes)
   const groups = [
@@ -101,7 +111,7 @@ function SettingsForm({ queue, settings }: SettingsFormProps) {
         ))}
         {count === 0 ? undefined : (
           <div className={styles['bar']}>
-            <Button type="submit" kind="primary" disabled={saving.isPending}>
+            <Button type="submit" kind="primary" disabled={saving.isPending || checking.isPending}>
               Save {plural(count, 'change')}
             </Button>
             <Button onClick={() => setEdits(NO_EDITS)}>Undo</Button>
@@ -109,6 +119,19 @@ function SettingsForm({ queue, settings }: SettingsFormProps) {
           </div>
         )}
       </form>
+      {checking.isError ? <Notice tone="bad">{errorText(checking.error)}</Notice> : undefined}
+      {checking.data?.may_skip === true ? (
+        <ActionDialog
+          action={{
+            title: 'Skip waiting messages?',
+            text: `In ${queue.channel}, ${checking.data.text}. ${checking.data.message}`,
+            verb: 'Set the filter',
+            isDestructive: true,
+            run: () => saving.mutateAsync(),
+          }}
+          onClose={() => checking.reset()}
+        />
+      ) : undefined}
       <Outcome
         of={saving}
         done={() => 'Saved. The change applies at once, also to waiting messages.'}

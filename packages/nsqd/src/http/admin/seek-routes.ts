@@ -1,11 +1,11 @@
 import type { ResponseBody } from '@tsq/admin/responses'
 import {
   checkRoomFrom,
+  countUnmatched,
   exceptIds,
   maySkip,
   resolvePosition,
   replayedIds,
-  type ResolvedPosition,
   type Topic,
   TopicFull,
   previewSeek,
@@ -83,16 +83,23 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
         404,
         position.kind === 'channel' ? 'CHANNEL_NOT_FOUND' : 'MESSAGE_NOT_FOUND',
       )
+    const replayed = replayedIds(topic, found)
+    const deduplicated = exceptIds(topic, found, [...replayed, ...(except?.split(',') ?? [])])
+    const start = keepsUnread ? deduplicated.keepingUnread(name) : deduplicated
+    const hasFilter = topic.settings.forChannel(name).filter.length > 0
+    const unmatched = hasFilter
+      ? await nsqd.slicer.run(countUnmatched(topic, name, start, nsqd.broker.clock))
+      : undefined
     // The topic may have been deleted during the search.
     if (topic.isExiting) throw new HttpError(404, 'TOPIC_NOT_FOUND')
     // The channel may have been created during the search. It then keeps its position.
     if (param === 'from' && topic.channels.has(name)) return undefined
-    const replayed = replayedIds(topic, found)
-    const deduplicated = exceptIds(topic, found, [...replayed, ...(except?.split(',') ?? [])])
-    const start = keepsUnread ? deduplicated.keepingUnread(name) : deduplicated
-    checkRoom(topic, name, start)
+    checkRoom(topic, name, start, unmatched)
+    const preview = previewSeek(topic, start, name)
+    const filtered = [...(unmatched?.values() ?? [])].reduce((sum, one) => sum + one.messages, 0)
     const view = {
-      ...previewSeek(topic, start, name),
+      ...preview,
+      messages: Math.max(preview.messages - filtered, 0),
       ...(replayed.length > 0 ? { replayed } : {}),
     }
     if (isDryRun) return view
@@ -120,9 +127,9 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
 }
 
 /** @throws {HttpError} */
-function checkRoom(topic: Topic, name: ChannelName, start: ResolvedPosition): void {
+function checkRoom(...seek: Parameters<typeof checkRoomFrom>): void {
   try {
-    checkRoomFrom(topic, name, start)
+    checkRoomFrom(...seek)
   } catch (error) {
     throw error instanceof TopicFull ? new HttpError(400, `CHANNEL_FULL ${error.message}`) : error
   }

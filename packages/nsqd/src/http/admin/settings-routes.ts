@@ -15,6 +15,8 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import { parseTime, typographyHint } from '@tsq/protocol/values'
 
 import { changeTopic } from './cluster-changes.ts'
+import { checkFilterChange, previewOf } from './filter-changes.ts'
+import { invalidArg } from '../spec/parameter.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
 import { checkChange, warningsAfter } from '../setting-checks.ts'
 import { checkPartitionable, partitionWarnings } from './partitioning.ts'
@@ -55,6 +57,14 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const of = channel === undefined ? 'topic' : 'channel'
         const values = checkChange(given, { topic: name, channel, of }, broker.topicRules.limits)
         if (values['partitions']) checkPartitionable(nsqd, name)
+        if (changing.preview(request)) {
+          if (channel === undefined || !changing.dry_run(request))
+            throw invalidArg('preview', 'false without channel and dry_run')
+          const preview = await previewOf(nsqd, name, channel, values)
+          return { ...dryRun(name, channel, values), preview }
+        }
+        if (channel !== undefined && values['filter'])
+          await checkFilterChange(nsqd, name, channel, values)
         if (changing.dry_run(request)) return dryRun(name, channel, values)
         // After validation, so that a refused change does not create the topic.
         const opened = isCreatedByCatalog(request, values) ? undefined : open(request)

@@ -12,13 +12,14 @@ import { settingsIn } from '../admin/settings-routes.ts'
 import type { HttpHost } from '../host.ts'
 import { declarationIn } from '../jobs/declare-route.ts'
 import { readersOf } from '../spec/parameter.ts'
-import { dryRun } from '../spec/parameters.ts'
+import { dryRun, filterPreview } from '../spec/parameters.ts'
 import { incomplete, Inquiry, localMarks, type Marks, total } from './inquiry.ts'
 
 type Response = Promise<object | undefined>
 
 const DRY_RUN = { params: { dry_run: 'true' } }
 const NOT_COUNTED = 'the other nodes were not counted, because one runs 0.5.0 or earlier'
+const isPreview = readersOf({ optional: filterPreview }).preview
 const isDryRun = readersOf({ optional: dryRun }).dry_run
 
 /** Runs the route here, with the caller's own request. */
@@ -68,8 +69,43 @@ function namesOf(inquiry: Inquiry, { path }: Route): ReturnType<Inquiry['given']
   return takesChannel ? inquiry.given('topic', 'channel') : inquiry.given('topic')
 }
 
-export function changeSettings(inquiry: Inquiry, host: HttpHost, route: Route): Response {
-  return (inquiry.request.query.has('channel') ? atHolder : here)(inquiry, host, route)
+export async function changeSettings(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  const { request, members } = inquiry
+  if (!request.query.has('channel')) return here(inquiry, host, route)
+  // Release 0.6.0 would take a dry run for the change itself.
+  const older = host.replication?.coordinator?.peers.lacking('filter') ?? []
+  if (members.isReplicated && isPreview(request)) {
+    if (older.length === 0) return previewFilter(inquiry)
+    throw new HttpError(
+      400,
+      `INVALID_SETTING filter: upgrade every nsqd first; too old: ${older.join(', ')}`,
+    )
+  }
+  if (members.isReplicated && older.length === 0 && isFilterOfProtected(request, host)) {
+    // Each node refuses only for its own waiting messages.
+    const answers = await inquiry.askAll(DRY_RUN)
+    answers.require()
+  }
+  return atHolder(inquiry, host, route)
+}
+
+/** Whether the request may give a protected channel a filter that skips waiting messages. */
+function isFilterOfProtected({ query, body }: HttpRequest, { broker }: HttpHost): boolean {
+  const channel = broker
+    .find(query.get('topic') ?? '')
+    ?.channels.get(query.get('channel') as ChannelName)
+  return channel?.settings.isProtected !== false && (settingsIn(body)['filter'] ?? 'off') !== 'off'
+}
+
+async function previewFilter(inquiry: Inquiry): Response {
+  const { bodies, marks } = (await inquiry.askAll<ResponseBody<'Settings'>>()).require()
+  const all = bodies.map(({ preview }) => preview!)
+  const preview = {
+    waiting: total(all, 'waiting'),
+    skipped: total(all, 'skipped'),
+    unchecked: total(all, 'unchecked'),
+  }
+  return { ...bodies[0], preview, ...marks }
 }
 
 export function remove(inquiry: Inquiry, host: HttpHost, route: Route): Response {

@@ -266,8 +266,10 @@ export const deadFilter: {
     kind: 'filter',
     ...checked(
       {
-        ...text(`Select dead letters by a value in their JSON body: \`${WHERE}\`.`).schema,
-        pattern: '^json:/.*=',
+        ...text(
+          `Select dead letters by a value in their JSON body: \`${WHERE}\`, or by a filter without \`=\`.`,
+        ).schema,
+        pattern: '^json:/.*=|\\s[iI][nN]\\b',
       },
       parseWhere,
       expectedWhere,
@@ -314,4 +316,10 @@ function parseBlockRate(given: string): number {
   const why = isNumber ? 'value out of range' : 'invalid syntax'
   const quoted = quoteBytes(Buffer.from(given))
   return refuseWithoutCode(`invalid block rate : strconv.Atoi: parsing ${quoted}: ${why}`)
+}
+
+export const filterPreview = {
+  preview: flag(
+    'With `channel` and `dry_run`: count the waiting messages that the given `filter` would skip. Needs the feature `filter`.',
+  ),
 }

@@ -158,6 +158,12 @@ const channelCounters: readonly MetricDefinition<Channel, ChannelStats>[] = [
     (stats) => stats.expiredCount,
   ],
   [
+    'nsqd_channel_filtered_total',
+    "messages skipped because they do not match the channel's filter",
+    (stats) => stats.filteredCount,
+    (channel, count) => channel.own.filter !== undefined || count > 0,
+  ],
+  [
     'nsqd_channel_missing_key_total',
     'messages without a value for order_by or fair_by',
     (stats) => stats.missingKeyCount,

@@ -15,6 +15,7 @@ import { runRequests } from './scenario.ts'
 const MODELS: readonly ((seed: number) => Promise<unknown>)[] = [
   (seed) => runSettingsModel(seed, { hasJobOptions: true }),
   (seed) => runLimitsModel(seed, { hasJobOptions: true }),
+  (seed) => runSettingsModel(seed, { hasFilters: true }),
   leaseProblemOf,
   runRequests,
   runRates,

@@ -172,7 +172,7 @@ export const MESSAGES = {
       state: pageState,
       where: described(
         deadFilter.where,
-        'Select messages by a value in their JSON body: `json:/path=value`.',
+        'Select messages by a value in their JSON body: `json:/path=value`, or by a filter without `=`.',
       ),
       job_name: matching(
         "Select messages by their header `name`, which is a job's name.",

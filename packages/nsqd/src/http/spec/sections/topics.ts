@@ -4,7 +4,15 @@ import { MAX_PARTITIONS } from '@tsq/broker'
 
 import type { Section } from '../endpoint.ts'
 import { count, flag } from '../parameter.ts'
-import { anyTopic, channel, inCluster, LIST_LIMIT, maxPause, topic } from '../parameters.ts'
+import {
+  anyTopic,
+  channel,
+  filterPreview,
+  inCluster,
+  LIST_LIMIT,
+  maxPause,
+  topic,
+} from '../parameters.ts'
 import {
   discarding,
   NO_CHANNEL,
@@ -99,6 +107,7 @@ export const TOPICS = {
       dry_run: flag(
         'Check that this node accepts the values, and return the unchanged settings. The catalog may still refuse them. Needs the feature `settings_dry_run`.',
       ),
+      ...filterPreview,
       unlisted: flag(
         "If the request creates the topic, do not send consumers to this node until it gets the topic's first message.",
       ),
@@ -110,7 +119,7 @@ export const TOPICS = {
     errors: {
       400: 'INVALID_SETTING',
       ...NO_CHANNEL,
-      409: 'SETTINGS_DAMAGED PARTITIONS_UNCHANGED',
+      409: 'SETTINGS_DAMAGED PARTITIONS_UNCHANGED TOPIC_PROTECTED',
       503: 'NOT_REPLICATED EXITING',
     },
   },

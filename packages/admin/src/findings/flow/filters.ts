@@ -1,0 +1,43 @@
+// Can the filters of a topic's channels read their fields?
+
+import { finding, groupBy, waitText } from '../finding.ts'
+import type { NodeReport } from '../report.ts'
+import {
+  lastAgeOf,
+  linkOf,
+  nameOf,
+  nodesOf,
+  observed,
+  type TopicFinding,
+  totalOf,
+} from './observed.ts'
+
+/** Fewer messages may lack an optional field by chance. */
+const MIN_MISSES = 10
+
+export function filterFindings(nodes: readonly NodeReport[]): TopicFinding[] {
+  const groups = groupBy(
+    observed(nodes, (flow) => flow.missing_filter_fields),
+    ({ topic, channel, reason, field }) => `${topic} ${channel} ${reason} ${field}`,
+  )
+  return Array.from(groups.values(), (group): TopicFinding => {
+    const first = group[0]!
+    const { topic, channel, field, reason, skipped } = first
+    const near = group.find((one) => one.near_match !== undefined)?.near_match
+    const count = group.reduce((sum, one) => sum + one.count, 0)
+    const skipsAll = skipped && count >= MIN_MISSES && group.every((one) => one.affects_all)
+    const why =
+      reason === 'not_json'
+        ? `whose body is not JSON, and so has no ${field}`
+        : `without ${field}, and has recently seen none with it`
+    const hint = near === undefined ? '' : `; they have ${near}`
+    const found = finding('FILTER_FIELD_MISSING', {
+      level: skipsAll || near !== undefined ? 'warning' : 'notice',
+      cause: `the filter of ${nameOf(first)} has ${skipped ? 'skipped' : 'not excluded'} ${totalOf(group, 'message')} ${why}${hint} (on ${nodesOf(group)}, the last ${waitText(lastAgeOf(group))} ago)`,
+      advice: 'correct',
+      target: `${topic} ${channel}`,
+      link: `${linkOf(first)}?view=settings`,
+    })
+    return { ...found, topic }
+  })
+}

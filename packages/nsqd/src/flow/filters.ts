@@ -1,0 +1,114 @@
+import {
+  type Channel,
+  type FieldCounts,
+  formatField,
+  formatFilter,
+  samplePointer,
+  type Topic,
+} from '@tsq/broker'
+import type { FlowSnapshot } from '@tsq/admin/stats'
+
+import { nearMatch } from './near-match.ts'
+import { HISTORY_MS } from './run.ts'
+
+type MissingField = NonNullable<FlowSnapshot['missing_filter_fields']>[number]
+
+const POINTER = 'json:'
+/** A field may be optional, so it counts as missing only if no message has had it for this long. */
+const ABSENT_MS = 600_000
+const NOTHING = { found: 0, missing: 0, notJson: 0 }
+
+/** Finds the filters that cannot read their fields. */
+export class Filters {
+  readonly #watches = new WeakMap<Channel, { text: string; conditions: ConditionWatch[] }>()
+
+  sample(topic: Topic, nowMs: number): MissingField[] {
+    const found: MissingField[] = []
+    for (const channel of topic.channels.values()) {
+      const { filter } = channel.settings
+      if (filter.length === 0) continue
+      const text = formatFilter(filter)
+      let watch = this.#watches.get(channel)
+      if (watch?.text !== text) {
+        watch = { text, conditions: filter.map((_, index) => new ConditionWatch(index)) }
+        this.#watches.set(channel, watch)
+      }
+      for (const condition of watch.conditions)
+        found.push(...condition.sample(topic, channel, nowMs))
+    }
+    return found
+  }
+}
+
+/** Follows the counters of one condition in all of a channel's logs. */
+class ConditionWatch {
+  readonly #index: number
+  readonly #last = new WeakMap<FieldCounts, typeof NOTHING>()
+  #foundMs = -Infinity
+  /** The messages without the field, since the last that had it. */
+  #absent = { count: 0, lastMs: -Infinity }
+  #notJson = { count: 0, lastMs: -Infinity }
+  #nearMatch: string | undefined
+
+  constructor(index: number) {
+    this.#index = index
+  }
+
+  sample(topic: Topic, channel: Channel, nowMs: number): MissingField[] {
+    const { field, isNegated } = channel.settings.filter[this.#index]!
+    const { found, missing, notJson } = this.#increase(channel)
+    if (notJson > 0) this.#notJson = { count: this.#notJson.count + notJson, lastMs: nowMs }
+    if (found > 0) {
+      this.#foundMs = nowMs
+      this.#absent = { count: 0, lastMs: -Infinity }
+      this.#nearMatch = undefined
+    } else if (missing > 0) {
+      this.#absent = { count: this.#absent.count + missing, lastMs: nowMs }
+      this.#nearMatch ??= similarField(topic, field)
+    }
+    const reasons = [
+      { reason: 'absent', ...this.#absent },
+      { reason: 'not_json', ...this.#notJson },
+    ] as const
+    return reasons.flatMap(({ reason, count, lastMs }) => {
+      const affectsAll = lastMs - this.#foundMs >= ABSENT_MS
+      if (nowMs - lastMs >= HISTORY_MS || (reason === 'absent' && !affectsAll)) return []
+      const near = reason === 'absent' ? this.#nearMatch : undefined
+      return {
+        channel: channel.name,
+        field: formatField(field),
+        reason,
+        count,
+        last_age_ms: Math.round(nowMs - lastMs),
+        skipped: !isNegated,
+        affects_all: affectsAll,
+        ...(near !== undefined && { near_match: near }),
+      }
+    })
+  }
+
+  #increase({ logs }: Channel): typeof NOTHING {
+    const sum = { ...NOTHING }
+    for (const log of logs) {
+      const counts = log.filter?.fields[this.#index]
+      if (counts === undefined) continue
+      const { found, missing, notJson } = counts
+      const last = this.#last.get(counts) ?? NOTHING
+      sum.found += found - last.found
+      sum.missing += missing - last.missing
+      sum.notJson += notJson - last.notJson
+      this.#last.set(counts, { found, missing, notJson })
+    }
+    return sum
+  }
+}
+
+/** A field of the newest messages that the user may have meant. */
+function similarField({ parts }: Topic, field: string): string | undefined {
+  for (const { log } of field.startsWith(POINTER) ? parts : []) {
+    const { body } = samplePointer(log, log.committedSequence - 1, field, undefined)
+    const near = body && nearMatch(field.slice(POINTER.length), body)
+    if (near !== undefined) return formatField(POINTER + near)
+  }
+  return undefined
+}

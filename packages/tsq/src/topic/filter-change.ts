@@ -1,0 +1,37 @@
+// `tsq channel set` says what a filter would skip before it sets one.
+
+import { type Admin, AdminError, describeFilterPreview } from '@tsq/admin/api'
+
+import { problemsOf } from '../common/nodes.ts'
+import { confirm, isInteractive } from '../common/safety.ts'
+
+interface FilterCall {
+  readonly options: { readonly yes: boolean }
+  readonly warn: (text: string) => void
+}
+
+/** @throws if the filter may skip waiting messages, unless the user agrees or has given `--yes`. */
+export async function confirmFilter(
+  { options, warn }: FilterCall,
+  admin: Admin,
+  topic: string,
+  channel: string,
+  filter: string,
+): Promise<void> {
+  const preview = await admin.previewFilter(topic, channel, filter).catch((error: unknown) => {
+    if (!(error instanceof AdminError) || error.code !== 'UNREACHABLE') throw error
+    warn(error.message)
+    return undefined
+  })
+  // The change itself reports the same refusal.
+  if (preview?.failed.some(({ code }) => code === 'INVALID_SETTING') === true) return
+  const isComplete = preview?.ok === true && preview.departed === undefined
+  if (isComplete && preview.skipped + preview.unchecked === 0) return
+  if (preview !== undefined) problemsOf(preview).forEach(warn)
+  const counted =
+    preview === undefined ? 'the filter may skip waiting messages' : describeFilterPreview(preview)
+  const effect = `${topic}/${channel}: ${counted}${isComplete ? '' : '; not every node was counted'}`
+  if (options.yes) warn(effect)
+  else if (isInteractive()) await confirm(`${effect}. Set it?`)
+  else throw new Error(`${effect}. Nothing was changed; to set it, add --yes`)
+}

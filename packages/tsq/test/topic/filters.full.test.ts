@@ -1,0 +1,85 @@
+import assert from 'node:assert/strict'
+import { test, type TestContext } from 'node:test'
+
+import { Admin } from '@tsq/admin/api'
+
+import { startNsqd, tsq } from '../support/tsq.ts'
+
+/** A node whose channel shop/mail has a message of each type. */
+async function shop(t: TestContext, ...types: string[]) {
+  const { httpAddress } = await startNsqd(t)
+  const admin = new Admin({ nsqd: httpAddress })
+  t.after(() => admin.close())
+  await admin.setTopicSettings('shop', { retain_for: '1h' })
+  await admin.createChannel('shop', 'mail')
+  const run = (...args: string[]) => tsq(...args, `--nsqd-http-address=${httpAddress}`)
+  const publish = async (...bodies: string[]): Promise<void> => {
+    const request = { method: 'POST', body: bodies.join('\n') }
+    assert.equal(await (await fetch(`http://${httpAddress}/mpub?topic=shop`, request)).text(), 'OK')
+  }
+  await publish(...types.map((type) => JSON.stringify({ type })))
+  return {
+    admin,
+    run,
+    publish,
+    set: (...args: string[]) => run('channel', 'set', 'shop', 'mail', ...args),
+    waiting: async () => (await admin.countMessages('shop', 'mail')).waiting,
+  }
+}
+
+test('a filter that would skip waiting messages needs consent', async (t) => {
+  const { set, waiting, admin } = await shop(t, 'a', 'b', 'b')
+  assert.equal((await set('filter=json:/type in a,b')).code, 0)
+  const refused = await set('filter=json:/type in a')
+  assert.match(refused.err, /skips 2 of 3 waiting messages.*--yes/)
+  assert.deepEqual([refused.code, await waiting()], [1, 3])
+  assert.equal((await set('filter=json:/type in a', '--yes')).code, 0)
+  assert.equal(await waiting(), 1)
+  assert.equal((await admin.seek('shop', 'mail', 'beginning')).messages, 1)
+})
+
+test('a filter is refused if it is invalid, for a topic, or would skip protected messages', async (t) => {
+  const { set, run, waiting } = await shop(t, 'a', 'b')
+  assert.match((await set('filter=json:/type in a,')).err, /position 17/)
+  assert.match(
+    (await run('topic', 'set', 'shop', 'filter=name in a')).err,
+    /only be set on a channel/,
+  )
+  assert.match(
+    (await run('channel', 'set', 'shop', 'other', 'filter=name in a')).err,
+    /create it first/,
+  )
+  await set('protected=yes')
+  assert.match((await set('filter=json:/type in a', '--yes')).err, /is protected/)
+  assert.equal((await set('filter=json:/type in a,b')).code, 0)
+  assert.equal(await waiting(), 2)
+})
+
+test('only a declaration with a higher version narrows a filter', async (t) => {
+  const { admin, waiting } = await shop(t, 'a', 'b')
+  const declare = (types: string, version?: number) =>
+    admin.declare('shop', 'mail', { settings: { filter: `json:/type in ${types}` }, version })
+  await declare('a,b')
+  const { settings, warnings } = await declare('a,c')
+  assert.equal(settings['filter'], 'json:/type in a,b,c')
+  assert.match(warnings.join(), /higher version/)
+  assert.equal(await waiting(), 2)
+  assert.deepEqual((await declare('a,c', 1)).warnings, [])
+  assert.equal(await waiting(), 1)
+})
+
+test('status names bodies that are not JSON, and a field that no message has', async (t) => {
+  const { set, run, publish } = await shop(t, 'a')
+  await set('filter=json:/type in a')
+  await publish('{"type":"a"}', 'text')
+  assert.match((await run('status')).out, /skipped 1 message whose body is not JSON/)
+  await set('filter=header:kind in a', '--yes')
+  await publish('{}', '{}')
+  assert.match((await run('status')).out, /skipped 2 messages without header:kind/)
+})
+
+test('list --where takes a filter', async (t) => {
+  const { run } = await shop(t, 'order.paid', 'refund.sent', 'other')
+  const { out } = await run('list', 'shop', 'mail', '--where=json:/type in order.paid,refund.*')
+  assert.deepEqual(out.match(/order\.paid|refund\.sent|other/g), ['order.paid', 'refund.sent'])
+})
