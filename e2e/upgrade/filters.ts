@@ -1,0 +1,54 @@
+// A release without filters may deliver too much, but must lose nothing.
+
+import assert from 'node:assert/strict'
+
+import { TempFolder } from '@tsq/testing'
+
+import { billingOf } from '../compatibility/parts/http-consumer.ts'
+import {
+  createChannel,
+  drain,
+  post,
+  setSettings,
+  startNsqd,
+  THIS_CHECKOUT,
+} from '../compatibility/scenario.ts'
+
+/** `ordered` and `plain` are consumed by the older release, and `kept` after the next upgrade. */
+const TOPICS = ['plain', 'ordered', 'kept']
+
+function events(type: string, from: number, count: number): string[] {
+  return Array.from({ length: count }, (_, i) => JSON.stringify({ type, n: from + i }))
+}
+
+export async function goBackWithFilters(older: string): Promise<void> {
+  using folder = new TempFolder('going-back')
+  const before = events('paid', 0, 2_000)
+  const [paid, other] = [events('paid', 2_000, 3), events('other', 2_003, 3)]
+
+  await using newer = await startNsqd(THIS_CHECKOUT, folder.path)
+  for (const topic of TOPICS) {
+    await createChannel(newer, topic, 'billing')
+    const order = topic === 'ordered' ? 'json:/n' : 'off'
+    await setSettings(newer, billingOf(topic), { filter: 'json:/type in paid', order_by: order })
+    await post(newer, `/mpub?topic=${topic}`, before.join('\n{"type":"other"}\n'))
+  }
+  await newer.stop()
+
+  await using nsqd = await startNsqd(older, folder.path)
+  for (const topic of TOPICS)
+    await post(nsqd, `/mpub?topic=${topic}`, [...paid, ...other].join('\n'))
+  for (const topic of ['plain', 'ordered']) {
+    const delivered = await drain(nsqd, topic, 'billing')
+    assert.deepEqual(delivered.toSorted(), [...before, ...paid, ...other].toSorted())
+  }
+  // This rewrites the file that has the filter.
+  await setSettings(nsqd, billingOf('kept'), { max_attempts: 3 })
+  await nsqd.stop()
+
+  await using again = await startNsqd(THIS_CHECKOUT, folder.path)
+  assert.deepEqual(
+    (await drain(again, 'kept', 'billing')).toSorted(),
+    [...before, ...paid].toSorted(),
+  )
+}
