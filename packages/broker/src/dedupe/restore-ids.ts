@@ -2,6 +2,7 @@ import {
   extensionBytesAt,
   frameBytesAt,
   HEADERS_AT,
+  EPOCH_LIMIT,
   MESSAGE_BODY_OFFSET,
   MESSAGE_ID_OFFSET,
   readIdPrefix,
@@ -23,7 +24,7 @@ export interface WantedIds {
   readonly marginMs?: number
   /** The first sequence number. */
   readonly from: number
-  /** Restricts them to this id prefix. */
+  /** Restricts them to the epoch of this id prefix. The node id may have changed, as when a node joins a cluster. */
   readonly prefix?: number | undefined
 }
 
@@ -87,7 +88,9 @@ function restoreFrame(
   { sinceMs, marginMs = 0, from, prefix }: WantedIds,
 ): void {
   const publishedMs = publishedMsAt(frames, at)
-  const isOurs = prefix === undefined || readIdPrefix(frames, at + MESSAGE_ID_OFFSET) === prefix
+  const isOurs =
+    prefix === undefined ||
+    readIdPrefix(frames, at + MESSAGE_ID_OFFSET) % EPOCH_LIMIT === prefix % EPOCH_LIMIT
   if (!isOurs || publishedMs < sinceMs || sequence < from) return
   const end = at + frameBytesAt(frames, at)
   const begin = at + MESSAGE_BODY_OFFSET

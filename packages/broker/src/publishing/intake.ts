@@ -141,7 +141,7 @@ export class Intake extends Appender {
     const { replica } = this.#topic
     // Topics that are not replicated open before the clock can be confirmed. A margin would lengthen their window at every start.
     const marginMs = replica === undefined ? 0 : ageMarginOf(clock, dedupeForMs)
-    // A replicated log restores only the ids of messages with the current id prefix. A message of
+    // A replicated log restores only the ids of messages of the current epoch. A message of
     // an earlier epoch may never have reached NATS, so its publisher's retry must not be discarded.
     // A partition restores all ids: it has earlier prefixes only after a restore from a backup, and
     // its stream then has those messages.
