@@ -45,6 +45,7 @@ import type { WindowView } from '../window/window.ts'
 import { ChannelFilter } from './filter/channel-filter.ts'
 import { Recorder } from './finished/recorder.ts'
 import { recordTopicName } from '../base/dead-letter-names.ts'
+import type { QuotaUsage } from '../storage/stored-state.ts'
 
 /**
  * A channel's position in one log of its topic: a cursor, and a window of the unsettled messages
@@ -78,6 +79,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   settings: ChannelValues = CHANNEL_DEFAULTS
   /** Undefined without the setting `filter`. Only {@link apply} sets it. */
   filter: ChannelFilter | undefined
+  /** The use of the channel's quota, while the log is in no channel that would count it. */
+  storedUsage: QuotaUsage | undefined
   #leases: Leases | undefined
   readonly #host: ChannelHost<ChannelLog>
   readonly #shared: ChannelContext

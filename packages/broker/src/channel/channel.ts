@@ -90,6 +90,8 @@ export class Channel implements ConsumerChannel, LogOwner {
     )
     log.channel = this
     this.#applyTo(log)
+    if (log.storedUsage !== undefined) this.throttle.takeOver(log.storedUsage)
+    log.storedUsage = undefined
     if (this.throttle.isInTimedPause) log.onTimedPause()
     this.sources.addLog(log)
     log.requestTurn()
@@ -99,6 +101,7 @@ export class Channel implements ConsumerChannel, LogOwner {
   removeLog(log: ChannelLog): void {
     assert(log !== this.own, "a channel keeps the node's own log")
     if (log.channel !== this) return
+    log.storedUsage = log.quota?.usage
     this.sources.removeLog(log)
     log.channel = new NoChannel(log, this.isPaused)
     // The channel's totals must never decrease.

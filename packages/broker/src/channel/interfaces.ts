@@ -16,6 +16,7 @@ import type { KeyIndex } from './order/index/key-index.ts'
 import type { ChannelTimes } from './time/channel-times.ts'
 import type { Deferral } from './time/deferral.ts'
 import type { DueTimes } from './time/due-times.ts'
+import type { QuotaUsage } from '../storage/stored-state.ts'
 
 /** A read-only view of a channel. */
 export interface ChannelView {
@@ -55,6 +56,7 @@ export interface ObservedChannel {
 /** Reads a channel's state and records how far it is saved. It changes no message. */
 export interface CheckpointedChannel extends ObservedChannel {
   readonly quota: Quota | undefined
+  readonly storedUsage: QuotaUsage | undefined
   readonly admin: Pick<Administration, 'history'>
   readonly isPaused: boolean
   readonly saves: SaveState

@@ -52,7 +52,9 @@ export function restorePart(
     if (name === undefined) continue
     const checkpoint = content && readCheckpoint(content)
     const channel = make(name)
-    channel.quota?.restore(state.quotas?.find((one) => one.channel === name)?.usage ?? [])
+    const usage = state.quotas?.find((one) => one.channel === name)?.usage
+    if (part.kind === 'partition') channel.storedUsage = usage
+    else channel.quota?.restore(usage ?? [])
     const replay = state.replays?.find((one) => one.channel === name)
     channel.admin.history.sequences.addSorted(replay?.history ?? [])
     if (checkpoint === undefined) {

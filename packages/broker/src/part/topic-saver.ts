@@ -259,7 +259,9 @@ export class TopicSaver {
     } else {
       this.#topic.channelUnsaved(channel)
     }
-    const isQuotaUsed = channel.quota?.isUnsaved === true
+    // All logs share the quota, and `isUnsaved` is about the node's own.
+    const { quota } = channel
+    const isQuotaUsed = quota !== undefined && (quota.isUnsaved || this.#topic.kind !== 'own')
     if (isQuotaUsed || (this.#isStateStale && !mustBeDurable)) this.saveState()
     channel.afterSave()
   }
@@ -415,7 +417,7 @@ export class TopicSaver {
     this.#isStateStale = false
     this.#topic.removals.saved()
     for (const { quota } of this.#topic.channels.values()) {
-      if (quota) quota.isUnsaved = false
+      if (quota && this.#topic.kind === 'own') quota.isUnsaved = false
     }
     this.#stateWaiters.end()
   }
@@ -434,8 +436,9 @@ export class TopicSaver {
     const removals = this.#topic.removals.state()
     const quotas = []
     const replays = []
-    for (const { name, quota, admin } of channels.values()) {
-      if (quota !== undefined) quotas.push({ channel: name, usage: quota.usage })
+    for (const { name, quota, storedUsage, admin } of channels.values()) {
+      const usage = quota?.usage ?? storedUsage
+      if (usage !== undefined) quotas.push({ channel: name, usage })
       if (admin.history.sequences.isEmpty) continue
       const history = admin.history.ranges
       if (history.length > 0) replays.push({ channel: name, history })

@@ -72,7 +72,7 @@ export const PART_TRAITS: Readonly<Record<PartKind, PartTraits>> = {
   partition: {
     appliesTopicSettings: true,
     recordsRetention: false,
-    recordsQuotas: false,
+    recordsQuotas: true,
     dropsAtMaxDepth: true,
     precedesOwn: false,
     keepsIdPrefix: true,

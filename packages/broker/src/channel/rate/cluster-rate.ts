@@ -20,6 +20,8 @@ export interface PermitRequest {
   readonly count: number
   /** How long the node has been asking in vain. The one that has waited longest is served first. */
   readonly waitedMs: number
+  /** What the node has read of a quota's use from a log. The keeper may have started without that. */
+  readonly usage?: QuotaUsage | undefined
 }
 
 export interface Permits {
@@ -51,6 +53,8 @@ interface Waiter {
 export class ClusterRate implements RateLimit, AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
+  /** Whether the keeper has been told what this node knows of the quota's use. */
+  hasReported = false
   readonly #names: Pick<PermitRequest, 'topic' | 'channel'>
   /** The limit itself. Only the keeper uses it, or a node that is not in a cluster. */
   readonly #limit: Rate | Quota
@@ -111,7 +115,15 @@ export class ClusterRate implements RateLimit, AlarmTarget {
     this.#isAsking = true
     const waitedMs = clock.now() - (this.#servedAtMs ??= clock.now())
     try {
-      const { count, usage } = await source.request({ ...this.#names, count: wanted, waitedMs })
+      const known = !this.hasReported &&
+        this.#limit instanceof Quota && { usage: this.#limit.usage }
+      const { count, usage } = await source.request({
+        ...this.#names,
+        count: wanted,
+        waitedMs,
+        ...known,
+      })
+      this.hasReported = true
       this.#permits = count
       this.#expiresAtMs = clock.now() + PERMIT_LIFE_MS
       if (count > 0) this.#servedAtMs = clock.now()
@@ -129,7 +141,8 @@ export class ClusterRate implements RateLimit, AlarmTarget {
 
   // ---- The keeper -----------------------------------------------------------------------------------------------
 
-  grant({ count, waitedMs }: PermitRequest): Promise<Permits> {
+  grant({ count, waitedMs, usage }: PermitRequest): Promise<Permits> {
+    if (usage !== undefined && this.#limit instanceof Quota) this.#limit.raiseTo(usage)
     if (count === 0) {
       this.#limit.refund()
       return Promise.resolve({ count })

@@ -130,6 +130,17 @@ export class Quota implements RateLimit, AlarmTarget {
     this.#used = usage.reduce((sum, [, count]) => sum + count, 0)
   }
 
+  /**
+   * Takes another node's count if that is higher. The two are not added, because one usually includes
+   * the other.
+   */
+  raiseTo(usage: QuotaUsage): void {
+    const sinceMs = this.#clock.wallMs() - this.#periodMs
+    const sumOf = (slices: QuotaUsage): number =>
+      slices.reduce((sum, [lastMs, count]) => (lastMs > sinceMs ? sum + count : sum), 0)
+    if (sumOf(usage) > sumOf(this.usage)) this.restore(usage)
+  }
+
   room(): number {
     const slices = this.#slices
     const now = this.#clock.now()

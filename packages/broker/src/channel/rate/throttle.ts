@@ -4,6 +4,7 @@ import { shareOfQuota } from '../../settings/values/rate.ts'
 import type { ChannelContext } from '../host.ts'
 import { ClusterRate } from './cluster-rate.ts'
 import { TimedPause, Quota, Rate, type RateLimit } from './rate.ts'
+import type { QuotaUsage } from '../../storage/stored-state.ts'
 
 interface Names {
   readonly topic: string
@@ -43,6 +44,12 @@ export class Throttle {
   /** Whether `hold_until` is in the future. */
   get isInTimedPause(): boolean {
     return this.#settings.holdUntilMs > this.#context.clock.wallMs()
+  }
+
+  /** Counts the deliveries that a log has made on another node. */
+  takeOver(usage: QuotaUsage): void {
+    this.quota?.raiseTo(usage)
+    if (this.clusterRate !== undefined) this.clusterRate.hasReported = false
   }
 
   /** Takes back a delivery that no handler has seen, and that may be repeated many times. */

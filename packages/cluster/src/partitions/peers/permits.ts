@@ -16,16 +16,19 @@ import type { Requests } from './requests.ts'
 
 const TIMEOUT_MS = MAX_PERMIT_WAIT_MS + 1_000
 
+const USAGE = json.optional(json.array(json.pair(json.number, json.number)))
+
 const REQUEST = json.object<PermitRequest>({
   topic: ['topic', json.string],
   channel: ['channel', json.string],
   count: ['count', json.number],
   waitedMs: ['waitedMs', json.number],
+  usage: ['usage', USAGE],
 })
 
 const PERMITS = json.object<Permits>({
   count: ['count', json.number],
-  usage: ['usage', json.optional(json.array(json.pair(json.number, json.number)))],
+  usage: ['usage', USAGE],
 })
 
 export class PermitRequests implements PermitSource {
