@@ -33,6 +33,7 @@ import { SCHEDULE_MUTANTS } from './schedules.ts'
 import { SETTING_MUTANTS } from './settings.ts'
 import { STORAGE_MUTANTS } from './storage.ts'
 import { TRUST_MUTANTS } from './trust.ts'
+import { CONVERSION_MUTANTS } from './conversions.ts'
 
 const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
 const OPERATOR_ACTIONS = 'packages/cluster/test/replication/operator-actions.test.ts'
@@ -44,6 +45,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...ATTEMPT_MUTANTS,
   ...QUEUE_MUTANTS,
   ...SETUP_MUTANTS,
+  ...CONVERSION_MUTANTS,
   ...HTTP_MUTANTS,
   ...REPLAY_MUTANTS,
   ...FEEDS_MUTANTS,

@@ -43,6 +43,8 @@ export class SimulatedNats {
   readonly shards = new MemoryStreams()
   catalog = new MemoryCatalog()
   readonly schedules = new MemoryCatalog()
+  /** What the nodes are told about the free space. It limits nothing. */
+  space: ReplicaStreams['space']
   readonly links = new Set<Link>()
   /** The processes that accept direct connections, by address. */
   readonly networks = new Map<string, SimulatedNetwork>()
@@ -131,7 +133,11 @@ export class Link implements Bus {
     const callLeader = <T>(streamName: string, run: () => Promise<T>) =>
       this.#call(run, () => (replicaStreams.leaderless.has(streamName) ? Infinity : 0))
     const listMs = () => (replicaStreams.leaderless.size > 0 ? SLOW_LIST_MS : 0)
+    const space = () => this.#nats.space
     return {
+      get space() {
+        return space()
+      },
       presence: {
         id: this.#id,
         // A node asks about its predecessor on the same disk, which has always ended.

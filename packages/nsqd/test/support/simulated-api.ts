@@ -15,6 +15,7 @@ import {
 import { Drain } from '../../src/drain.ts'
 import { withClusterScope } from '../../src/http/cluster/cluster-routes.ts'
 import type { HttpHost } from '../../src/http/host.ts'
+import { awaitSwitchover } from '../../src/http/middleware/await-switchover.ts'
 import { awaitReplication } from '../../src/http/middleware/await-replication.ts'
 import { nsqdRoutes } from '../../src/http/routes.ts'
 import { nsqdOptions, nsqdRules } from '../../src/options/options.ts'
@@ -107,7 +108,10 @@ export class SimulatedApi {
     this.#node = node
     this.#consumers = httpConsumers
     const local = nsqdRoutes(host as never)
-    const routes = replication === undefined ? local : awaitReplication(local, replication)
+    const routes =
+      replication === undefined
+        ? local
+        : awaitSwitchover(awaitReplication(local, replication), node.broker, replication)
     this.#routes = withClusterScope(routes, host as never)
   }
 

@@ -18,7 +18,7 @@ const SHARD_MS = 30_000
 /** Publishes and requests wait this long for a switchover. Then they are refused until it ends. */
 const MAX_WAIT_MS = 20_000
 /** How long a switchover waits for the requests that were reading or changing the topic's messages. */
-const RUNNING_REQUESTS_MS = 3_000
+const RUNNING_REQUESTS_MS = 10_000
 
 /** One node's share of one conversion. */
 export class Participation {

@@ -22,6 +22,7 @@ const ANNOUNCEMENT_MS = 4_000
 const CHECK_MS = 200
 /** Checkpoints, the headers of records and further publishes need room too. */
 const ROOM_FACTOR = 1.25
+const STEPS = ['copy', 'pause', 'seal']
 const MIB = 1024 * 1024
 
 export interface Survey {
@@ -42,9 +43,10 @@ export async function ask(
   request: StepRequest,
 ): Promise<Member> {
   const body = json.toBytes(STEP_REQUEST, request)
-  const isHeard = (): boolean => peers.find(id) !== undefined
+  // A busy node's announcement may be late, which must not undo a long copy.
+  const isWanted = (): boolean => STEPS.includes(request.step) || peers.find(id) !== undefined
   try {
-    const response = await requests.send(id, 'convert', 0, body, REQUEST_MS, isHeard)
+    const response = await requests.send(id, 'convert', 0, body, REQUEST_MS, isWanted)
     return { id, address, report: json.parse(REPORT, response) }
   } catch (cause) {
     throw new Error(`${address} did not answer (${(cause as Error).message})`, { cause })

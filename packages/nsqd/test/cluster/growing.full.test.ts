@@ -1,0 +1,269 @@
+// Single situations of a conversion. `simulation/growing/` has the faults.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import type { TopicName } from '@tsq/protocol'
+import { SEED } from '@tsq/testing'
+
+import { SimulatedMachine } from '../support/simulated-machine.ts'
+import { SimulatedCluster } from './simulation/cluster.ts'
+import { hasReached } from './simulation/growing/steps.ts'
+
+const QUEUE = 'topic=q&channel=c'
+
+/** The fields of all responses that these tests read. */
+interface Reply {
+  readonly status: number
+  readonly state: string
+  readonly partitions: number
+  readonly detail: string
+  readonly problems: string[]
+  readonly warnings: string[]
+  readonly messages: { readonly token: string }[]
+  readonly settings: Record<string, unknown>
+  readonly waiting: number
+  readonly in_flight: number
+  readonly paused: boolean
+}
+
+/** One machine without replication, which has a queue, and two that have not started. */
+class World {
+  readonly cluster = new SimulatedCluster(SEED)
+  readonly a = this.#machine(1)
+  readonly b = this.#machine(2)
+  readonly c = this.#machine(3)
+
+  static async start(settings: object = {}): Promise<World> {
+    const world = new World()
+    await world.cluster.timeline.wait(world.a.start())
+    await world.declare(world.a, settings)
+    return world
+  }
+
+  #machine(nodeId: number): SimulatedMachine {
+    const options = { nodeId, host: `10.0.0.${nodeId}`, isReplicated: nodeId > 1, lookupds: [] }
+    return new SimulatedMachine(this.cluster, options)
+  }
+
+  async send(machine: SimulatedMachine, line: string, body: object = {}): Promise<Reply> {
+    const [method, target] = line.split(' ') as [string, string]
+    const content = method === 'PUT' || target.startsWith('/pub') ? JSON.stringify(body) : ''
+    const { status, text } = await this.cluster.timeline.wait(
+      machine.request(method, target, content),
+    )
+    return { status, ...(text.startsWith('{') && JSON.parse(text)) }
+  }
+
+  async must(...args: Parameters<World['send']>): Promise<Reply> {
+    const reply = await this.send(...args)
+    assert.equal(reply.status, 200, JSON.stringify(reply))
+    return reply
+  }
+
+  declare(machine: SimulatedMachine, settings: object = {}): Promise<Reply> {
+    return this.must(machine, `PUT /channel/declare?${QUEUE}&queue=true`, { settings })
+  }
+
+  async add(machine: SimulatedMachine, ...ids: (string | number)[]): Promise<void> {
+    for (const id of ids) await this.must(machine, `POST /pub?topic=q&id=${id}&key=k`)
+  }
+
+  async receive(machine: SimulatedMachine): Promise<Reply['messages']> {
+    return (await this.must(machine, `POST /receive?${QUEUE}&max=10&wait=5s&lease=10m`)).messages
+  }
+
+  counts(): Promise<Reply> {
+    return this.must(this.b, `GET /channel/counts?${QUEUE}&cluster=true`)
+  }
+
+  /** @param meanwhile runs while only the new machines are up. */
+  async join(meanwhile?: () => Promise<unknown>): Promise<void> {
+    const { timeline } = this.cluster
+    await timeline.wait(Promise.all([this.a.stop(), this.b.start(), this.c.start()]))
+    await timeline.pass(4_000)
+    await meanwhile?.()
+    this.a.joinCluster(11)
+    await timeline.wait(this.a.start())
+    await timeline.pass(5_000)
+  }
+
+  async grow(partitions = 1): Promise<Reply> {
+    for (let i = 0; i < 100; i++) {
+      const reply = await this.send(this.b, `POST /topic/grow?topic=q&partitions=${partitions}`)
+      if (reply.state !== 'copying') return reply
+    }
+    throw new Error('the copy does not end')
+  }
+
+  async destroyFirst(): Promise<void> {
+    this.a.kill()
+    await this.cluster.timeline.pass(30_000)
+  }
+
+  /** The process of the first machine, once it has joined. */
+  get first(): SimulatedCluster['nodes'][number] {
+    return this.cluster.listening.find(({ nodeId }) => nodeId === 11)!
+  }
+}
+
+for (const when of ['before', 'after']) {
+  test(`a pause and an operator's value outlast a declaration on a new node ${when} the first joins`, async () => {
+    const world = await World.start({ max_attempts: 3, max_run_time: '1h' })
+    const { a, b } = world
+    await world.must(a, `PUT /topic/settings?${QUEUE}`, { max_attempts: 9 })
+    await world.must(a, `POST /channel/pause?${QUEUE}`)
+    await world.add(a, 1, 2)
+    const declare = () => world.declare(b, { max_attempts: 3, max_run_time: '1h' })
+    await world.join(when === 'before' ? declare : undefined)
+    await declare()
+    await world.add(b, 3)
+    assert.deepEqual(await world.receive(b), [])
+    assert.equal((await world.grow()).state, 'done')
+    await world.destroyFirst()
+    await world.add(b, 1, 2, 3)
+    const { paused, waiting } = await world.counts()
+    assert.deepEqual([paused, waiting], [true, 3])
+    const { settings } = await world.declare(b, { max_attempts: 4, max_run_time: '2h' })
+    assert.deepEqual([settings['max_attempts'], settings['max_run_time']], [9, '2h'])
+  })
+}
+
+test('the id of a finished job counts under a new node id, and after growing', async () => {
+  const world = await World.start()
+  await world.add(world.a, 1)
+  await world.must(world.a, `POST /finish?token=${(await world.receive(world.a))[0]!.token}`)
+  await world.join()
+  await world.add(world.a, 1)
+  assert.equal((await world.grow(6)).partitions, 6)
+  await world.add(world.c, 1)
+  assert.equal((await world.counts()).waiting, 0)
+})
+
+test('a lease from the single node is finished there after its partition has moved on', async () => {
+  const world = await World.start()
+  const { a, cluster } = world
+  await world.add(a, 1)
+  const [job] = await world.receive(a)
+  await world.join()
+  await world.grow()
+  await cluster.timeline.wait(a.stop().then(() => a.start()))
+  await cluster.timeline.pass(5_000)
+  assert.equal((await world.counts()).in_flight, 1)
+  await world.must(a, `POST /finish?token=${job!.token}`)
+  const { waiting, in_flight: running } = await world.counts()
+  assert.deepEqual([waiting, running], [0, 0])
+})
+
+for (const [scope, partitions] of [
+  [{}, 1],
+  [{}, 3],
+  [{ rate_scope: 'cluster' }, 1],
+] as const) {
+  test(`a used quota stays used with ${JSON.stringify(scope)} and ${partitions} partitions`, async () => {
+    const world = await World.start({ rate: '2/h', ...scope })
+    await world.add(world.a, 1, 2, 3, 4)
+    assert.equal((await world.receive(world.a)).length, 2)
+    await world.join()
+    await world.grow(partitions)
+    await world.destroyFirst()
+    assert.deepEqual(await world.receive(world.b), [])
+  })
+}
+
+test('an ordered backlog keeps the queue at one partition, and a second one is refused', async () => {
+  const world = await World.start({ order_by: 'key' })
+  await world.add(world.a, 1)
+  await world.join()
+  await world.add(world.b, 2)
+  assert.match((await world.grow(6)).detail, /at most one log has a backlog/)
+  await world.must(world.b, 'POST /message/cancel?topic=q&publish_id=2')
+  const { partitions, warnings } = await world.grow(6)
+  assert.equal(partitions, 1)
+  assert.match(warnings.join(), /keeps partitions=1/)
+  assert.deepEqual((await world.declare(world.c, { order_by: 'key' })).warnings, [])
+})
+
+test('nodes with messages must agree, and a declaration then starts without partitions', async () => {
+  const world = await World.start()
+  const { a, b, c } = world
+  await world.add(a, 1)
+  await world.join()
+  await world.add(b, 2)
+  await world.must(b, `PUT /topic/settings?${QUEUE}`, { ttl: '1h' })
+  await world.must(c, `POST /channel/pause?${QUEUE}`)
+  const { problems } = await world.must(c, 'POST /topic/grow?topic=q&dry_run=true')
+  assert.equal(problems.length, 1)
+  assert.match(problems[0]!, /ttl of channel c is .*1h on 10\.0\.0\.2/)
+  assert.equal((await world.grow()).status, 409)
+  assert.match((await world.declare(c, { partitions: 2 })).warnings.join(), /not applied yet/)
+  await world.must(b, `PUT /topic/settings?${QUEUE}&cluster=true`, { ttl: '1h' })
+  await world.declare(c, { partitions: 2 })
+  await world.cluster.timeline.pass(10_000)
+  const { state, partitions } = await world.must(c, 'POST /topic/grow?topic=q&dry_run=true')
+  assert.deepEqual([state, partitions], ['done', 2])
+})
+
+test('growing is refused without room in NATS, and while a node is down', async () => {
+  const world = await World.start()
+  await world.add(world.a, 1)
+  await world.join()
+  world.cluster.nats.space = { freeBytes: 10, isLow: false }
+  assert.match((await world.grow()).detail, /needs 1 MiB, and NATS has 0 MiB free/)
+  world.cluster.nats.space = undefined
+  await world.cluster.timeline.wait(world.a.stop())
+  await world.cluster.timeline.pass(15_000)
+  assert.match((await world.grow()).detail, /10\.0\.0\.1:2 is down/)
+})
+
+test('a source that cannot be read stays, and goes on taking jobs', async (t) => {
+  const world = await World.start()
+  await world.add(world.a, 1, 2)
+  await world.join()
+  const scan = t.mock.method(world.first.broker.find('q')!.log, 'scanFrom', () => {
+    throw Object.assign(new Error('EIO: i/o error, read'), {
+      code: 'EIO',
+      errno: -5,
+      syscall: 'read',
+    })
+  })
+  assert.match((await world.grow()).detail, /2 messages of q could not be read/)
+  scan.mock.restore()
+  await world.add(world.a, 3)
+  assert.equal((await world.grow()).state, 'done')
+  await world.destroyFirst()
+  assert.equal((await world.counts()).waiting, 3)
+})
+
+test('a copy survives the purges that come due while it waits', async () => {
+  const world = await World.start({ order_by: 'key' })
+  await world.add(world.a, ...Array.from({ length: 60 }, (_, i) => i))
+  await world.join()
+  await world.receive(world.a)
+  const options = { count: 2, maxPauseMs: 40_000, isDryRun: false }
+  void world.first.coordinator.operations.grow('q' as TopicName, options)
+  await world.cluster.timeline.pass(50_000)
+  await world.destroyFirst()
+  assert.equal((await world.grow()).partitions, 1)
+  assert.equal((await world.counts()).waiting, 59)
+})
+
+test('calls that arrive while the source is frozen wait, and act on the copy', async () => {
+  const world = await World.start()
+  const { a, b, c, cluster } = world
+  await world.add(a, 1, 2)
+  await world.join()
+  void b.request('POST', '/topic/grow?topic=q')
+  assert.ok(await cluster.timeline.until(() => hasReached(cluster, 'q', 'open'), 20_000, 0.5))
+  const replies = await cluster.timeline.wait(
+    Promise.all([
+      a.request('POST', '/message/cancel?topic=q&publish_id=1'),
+      c.request('POST', '/pub?topic=q&id=2', '{}'),
+    ]),
+  )
+  assert.deepEqual(
+    replies.map(({ status }) => status),
+    [200, 200],
+  )
+  assert.equal((await world.counts()).waiting, 1)
+})
