@@ -60,6 +60,22 @@ describe('settings and replay in a browser', () => {
     await cluster?.close()
   })
 
+  it('asks before a filter skips waiting messages', async () => {
+    for (const node of cluster.nsqds) {
+      await node.postOk('/topic/create?topic=shop')
+      await node.postOk('/channel/create?topic=shop&channel=mail')
+      await node.postOk('/mpub?topic=shop', '{"type":"a"}\n{"type":"b"}')
+    }
+    const count = cluster.nsqds.length
+    await view.open('/topics/shop/mail?view=settings')
+    await page.getByLabel('New value of filter').fill('json:/type in a')
+    await view.button('Save 1 change').click()
+    await page.getByText(`skips ${count} of ${2 * count} waiting messages`).waitFor()
+    assert.equal(await depth('mail'), 2 * count)
+    await view.button('Set the filter').click()
+    await until('the others are skipped', async () => (await depth('mail')) === count)
+  })
+
   it('changes settings on every node, and reports invalid ones', async () => {
     await view.open('/topics/orders')
     await page.getByRole('link', { name: 'Settings' }).click()

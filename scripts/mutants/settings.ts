@@ -4,10 +4,25 @@ import type { Mutant } from './mutant.ts'
 
 const LIMITS_MODEL = 'packages/broker/test/limits-model/limits-model.full.test.ts'
 const SETTINGS_MODEL = 'packages/broker/test/settings-model/settings-model.full.test.ts'
+const FILTER_MODEL = 'packages/broker/test/filter/twin.model.full.test.ts'
 const RATES = 'packages/nsqd/test/cluster/simulation/rates/rates.full.test.ts'
 const REQUESTS = 'packages/nsqd/test/simulation/settings/requests.full.test.ts'
 
 export const SETTING_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'settings: filters a message that is addressed to the channel',
+    file: 'broker/dist/src/channel/filter/channel-filter.js',
+    text: 'return dueMs < 0',
+    replacement: 'return false',
+    caughtBy: SETTINGS_MODEL,
+  },
+  {
+    name: 'settings: keeps deferred messages that do not match the filter',
+    file: 'broker/dist/src/channel/filter/channel-filter.js',
+    text: 'if (!isWanted)',
+    replacement: 'if (false)',
+    caughtBy: FILTER_MODEL,
+  },
   {
     name: 'settings: reads a negative priority as positive',
     file: 'broker/dist/src/channel/order/index/priority.js',

@@ -33,6 +33,8 @@ export interface Located {
   readonly isStored: boolean
   /** Without the channels that the message was not published to, or whose filter it does not match. */
   readonly channels: ReadonlyMap<ChannelName, Whereabouts>
+  /** The channels whose filter it does not match. */
+  readonly filtered: ReadonlySet<ChannelName>
 }
 
 /** Undefined if no log of the topic has given out this id. @throws if a read fails. */
@@ -45,6 +47,7 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
     let dueMs = 0
     if (isStored) log.forEachDeferred(sequence, (_, due) => (dueMs = due), sequence + 1)
     const channels = new Map<ChannelName, Whereabouts>()
+    const filtered = new Set<ChannelName>()
     for (const channel of part.channels.values()) {
       const marker = singleChannelMarkerOf(channel.name)
       if (isForAnother(dueMs, marker)) continue
@@ -54,10 +57,11 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
         ? withRuns(whereabouts(view, sequence, laterMs), view, sequence)
         : { state: 'finished' }
       const isCompleted = view.messages.completions?.has(sequence) === true
-      if (isStored && !isCompleted && channel.filter?.excludes(sequence) === true) continue
-      channels.set(channel.name, isCompleted ? { ...found, completed: true } : found)
+      if (isStored && !isCompleted && channel.filter?.excludes(sequence) === true)
+        filtered.add(channel.name)
+      else channels.set(channel.name, isCompleted ? { ...found, completed: true } : found)
     }
-    return { isStored, channels }
+    return { isStored, channels, filtered }
   }
   return undefined
 }

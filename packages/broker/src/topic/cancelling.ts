@@ -20,7 +20,7 @@ export interface Cancelled {
 
 /**
  * Removes a message from every channel in which it is waiting. Resolves once the removal would survive a crash, or to
- * undefined if there is no such message.
+ * undefined if there is no such message, or every channel's filter has skipped it.
  */
 export async function cancelMessage(
   topic: Topic,
@@ -40,7 +40,11 @@ export async function cancelMessage(
   return undefined
 }
 
-async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Promise<Cancelled> {
+async function cancel(
+  owner: TopicPart,
+  sequence: number,
+  isDryRun: boolean,
+): Promise<Cancelled | undefined> {
   let due = 0
   owner.log.forEachDeferred(sequence, (_, dueMs) => (due = dueMs), sequence + 1)
   const channels = [...owner.channels.values()].filter(
@@ -59,6 +63,8 @@ async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Pr
     const isGone = late.every((one) => one.isEphemeral || !one.admin.isPending(sequence))
     await remove(owner, sequence, cancelled, isGone)
   }
+  // Two empty lists would say that the message was still waiting in its topic.
+  if (isReleased && excluded.length > 0 && excluded.length === channels.length) return undefined
   return { cancelled: namesOf(cancelled), late: namesOf(late) }
 }
 

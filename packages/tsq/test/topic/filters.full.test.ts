@@ -83,3 +83,11 @@ test('list --where takes a filter', async (t) => {
   const { out } = await run('list', 'shop', 'mail', '--where=json:/type in order.paid,refund.*')
   assert.deepEqual(out.match(/order\.paid|refund\.sent|other/g), ['order.paid', 'refund.sent'])
 })
+
+test('a message that every filter has skipped is neither found nor cancelled', async (t) => {
+  const { admin, set } = await shop(t, 'b')
+  const { id } = (await admin.listMessages('shop', 'mail')).messages[0]!
+  await set('filter=json:/type in a', '--yes')
+  await assert.rejects(admin.findMessage('shop', id), { code: 'MESSAGE_NOT_FOUND' })
+  await assert.rejects(admin.cancel('shop', id), { code: 'MESSAGE_NOT_FOUND' })
+})

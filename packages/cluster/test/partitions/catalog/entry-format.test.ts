@@ -39,3 +39,11 @@ test('protected is stored outside the settings, and ends with a deletion by a ve
   const deleted = json.parse(TOPIC_ENTRY, JSON.stringify({ ...stored, deleted: 10 }))
   assert.equal(deleted.settings['protected'], undefined)
 })
+
+test("a channel's filter is stored outside its settings, where 0.6.0 would refuse it", () => {
+  const entry = json.parse(TOPIC_ENTRY, STORED)
+  entry.channels[0]!.settings['filter'] = { value: 'name in a', version: 9 }
+  const text = json.stringify(TOPIC_ENTRY, entry)
+  assert.deepEqual(JSON.parse(text).channels[0].settings, {})
+  assert.deepEqual(json.parse(TOPIC_ENTRY, text), entry)
+})

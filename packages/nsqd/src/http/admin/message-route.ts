@@ -67,8 +67,9 @@ export function messageRoute(host: MessageHost): Route {
         located !== undefined &&
         channels.some(({ state }) => state === 'finished') &&
         locateMessage(topic, id!, host.broker.clock.wallMs()) === undefined
-      if (hasMoved || (located === undefined && channels.length === 0))
-        throw notFound(host.broker, topic, names)
+      // Clients take a stored message without channels for one that waits in its topic.
+      const isAbsent = located === undefined || names.some((name) => located.filtered.has(name))
+      if (hasMoved || (isAbsent && channels.length === 0)) throw notFound(host.broker, topic, names)
       // The permission for one channel does not cover a message for another.
       const showsBody = maxBytes !== undefined && (only === undefined || channels.length > 0)
       const status: ResponseBody<'MessageStatus'> = {
