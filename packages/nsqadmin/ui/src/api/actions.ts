@@ -19,7 +19,7 @@ import type {
 } from '../../../src/api.ts'
 import type { RerunRequest } from '../../../src/queue-api.ts'
 import { channelPath, nodePath, topicPath } from '../lib/routes.ts'
-import { get, get, post, put, remove } from './client.ts'
+import { get, post, put, remove } from './client.ts'
 
 export type QueueAction = 'pause' | 'unpause' | 'empty' | 'delete'
 
