@@ -113,9 +113,11 @@ def test_a_mistake_ends_the_worker(site, options, flags, message):
     assert message in worker.output
 
 
-@pytest.mark.parametrize("max_age", [0, None])
-def test_a_dropped_database_connection_fails_no_task(site, postgres, max_age):
-    site.use_postgres(postgres, CONN_MAX_AGE=max_age)
+@pytest.mark.parametrize("reuse", ["never", "forever", "pool"])
+def test_a_dropped_database_connection_fails_no_task(site, postgres, reuse):
+    site.use_postgres(postgres, CONN_MAX_AGE=None if reuse == "forever" else 0)
+    if reuse == "pool":
+        site.database["OPTIONS"]["pool"] = {"min_size": 1}
     worker = site.worker()
     with psycopg.connect(postgres) as db:
         for count in 1, 2:
@@ -152,11 +154,16 @@ def test_tasks_are_tested_without_a_server(site, listener_url):
         with FakeServer() as server:
             echo.enqueue("faked")
             server.run("default", backend.run)
+            try:
+                task(say).enqueue("its name leads to a plain function")
+            except ValueError as error:
+                say(error)
         immediate = signals.__package__ + ".backends.immediate.ImmediateBackend"
         with override_settings(TASKS={"default": {"BACKEND": immediate}}):
             fail.enqueue()
     """)
     assert "echo faked" in output and "fail is FAILED" in output
+    assert "a worker cannot import the task shop.tasks.say" in output
 
 
 GUNICORN = "-m gunicorn --workers=2 --bind=fd://{fd} shop.web:wsgi"

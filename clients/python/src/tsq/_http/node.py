@@ -15,6 +15,8 @@ from .response import BadResponse
 from .waiting import Waiter
 
 Tls = ssl.SSLContext | str | os.PathLike[str]
+Trust = ssl.SSLContext | str | None
+"""A context, or the text of CA certificates, or None for those of the system."""
 
 DEFAULT_URL = "http://127.0.0.1:4151"
 _DOWN_CODES = ("EXITING", "HTTP_502", "HTTP_503")
@@ -29,7 +31,7 @@ class TokensPending(UnavailableError):
 class Node:
     """One address: an nsqd, or a load balancer in front of several."""
 
-    def __init__(self, url: str, tls: Tls | None, headers: Mapping[str, str]) -> None:
+    def __init__(self, url: str, tls: Trust, headers: Mapping[str, str]) -> None:
         parts = urlsplit(url)
         if "@" in url:
             raise ValueError('give the login as secret="name:password", not in the URL')
@@ -51,7 +53,7 @@ class Node:
         authority = parts.netloc if parts.netloc.isascii() else f"{host}:{port}"
         self._prefix = quote(parts.path.rstrip("/"), safe="/%")
         self._head = "".join(f"{k}: {v}\r\n" for k, v in {"Host": authority, **headers}.items())
-        self._pool = PerProcess(lambda: Pool(host, port, context_of(tls) if is_secure else None))
+        self._pool = PerProcess(lambda: Pool(host, port, _context_of(tls) if is_secure else None))
 
     async def info(self, waiter: Waiter) -> Json:
         """Check once that this is an nsqd that ignores none of the library's parameters."""
@@ -154,9 +156,9 @@ class Node:
         return error
 
 
-def context_of(tls: Tls | None) -> ssl.SSLContext:
-    if tls is None or isinstance(tls, str | os.PathLike):
-        return ssl.create_default_context(cafile=tls)
+def _context_of(tls: Trust) -> ssl.SSLContext:
+    if tls is None or isinstance(tls, str):
+        return ssl.create_default_context(cadata=tls)
     return tls
 
 

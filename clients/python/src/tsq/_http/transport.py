@@ -6,12 +6,13 @@ import ssl
 import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import TypeVar
 
 from .._errors import TsqError, UnavailableError
 from .._models import Duration, seconds_of
 from .._runtime import PerProcess, start_thread
-from .node import Node, Tls, context_of
+from .node import Node, Tls
 from .waiting import CallLimit, Waiter, run, too_many_calls
 
 T = TypeVar("T")
@@ -52,9 +53,10 @@ class Transport:
             if not secret or not secret.isprintable():
                 raise ValueError("secret must be one line of text")
             headers["Authorization"] = f"Bearer {secret}"
-        if tls is not None and not isinstance(tls, ssl.SSLContext):
-            tls = os.path.abspath(tls)
-            context_of(tls)  # Reports a wrong file now. Each process then loads it again.
+        if isinstance(tls, str | os.PathLike):
+            # Read now, since a server may drop its privileges. Each process makes its own context.
+            ssl.create_default_context(cafile=tls)  # Refuses a file without a certificate.
+            tls = Path(tls).read_text("ascii", "ignore") if tls else ""
         self.tls = tls
         self.nodes = [Node(one, tls, headers) for one in ([url] if isinstance(url, str) else url)]
         if not self.nodes:

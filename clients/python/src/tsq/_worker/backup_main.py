@@ -70,7 +70,7 @@ class Backup:
         with suppress(OSError, HTTPException):
             connection = HTTPConnection(parts.netloc, timeout=timeout)
             if parts.scheme == "https":
-                context = ssl.create_default_context(cafile=self.options["ca"])
+                context = ssl.create_default_context(cadata=self.options["ca"])
                 connection = HTTPSConnection(parts.netloc, timeout=timeout, context=context)
             headers = {name: value.encode() for name, value in self.options["headers"].items()}
             try:

@@ -87,6 +87,13 @@ class Backend(BaseTaskBackend):
 
     def _prepare(self, task: Any, args: object, kwargs: object) -> tuple[Any, Json, Json]:
         self.validate_task(task)
+        try:
+            find_task(task.module_path)
+        except Unhandled:
+            advice = "put @task on a function of an importable module, above other decorators"
+            raise ValueError(
+                f"a worker cannot import the task {task.module_path}; {advice}"
+            ) from None
         result = new_result(task, "", args, kwargs, self.alias)
         options = options_of(task) | _placement(task)
         if (due := task.run_after) is not None:

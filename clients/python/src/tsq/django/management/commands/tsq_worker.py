@@ -67,6 +67,9 @@ class Command(BaseCommand):
         count, timeout = options["concurrency"], options["shutdown_timeout"]
         processes = not options["threads"] and hasattr(os, "fork")
         _close_connections()
+        # A kept or pooled connection that the database has dropped would cost a job an attempt.
+        for database in connections.settings.values():
+            database["CONN_HEALTH_CHECKS"] = True
         sessions = []
         for queue in queues:
             handlers = Handlers(queue.name, read_job, backend.run, around)
@@ -91,10 +94,6 @@ def _close_connections() -> None:
 def _like_a_request(hook: Callable[[Job], Any], job: Job) -> Iterator[None]:
     reset_queries()
     close_old_connections()
-    # With CONN_MAX_AGE, a connection that the database has dropped would cost the job an attempt.
-    for connection in connections.all(initialized_only=True):
-        if connection.connection is not None and not connection.is_usable():
-            connection.close()
     try:
         with hook(job):
             yield
