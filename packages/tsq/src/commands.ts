@@ -6,6 +6,7 @@ import * as daemons from './drop-ins/daemons.ts'
 
 const local = from(() => import('./up/commands.ts'))
 const cluster = from(() => import('./cluster/verbs.ts'))
+const grow = from(() => import('./grow/grow.ts'))
 const status = from(() => import('./status/status.ts'))
 const okToStop = from(() => import('./status/ok-to-stop.ts'))
 const topology = from(() => import('./apply/verbs.ts'))
@@ -160,8 +161,9 @@ export const commands: readonly CommandEntry[] = [
     row('nsq_tail', 'print the messages of topics', tools('nsqTail')),
   ]),
   ...under('Set up', [
-    row('tsq cluster', 'write the files for a cluster of machines with systemd'),
+    row('tsq cluster', 'set up a cluster of machines, or grow into one'),
     row('tsq cluster init', 'write keys, configuration and install scripts', cluster('init')),
+    row('tsq cluster grow', 'move existing queues and topics into partitions', grow('grow')),
     row('tsq cluster add', 'add a machine', cluster('add')),
     row('tsq cluster remove', 'remove an added machine', cluster('remove')),
     row('tsq cluster replace', 'replace a lost machine', cluster('replace')),

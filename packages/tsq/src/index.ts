@@ -137,6 +137,8 @@ export type {
   EffectiveSettings,
   FilterPreview,
   FinishedRecord,
+  GrowOptions,
+  Growth,
   KeyBacklog,
   ListDeadLettersOptions,
   ListedMessage,

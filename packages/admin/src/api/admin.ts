@@ -25,6 +25,7 @@ import { declare, startDeclared } from './operations/declare.ts'
 import { drainNode } from './operations/drain.ts'
 import { previewFilter } from './operations/filters.ts'
 import { forgetNode } from './operations/forget.ts'
+import { type GrowOptions, type Growth, growTopic } from './operations/grow.ts'
 import { channelKeys } from './operations/keys.ts'
 import { inEveryShard } from './operations/kept-topics.ts'
 import { createTopic, discard, setPaused } from './operations/lifecycle.ts'
@@ -702,6 +703,18 @@ export class Admin implements Disposable {
       [],
       (op) => deleteSchedule(op, name),
       this.#perNode(undefined),
+    )
+  }
+
+  /**
+   * Moves a topic from the nodes of a replicated cluster into partitions, with all its state, while
+   * clients run. Resolves when that is complete, and can be repeated. `nodes` has one entry.
+   */
+  growTopic(topic: string, options: GrowOptions = {}): Promise<AdminResult<Growth>> {
+    return this.#run(
+      { topic, options },
+      ['partitions', 'maxPauseMs', 'dryRun', 'onProgress'],
+      (op) => growTopic(op, topic, options),
     )
   }
 

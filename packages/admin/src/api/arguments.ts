@@ -87,6 +87,8 @@ const RULES = {
   maxBytes: COUNT,
   timeLimitMs: COUNT,
   maxPauseMs: COUNT,
+  partitions: COUNT,
+  onProgress: ['a function', (value) => typeof value === 'function'],
   requestTimeoutMs: COUNT,
   authSecret: ['a string', (value) => typeof value === 'string'],
   lookupd: ['one or more addresses', isAddressList],

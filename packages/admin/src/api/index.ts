@@ -17,6 +17,7 @@ export type {
   ReplaceOptions,
   Rerun,
 } from './job-types.ts'
+export type { GrowOptions, Growth } from './operations/grow.ts'
 export type { Schedule, ScheduleChange, ScheduleDefinition } from './schedule-types.ts'
 export type {
   AdminBroker,

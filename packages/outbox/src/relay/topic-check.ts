@@ -61,7 +61,7 @@ export class TopicCheck {
       }
       if (this.#nodeCount() > 1 && lacks('partitions')) {
         warn(
-          'the topic is not partitioned, so while an nsqd is down its rows go to another, which can duplicate or reorder them',
+          `the topic is not partitioned, so while an nsqd is down its rows go to another, which can duplicate or reorder them; with replication, run "tsq cluster grow ${topic}"`,
         )
       }
     } catch (error) {

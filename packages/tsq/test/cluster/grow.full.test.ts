@@ -1,0 +1,82 @@
+// `tsq cluster grow` on simulated nodes. interop/partitions/growing follows its guide.
+
+import assert from 'node:assert/strict'
+import { test, type TestContext } from 'node:test'
+
+import type { GrowthPlan } from '../../src/grow/plan.ts'
+import { NatsWorld } from '../matrix/nats-world.ts'
+import { startNsqd, tsq } from '../support/tsq.ts'
+
+/** Each topic has a message on the first node. The command is given only the second. */
+async function setUp(t: TestContext, topics: readonly string[]) {
+  const world = await NatsWorld.start(t, 'replicated')
+  for (const topic of topics) {
+    await world.must(`channel create ${topic} c`)
+    await world.http(world.first, 'POST', `/pub?topic=${topic}`, '{"id":1}')
+  }
+  const grow = (words = '') =>
+    world.run(`cluster grow --nsqd-http-address=${world.nodes[1]!.address} ${words}`)
+  const plan = async (): Promise<string[]> => {
+    const found = JSON.parse((await grow('--dry-run --json')).out) as GrowthPlan
+    return found.topics.map(({ name, reason, partitions }) => `${name} ${reason} ${partitions}`)
+  }
+  return { world, grow, plan }
+}
+
+test('it moves the topics that rely on ids, order or history, and others by name', async (t) => {
+  const { world, grow, plan } = await setUp(t, ['a', 'b', 'c', 'd', 'plain'])
+  await world.must('topic set a dedupe_by=id track_ids=yes')
+  await world.must('channel set b c order_by=key')
+  await world.must('topic set c dedupe_by=json:/id')
+  await world.must('topic set d retain_for=1d')
+  await world.must('channel set plain c order_by=off max_attempts=3')
+  assert.match((await grow('--dry-run')).out, /^a +queue +1 [^]*name them: plain\ndry run/m)
+  assert.deepEqual(await plan(), ['a queue 0', 'b order 0', 'c ids 0', 'd history 0'])
+
+  const { code, text } = await grow('--partitions=3')
+  assert.equal(code, 0, text)
+  // Nobody consumes the ordered backlog.
+  assert.match(text, /^b: OK, 1 partition$[^]*warning: /m)
+  assert.match((await grow('--partitions=2 a plain')).text, /plain: OK[^]*a keeps its 3 partitions/)
+  assert.match(
+    (await grow()).text,
+    /^already in partitions: a, b, c, d, plain\nnothing was changed/,
+  )
+  assert.deepEqual(await plan(), [
+    'a queue 3',
+    'b order 1',
+    'c ids 3',
+    'd history 3',
+    'plain partitioned 2',
+  ])
+})
+
+test('a problem of one topic, a mistyped name or a stopped node leaves all topics as they are', async (t) => {
+  const { world, grow, plan } = await setUp(t, ['a', 'b'])
+  for (const topic of ['a', 'b']) await world.must(`topic set ${topic} retain_for=1d`)
+  await world.http(world.nodes[1]!, 'POST', '/pub?topic=b', 'x')
+  await world.http(world.first, 'POST', '/channel/pause?topic=b&channel=c&cluster=false')
+  const refuses = async (words: string, exitCode: number, reason: RegExp): Promise<void> => {
+    const { code, text } = await grow(words)
+    assert.equal(code, exitCode, text)
+    assert.match(text, reason)
+  }
+  for (const words of ['', '--dry-run'])
+    await refuses(words, 1, /b: the nodes disagree.* not paused on /)
+  await refuses('a typo', 1, /no nsqd has topic typo/)
+  await refuses('a a.c.dead', 2, /moves with the topic/)
+  await refuses('--partitions=13', 2, /12/)
+  await world.stop(world.nodes[0]!)
+  await refuses('a', 1, /named +\? [^]*node1\S* (is down|did not answer)/)
+  await refuses('', 1, /nothing was changed/)
+  await world.restart(world.nodes[0]!)
+  assert.deepEqual(await plan(), ['a history 0', 'b history 0'])
+})
+
+test('a node without replication says what it lacks', async (t) => {
+  const flag = `--nsqd-http-address=${(await startNsqd(t)).httpAddress}`
+  await tsq('topic', 'set', 'a', 'order_by=key', flag)
+  const { code, err } = await tsq('cluster', 'grow', flag)
+  assert.equal(code, 1)
+  assert.match(err, /--replicate-to/)
+})
