@@ -5,6 +5,10 @@ import { Admin, AdminError } from '@tsq/admin/api'
 import { nsqdTlsOf, type OptionsOf, readNsqdSecret } from '@tsq/daemon'
 
 import { clusterOptions } from '../common/nodes.ts'
+import { followsAnother } from '../grow/plan.ts'
+
+/** Of a topic for dead letters or records. With a hash, the name does not tell whose they are. */
+const CHANNEL_AND_SUFFIX = /\.[^.]+(?<!-[\da-f]{8})\.[^.]+$/
 
 export const coverageOptions = {
   lookupds: {
@@ -26,26 +30,52 @@ export async function coverageNotes(
     otherTopics,
   }: Pick<ClusterBackupReport, 'partitionedTopics' | 'otherTopics'>,
 ): Promise<string[]> {
-  const { names, doubts } = await topicsOnNodes(options)
+  const { names, doubts, complete } = await topicsOnNodes(options, partitionedTopics)
   const covered = new Set(partitionedTopics)
   const missing = [...new Set([...otherTopics, ...names])]
     .filter((name) => !covered.has(name) && !name.endsWith('#ephemeral'))
+    .filter((name) => !(followsAnother(name) && complete.has(name.replace(CHANNEL_AND_SUFFIX, ''))))
     .toSorted()
+  const partial = partitionedTopics.filter((name) => !complete.has(name))
   return [
-    "messages of topics without partitions are not included; back up each node's data path too",
-    ...(partitionedTopics.length === 0
+    ...(missing.length + doubts.length === 0
       ? []
-      : ['messages from before a topic was partitioned are likewise only in those data paths']),
+      : [
+          "messages of topics without partitions are not included; back up each node's data path too",
+        ]),
+    ...(partial.length === 0
+      ? []
+      : [
+          `messages from before a topic was partitioned by tsq 0.6.0 or earlier are only on their nodes, until "tsq cluster grow" moves them; that may apply to ${partial.join(', ')}`,
+        ]),
     ...(missing.length === 0 ? [] : [`not covered: ${missing.join(', ')}`]),
     ...doubts.map((reason) => `cannot name every topic that is not covered: ${reason}`),
   ]
 }
 
+/** The topics that are known to have nothing outside their partitions. */
+async function completeTopics(admin: Admin, topics: readonly string[]): Promise<Set<string>> {
+  const complete = new Set<string>()
+  try {
+    for (const topic of topics) {
+      const [growth] = (await admin.growTopic(topic, { dryRun: true })).nodes
+      // The same cause would hold up each of the others.
+      if (growth === undefined || growth.problems.length > 0) break
+      if (growth.isDone) complete.add(topic)
+    }
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error
+  }
+  return complete
+}
+
 async function topicsOnNodes(
   options: CoverageOptions,
-): Promise<{ names: string[]; doubts: string[] }> {
+  partitioned: readonly string[],
+): Promise<{ names: string[]; doubts: string[]; complete: Set<string> }> {
+  const unknown = (reason: string) => ({ names: [], doubts: [reason], complete: new Set<string>() })
   if (options.lookupds.length === 0)
-    return { names: [], doubts: ['give --lookupd-http-address or --connection-file'] }
+    return unknown('give --lookupd-http-address or --connection-file')
   try {
     using admin = new Admin({
       lookupd: options.lookupds,
@@ -55,9 +85,13 @@ async function topicsOnNodes(
     })
     const { topics, failed, warnings } = await admin.listTopics()
     const doubts = [...failed.map(({ node, message }) => `${node}: ${message}`), ...warnings]
-    return { names: topics.map(({ name }) => name), doubts }
+    return {
+      names: topics.map(({ name }) => name),
+      doubts,
+      complete: await completeTopics(admin, partitioned),
+    }
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
-    return { names: [], doubts: [error.message] }
+    return unknown(error.message)
   }
 }
