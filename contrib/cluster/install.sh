@@ -88,13 +88,48 @@ put() {
   done
 }
 
+configure_nsqd() {
+  put 600 root /etc/tsq admin/*
+  put 640 nsqd /etc/nsqd users.toml nsqd.cfg
+}
+
+# await_others <seconds> <probe> <advice>
+await_others() (
+  # An IPv6 address has brackets.
+  set -f
+  for other in $others; do
+    await "$1" "http://$other/$2" >/dev/null || fail "$other is not $2. $3"
+  done
+)
+
+# A machine that has run alone joins with its data. Everything that its nsqd relies on must have reached the cluster's folder.
+check_single_machine() {
+  advice="copy /etc/nsqd/nsqd.cfg to your computer, and repeat \"tsq cluster init\" with --from=nsqd.cfg and $host as the first host"
+  [ "${single_config-}" ] || fail "this machine already has an nsqd; nothing was changed. To let it join with its data, $advice"
+  [ "$(sha256sum </etc/nsqd/nsqd.cfg)" = "$single_config  -" ] ||
+    fail "/etc/nsqd/nsqd.cfg differs from the file that was given to --from; nothing was changed. Again $advice"
+  unit=$(systemctl show -p ExecStart -p Environment -p EnvironmentFiles nsqd)
+  flags='--config=/etc/nsqd/nsqd.cfg --data-path=/var/lib/nsqd'
+  echo "$unit" | grep -qF "nsqd $flags ;" && ! echo "$unit" | grep -q -e TSQ_ -e '^EnvironmentFiles=.' ||
+    fail "nsqd.service must run nsqd with just $flags; nothing was changed. Move its data there, and its other flags and variables into that file"
+  # NATS gets a fifth of the disk, and has a topic twice while it is being partitioned.
+  used=$(du -sk /var/lib/nsqd/ | cut -f1)
+  [ "${used:-0}" -le $((disk_kib / 10)) ] ||
+    fail "/var/lib/nsqd holds $((used / 1024)) MiB; nothing was changed. Repeat \"tsq cluster init\" with a --disk of ten times that"
+  await_others 5 live "Install the other machines first; nothing was changed."
+}
+
 [ "$(id -u)" = 0 ] || fail "run it as root"
 [ -d /run/systemd/system ] || fail "this machine does not run systemd"
 require_version node 20.19.0
 [ ! -e nats.conf ] || require_version nats-server "$oldest_nats"
 node -e 'net.createServer().listen(0, process.argv[1], process.exit)' "$host" 2>/dev/null ||
   fail "this folder is for $host, which is not an address of this machine"
-if [ -e /etc/nsqd/nsqd.cfg ]; then
+joins=
+if [ -e /etc/nsqd/nsqd.cfg ] && ! grep -Eq '^[[:space:]]*replicate.to' /etc/nsqd/nsqd.cfg && [ ! -e /etc/nsqd/applied/nsqd ]; then
+  check_single_machine
+  joins=yes
+elif [ -e /etc/nsqd/nsqd.cfg ]; then
   grep -qsxF "host=$host" /etc/nsqd/machine.env && cmp -s ca.pem /etc/nsqd/ca.pem ||
     fail "/etc/nsqd belongs to another machine or cluster, or was set up by hand; nothing was changed"
 fi
@@ -112,8 +147,8 @@ if ! is_applied package || ! command -v nsqd >/dev/null; then
   npm install --global --prefix=/usr/local --no-audit --no-fund ./tsq.tgz
   record package tsq.tgz
 fi
-put 640 nsqd /etc/nsqd machine.env ca.pem host.key host.pem gossip.key users.toml backup.sh nsqd.cfg
-put 600 root /etc/tsq admin/*
+put 640 nsqd /etc/nsqd machine.env ca.pem host.key host.pem gossip.key backup.sh
+[ "$joins" ] || configure_nsqd
 put 644 root /etc/systemd/system ./*.service ./*.timer
 systemctl daemon-reload
 
@@ -137,6 +172,12 @@ if [ -e nats.conf ]; then
   record nats nats.conf host.pem tsq-nats.service
 fi
 
+if [ "$joins" ]; then
+  # They are ready once all three NATS servers work together.
+  await_others 120 ready "See its journalctl -u nsqd -u tsq-nats, and repeat this. This machine's nsqd is still configured as before."
+  touch $recovering
+  configure_nsqd
+fi
 if systemctl is-active --quiet nsqd && ! is_applied nsqd; then
   restart nsqd
   [ ! -e /etc/nsqd/applied/nsqd ] || expect nsqd 600 http://127.0.0.1:4151/ready

@@ -2,7 +2,7 @@
 
 import { isIP } from 'node:net'
 
-import { hostPort } from '@tsq/daemon'
+import { hostPort, parseToml } from '@tsq/daemon'
 
 import { diskBudget, hostsOf, LOOPBACK, type Machine, type Plan, PORTS } from './plan.ts'
 
@@ -76,6 +76,22 @@ ${nats === undefined ? '' : `replicate_monitor = "127.0.0.1:${PORTS.monitor}"\n`
 ${extra}`
 }
 
+/** The options that {@link nsqdConfig} sets, or whose defaults it relies on. */
+export function fixedKeys(plan: Plan): string[] {
+  const generated = Object.keys(parseToml(nsqdConfig(plan, plan.machines[0]!, '')))
+  return [
+    ...generated,
+    'node_id',
+    'users',
+    'data_path',
+    'cluster_name',
+    'tcp_address',
+    'http_address',
+    'https_address',
+  ]
+}
+
+export const USERS_FILE = 'users.toml'
 export const EXTRA_FILE = 'nsqd.extra.cfg'
 export const EXTRA_CONFIG = `# Further options and [[topics]] tables for every nsqd.
 
@@ -196,10 +212,18 @@ ${listener('https-consumers', HTTPS_CONSUMERS_PORT, '/delivering', PORTS.https)}
 
 /** The variables of the install and backup scripts. */
 export function machineVariables(plan: Plan, { host }: Machine, oldestNats: string): string {
+  const others = addresses(
+    natsHosts(plan).filter((one) => one !== host),
+    PORTS.http,
+  )
+  const joining =
+    plan.single?.host === host
+      ? `single_config=${plan.single.configHash}\nothers='${others.join(' ')}'\n`
+      : ''
   return `${GENERATED}
 host=${host}
 disk_kib=${Math.floor(plan.diskBytes / 1024)}
 backup_kib=${diskBudget(plan.diskBytes).backupBytes / 1024}
 oldest_nats=${oldestNats}
-`
+${joining}`
 }

@@ -21,7 +21,7 @@ import type { ClusterFolder } from './folder.ts'
 import { diskBudget, LOOPBACK, type Machine, type Plan } from './plan.ts'
 
 const PACKAGE_FILE = 'tsq.tgz'
-const SHARED = ['ca.pem', 'gossip.key', 'users.toml']
+const SHARED = ['ca.pem', 'gossip.key', configs.USERS_FILE]
 const CONTRIB = [
   'cluster/install.sh',
   'cluster/backup.sh',
@@ -45,7 +45,7 @@ export async function createSecrets(folder: ClusterFolder): Promise<void> {
     )
     tables.push(`[[users]]\nname = "${name}"\npassword_hash = "${hash}"\n${rights}\n`)
   }
-  folder.createOnce('users.toml', () => tables.join('\n'))
+  folder.createOnce(configs.USERS_FILE, () => tables.join('\n'))
 }
 
 interface Changes {
@@ -64,7 +64,7 @@ export async function generate(
   const missing = ['ca.key', 'admin/secret', ...SHARED].filter((name) => !folder.has(name))
   if (missing.length > 0)
     throw new Error(`${folder.path} lacks ${missing.join(', ')}; restore from a copy of the folder`)
-  loadUsers({ users: [], usersFile: folder.at('users.toml') }, '')
+  loadUsers({ users: [], usersFile: folder.at(configs.USERS_FILE) }, '')
   const extra = readExtra(folder, plan)
   for (const text of await checkMachines(folder.at(configs.EXTRA_FILE), plan, extra)) warn(text)
   if (tarball !== undefined) folder.write(PACKAGE_FILE, tarball)
@@ -137,17 +137,7 @@ function readExtra(folder: ClusterFolder, plan: Plan): string {
   if (read.kind === 'error') throw new Error(read.message)
   if (read.kind === 'options' && read.warnings.length > 0) throw new Error(read.warnings.join('; '))
   const text = readTextFile(file)
-  const generated = Object.keys(parseToml(configs.nsqdConfig(plan, plan.machines[0]!, '')))
-  const fixed = [
-    ...generated,
-    'node_id',
-    'users',
-    'data_path',
-    'cluster_name',
-    'tcp_address',
-    'http_address',
-    'https_address',
-  ]
+  const fixed = configs.fixedKeys(plan)
   const taken = Object.keys(parseToml(text)).filter((key) =>
     fixed.includes(key.replaceAll('-', '_')),
   )

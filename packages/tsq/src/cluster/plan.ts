@@ -38,6 +38,8 @@ export interface Plan {
   readonly lastNodeId?: number
   /** The version of tsq that last ran `init`. */
   readonly version?: string
+  /** The machine that ran alone before, and the SHA-256 of its configuration at that time. */
+  readonly single?: { readonly host: string; readonly configHash: string }
 }
 
 export interface DiskBudget {
@@ -108,6 +110,23 @@ export function machineAt(plan: Plan, host: string): Machine {
   const machine = plan.machines.find((one) => one.host === host)
   if (machine !== undefined) return machine
   throw new UsageError(`${host} is not one of the machines: ${hostsOf(plan).join(', ')}`)
+}
+
+/** The machine that ran alone comes last, so that it serves until the others are ready. */
+export function installOrder(plan: Plan): string[] {
+  const last = plan.single?.host
+  return hostsOf(plan).toSorted((a, b) => Number(a === last) - Number(b === last))
+}
+
+/** Gives `host` the node id if another machine has it, since the ids of its stored messages contain it. */
+export function withNodeId(plan: Plan, host: string, nodeId: number): Plan {
+  if (!plan.machines.some((one) => one.nodeId === nodeId)) return plan
+  const former = machineAt(plan, host).nodeId
+  const machines = plan.machines.map((one) => {
+    if (one.host === host) return { ...one, nodeId }
+    return one.nodeId === nodeId ? { ...one, nodeId: former } : one
+  })
+  return { ...plan, machines }
 }
 
 export function hostsOf({ machines }: Plan): string[] {

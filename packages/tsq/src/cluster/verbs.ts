@@ -15,14 +15,17 @@ import { createSecrets, generate } from './generate.ts'
 import {
   diskBudget,
   hostsOf,
+  installOrder,
   machineAt,
   newPlan,
   parseHost,
   type Plan,
   withMachine,
+  withNodeId,
   withoutMachine,
   withReplacement,
 } from './plan.ts'
+import { carryOver, readSingleConfig } from './single-machine.ts'
 
 const MIN_DISK_BYTES = 1e9
 /** NATS needs up to 100 MB for each node and each of 12 shards. */
@@ -63,6 +66,11 @@ export const init = defineVerb({
       parse: (names) => names.split(',').map((name) => name.trim()),
     },
     dir,
+    from: text({
+      flag: 'from',
+      default: '',
+      doc: "copy of the first host's /etc/nsqd/nsqd.cfg, if it is a single machine that joins with its data",
+    }),
     tarball: text({
       flag: 'package',
       default: '',
@@ -70,12 +78,16 @@ export const init = defineVerb({
     }),
   },
   args: { host: repeated(host, 0) },
-  examples: ['--disk=100GB 10.0.0.11 10.0.0.12 10.0.0.13'],
+  examples: [
+    '--disk=100GB 10.0.0.11 10.0.0.12 10.0.0.13',
+    '--disk=100GB --from=nsqd.cfg 10.0.0.11 10.0.0.12 10.0.0.13',
+  ],
   notes: [
     'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. `haproxy.cfg` is for an optional load balancer, which takes producers on port 4150 and the consumers of partitioned topics on 4250, or over HTTPS on 4152 and 4252. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
     "NATS is limited to a fifth of `--disk`, and stored backups to another. Two fifths are for nsqd's copies and history, and the rest stays free.",
     'Repeat it, without hosts, after editing `users.toml` or `nsqd.extra.cfg`, or for another alias, disk size or version of tsq. Then install again. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
     'The install script restarts only what has changed, and then waits until `tsq ok-to-stop` succeeds. If the cluster had a problem before the restart, it warns and waits only for its own servers, so that it can be used for repairs. It refuses a machine that has another address, less than four fifths of `--disk` free at the first installation, or the configuration of another cluster.',
+    "With `--from`, a single machine [grows into the cluster](../../guides/run/growing.md). Its options are copied to `nsqd.extra.cfg` and its users to `users.toml`, apart from its addresses, discovery and TLS. Its install script restarts nsqd only once the other machines are ready. It refuses if the configuration has changed since the copy, if the unit gives nsqd other flags or variables than the manual's, or if the data takes more than a tenth of `--disk`.",
     'Every night, each machine backs up its node and the cluster to `/var/backups/tsq`. It keeps the latest two files, and up to 14 within the budget. A backup fails rather than take more than half of the free space; `systemctl status tsq-backup` shows the result.',
   ],
   async run({ options, args: { host: hosts }, warn }) {
@@ -85,7 +97,12 @@ export const init = defineVerb({
     const aliases = [
       ...new Set([...(saved?.aliases ?? []), ...options.aliases.map((name) => parseHost(name)!)]),
     ]
-    const plan = { ...(saved ?? newPlan(hosts, diskBytes)), diskBytes, aliases, version: VERSION }
+    let plan: Plan = {
+      ...(saved ?? newPlan(hosts, diskBytes)),
+      diskBytes,
+      aliases,
+      version: VERSION,
+    }
     if (diskBytes === 0) throw new UsageError('--disk is required, such as --disk=100GB')
     if (hosts.length > 0 && hosts.toSorted().join() !== hostsOf(plan).toSorted().join()) {
       throw new Error(
@@ -98,10 +115,21 @@ export const init = defineVerb({
         `${folder.path} is for tsq ${former}, and this is ${VERSION}; upgrade this command, or give --package to downgrade the machines`,
       )
     }
+    const single = options.from === '' ? undefined : readSingleConfig(options.from)
     const tarball = options.tarball === '' ? packSelf() : readFileSync(options.tarball)
     if (tarball.toString('hex', 0, 2) !== GZIP_MAGIC)
       throw new UsageError('--package is not a .tgz file')
     if (saved === undefined) await createSecrets(folder)
+    if (single !== undefined) {
+      const first = hosts[0] ?? plan.single?.host ?? hostsOf(plan)[0]!
+      if (single.hash !== plan.single?.configHash) print(...carryOver(folder, plan, single, warn))
+      plan = {
+        ...withNodeId(plan, first, Number(single.options['id'])),
+        single: { host: first, configHash: single.hash },
+      }
+      // If a copied option is refused below, a repetition must not undo the user's correction.
+      folder.writePlan(plan)
+    }
     await generate(folder, plan, warn, { tarball })
     if (diskBytes < ADVISED_DISK_BYTES)
       warn('a disk below 10GB leaves NATS little room for a backlog')
@@ -118,7 +146,14 @@ export const init = defineVerb({
         'Otherwise a client that comes first creates the topic without partitions, order or deduplication.',
       )
     }
-    printSteps(options.dir, hostsOf(plan))
+    printSteps(options.dir, installOrder(plan))
+    if (single !== undefined) {
+      print(
+        '',
+        `${plan.single!.host} keeps its data. Once it is installed, it requires TLS and a login, which are in ${path.join(options.dir, 'app')}.`,
+        'Run "tsq cluster grow" before applications use the new machines, so that ids and order hold across the cluster.',
+      )
+    }
   },
 })
 
