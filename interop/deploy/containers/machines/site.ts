@@ -16,8 +16,8 @@ const { packAll } = (await import(
   join(repositoryFolder, 'scripts/dist/release/packages.js')
 )) as typeof Packages
 
-export const guide = (language: string): string[] =>
-  codeBlocks('docs/guides/run/machines.md', language)
+export const guide = (language: string, page = 'machines'): string[] =>
+  codeBlocks(`docs/guides/run/${page}.md`, language)
 
 const MACHINES = { a: '10.0.0.11', b: '10.0.0.12', c: '10.0.0.13', d: '10.0.0.14', e: '10.0.0.15' }
 export const [INIT, INSTALL, CHECK] = guide('sh') as [string, string, string]
@@ -82,7 +82,8 @@ export class Site {
     await engine.shows(on(name, 'systemctl is-active ssh'), /^active/)
   }
 
-  async followGuide(): Promise<void> {
+  /** Starts three empty machines, and the computer with tsq. */
+  async prepare(): Promise<void> {
     const { engine } = this
     mkdirSync(this.#work)
     await packAll(this.#work)
@@ -103,10 +104,12 @@ export class Site {
       'sleep',
       'inf',
     )
-    await this.on(
-      'computer',
-      `npm install --global ./tsq-[0-9]*.tgz\n${INIT.replace('100GB', '1GB')}`,
-    )
+    await this.on('computer', 'npm install --global ./tsq-[0-9]*.tgz')
+  }
+
+  async followGuide(): Promise<void> {
+    await this.prepare()
+    await this.on('computer', INIT.replace('100GB', '1GB'))
     const installed = await this.on('computer', `exec 2>&1\n${INSTALL}`)
     assert.equal(installed.match(/ is installed/g)?.length, 3, installed)
     const options = `${guide('js')[0]}export { options }`
