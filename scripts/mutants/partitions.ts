@@ -73,8 +73,8 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   {
     name: 'partitions: acknowledges a duplicate before its original',
     file: `${CLUSTER}/forwarding/append.js`,
-    text: 'if (from < (awaited.get(part) ?? Infinity))',
-    replacement: 'if (from >= next && from < (awaited.get(part) ?? Infinity))',
+    text: 'if (first < (awaited.get(part) ?? Infinity))',
+    replacement: 'if (first >= next && first < (awaited.get(part) ?? Infinity))',
     caughtBy: 'packages/nsqd/test/cluster/partitions.full.test.ts',
   },
   damaged(

@@ -48,7 +48,7 @@ export { DeadLetterQueue } from './dead/dead-letter-queue.ts'
 export type { RunSteps, Taken } from './dead/dead-letter-queue.ts'
 export { countUnstored, returnFailed } from './dead/unstored.ts'
 export { AdoptedTopics } from './mounts/adopted-topics.ts'
-export { ShardTopics } from './mounts/shard-topics.ts'
+export { type CopiedLog, ShardTopics } from './mounts/shard-topics.ts'
 export { Switchover } from './topic/switchover.ts'
 export {
   deadLetterIdPrefix,

@@ -63,7 +63,7 @@ export class IdTable {
   /** The hash of the id that was looked up last. */
   readonly hash = new Uint32Array(WORDS + 1)
   readonly #parts = Array.from<Part | undefined>({ length: PARTS })
-  readonly #seed: number
+  #seed: number
   readonly #isPending: (sequence: number) => boolean
   #swept = 0
 
@@ -120,6 +120,20 @@ export class IdTable {
       const { sequences } = part
       for (let slot = 0; slot < sequences.length; slot++)
         if (sequences[slot]! >= from && sequences[slot]! < to) sequences[slot] = DELETED
+    }
+  }
+
+  /** Replaces all entries with those of a table that stores no keys. */
+  copyFrom(other: IdTable): void {
+    this.#seed = other.#seed
+    this.count = other.count
+    for (const [index, original] of other.#parts.entries()) {
+      const part = original && new Part(original.sequences.length)
+      this.#parts[index] = part
+      if (part === undefined) continue
+      part.count = original!.count
+      part.hashes.set(original!.hashes)
+      part.sequences.set(original!.sequences)
     }
   }
 

@@ -30,6 +30,7 @@ import { SAVE_WITHIN_MS } from '../part/removals.ts'
 import type { FoundFrame } from '../log/reading/log-reader.ts'
 import { readAwaitedRuns, readSuperseded } from './superseded-id.ts'
 import { recordUnreleased } from '../part/unreleased-records.ts'
+import type { JsonValue } from '../json/json-value.ts'
 
 /** How much of the log one step of {@link PendingIds.restore} reads. */
 const STEP_BYTES = 1024 * 1024
@@ -44,6 +45,7 @@ export interface TrackedPart extends PartState {
   readonly replica: TopicReplica | undefined
   readonly isExiting: boolean
   readonly pins: Set<Pin>
+  readonly reusedIds: { usedElsewhere(id: JsonValue): void } | undefined
   /** While it has members, the channels deliver nothing. */
   readonly gate: DeliveryGate
 }
@@ -59,6 +61,7 @@ export class PendingIds {
   readonly doubtful = new Holes()
   /** Why some ids may be missing. Publishes with an id are then refused. */
   error: Error | undefined
+  readonly #dedupeBy: string
   readonly #id: ValueFinder
   readonly #shared = new SharedIds((sequence) => this.#isPending(sequence))
   /** The returned dead letters that have an id. */
@@ -73,6 +76,7 @@ export class PendingIds {
 
   constructor(part: TrackedPart, dedupeBy: string, seed: number, dedupeWithin?: string) {
     this.part = part
+    this.#dedupeBy = dedupeBy
     this.table = new IdTable(seed, (sequence) => this.#isPending(sequence))
     this.#id = new ValueFinder(dedupeBy, '##id')
     if (dedupeWithin === undefined) return
@@ -278,6 +282,24 @@ export class PendingIds {
     }
     this.#dropped.clear()
     this.#waiting.clear()
+  }
+
+  /**
+   * Takes the place of {@link restore} in the exact copy of an open log, where reading would take
+   * seconds for each million ids. Returns false if the original's ids are of another kind.
+   */
+  copyFrom(original: PendingIds): boolean {
+    if (this.pairs !== undefined || original.#dedupeBy !== this.#dedupeBy) return false
+    this.table.copyFrom(original.table)
+    this.#shared.copyFrom(original.#shared)
+    for (const [from, to] of original.#returned.ranges()) this.#returned.addRange(from, to)
+    return true
+  }
+
+  /** Whether {@link copyFrom} would miss nothing. Only the log says which replacements wait for a run. */
+  get canBeCopied(): boolean {
+    if (this.error !== undefined || this.part.gate.hasPendingReplacements) return false
+    return [...this.part.channels.values()].every((one) => !one.admin.hasReplacedRuns)
   }
 
   /** Returns where to continue. */

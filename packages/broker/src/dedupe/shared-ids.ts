@@ -27,6 +27,12 @@ export class SharedIds {
     this.#isPending = (rank): boolean => isPending(Math.abs(rank))
   }
 
+  /** For an instance that is still empty. */
+  copyFrom(other: SharedIds): void {
+    for (const [key, ranks] of other.#ranks) this.#ranks.set(key, [...ranks])
+    this.count = other.count
+  }
+
   /** The pending message that an id belongs to, or 0. */
   find(hash: Uint32Array): number {
     const ranks = this.#ranks.size === 0 ? undefined : this.#ranks.get(keyOf(hash))

@@ -40,6 +40,7 @@ interface Appender {
   store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number
   storeCancellation(source: Buffer, start: number, end: number, flags: number): number
   appendCancellation(source: Buffer, start: number, end: number): number
+  appendRecordOf(sequence: number, kind: 'freed'): number | undefined
   repeated(first: number): number
   idOf(sequence: number): string
 }
@@ -130,7 +131,15 @@ export class TrackedPublishes {
       if (earlier > 0 && owner !== pending) return this.#repeated(0)
       if (earlier > 0 && pending.doubtful.skip(earlier) === earlier) return this.#repeated(earlier)
     }
-    if (earlier === 0 && (flags & IS_PROBE) !== 0) return NOT_HERE
+    if (earlier === 0 && (flags & IS_PROBE) !== 0) {
+      // An update adds nothing if its message has ended.
+      if (EXPECTS.find(source, headers, body)) return NOT_HERE
+      // The id passes to a message in another partition. If that is cancelled or discarded, neither
+      // the id nor the record of one that has ended here may come back.
+      if (directive !== CANCEL) pending.part.reusedIds?.usedElsewhere(id)
+      if (recent > 0) this.#intake.appendRecordOf(recent, 'freed')
+      return NOT_HERE
+    }
     if ((flags & WANTS_RESULT) !== 0 && EXPECTS.find(source, headers, body)) {
       const expected = readSequence(source, EXPECTS.start, owner.part.idPrefixes, earlier)
       if (earlier === 0 || expected !== earlier) {

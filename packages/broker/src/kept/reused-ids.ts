@@ -11,10 +11,21 @@ import type { Intake } from '../publishing/intake.ts'
 import { publishIdFinder } from './kept-index.ts'
 import type { KeptLog } from './kept-log.ts'
 import type { Chunk } from '../log/memory/chunk.ts'
+import type { JsonValue } from '../json/json-value.ts'
+import type { Leadership } from '../storage/leadership.ts'
 
 export interface KeptLogs {
   /** The logs that this node serves for a topic; undefined if there is no such topic. */
-  partsOf(name: string): readonly { readonly kept: KeptLog | undefined }[] | undefined
+  partsOf(
+    name: string,
+  ):
+    | readonly { readonly kept: KeptLog | undefined; readonly leadership: Leadership | undefined }[]
+    | undefined
+}
+
+interface PartWithIds extends PartState {
+  readonly intake: Intake
+  readonly leadership: Leadership | undefined
 }
 
 /**
@@ -22,13 +33,13 @@ export interface KeptLogs {
  * no trace, as when it is discarded, and they would then be taken for the id's latest one.
  */
 export class ReusedIds {
-  readonly #part: PartState & { readonly intake: Intake }
+  readonly #part: PartWithIds
   readonly #host: KeptLogs
   readonly #dedupeBy: string
   readonly #id: ValueFinder
   readonly #keptTopics = new WeakMap<ChannelLog, readonly string[]>()
 
-  constructor(part: PartState & { readonly intake: Intake }, host: KeptLogs, dedupeBy: string) {
+  constructor(part: PartWithIds, host: KeptLogs, dedupeBy: string) {
     this.#part = part
     this.#host = host
     this.#dedupeBy = dedupeBy
@@ -65,6 +76,22 @@ export class ReusedIds {
         this.#checkFrame(records, found.bytes, found.start, found.hasHeaders, found.dueMs)
       // The channel reports a read error when it reaches the message.
       else if (found.error !== undefined) return
+    }
+  }
+
+  /** Notes that a message with this id goes to another partition. */
+  usedElsewhere(id: JsonValue): void {
+    for (const channel of this.#part.channels.values()) {
+      for (const name of this.#keptTopicsOf(channel)) {
+        const parts = this.#host.partsOf(name)
+        if (parts === undefined) continue
+        for (const { kept, leadership } of parts) {
+          // The other partition may be on this node, and may find the message to be a duplicate.
+          if (leadership !== this.#part.leadership || !kept?.channel?.pendingCount) continue
+          kept.updateIndex(this.#dedupeBy)
+          kept.idReused(id)
+        }
+      }
     }
   }
 

@@ -16,6 +16,7 @@ import { FRESH_STATE } from '../storage/stored-state.ts'
 import { MountedDataPath } from './mounted-data-path.ts'
 import { recoverRecords } from '../finished/recovery.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'
+import type { PendingIds } from '../dedupe/pending-ids.ts'
 
 /** The local copy is rebuilt from the stream in every term, so syncing it gains nothing. */
 const UNSYNCED = {
@@ -24,6 +25,13 @@ const UNSYNCED = {
   syncTimeoutMs: 60_000,
   isRebuilt: true,
 } as const
+
+/** The complete copy of a node's log, with the ids that need not be read from it. */
+export interface CopiedLog {
+  readonly draft: TopicFolder
+  readonly preparedIds: PreparedIds | undefined
+  readonly pendingIds: PendingIds | undefined
+}
 
 export interface ShardTopicsOptions {
   /** The prefix of log lines. */
@@ -113,19 +121,14 @@ export class ShardTopics extends MountedDataPath {
   }
 
   /** Opens complete drafts, which belong to one topic and are frozen. @throws file system errors. */
-  *openDrafts(
-    copies: readonly {
-      readonly draft: TopicFolder
-      readonly preparedIds: PreparedIds | undefined
-    }[],
-  ): Steps<void> {
+  *openDrafts(copies: readonly CopiedLog[]): Steps<void> {
     const parts: TopicPart[] = []
-    for (const { draft, preparedIds } of copies) {
+    for (const { draft, preparedIds, pendingIds } of copies) {
       if (this.isUnmounted) throw new Error('the shard is closed')
       const part = this.openPart(this.#store.adopt(draft))
       parts.push(part)
       yield
-      yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds)
+      yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds, pendingIds)
     }
     // A message is settled only once its dead letter is acknowledged, which may have come too late for the checkpoint.
     recoverDeadLetters(parts, 'write')

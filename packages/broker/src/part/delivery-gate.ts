@@ -89,6 +89,10 @@ export class DeliveryGate implements Gate<ChannelLog> {
 
   // ---- Replacements ---------------------------------------------------------------------------------------------
 
+  get hasPendingReplacements(): boolean {
+    return this.#pendingReplacements > 0 || this.#replaying !== undefined
+  }
+
   /** Stops delivery until {@link endReplacement} has been called as often as this. */
   beginReplacement(): void {
     this.#pendingReplacements += 1

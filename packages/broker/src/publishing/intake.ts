@@ -192,9 +192,10 @@ export class Intake extends Appender {
    * Rebuilds the deduplication window from the log.
    *
    * @param prepared ids that were already read from the first part of this log.
+   * @param original the pending ids of the log that this one is an exact copy of.
    * @throws file system errors.
    */
-  *restoreIds(values: TopicValues, prepared?: PreparedIds): Steps<void> {
+  *restoreIds(values: TopicValues, prepared?: PreparedIds, original?: PendingIds): Steps<void> {
     const { log, replica, removals } = this.#topic
     if (replica !== undefined) this.#forgotten.add(replica.endAtStart, log.endSequence)
     if (this.#duplicates === undefined) return
@@ -211,6 +212,7 @@ export class Intake extends Appender {
     for (const { sequence, record } of this.#duplicates.restoredCancellations.splice(0))
       removals.completeRecorded(sequence, record)
     if (replica !== undefined) this.#duplicates.forget(replica.endAtStart, Infinity)
+    if (original !== undefined && this.tracked?.pending.copyFrom(original) === true) return
     if (this.tracked !== undefined) yield* this.tracked.pending.restore(wanted.sinceMs)
   }
 

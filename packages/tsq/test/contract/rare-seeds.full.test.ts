@@ -25,3 +25,6 @@ void test('a node is killed during a replay of recorded jobs', () =>
 
 void test('a node restarts while a promoted message waits in its key', () =>
   expectNoDifference(335, 1, 'restarting'))
+
+void test('a finished job from the single node is replaced in another partition, and cancelled', () =>
+  expectNoDifference(13, 1, 'growing'))

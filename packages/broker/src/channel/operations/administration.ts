@@ -79,6 +79,11 @@ export class Administration {
     )
   }
 
+  /** Whether {@link deliverAfter} is postponing a replacement. */
+  get hasReplacedRuns(): boolean {
+    return this.#state.messages.replacedRuns !== undefined
+  }
+
   /** Whether it is too late to remove a pending message. */
   isRunning(sequence: number): boolean {
     const state = this.#state.window.stateOf(sequence)

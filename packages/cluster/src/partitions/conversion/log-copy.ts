@@ -1,5 +1,6 @@
 import {
   batchesBetween,
+  type CopiedLog,
   decodeState,
   draftContext,
   emptyBatchHeader,
@@ -23,10 +24,11 @@ import type { ShardAccess } from '../shards/shard-leader.ts'
  * Copies one log into a shard that this node leads: to its stream, and to a draft in its local copy.
  * Until {@link complete} writes the log's state, the stream's readers ignore the messages.
  */
-export class LogCopy {
+export class LogCopy implements CopiedLog {
   readonly source: TopicPart
   readonly draft: TopicFolder
   copiedBytes = 0
+  pendingIds: CopiedLog['pendingIds']
   readonly #shard: ShardAccess
   readonly #slicer: TimeSlicer
   readonly #log: RestoredLog
@@ -97,6 +99,8 @@ export class LogCopy {
     // Taken before the checkpoints. If the catalog changes in between, the copy then applies that
     // change again, instead of missing it.
     const state = this.#stateWith(idPrefix)
+    const pending = source.intake.tracked?.pending
+    if (pending?.canBeCopied === true) this.pendingIds = pending
     for (const channel of [...source.channels.values()].filter((one) => !one.isEphemeral)) {
       const checkpoint = await this.#slicer.run(encodeWhole(channel.checkpoints, 'plain'))
       await this.#slicer.run(draft.writeChannelInSteps(channel.name, checkpoint, false))

@@ -53,9 +53,12 @@ export async function appendBatch(
         if (part === undefined) throw new PublishFailure('maintenance', OUTDATED)
         const next = part.endSequence
         const from = publish(part, target, batch, reader)
+        // A probe that finds no message may still append a record, which frees an id.
+        const first = from ?? (part.endSequence > next ? next : Infinity)
+        if (first < (awaited.get(part) ?? Infinity)) awaited.set(part, first)
         if (from === undefined) result = NOT_FOUND
-        else if (from < (awaited.get(part) ?? Infinity)) awaited.set(part, from)
-        if (reader.kind === KIND.withHeaders) result = storedSequenceOf(part, next) ?? DUPLICATE
+        else if (reader.kind === KIND.withHeaders)
+          result = storedSequenceOf(part, next) ?? DUPLICATE
         else if (part.endSequence > next) result = next
         if (reader.kind >= KIND.replacement) {
           const done = part.intake.tracked!.result

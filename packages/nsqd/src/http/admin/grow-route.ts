@@ -14,15 +14,12 @@ export function growRoute(nsqd: AdminHost): Route {
     path: '/topic/grow',
     handle: async (request): Promise<ResponseBody<'Growth'>> => {
       const topic = params.topic(request)
+      const isDryRun = params.dry_run(request)
+      const maxPauseMs = params.max_pause(request)
       const count = params.partitions(request)
-      const options = {
-        count,
-        maxPauseMs: params.max_pause(request),
-        isDryRun: params.dry_run(request),
-      }
       checkPartitionable(nsqd, topic)
       const { state, partitions, sources, freeBytes, problems } = await nsqd
-        .replication!.coordinator!.operations.grow(topic, options)
+        .replication!.coordinator!.operations.grow(topic, { count, maxPauseMs, isDryRun })
         .catch((error: Error) => Promise.reject(httpErrorOf(error)))
       if (state === 'missing') throw new HttpError(404, 'TOPIC_NOT_FOUND')
       return {
