@@ -13,7 +13,8 @@ import { findFreePort, scriptOf, TempFolder } from '@tsq/testing'
 const GUIDES = path.resolve(import.meta.dirname, '../../../docs/guides')
 const MODULES = path.resolve(import.meta.dirname, '../../../node_modules')
 const COMMANDS = /^```sh\n(?<commands>.*?)^```\n(?:\n```text\n(?<printed>.*?)^```\n)?/gms
-const CONFIGURATION = /^```toml\n(.*?)^```\n/gms
+const TOPOLOGY = /^```toml\n(# topology\.toml\n.*?)^```\n/ms
+const CONFIGURATION = /^```toml\n(?!# topology\.toml)(.*?)^```\n/gms
 const PROGRAM = /^```mjs\n\/\/ (\S+\.mjs)\n(.*?)^```\n/gms
 const END_OF_BLOCK = '\u001E'
 const MAX_MS = 180_000
@@ -71,7 +72,7 @@ function withProgramsSaved(text: string): string {
   })
 }
 
-/** Follows a guide that starts with `tsq up`. Its `toml` blocks are the file `nsqd.cfg`. */
+/** Follows a guide that starts with `tsq up`. Its `toml` blocks are the file `nsqd.cfg`, or `topology.toml` if a comment says so. */
 export async function followGuide(
   t: TestContext,
   name: string,
@@ -81,6 +82,8 @@ export async function followGuide(
   const folder = project(t, options)
   const configuration = Array.from(text.matchAll(CONFIGURATION), ([, toml]) => toml)
   writeFileSync(folder.at('nsqd.cfg'), configuration.join('\n'))
+  const topology = TOPOLOGY.exec(text)?.[1]
+  if (topology !== undefined) writeFileSync(folder.at('topology.toml'), topology)
   await runBlocks(blocksIn(text), folder.path, (script) =>
     adapted(script, [...(options.adapt ?? []), [/^tsq up\b(.*)$/m, START_CLUSTER]])
       .replaceAll(/^tsq pub /gm, 'tsq pub --nsqd-tcp-address=$tcp ')

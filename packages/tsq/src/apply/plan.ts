@@ -27,6 +27,8 @@ export type Change = Target & {
   readonly from?: string
 }
 
+export type ChangeOf<Kind extends Target['kind']> = Extract<Change, { kind: Kind }>
+
 /** Something that the cluster has and the file lacks. With `setting`, only that is missing. */
 export type Extra = Target & { readonly setting?: string; readonly value?: string }
 

@@ -32,6 +32,8 @@ export interface Topology {
 type Table = Readonly<Record<string, unknown>>
 type Path = readonly string[]
 
+/** The start of a `from` that names another channel. */
+export const COPY_OF = 'channel:'
 const SECTIONS = ['topics', 'schedules']
 const POSITIONS = 'a duration such as "7d", a time, "beginning", "end" or "channel:NAME"'
 /** Converts the TOML parser's values to those of JSON, as for nsqd's configuration file. */

@@ -1,15 +1,15 @@
 // `tsq apply` and `tsq export`
 
 import type { AdminResult } from '@tsq/admin/api'
-import { boolean } from '@tsq/daemon'
+import { boolean, duration } from '@tsq/daemon'
 import { argument, defineVerb, print, UsageError } from '@tsq/daemon/command'
 
 import { clusterOptions, onCluster } from '../common/nodes.ts'
 import { counted, printable } from '../common/output.ts'
 import { confirm, isInteractive } from '../common/safety.ts'
 import { allWarnings, carryOut, type CheckedPlan, prepare, REQUEST_TIMEOUT_MS } from './apply.ts'
+import { repartitions } from './changes.ts'
 import { exportTopology } from './export.ts'
-import { settingsOf } from './plan.ts'
 import { RunningCluster } from './running.ts'
 import { changeLines, extraLine } from './text.ts'
 import { readTopology, type Topology } from './topology.ts'
@@ -31,7 +31,13 @@ export const apply = defineVerb({
     yes: boolean({
       flag: 'yes',
       default: false,
-      doc: 'do not ask; without a terminal, allow a change that skips messages or shortens history',
+      doc: 'do not ask; without a terminal, allow a change that discards messages or history',
+    }),
+    maxPauseMs: duration({
+      flag: 'max-pause',
+      default: 0,
+      max: 3_600_000,
+      doc: 'how long a change of partitions may pause publishes; 0 for the default of "tsq topic set"',
     }),
     ...clusterOptions,
   },
@@ -42,7 +48,7 @@ export const apply = defineVerb({
     `It checks the whole file first, and can be repeated. It never deletes or moves a channel, and only names what the file lacks. ${REFERENCE}`,
   ],
   run(call) {
-    const { dryRun, strict, yes, json } = call.options
+    const { dryRun, strict, yes, json, maxPauseMs } = call.options
     const topology = readArgument(call.args.file)
     return onCluster(
       call,
@@ -52,7 +58,7 @@ export const apply = defineVerb({
         const { changes, extras, losses, notes } = plan
         if (!json) for (const line of planLines(plan)) print(printable(line))
         if (!dryRun && !yes) await approve(plan)
-        if (!dryRun) await carryOut(cluster, plan)
+        if (!dryRun) await carryOut(cluster, plan, maxPauseMs || undefined)
         const hasDrift = changes.length > 0 || extras.some(({ setting }) => setting !== undefined)
         const ok = cluster.isWhole && !(dryRun && hasDrift) && !(strict && extras.length > 0)
         const warnings = allWarnings(cluster, topology)
@@ -64,7 +70,7 @@ export const apply = defineVerb({
         return [(changes.length === 0 ? 'no changes' : done) + lacking]
       },
       topology.topics.some(({ settings }) => 'partitions' in settings)
-        ? REQUEST_TIMEOUT_MS
+        ? maxPauseMs + REQUEST_TIMEOUT_MS
         : undefined,
     )
   },
@@ -110,7 +116,7 @@ async function approve({ changes, losses }: CheckedPlan): Promise<void> {
     if (loss !== '') throw new Error(`${loss}. Nothing was changed; add --yes to accept that`)
   } else if (loss !== '') {
     await confirm(`${loss}. Apply the file?`)
-  } else if (changes.some((one) => one.action === 'update' && 'partitions' in settingsOf(one))) {
+  } else if (changes.some(repartitions)) {
     await confirm(
       'Partitioning fixes order_by, dedupe_by and dedupe_count, and a change of the count pauses publishes. Apply the file?',
     )

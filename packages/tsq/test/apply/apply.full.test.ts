@@ -102,8 +102,13 @@ for (const mode of MODES) {
   test(`${mode}: all channels get the messages that came before the file`, async (t) => {
     const world = await start(t, mode)
     await publish(world)
-    await world.must(`apply ${fileWith(t, shop)}`)
+    const apply = `apply ${fileWith(t, shop)}`
+    // Backlogs on two nodes cannot be partitioned in order, but everything else is in place by then.
+    if (mode === 'partitioned') await expectFailure(world, apply, /Let consumers catch up/)
+    else await world.must(apply)
     assert.deepEqual(await depths(world), { billing: 4, mail: 4 })
+    for (const name of ['billing', 'mail']) await world.must(`channel empty shop ${name}`)
+    await world.must(apply)
   })
 
   test(`${mode}: a declaration starts its channel in the past, once`, async (t) => {
@@ -121,6 +126,8 @@ for (const mode of MODES) {
     await world.must('channel empty shop fraud')
     await declare({ rate: 5 })
     assert.equal((await depths(world))['fraud'], 0)
+    await admin.declare('shop', 'few', { from: '7d', settings: { filter: 'json:/type in a' } })
+    assert.equal((await depths(world))['few'], 1)
     assert.match(await world.must('export'), /^# rate = 5 # declared/m)
   })
 }
@@ -133,9 +140,12 @@ test('what the cluster would refuse, or what discards messages, changes nothing'
   const refusals: Record<string, RegExp> = {
     '[topics.shop]\norder_by = "key"': /order_by cannot change/,
     '[topics.shop]\npartitions = 0': /partitions cannot change/,
-    '[topics.shop]\nretain_for = "1h"': /deletes any older history.*--yes/,
+    '[topics.shop]\nretain_for = "1h"': /discards any history.*--yes/,
     '[topics.shop.channels.c]\norder_by = "key"': /its partitioned topic has order_by/,
     '[topics.shop.channels.c]\nfrom = "channel:none"': /no such channel/,
+    '[topics.early]\nttl = "1h"': /ttl=1h discards any waiting/,
+    '[topics.early]\nmax_depth = "1MB"\nwhen_full = "drop_oldest"': /drop_oldest discards/,
+    '[schedules.s]\ntopic = "t"\ncron = "@daily"\nzone = "BST"\nbody = "x"': /abbreviation/,
     '[topics.early.channels.c]\nfrom = "end"': /skips 1 message.*--yes/,
     '[schedules.yearly]\ntopic = "shop"\nevery = "1h"\nbody = "x"': /it publishes to shop.eu/,
   }
@@ -169,4 +179,30 @@ test('openBroker applies the file, and releases its folder if a limit refuses it
     max_attempts: '5',
   })
   assert.equal((await admin.schedule('yearly')).body, '{"kind":"report"}')
+})
+
+test('a filter needs consent to skip waiting messages, except on a new channel', async (t) => {
+  const world = await start(t, 'partitioned')
+  await world.must(`apply ${fileWith(t, SHOP)}`)
+  await publish(world)
+  const filtering = (channel: string) =>
+    `apply ${fileWith(t, `[topics.shop.channels.${channel}]\nfilter = "json:/type = a"\nfrom = "7d"`)}`
+  await expectFailure(world, filtering('mail'), /skips 3 of 4 waiting messages.*--yes/)
+  await world.must(`${filtering('mail')} --yes`)
+  await world.must('topic set shop protected=yes')
+  await expectFailure(world, `${filtering('billing')} --yes`, /is protected; nothing was changed/)
+  await world.must(filtering('late'))
+  await world.must(`${filtering('late')} --dry-run`)
+  assert.deepEqual(await depths(world), { billing: 4, mail: 1, late: 1 })
+})
+
+test("a channel loses nothing to a topic's limit from which the file exempts it", async (t) => {
+  const world = await start(t, 'partitioned')
+  await world.must(`apply ${fileWith(t, SHOP)}`)
+  await publish(world)
+  const exempt = ['billing', 'late'].map(
+    (name) => `[topics.shop.channels.${name}]\nttl = "off"\nfrom = "7d"\n`,
+  )
+  await world.must(`apply --yes ${fileWith(t, `[topics.shop]\nttl = "10ms"\n${exempt.join('')}`)}`)
+  assert.deepEqual(await depths(world), { billing: 4, mail: 0, late: 4 })
 })
