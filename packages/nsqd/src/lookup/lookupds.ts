@@ -384,14 +384,20 @@ export class Lookupds implements TopicWatcher {
       found.push(await queryLiveChannels(this.#apiOf(peer, signal)))
     })
     if (gossip !== undefined) await untilOrAborted(gossip.joined, signal)
-    for (const { about, topics } of gossip?.directory.listed() ?? []) {
+    const members = gossip?.directory.listed() ?? []
+    // Each member sends its own list after the join.
+    const hasAllLists = members.every(({ version }) => version > 0)
+    for (const { about, topics } of members) {
       const node = hostPort(about.broadcastAddress, about.httpPort)
       for (const [topic, names] of topics)
         found.push(Array.from(names, (channel) => ({ topic, channel, node })))
     }
     const identity = this.#options.identity() as Registrant & { readonly http_port: number }
     const self = hostPort(identity.broadcast_address, identity.http_port)
-    return { channels: found.flat().filter(({ node }) => node !== self), isComplete }
+    return {
+      channels: found.flat().filter(({ node }) => node !== self),
+      isComplete: isComplete && hasAllLists,
+    }
   }
 
   #queryChannels(

@@ -24,7 +24,7 @@ export interface MissedChannelsOptions {
   /** Aborted on shutdown. */
   readonly signal: AbortSignal
   isDiskFull(): boolean
-  /** `isComplete` is false if no nsqlookupd has responded that knows all nodes. */
+  /** `isComplete` is false while discovery may not know the channels of every running node. */
   query(
     signal: AbortSignal,
     isRepeated: boolean,
@@ -59,32 +59,36 @@ export class MissedChannels {
 
   async learn(): Promise<void> {
     try {
-      if (this.#waiting.size > 0) await this.#askUntilKnown()
+      if (this.#waiting.size === 0) return
+      const durable = (await this.#askUntilKnown()).filter(
+        ({ channel }) => !isEphemeralName(channel),
+      )
+      const byTopic = groupBy(durable, ({ topic }) => topic)
+      for (const topic of this.#waiting.keys())
+        await this.#catchUp(topic, byTopic.get(topic.name) ?? [])
     } finally {
       for (const { own } of this.#waiting.keys()) own.keepForLateChannels(false)
       this.#waiting.clear()
     }
   }
 
-  async #askUntilKnown(): Promise<void> {
+  /** In a partial answer, one node's own channel could look like one that all have. */
+  async #askUntilKnown(): Promise<readonly LiveChannel[]> {
     const { clock, logger, requestTimeoutMs, signal } = this.#options
     const endMs = clock.now() + MAX_KEPT_MS
     for (let retries = 0; !signal.aborted; retries++) {
       const timeout = timeoutSignal(requestTimeoutMs, signal)
       const { channels, isComplete } = await this.#options.query(timeout, retries > 0)
-      const durable = channels.filter(({ channel }) => !isEphemeralName(channel))
-      const byTopic = groupBy(durable, ({ topic }) => topic)
-      for (const topic of this.#waiting.keys())
-        await this.#catchUp(topic, byTopic.get(topic.name) ?? [])
-      if (isComplete) return
+      if (isComplete) return channels
       if (clock.now() >= endMs || this.#keepsTooMuch()) {
         logger.warn(
-          'no nsqlookupd could tell the channels of other nodes; any that were created while this node was away will miss its messages',
+          'discovery could not tell the channels of all other nodes; any that were created while this node was away may miss its messages',
         )
-        return
+        return channels
       }
       await sleep(clock, backoffMs(BACKOFF, retries), signal)
     }
+    return []
   }
 
   #keepsTooMuch(): boolean {

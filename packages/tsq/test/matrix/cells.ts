@@ -155,7 +155,7 @@ const PLAIN: Record<OperationName, Column> = {
   partition: needsNats,
   resize: needsNats,
   'back up and restore': column(KEPT),
-  'change while a node is down': column({ ...KEPT, shared: repeat }),
+  'change while a node is down': { ...column({ ...KEPT, shared: repeat }), channels: kept },
 }
 
 export function cellOf(mode: Mode, operation: OperationName, state: StateName): Cell {

@@ -89,6 +89,12 @@ export class PlainWorld extends World {
     for (const { nsqd } of this.nodes) {
       if (nsqd.isDraining && nsqd.messagesLeft === 0) await nsqd.drained.then(() => nsqd.close())
     }
+    await until('restarted nodes know their channels', () =>
+      this.nodes.every(
+        ({ nsqd, isRunning }) =>
+          !isRunning || nsqd.broker.list().every(({ own }) => own.cleaner.keptFrom === Infinity),
+      ),
+    )
     await until('the topics deliver', () =>
       this.nodes.every(
         ({ nsqd, isRunning }) =>

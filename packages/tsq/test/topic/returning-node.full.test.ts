@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { until } from '@tsq/testing'
 
 import { PlainWorld } from '../matrix/plain-world.ts'
+import { startNsqd } from '../support/tsq.ts'
 
 test('a node that returns learns a new channel, but neither a canary nor a deleted one', async (t) => {
   const world = await PlainWorld.start(t)
@@ -27,4 +28,19 @@ test('a node that returns learns a new channel, but neither a canary nor a delet
     ),
     ['c 1 unset', 'fraud 1 60000'],
   )
+})
+
+test('it also learns them through gossip', async (t) => {
+  const gossipAddress = '127.0.0.1:0'
+  const other = await startNsqd(t, undefined, { gossipAddress })
+  for (const name of ['c', 'fraud']) other.broker.topic('t' as never).channel(name as never)
+  const before = await startNsqd(t)
+  const { nodeId, dataPath } = before.options
+  before.broker.topic('t' as never).channel('c' as never)
+  await before.close()
+  const gossipJoin = [other.gossip!.address]
+  await using after = await startNsqd(t, nodeId, { dataPath, gossipAddress, gossipJoin })
+  await fetch(`http://${after.httpAddress}/pub?topic=t`, { method: 'POST', body: 'm' })
+  const { channels } = after.broker.find('t')!
+  await until('it has the message', () => channels.get('fraud' as never)?.stats().depth === 1)
 })
