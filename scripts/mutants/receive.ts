@@ -52,12 +52,7 @@ export const RECEIVE_MUTANTS: readonly Mutant[] = [
     ['responseOf(action)', "action.renew ? { verb: 'check lease' } : responseOf(action)"],
     SIMULATION,
   ),
-  mutant(
-    'a consumer never leaves',
-    CONSUMER,
-    ['this.isWaiting || this.isWorking', 'true'],
-    SIMULATION,
-  ),
+  mutant('a consumer never leaves', CONSUMER, ['if (this.isWaiting)', 'if (true)'], SIMULATION),
   mutant(
     'a response does not reach the leader',
     RESPONSES,

@@ -139,6 +139,8 @@ export {
   parseBoolean,
   parseCount,
   parseDuration,
+  parseInteger,
+  parseNumber,
   parseSize,
   parseTime,
   typographyHint,

@@ -14,8 +14,7 @@ import {
 } from '@tsq/admin/api'
 import { canRetryHelp } from '@tsq/daemon/error-codes'
 import type { JobWrite } from '@tsq/outbox'
-import { addedMsOf } from '@tsq/protocol'
-import { parseInteger } from '@tsq/protocol/values'
+import { addedMsOf, parseInteger } from '@tsq/protocol'
 
 import { failureOf, ignoreDeparted, type QueueConnector, Unsettled } from './connector.ts'
 import type { AddResult, CancelResult, FoundJob } from './types.ts'

@@ -1,6 +1,6 @@
 // The kinds of options for a table. Each function makes one row.
 
-import { parseBoolean, parseDuration, parseInteger, parseSize } from '@tsq/protocol/values'
+import { parseBoolean, parseDuration, parseInteger, parseSize } from '@tsq/protocol'
 
 import { formatGoDuration } from '../go/duration.ts'
 import { goQuote, parseGoFloat, parseGoInteger } from '../go/scalars.ts'

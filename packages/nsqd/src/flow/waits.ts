@@ -10,7 +10,7 @@ import {
 } from '@tsq/broker'
 import { isEphemeralName } from '@tsq/protocol'
 
-import { oldestWaiting } from '../stats/lag.ts'
+import { oldestWaiting } from './oldest-waiting.ts'
 
 type WaitSnapshot = NonNullable<FlowSnapshot['waits']>[number]
 

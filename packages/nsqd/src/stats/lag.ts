@@ -4,7 +4,6 @@ import type {
   Channel,
   ChannelLog,
   ChannelStats,
-  ChannelView,
   Clock,
   Topic,
   TopicLog,
@@ -12,10 +11,7 @@ import type {
 } from '@tsq/broker'
 import { DepthTrend, drainMs } from '@tsq/daemon'
 
-/** How many requeued messages, or deferred ones before the first fresh one, are searched for the oldest. */
-const MAX_SCANNED = 1_000
-/** This many deferred messages in a row count as one. */
-const RUN_LENGTH = 256
+import { oldestWaiting } from '../flow/oldest-waiting.ts'
 
 export interface Lag {
   /** Age of the oldest waiting message: 0 if none waits, undefined until it is known. */
@@ -117,27 +113,6 @@ interface Meter {
   /** The oldest waiting message at the last sample, and when it was published. */
   sequence: number
   publishedMs: number | undefined
-}
-
-/** The sequence number of a channel's oldest waiting message; undefined if finding it would take long. */
-export function oldestWaiting({
-  window,
-  redelivery,
-  deferral: { ahead },
-  held,
-  log,
-  releasedSequence,
-}: ChannelView): number | undefined {
-  const requeued = Math.min(redelivery.least(MAX_SCANNED), held.oldest)
-  let fresh = log.holes.skip(window.cursor)
-  for (let i = 0; fresh < releasedSequence; i++) {
-    // The cursor also skips cancellations, and messages for other channels.
-    if (window.stragglers.find(fresh) === -1 && !ahead.has(fresh)) return Math.min(fresh, requeued)
-    if (i === MAX_SCANNED) break
-    const isRun = ahead.countIn(fresh, fresh + RUN_LENGTH) === RUN_LENGTH
-    fresh = log.holes.skip(fresh + (isRun ? RUN_LENGTH : 1))
-  }
-  return requeued === Infinity ? undefined : requeued
 }
 
 /** Reads publish times from disk, one at a time, since after a restart every channel may need one. */

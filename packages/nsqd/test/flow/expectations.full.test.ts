@@ -68,6 +68,20 @@ test('a delayed message waits from its due time', () => {
   assert.deepEqual(wrong(node), ['BACKLOG_OVERDUE'])
 })
 
+test("messages that do not match a channel's filter do not wait in it", () => {
+  const node = monitored()
+  node.broker.channel('t', 'c')
+  node.broker.t.changeSettings({ filter: 'json:/type in mine' }, 'c' as ChannelName)
+  node.pass(330, () => node.broker.pub('{"type":"other"}'))
+  node.broker.pub('{"type":"mine"}')
+  assert.deepEqual(wrong(node), [])
+  node.broker.t.changeSettings({ alert_after: '1m' })
+  node.pass(50)
+  assert.deepEqual(wrong(node), [])
+  node.pass(20)
+  assert.deepEqual(wrong(node), ['BACKLOG_OVERDUE'])
+})
+
 test('a duration does not excuse consumers that fail, but never does', () => {
   const node = monitored({ alert_after: '1d' })
   node.broker.consume('c', { msgTimeoutMs: 7_000 })

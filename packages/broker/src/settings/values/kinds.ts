@@ -1,12 +1,6 @@
 // The types of settings. Each factory function builds one row of the table in `table.ts`.
 
-import {
-  parseBoolean,
-  parseDuration,
-  parseNumber,
-  parseSize,
-  type ValueKind,
-} from '@tsq/protocol/values'
+import { parseBoolean, parseDuration, parseNumber, parseSize, type ValueKind } from '@tsq/protocol'
 
 import type { TimeFlags } from './time-limits.ts'
 import { formatSize, formatSpan } from './units.ts'

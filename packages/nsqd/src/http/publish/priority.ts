@@ -1,6 +1,5 @@
 import type { Broker } from '@tsq/broker'
-import { MAX_PRIORITY, type TopicName } from '@tsq/protocol'
-import { parseInteger } from '@tsq/protocol/values'
+import { MAX_PRIORITY, type TopicName, parseInteger } from '@tsq/protocol'
 
 import { invalidArg } from '../spec/parameter.ts'
 

@@ -1,7 +1,6 @@
 // Hot with `priorities`: runs for every message with headers that is indexed.
 
-import { HeaderFinder, MAX_PRIORITY } from '@tsq/protocol'
-import { parseInteger } from '@tsq/protocol/values'
+import { HeaderFinder, MAX_PRIORITY, parseInteger } from '@tsq/protocol'
 
 const FINDER = new HeaderFinder('##priority')
 const MINUS = 0x2d
