@@ -1,8 +1,11 @@
+import { join } from 'node:path'
+
 import {
   type ChannelCheckpoint,
   decodeCheckpoint,
   encodeCheckpoint,
 } from '../checkpoint/checkpoint.ts'
+import { readCheckpoint } from '../checkpoint/format/reading.ts'
 import { UnsettledMessages } from '../checkpoint/unsettled.ts'
 import { Holes } from '../log/holes.ts'
 import { describeNote, recoverSegments } from '../log/disk/recovery.ts'
@@ -34,6 +37,32 @@ export class ClosedTopic {
       ]),
     )
     return this.#checkpoints
+  }
+
+  /** Much faster than {@link checkpoints}, which decodes every pending message. */
+  channels(): { name: string; isPaused: boolean }[] {
+    return Array.from(this.folder.readChannels(), ([name, bytes]) => ({
+      name,
+      isPaused: bytes !== undefined && readCheckpoint(bytes)?.isPaused === true,
+    }))
+  }
+
+  /** The size of the topic's files, without those that cannot be opened. */
+  bytes(): number {
+    const { files } = this.#host.logContext.openFiles
+    let bytes = 0
+    for (const name of files.list(this.folder.path)) {
+      let descriptor: number | undefined
+      try {
+        descriptor = files.open(join(this.folder.path, name), 'read')
+        bytes += files.size(descriptor)
+      } catch {
+        // Opening the topic reports it, if the file matters.
+      } finally {
+        if (descriptor !== undefined) files.close(descriptor)
+      }
+    }
+    return bytes
   }
 
   /**

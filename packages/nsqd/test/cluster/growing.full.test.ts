@@ -267,3 +267,28 @@ test('calls that arrive while the source is frozen wait, and act on the copy', a
   )
   assert.equal((await world.counts()).waiting, 1)
 })
+
+test('a large backlog is not adopted while it is opened, but soon after its node dies', async (t) => {
+  const world = await World.start()
+  const { a, cluster } = world
+  const adoptions = () =>
+    cluster.listening.reduce((sum, { replication }) => sum + replication.totals.adoptions, 0)
+  await world.add(a, 1)
+  await world.join()
+  await cluster.timeline.wait(a.stop())
+  const starting = a.start()
+  await cluster.timeline.pass(1)
+  const { broker, clock, files } = cluster.nodes.at(-1)!
+  const [closed] = broker.replicated.closedTopics()
+  files.replace(`${closed!.folder.path}/padding`, Buffer.alloc(80 * 1024 ** 2), false)
+  const open = broker.replicated.open.bind(broker.replicated)
+  t.mock.method(broker.replicated, 'open', (renews: boolean) => {
+    open(renews)
+    clock.pauseFor(35_000)
+  })
+  await cluster.timeline.wait(starting)
+  await cluster.timeline.pass(40_000)
+  assert.equal(adoptions(), 0)
+  await world.destroyFirst()
+  assert.equal(adoptions(), 1)
+})

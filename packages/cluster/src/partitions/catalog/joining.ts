@@ -38,10 +38,10 @@ function queueIn({ topicRules }: Broker, closed: ClosedTopic): LocalTopic | unde
   return {
     settings: own,
     isPaused: folder.state.isPaused,
-    channels: Array.from(closed.checkpoints, ([name, checkpoint]) => ({
+    channels: closed.channels().map(({ name, isPaused }) => ({
       name: name as ChannelName,
       settings: channels[name] ?? {},
-      isPaused: checkpoint?.isPaused === true,
+      isPaused,
     })),
   }
 }

@@ -46,6 +46,11 @@ const NEVER_OPENED = 'there was no quorum of NATS servers since nsqd started'
 const NOT_PLACED = 'this node cannot create a replica stream'
 const NAME_ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
 const NAME_LENGTH = 8
+/** Opening logs blocks the heartbeats. From this size, the others are asked to wait for it. */
+const SLOW_OPENING_BYTES = 32 * 1024 ** 2
+/** A tenth of the speed at which the ids of small messages are read. */
+const OPENED_BYTES_PER_MS = 2_000
+const MAX_OPENING_MS = 600_000
 
 /** The identity that a node writes to its owner records. */
 export interface Node {
@@ -75,6 +80,8 @@ export class PrimaryStream implements Replicator {
   #reselectedAt: InheritedState['reselectedAt']
   /** As in the owner record. */
   #replaces: string | undefined
+  /** `OwnerRecord.waitMs` from the claim until the topics are open. */
+  #openingMs: number | undefined
   #key = ''
   /** The key under which this data path wrote a stream that it could not resume. */
   #formerKey: string | undefined
@@ -170,7 +177,19 @@ export class PrimaryStream implements Replicator {
     const epochs = { [this.#node.nodeId]: this.#epochs!.wanted }
     const inherited = mergeInheritedStates(this.#inherited, { epochs, settled: [] })
     const reselectedAt = { ...inherited.reselectedAt, ...this.#reselectedAt }
-    return { ...this.ownerRecord({ ...inherited, reselectedAt }), replaces: this.#replaces }
+    return {
+      ...this.ownerRecord({ ...inherited, reselectedAt }),
+      replaces: this.#replaces,
+      waitMs: this.#openingMs,
+    }
+  }
+
+  /** Call before a claim. Otherwise a large backlog would be adopted at every attempt to open it. */
+  #allowForOpening(): void {
+    let bytes = 0
+    for (const topic of this.#broker.replicated.closedTopics()) bytes += topic.bytes()
+    const ms = Math.min(Math.ceil(bytes / OPENED_BYTES_PER_MS), MAX_OPENING_MS)
+    this.#openingMs = bytes < SLOW_OPENING_BYTES ? undefined : ms
   }
 
   /** Saves the state of an adopted stream in this node's own, before the adopted one is deleted. @throws {StreamLost} */
@@ -388,6 +407,7 @@ export class PrimaryStream implements Replicator {
     const at = isReselected ? last + 1 : owner.ownerRecord.reselectedAt?.[saved.streamName]
     this.#reselectedAt = at === undefined ? undefined : { [saved.streamName]: at }
     this.#epochs = new Epochs(this.#broker.replicated.lastEpoch, 0, () => this.#writeOwnerRecord())
+    this.#allowForOpening()
     const ownerRecord = this.#primaryOwnerRecord()
     const request = { streamName: saved.streamName, last, term: owner.term + 1 }
     const claim = await claimStream(this.#context, request, ownerRecord, this.#signal)
@@ -454,6 +474,7 @@ export class PrimaryStream implements Replicator {
     )
     this.#key = randomBytes(8).toString('hex')
     const name = `${nodeId}_${randomName()}`
+    this.#allowForOpening()
     await replicaStreams.create(name, nodeId, this.#key)
     const request = { streamName: name, last: 0, term: 1 }
     const claim = await claimStream(
@@ -511,6 +532,10 @@ export class PrimaryStream implements Replicator {
       throw error
     }
     term.onLost = () => void this.#lost('was taken over by another node')
+    if (this.#openingMs !== undefined) {
+      this.#openingMs = undefined
+      term.writer.writeOwnerRecord()
+    }
     this.#damagedPolls = 0
     this.#reported.clear()
     this.#context.logger.info(`replica stream ${term.name} open, term ${term.writer.term}`)

@@ -45,8 +45,8 @@ export interface OwnerRecord {
   readonly history?: History | undefined
   /** For an adopted stream: the HTTP address of the node that created it. */
   readonly from?: string
-  /** Set by a graceful shutdown: how long other nodes must wait before adopting the stream. */
-  readonly waitMs?: number
+  /** Set by a graceful shutdown, and while large logs are opened: how long other nodes must wait before adopting the stream. */
+  readonly waitMs?: number | undefined
   /** The stream is retired: it has unreadable records, and stays in NATS until an operator deletes it. */
   readonly isRetired?: boolean
 }
