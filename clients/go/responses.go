@@ -54,7 +54,7 @@ func (r tokenReply) outcome(i int) string {
 
 // finishSoon leaves a finish to the next /receive, or else to a timer. It needs the lock.
 func (w *worker) finishSoon(l *lease) {
-	if w.finished = append(w.finished, l); len(w.finished) > 1 {
+	if w.finished = append(w.finished, l); len(w.finished) > 1 || w.isLingering {
 		return
 	}
 	wait := linger

@@ -161,7 +161,9 @@ func (w *worker) endRun(l *lease, r response) bool {
 	} else if isHeld {
 		w.respond([]*lease{l}, r)
 	}
-	w.notify()
+	if !w.isLingering || w.batchRuns == 0 {
+		w.notify()
+	}
 	return true
 }
 

@@ -63,17 +63,18 @@ type worker struct {
 
 	scopeWarning, nameWarning sync.Once
 
-	mu         sync.Mutex
-	held       map[*lease]struct{} // the leases to renew
-	runs       map[*lease]struct{} // the leases whose handlers are waited for
-	busy       int                 // the slots in use
-	abandoned  int                 // the handlers that still run, but have no slot
-	batch      int                 // the number of the last batch
-	batchRuns  int                 // how many of runs are from that batch
-	hasBacklog bool                // whether that batch was full
-	finished   []*lease            // the leases that the next request will finish
-	flushTimer *time.Timer         // finishes them if it does not come
-	runLimit   time.Duration       // max_run_time; 0 with nsqd 0.6.0, which does not report it
+	mu          sync.Mutex
+	held        map[*lease]struct{} // the leases to renew
+	runs        map[*lease]struct{} // the leases whose handlers are waited for
+	busy        int                 // the slots in use
+	abandoned   int                 // the handlers that still run, but have no slot
+	batch       int                 // the number of the last batch
+	batchRuns   int                 // how many of runs are from that batch
+	isLingering bool                // whether the next request is only waiting for them
+	hasBacklog  bool                // whether that batch was full
+	finished    []*lease            // the leases that the next request will finish
+	flushTimer  *time.Timer         // finishes them if it does not come
+	runLimit    time.Duration       // max_run_time; 0 with nsqd 0.6.0, which does not report it
 }
 
 func (c *Client) work(ctx context.Context, from source, handler Handler, options WorkOptions) error {
@@ -144,8 +145,9 @@ func (w *worker) poll() error {
 		moveAt               time.Time
 	)
 	for {
-		w.until(nil, func() bool { return w.freeSlots() > 0 || w.isStopping() })
+		w.until(nil, func() bool { return w.freeSlots() > 0 || len(w.finished) > 0 || w.isStopping() })
 		if w.isStopping() {
+			w.takeFinished(nil)
 			return nil
 		}
 		n = c.pick(n)
@@ -203,7 +205,7 @@ func (w *worker) dispatch(leases []*lease, isFull bool) {
 	}
 	w.busy += len(leases)
 	w.batch++
-	w.batchRuns, w.hasBacklog = len(leases), isFull
+	w.batchRuns, w.hasBacklog, w.isLingering = len(leases), isFull, true
 	for _, l := range leases {
 		l.batch = w.batch
 		w.runs[l] = struct{}{}
@@ -215,6 +217,9 @@ func (w *worker) dispatch(leases []*lease, isFull bool) {
 	timer := time.NewTimer(linger)
 	defer timer.Stop()
 	w.until(timer.C, func() bool { return w.batchRuns == 0 })
+	w.mu.Lock()
+	w.isLingering = false
+	w.mu.Unlock()
 }
 
 // until waits for a condition, which it checks under the lock, or for the timeout if there is one.
