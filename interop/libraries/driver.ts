@@ -37,6 +37,13 @@ export interface DriverConfig {
   readonly retry?: string
   readonly orderBy?: string
   readonly settings?: object
+  readonly schedules?: object
+  readonly outboxTable?: string
+  /** The job names that it has handlers for. By default it runs every job. */
+  readonly names?: readonly string[]
+  readonly shutdownMs?: number
+  /** Only for Node's driver. */
+  readonly tcpAddress?: string
 }
 
 /** Tells a driver's handler what to do. */
@@ -44,6 +51,8 @@ export interface TestJob {
   readonly to: string
   /** How long it blocks its thread. */
   readonly blockMs?: number
+  /** Whether it then kills its process. */
+  readonly crash?: boolean
   /** How long it then works, unless its lease is lost. */
   readonly ms?: number
   readonly error?: string
@@ -54,8 +63,15 @@ export interface TestJob {
 
 export type Fields = Readonly<Record<string, unknown>>
 
+export interface Added {
+  readonly id: string
+  readonly duplicate: boolean
+  /** Only for a replacement. */
+  readonly status?: string
+}
+
 export interface WorkerEvent extends Fields {
-  readonly event: 'begin' | 'end' | 'lost' | 'message'
+  readonly event: 'begin' | 'end' | 'lost' | 'stopping' | 'message'
   readonly language: Language
   /** A job's `to`, or a message's body in hexadecimal. */
   readonly subject: string
@@ -96,7 +112,7 @@ export class WorkerProcess implements Disposable {
   }
 
   events(only?: WorkerEvent['event']): WorkerEvent[] {
-    return [...this.output.matchAll(/^(begin|end|lost|message) (\w+) (\S+) (\{.*\})\n/gm)]
+    return [...this.output.matchAll(/^(begin|end|lost|stopping|message) (\w+) (\S+) (\{.*\})\n/gm)]
       .map(
         ([, event, language, subject, json]) =>
           Object.assign(JSON.parse(json!), { event, language, subject }) as WorkerEvent,
@@ -114,8 +130,16 @@ export class WorkerProcess implements Disposable {
     return this.#until(`"${text}"`, () => this.output.includes(text))
   }
 
+  get isRunning(): boolean {
+    return (this.#child.exitCode ?? this.#child.signalCode) === null
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    this.#child.kill(signal)
+  }
+
   async exitCode(): Promise<number | null> {
-    await this.#until('its exit', () => (this.#child.exitCode ?? this.#child.signalCode) !== null)
+    await this.#until('its exit', () => !this.isRunning)
     return this.#child.exitCode
   }
 
@@ -151,8 +175,25 @@ export class Caller implements Disposable {
     child.stderr.setEncoding('utf8').on('data', (text: string) => (this.#log += text))
   }
 
-  add(data: TestJob, options: Fields = {}): Promise<{ id: string; duplicate: boolean }> {
+  add(data: TestJob, options: Fields = {}): Promise<Added> {
     return this.#call('add', { data, ...options })
+  }
+
+  /** Each job has `data` and the options of an add. */
+  addBulk(jobs: readonly Fields[]): Promise<Added[]> {
+    return this.#call('addBulk', { jobs })
+  }
+
+  /** Returns the statements that the library has given to its transaction, for `pg` to run. */
+  async addInTransaction(job: Fields): Promise<{ text: string; values: unknown[] }[]> {
+    const statements = await this.#call<{ text: string; values: unknown[] }[]>(
+      'addInTransaction',
+      job,
+    )
+    return statements.map(({ text, values }) => {
+      let count = 0
+      return { text: text.replaceAll('%s', () => `$${++count}`), values }
+    })
   }
 
   find(id: string): Promise<Fields | null> {

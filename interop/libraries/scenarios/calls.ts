@@ -62,6 +62,67 @@ export const CALLS: Scenarios = {
     assert.deepEqual(await stage.counts(), [0, 0, 0])
   },
 
+  async 'adds a bulk in order and once, also if its response is lost'(stage) {
+    const proxy = await stage.proxy()
+    proxy.fail({ '/pub/batch': ['cut'] })
+    const results = await stage
+      .caller({ urls: [proxy.url] })
+      .addBulk([
+        { data: { to: 'a' }, id: 'a' },
+        { data: { to: 'duplicate' }, id: 'a' },
+        { data: { to: 'delayed' }, delayMs: DAY_MS },
+        { data: { to: 'replaced' }, id: 'b' },
+        { data: { to: 'urgent' }, priority: -1 },
+        { data: { to: 'b' }, id: 'b', replace: true },
+        { data: ANN },
+      ])
+    assert.deepEqual(
+      results.map(({ status, duplicate }) => status ?? duplicate),
+      [false, true, false, false, false, 'replaced', false],
+    )
+    const ended = await stage.worker().seen('end', 4)
+    assert.deepEqual(
+      ended.map(({ subject }) => subject),
+      ['urgent', 'a', 'b', 'änn'],
+    )
+  },
+
+  async 'replaces a job on the node that has it, unless it runs'(stage) {
+    await stage.caller().add(ANN, { id: 'one' })
+    const caller = stage.caller({ urls: [`http://${stage.servers.other.httpAddress}`, stage.url] })
+    const statusOf = async (replace: unknown): Promise<unknown> =>
+      (await caller.add({ to: 'bob', ms: DAY_MS }, { id: 'one', replace })).status
+    assert.equal(await statusOf(true), 'replaced')
+    assert.equal((await stage.worker().seen('begin'))[0]!.subject, 'bob')
+    assert.deepEqual([await statusOf(true), await statusOf('after')], ['running', 'replaced'])
+  },
+
+  async 'gives a job its own attempts and backoff'(stage) {
+    await stage
+      .caller({ attempts: 1, retry: '1h..1h' })
+      .add({ to: 'a', error: 'no' }, { id: 'a', attempts: 3, retry: '10ms' })
+    await stage.worker().seen('end', 3)
+    await stage.nsqd.drained(stage.topic, 'workers')
+    assert.deepEqual(pick(await stage.queue().find('a'), 'state', 'attempts'), ['dead', 3])
+  },
+
+  async 'declares a schedule on one of several nodes, and deletes it when it is left out'(stage) {
+    const nodes = [stage.nsqd, stage.servers.other]
+    const urls = nodes.map(({ httpAddress }) => `http://${httpAddress}`)
+    const countWith = async (config: object): Promise<number> => {
+      await stage.caller({ urls: urls.toReversed(), ...config }).find('asks every node')
+      const lists = await Promise.all(nodes.map((node) => node.get('/schedules')))
+      return lists.filter((list) => list.includes(`"${stage.topic}.tick"`)).length
+    }
+    const schedules = { tick: { every: '1s', data: ANN, name: 'report' } }
+    const [job] = await stage.worker({ urls, schedules }).seen('begin')
+    assert.deepEqual(pick(job, 'subject', 'name'), ['änn', 'report'])
+    assert.deepEqual(
+      [await countWith({ schedules }), await countWith({}), await countWith({ schedules: {} })],
+      [1, 1, 0],
+    )
+  },
+
   async 'declares a deleted queue again, and reports a full one'(stage) {
     const caller = stage.caller({ settings: { max_depth: 1 } })
     await caller.add(ANN)

@@ -106,6 +106,39 @@ export const HANDLERS: Scenarios = {
     assert.match(worker.output, /has not confirmed its renewals/)
   },
 
+  async 'starts no job whose lease has ended while the worker was frozen'(stage) {
+    const proxy = await stage.proxy()
+    await stage.queue().add({ to: 'a' })
+    const worker = stage.worker({ urls: [proxy.url], leaseMs: SHORT_LEASE_MS })
+    proxy.faultFor = (path) => void (path === '/receive' && worker.signal('SIGSTOP'))
+    await until('the lease has ended', async () => (await stage.counts())[2] === 1, PATIENT)
+    proxy.faultFor = () => undefined
+    worker.signal('SIGCONT')
+    await stage.nsqd.drained(stage.topic, 'workers')
+    assert.deepEqual(
+      worker.events('begin').map(({ attempts }) => attempts),
+      [1],
+    )
+  },
+
+  async 'tells a handler of a shutdown'(stage) {
+    await stage.queue().add(ENDLESS)
+    const worker = stage.worker()
+    await worker.seen('begin')
+    worker.signal('SIGTERM')
+    await worker.seen('stopping')
+  },
+
+  async 'finishes a job whose handler has not seen that it was told to stop'(stage) {
+    const proxy = await stage.proxy()
+    proxy.faultFor = (path) => (path === '/extend' ? 'cut' : undefined)
+    await stage.queue().add({ to: 'a', blockMs: SHORT_LEASE_MS + 1_500 })
+    const worker = stage.worker({ urls: [proxy.url], leaseMs: SHORT_LEASE_MS })
+    await worker.seen('end')
+    await stage.nsqd.drained(stage.topic, 'workers')
+    assert.equal(worker.events('begin').length, 1)
+  },
+
   async 'does not finish a job whose handler was told to stop, if its lease has survived'(stage) {
     const proxy = await stage.proxy()
     await stage.queue().add(ENDLESS)
