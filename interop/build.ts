@@ -309,8 +309,15 @@ function buildProgram(name: string): Promise<string> {
   if (name === 'nats-server') return buildNatsServer()
   if (name === 'python-dev')
     return buildPythonWith(join(repositoryFolder, 'clients/python/requirements-dev.txt'))
+  if (name === 'python-bench')
+    return buildPythonWith(join(repositoryFolder, 'bench/libraries/requirements.txt'))
   if (isReferenceName(name)) return buildReference(name)
-  const known = ['nats-server', 'python-dev', ...Object.keys(referencePackages)].join(', ')
+  const known = [
+    'nats-server',
+    'python-dev',
+    'python-bench',
+    ...Object.keys(referencePackages),
+  ].join(', ')
   throw new Error(`no such program: ${name}; there are ${known}`)
 }
 

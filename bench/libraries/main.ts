@@ -1,4 +1,4 @@
-// Compares the Python and Go libraries with NATS's own: node bench/dist/libraries/main.js --help
+// Compares the Python and Go libraries with their peers: node bench/dist/libraries/main.js --help
 
 import { execFile } from 'node:child_process'
 import path from 'node:path'
@@ -13,11 +13,13 @@ import { Server } from '../brokers/server.ts'
 import { built, ROOT } from '../defaults/programs.ts'
 import { median } from '../metrics.ts'
 
-const HELP = `Usage: node bench/dist/libraries/main.js [--jobs 15000] [--repeats 3]
+const HELP = `Usage: node bench/dist/libraries/main.js [--jobs 15000] [--repeats 3] [--only <part of a row's title>]
 
-Runs no-op jobs of 200 bytes of JSON in one worker process, against one nsqd and one nats-server with a file
-stream. Both workers decode each job, and hold at most 10 or 100. NATS's call the handler inline, and do not wait
-for their acknowledgements. The first fifth of each run is not timed. Needs Go and Python.
+Runs no-op jobs of 200 bytes of JSON in one worker, against one nsqd, one nats-server with a file stream, and one
+redis-server that syncs its log each second. Every worker decodes each job, and holds 10 or 100. NATS's call the
+handler inline, and do not wait for their acknowledgements. Celery has two child processes and acks_late. Dramatiq
+has that many threads, and prefetches twice as many jobs. Those two run a fifth as many jobs.
+The first fifth of each run is not timed. Needs Go, Python and redis-server.
 The table goes to stdout, in Markdown.
 `
 
@@ -25,6 +27,7 @@ const { values: given } = parseArgs({
   options: {
     jobs: { type: 'string', default: '15000' },
     repeats: { type: 'string', default: '3' },
+    only: { type: 'string', default: '' },
     help: { type: 'boolean', short: 'h', default: false },
   },
 })
@@ -39,9 +42,12 @@ const ROWS = [
   { title: 'Python: tsq, coroutine', language: 'python', mode: 'tsq-async' },
   { title: 'Python: tsq, function', language: 'python', mode: 'tsq' },
   { title: 'Python: nats-py, `fetch`', language: 'python', mode: 'nats-fetch' },
+  { title: 'Python: Celery', language: 'pythonOnRedis', mode: 'celery' },
+  { title: 'Python: Dramatiq', language: 'pythonOnRedis', mode: 'dramatiq' },
   { title: 'Go: tsq', language: 'go', mode: 'tsq' },
   { title: 'Go: nats.go, `Fetch`', language: 'go', mode: 'nats-fetch' },
   { title: 'Go: nats.go, `Consume`', language: 'go', mode: 'nats-consume' },
+  { title: 'Go: asynq', language: 'go', mode: 'asynq' },
 ] as const
 
 const run = promisify(execFile)
@@ -101,18 +107,32 @@ async function compare(): Promise<void> {
     cwd,
     env: { ...env, CGO_ENABLED: '0' },
   })
-  const programs = { go: [folder.at('program')], python: [built('python-dev'), 'program.py'] }
+  const programs = {
+    go: [folder.at('program')],
+    python: [built('python-dev'), 'program.py'],
+    pythonOnRedis: [built('python-bench'), 'redis_queues.py'],
+  }
   const port = await findFreePort()
   const natsFlags = ['-js', '-sd', folder.path, '-a', '127.0.0.1', '-p', String(port)]
   await using _nats = await Server.start([built('nats-server'), ...natsFlags], port)
+  const redisPort = await findFreePort()
+  const where = ['--bind', '127.0.0.1', '--port', String(redisPort), '--dir', folder.path]
+  await using _redis = await Server.start(
+    ['redis-server', ...where, '--save', '', '--appendonly', 'yes'],
+    redisPort,
+  )
   await using nsqd = await NsqdProcess.start()
 
-  const rows = ROWS.map((row) => ({ row, rates: COLUMNS.map((): number[] => []) }))
+  const rows = ROWS.filter(({ title }) => title.includes(given.only)).map((row) => ({
+    row,
+    rates: COLUMNS.map((): number[] => []),
+  }))
   for (let repeat = 1; repeat <= parseNumber(given.repeats); repeat++) {
     for (const { row, rates } of rows) {
       for (const [column, held] of COLUMNS.entries()) {
         const name = `${row.language}-${row.mode}-${held}-${repeat}`
-        const count = Math.ceil(parseNumber(given.jobs) / (held === 0 ? 10 : 1))
+        const workDivisor = row.language === 'pythonOnRedis' ? 5 : 1
+        const count = Math.ceil(parseNumber(given.jobs) / (held === 0 ? 10 : workDivisor))
         const backlog = held === 0 ? 0 : count
         const measure: Measure = async (url) => {
           const [program, ...args] = [
@@ -123,11 +143,12 @@ async function compare(): Promise<void> {
             `${count}`,
             `${held}`,
           ]
-          return Number((await run(program, args, { cwd, env })).stdout)
+          return Number.parseFloat((await run(program, args, { cwd, env })).stdout)
         }
-        const rate = row.mode.startsWith('tsq')
-          ? await onTsq(nsqd, name, backlog, measure)
-          : await onNats(port, name, backlog, measure)
+        let rate: number
+        if (row.mode.startsWith('tsq')) rate = await onTsq(nsqd, name, backlog, measure)
+        else if (row.mode.startsWith('nats')) rate = await onNats(port, name, backlog, measure)
+        else rate = await measure(`redis://127.0.0.1:${redisPort}`)
         rates[column]!.push(rate)
         process.stderr.write(`${name}: ${Math.round(rate)}\n`)
       }

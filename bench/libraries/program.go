@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hibiken/asynq"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	tsq "tsq.invalid/tsq.git/clients/go"
@@ -82,10 +83,35 @@ func withNats() {
 	check(connection.Flush())
 }
 
+// withAsynq adds its own backlog.
+func withAsynq() {
+	redis := must(asynq.ParseRedisURI(url))
+	client := asynq.NewClient(redis)
+	for range jobs {
+		must(client.Enqueue(asynq.NewTask("count", must(json.Marshal(data))), asynq.Queue(name)))
+		if held == 0 {
+			count()
+		}
+	}
+	if held == 0 {
+		return
+	}
+	server := asynq.NewServer(redis, asynq.Config{Concurrency: held, Queues: map[string]int{name: 1}})
+	check(server.Start(asynq.HandlerFunc(func(_ context.Context, task *asynq.Task) error {
+		defer count()
+		return json.Unmarshal(task.Payload(), &payload{})
+	})))
+	<-ctx.Done()
+	server.Shutdown()
+}
+
 func main() {
-	if mode == "tsq" {
+	switch mode {
+	case "tsq":
 		withTsq()
-	} else {
+	case "asynq":
+		withAsynq()
+	default:
 		withNats()
 	}
 	fmt.Println(float64(jobs-warmUp) / ended.Sub(began).Seconds())
