@@ -21,6 +21,7 @@ class World {
   rows: Row[] = []
   flaky: 'running' | 'stopped' | 'forgotten' = 'stopped'
   hasDiscovery = true
+  isReplicated = false
   #nowMs = 0
   #seq = 0
   readonly #route = new TopicRoute('t', {
@@ -32,6 +33,7 @@ class World {
         return {
           running: new Map(running.map((node) => [node, node])),
           stopped: new Map(this.flaky === 'stopped' ? [['flaky', 0]] : []),
+          isReplicated: this.isReplicated,
         }
       },
       lookUp: async (node, _topic, id) =>
@@ -197,4 +199,16 @@ test('a cancellation beyond the limit of held rows stays in the outbox too', asy
   await world.relay(1)
   assert.equal(world.rows.length, MAX_HELD_ROWS + 1)
   assert.match(world.warnings.at(-1)!, /rows wait for flaky.*tsq forget flaky/)
+})
+
+test('a cancellation follows a job that a running node adopts', async () => {
+  const world = new World()
+  world.isReplicated = true
+  world.write('cancel', 'a')
+  await world.relay(5)
+  assert.equal(world.rows.length, 1)
+  world.jobs.stable.set('a', 'adopted')
+  world.flaky = 'forgotten'
+  await world.relay(60)
+  assert.deepEqual([world.rows.length, world.jobs.stable.size], [0, 0])
 })

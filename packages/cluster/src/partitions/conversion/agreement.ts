@@ -76,12 +76,13 @@ function differencesIn(subject: string, opinions: readonly Opinion[], given: Set
   ]
 }
 
+const orderOf = ({ settings }: LocalScope): unknown => settings['order_by'] ?? 'off'
+
 /**
  * Partitions are chosen by the topic's key, while a queue on one node has its order on its channel.
  * This moves such an order to the topic, and leaves the other channels without one.
  */
 export function withOrderOnTopic(topic: LocalTopic): LocalTopic {
-  const orderOf = ({ settings }: LocalScope): unknown => settings['order_by'] ?? 'off'
   const ordered = topic.channels.find((channel) => orderOf(channel) !== 'off')
   if (ordered === undefined || orderOf(topic) !== 'off') return topic
   return {
@@ -97,9 +98,10 @@ export function withOrderOnTopic(topic: LocalTopic): LocalTopic {
 /** A `rate` counts on each node by default, so it would multiply when one log becomes several. */
 export function withRatesForCluster(topic: LocalTopic): LocalTopic {
   if ('rate_scope' in topic.settings) return topic
-  const share = <T extends LocalScope>(scope: T): T =>
-    scope.settings['rate']
-      ? { ...scope, settings: { rate_scope: 'cluster', ...scope.settings } }
-      : scope
-  return { ...share(topic), channels: topic.channels.map(share) }
+  return { ...withSharedRate(topic), channels: topic.channels.map(withSharedRate) }
+}
+
+function withSharedRate<T extends LocalScope>(scope: T): T {
+  if (!scope.settings['rate']) return scope
+  return { ...scope, settings: { rate_scope: 'cluster', ...scope.settings } }
 }

@@ -244,14 +244,12 @@ export class Conversion {
   /** The log of the topic's schedules is in a shard already, and becomes a partition where it is. */
   #partitions(placed: Placement): Pick<Commit, 'moved' | 'others'> {
     const { peers, shards } = this.#context
-    const hasBacklog = ({ unsettled }: Source): number => Number(unsettled !== undefined)
     const moved = sourcesOf(this.#members)
       .toSorted((a, b) => hasBacklog(b) - hasBacklog(a) || b.bytes - a.bytes)
       .map((source) => this.#destinationOf(source))
       .map(({ shard, idPrefix }): Partition => ({ shard, idPrefix }))
     if (moved.length < this.#destinations.length) throw new PlanOutdated()
     if (this.#before.layout !== undefined) return { moved, others: [] }
-    const isOfSchedules = ({ shard }: { shard: number }): boolean => shard === SCHEDULES_SHARD
     const log = this.#members.flatMap(({ report }) => report.occupied).find(isOfSchedules)
     const isUnknown =
       shards.servedTerms.some(isOfSchedules) && peers.leaderOf(SCHEDULES_SHARD)?.isServing !== true
@@ -279,3 +277,6 @@ export class Conversion {
     logger.info(`topic ${this.#topic}: moved ${this.#destinations.length} logs into partitions`)
   }
 }
+
+const hasBacklog = ({ unsettled }: Source): number => Number(unsettled !== undefined)
+const isOfSchedules = ({ shard }: { shard: number }): boolean => shard === SCHEDULES_SHARD

@@ -34,6 +34,7 @@ const VALUES: Record<string, string> = {
   job_name: 'a',
   why: 'rejected',
   dry_run: 'false',
+  preview: 'false',
   cluster: 'false',
   request_id: 'r',
   tombstone: 'false',
