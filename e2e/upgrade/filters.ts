@@ -2,12 +2,13 @@
 
 import assert from 'node:assert/strict'
 
-import { TempFolder } from '@tsq/testing'
+import { Consumer } from '@tsq/client'
+import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
 
 import { billingOf } from '../compatibility/parts/http-consumer.ts'
 import {
+  channelStats,
   createChannel,
-  drain,
   post,
   setSettings,
   startNsqd,
@@ -19,6 +20,17 @@ const TOPICS = ['plain', 'ordered', 'kept']
 
 function events(type: string, from: number, count: number): string[] {
   return Array.from({ length: count }, (_, i) => JSON.stringify({ type, n: from + i }))
+}
+
+async function drain(nsqd: DaemonProcess, topic: string, channel: string): Promise<string[]> {
+  const received: string[] = []
+  await using consumer = new Consumer({ topic, channel, nsqd: nsqd.tcpAddress, maxInFlight: 500 })
+  consumer.run((message) => void received.push(message.text()))
+  await until(`${topic}/${channel} is empty`, async () => {
+    const stats = await channelStats(nsqd, topic, channel)
+    return stats?.depth === 0 && stats.in_flight_count === 0
+  })
+  return received
 }
 
 export async function goBackWithFilters(older: string): Promise<void> {

@@ -5,7 +5,6 @@ import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
-import { goBackWithFilters } from './filters.ts'
 import {
   checkObstacles,
   goBack,
@@ -28,4 +27,3 @@ test(`${version} does not start with what the guide removes`, () => checkObstacl
 test(`${version} restores a newer backup`, () => restoreWithOlder(older, version))
 test(`${version} rewrites the files of a cluster`, () => regenerateCluster(older, version))
 test(`${version} opens the store and the queue of feeds`, () => rollBackFeeds(older))
-test(`${version} loses no message of a filtered channel`, () => goBackWithFilters(older))

@@ -2,6 +2,7 @@
 
 import { TempFolder } from '@tsq/testing'
 
+import { goBackWithFilters } from './filters.ts'
 import { rollBackLeases } from './leases.ts'
 import { rollBackRecords } from './records.ts'
 import { upgradeAndBack } from './upgrade.ts'
@@ -21,3 +22,5 @@ for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
 using recorded = new TempFolder('records')
 await rollBackRecords(older, recorded.path)
 process.stdout.write('finished records: neither delivered nor lost\n')
+await goBackWithFilters(older)
+process.stdout.write('filtered channels: nothing lost\n')

@@ -72,6 +72,15 @@ class Side {
 
 type Step = (side: Side) => unknown
 
+function replay(side: Side): void {
+  side.inFlight = []
+  seek(side.broker, 'beginning')
+}
+
+function pause({ broker }: Side): void {
+  broker.t.setChannelPaused(broker.c, !broker.c.isPaused)
+}
+
 export async function runTwins(seed: number): Promise<void> {
   const random = new Random(seed)
   const mode = random.pick(['serial', 'plain', 'limited', 'ordered'] as const)
@@ -125,11 +134,6 @@ export async function runTwins(seed: number): Promise<void> {
     side.consumer = undefined
     side.inFlight = []
   }
-  const replay: Step = (side) => {
-    side.inFlight = []
-    seek(side.broker, 'beginning')
-  }
-  const pause: Step = ({ broker }) => broker.t.setChannelPaused(broker.c, !broker.c.isPaused)
 
   for (let i = 0; i < STEPS; i++) {
     const step = random.weighted<Step>([

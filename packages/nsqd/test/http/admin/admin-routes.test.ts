@@ -221,6 +221,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'leases',
       'manage_jobs',
       'keep_finished',
+      'filter',
       'receive',
       'unregister',
       'cluster',
