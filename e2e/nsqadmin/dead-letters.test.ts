@@ -73,6 +73,21 @@ describe('dead letters in a browser', () => {
     await page.getByRole('link', { name: 'Dead letters (4)' }).waitFor()
   })
 
+  it("are counted on the topic's page, beside each channel's filter", async () => {
+    const filter = 'json:/customer not in "<b>x y</b>"'
+    for (const { httpAddress } of cluster.nsqds) {
+      const url = `http://${httpAddress}/topic/settings?topic=orders&channel=billing`
+      assert.equal(
+        (await fetch(url, { method: 'PUT', body: JSON.stringify({ filter }) })).status,
+        200,
+      )
+    }
+    await view.open('/topics/orders')
+    const row = page.getByRole('row').filter({ hasText: filter })
+    await row.getByRole('link', { name: '4', exact: true }).click()
+    await page.getByText('4 dead letters').waitFor()
+  })
+
   it('are announced on the first page', async () => {
     await view.open('/')
     const warning = page.getByText('channel billing of orders has 4 dead letters')

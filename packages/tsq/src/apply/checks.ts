@@ -53,6 +53,13 @@ export async function checkPlan(
         : await refusalsOf(cluster, change)
     problems.push(...refusals.map((text) => `${labelOf(change)}: ${text}`))
   }
+  for (const [name, { topic }] of topology.schedules) {
+    if (plan.running.has(String(topic)) || topology.topics.some((one) => one.name === topic))
+      continue
+    cluster.warnings.add(
+      `schedule ${name} publishes to ${topic}, which is neither in the file nor in the cluster`,
+    )
+  }
   if (problems.length > 0) throw new TopologyError('the cluster cannot take the file', problems)
 }
 

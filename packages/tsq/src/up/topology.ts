@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { hostPort, StartupError } from '@tsq/daemon'
+import { getOnce, hostPort, StartupError } from '@tsq/daemon'
 
 import { applyAtStart } from '../apply/apply.ts'
 import { readTopology } from '../apply/topology.ts'
@@ -32,10 +32,11 @@ export function provisionFrom(path: string): Provision {
 
 /** A replicated node listens before it has reached NATS. Whatever else is wrong, applying the file reports. */
 async function untilReady(address: string, stop: AbortSignal): Promise<void> {
-  const signal = AbortSignal.timeout(READY_LIMIT_MS)
-  while (!stop.aborted) {
-    const response = await fetch(`http://${address}/ready`, { signal }).catch(() => undefined)
-    await response?.body?.cancel()
+  const endMs = performance.now() + READY_LIMIT_MS
+  while (performance.now() < endMs) {
+    const response = await getOnce(`http://${address}/ready`, READY_LIMIT_MS, stop).catch(
+      () => undefined,
+    )
     if (response?.status !== 503) return
     await sleep(READY_POLL_MS)
   }

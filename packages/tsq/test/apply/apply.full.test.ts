@@ -151,6 +151,8 @@ test('what the cluster would refuse, or what discards messages, changes nothing'
   }
   for (const [text, message] of Object.entries(refusals))
     await expectFailure(world, `apply ${fileWith(t, `[topics.first]\n${text}`)}`, message)
+  const misspelled = fileWith(t, '[schedules.s]\ntopic = "Shop"\nevery = "1h"\nbody = "x"')
+  await expectFailure(world, `apply --dry-run ${misspelled}`, /Shop, which is neither/)
   assert.equal(await world.must('export'), before)
   await world.must(`apply --yes ${fileWith(t, '[topics.shop]\nretain_for = "1h"\npartitions = 3')}`)
 })

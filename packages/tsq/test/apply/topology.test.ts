@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { SEED } from '@tsq/testing'
-import fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { tomlValue } from '../../src/apply/export.ts'
 import { parseTopology, TopologyError } from '../../src/apply/topology.ts'
@@ -53,7 +52,7 @@ test('any text that an export writes is read back', () => {
     const text = `[schedules.s]\ntopic = "t"\nevery = "1m"\nbody = ${tomlValue(a + b)}`
     assert.equal(parseTopology(text, 'file').schedules.get('s')!['body'], a + b)
   })
-  fc.assert(property, { seed: SEED })
+  fc.assert(property)
 })
 
 test('any structure is either read or refused with a message', () => {
@@ -77,5 +76,5 @@ test('any structure is either read or refused with a message', () => {
       }
     }
   })
-  fc.assert(property, { seed: SEED })
+  fc.assert(property)
 })

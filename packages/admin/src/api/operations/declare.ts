@@ -16,10 +16,10 @@ export async function declare(
   operation: Operation,
   topic: string,
   channel: string,
-  { schedules, appliedOn = {}, holdForMs, from: _, ...given }: Declaration,
+  { schedules, appliedOn = {}, holdForMs, ...given }: Declaration,
 ): Promise<TotalResult<Declared>> {
   const values = {
-    ...given,
+    version: given.version,
     settings: given.settings && portableSettings(given.settings),
     defaults: given.defaults && portableSettings(given.defaults),
   }
