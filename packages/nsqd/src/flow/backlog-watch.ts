@@ -48,6 +48,21 @@ export interface Stall {
 
 type Suspension = Pick<Stall, 'reason' | 'cause'>
 
+/**
+ * A log's statistics, with deploys kept apart from failures. A message that was given back is no requeue, and the
+ * loss of a worker that polls over HTTP is a disconnection, although only a timeout can show it.
+ */
+function statsOf({ depth }: ChannelLog): ChannelStats {
+  const stats = depth.stats()
+  const { givenBack, unrenewed } = depth.counts
+  return {
+    ...stats,
+    requeueCount: stats.requeueCount - givenBack,
+    timeoutCount: stats.timeoutCount - unrenewed,
+    abandonedCount: stats.abandonedCount + unrenewed,
+  }
+}
+
 /** Follows one channel of one log for as long as it has messages, and tells why they wait. */
 export class BacklogWatch {
   readonly #part: TopicPart
@@ -81,7 +96,7 @@ export class BacklogWatch {
   constructor(part: TopicPart, log: ChannelLog, nowMs: number) {
     this.#part = part
     this.#log = log
-    this.#last = log.depth.stats()
+    this.#last = statsOf(log)
     this.#progressMs = this.#emptyMs = this.#servedMs = nowMs
     // The last requeue may have been a moment ago.
     if (this.#last.requeueCount > 0) this.#firstRequeuedMs = this.#requeuedMs = nowMs
@@ -143,7 +158,7 @@ export class BacklogWatch {
   #update(channel: Channel, consumers: ConsumerSummary, nowMs: number): void {
     const log = this.#log
     const last = this.#last
-    const stats = (this.#last = log.depth.stats())
+    const stats = (this.#last = statsOf(log))
     const stop = this.#part.gate.whyNotDelivering(log)
     const suspension = stop && STALL_OF[stop]
     // Consumers are not blamed for the time of a pause, or for the time before they came.

@@ -7,6 +7,7 @@ import { summarize, type Subscriber } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 import { Timeline } from '@tsq/testing/simulation'
 
+import { Stalls } from '../../src/flow/stalls.ts'
 import type { ReceiveHost } from '../../src/receive/host.ts'
 import { LINGER_MS, MAX_CONSUMERS } from '../../src/receive/limits.ts'
 import { MemoryNsqd } from '../support/memory-nsqd.ts'
@@ -304,3 +305,23 @@ test("a worker's parameters that would have no effect are refused", async () => 
   ] as const)
     assert.equal((await worker('w').send(path, { tokens: [], ...fields })).message, code)
 })
+
+for (const backlog of [[], ['waiting']]) {
+  test(`deploys during a long job are not reported as failures, with a backlog of ${backlog.length}`, async () => {
+    const { broker, topic, worker, publish, pass } = setUp({ max_attempts: 5 })
+    const [stalls, reasons] = [new Stalls(), new Set<string>()]
+    await publish('long', ...backlog)
+    for (const end of ['stopped', 'killed', 'none']) {
+      const { send } = worker(end)
+      const tokens = tokensIn(await send('/receive', { lease: '10s' }))
+      for (let second = 0; second < 30; second++) {
+        if (end !== 'killed' || second < 20) await send('/extend', { tokens })
+        await pass(1_000)
+        const found = stalls.sample(topic, broker.clock.now())
+        if (end === 'none') for (const { reason } of found) reasons.add(reason)
+      }
+      if (end === 'stopped') await send('/postpone', { tokens, reason: 'interrupted' })
+    }
+    assert.deepEqual([...reasons], backlog.length > 0 ? ['busy'] : [])
+  })
+}

@@ -113,6 +113,7 @@ export class LeaseEndings {
       this.#retries.failed(sequence, 'timed out', grant, 0, true, { isRejected: false, error })
     }
     this.#state.counts.timedOut += 1
+    if (error === NOT_RENEWED) this.#state.counts.unrenewed += 1
     this.#channel.checkpoints.markChanged()
   }
 

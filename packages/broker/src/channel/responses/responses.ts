@@ -154,9 +154,11 @@ export class Responses {
   #requeue(sequence: number, owner: Owner, delayMs: number, kind: RequeueKind): void {
     this.#counts.requeued += 1
     if (kind === 'unread') {
+      this.#counts.givenBack += 1
       this.#window.uncount(sequence)
       this.#retries.deliverSoon(sequence)
     } else if (typeof kind !== 'string' && kind.excuse !== undefined) {
+      if (kind.excuse === 'interrupted') this.#counts.givenBack += 1
       this.#retries.excused(sequence, owner, kind)
     } else {
       const { countRequeues, forceRetry } = this.#channelLog.settings

@@ -19,6 +19,10 @@ export class ChannelCounts {
   failures = 0
   /** How many distinct messages those were, counted at the first attempt or at the crash. */
   failedMessages = 0
+  /** Those of `requeued` that a consumer gave back unread, or because it was stopping. */
+  givenBack = 0
+  /** Those of `timedOut` whose worker has no connection, and was lost. */
+  unrenewed = 0
   /** Until a message has been delivered with more attempts than clients accept, no FIN is checked for `givenUp`. */
   hasExceededClientLimit = false
   /** Deliveries from memory, including redeliveries and messages dropped by sampling. */
@@ -30,6 +34,8 @@ export class ChannelCounts {
     this.finished += other.finished
     this.requeued += other.requeued
     this.timedOut += other.timedOut
+    this.givenBack += other.givenBack
+    this.unrenewed += other.unrenewed
     this.abandoned += other.abandoned
     this.dropped += other.dropped
     this.cancelled += other.cancelled
