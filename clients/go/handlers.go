@@ -42,7 +42,7 @@ func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[
 	if handler == nil {
 		return errNoHandler
 	}
-	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared}, Handle(handler), orZero(options))
+	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared, q.enable}, Handle(handler), orZero(options))
 }
 
 // WorkByName is like [Queue.Work], with a handler for each job name. A job with another name is
@@ -64,7 +64,7 @@ func (q *Queue[T]) WorkByName(ctx context.Context, handlers Handlers, options *W
 		}
 		return unknownName(name)
 	}
-	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared}, route, orZero(options))
+	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared, q.enable}, route, orZero(options))
 }
 
 type unknownName string

@@ -129,10 +129,15 @@ var settingForHeader = map[string]string{
 // settingsFor returns the settings without which nsqd would ignore some option of these jobs.
 func settingsFor(jobs ...*outgoing) (settings []string) {
 	for _, job := range jobs {
-		for header := range job.headers {
-			if setting := settingForHeader[header]; setting != "" && !slices.Contains(settings, setting) {
-				settings = append(settings, setting)
-			}
+		settings = withSettingsFor(job.headers, settings)
+	}
+	return settings
+}
+
+func withSettingsFor(headers Headers, settings []string) []string {
+	for header := range headers {
+		if setting := settingForHeader[header]; setting != "" && !slices.Contains(settings, setting) {
+			settings = append(settings, setting)
 		}
 	}
 	return settings

@@ -3,6 +3,7 @@ package tsq
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 )
@@ -97,6 +98,28 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 		leases[i] = l
 	}
 	return leases, nil
+}
+
+// enableFor turns on the settings that received jobs need, before they run. A producer that writes
+// to the outbox may never have reached nsqd to do so.
+func (w *worker) enableFor(n *node, leases []*lease) {
+	var settings []string
+	for _, l := range leases {
+		settings = withSettingsFor(l.message.Headers, settings)
+	}
+	if w.enable == nil || settings == nil {
+		return
+	}
+	err := n.try(w.requests, w.client.requestTimeout, func(ctx context.Context, n *node) error {
+		return w.enable(ctx, n, settings)
+	})
+	if err != nil && !errors.Is(err, ErrUnavailable) {
+		w.log.Error("tsq: an option of a job may have no effect", "error", err)
+	} else if err != nil {
+		for _, l := range leases {
+			l.cancel(err) // it is postponed
+		}
+	}
 }
 
 // checkLate renews the leases of a slow request, which may have ended on their way. No handler starts

@@ -18,7 +18,8 @@ const (
 var leadingDays = regexp.MustCompile(`^\d+d`)
 
 // Settings are settings of a topic and a channel by name, such as "max_attempts".
-// A duration is a [time.Duration], or a string with a unit such as "7d".
+// A duration is a [time.Duration], or a string with a unit such as "7d". A nil value restores
+// the default, which omitting a setting does not.
 type Settings map[string]any
 
 // MarshalJSON gives each [time.Duration] a unit, since nsqd reads a number as milliseconds.

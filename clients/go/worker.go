@@ -40,7 +40,9 @@ type WorkOptions struct {
 // A source is the channel that a worker consumes.
 type source struct {
 	topic, channel string
-	whileDeclared  func(attempt) attempt // nil unless it is a queue's
+	// These are nil unless it is a queue's.
+	whileDeclared func(attempt) attempt
+	enable        func(ctx context.Context, n *node, settings []string) error
 }
 
 // A worker asks for as many messages as it has free slots, with one request at a time.
@@ -163,6 +165,7 @@ func (w *worker) poll() error {
 		}
 		sentAt := time.Now()
 		leases, err := w.receive(n, wait, free, finished)
+		w.enableFor(n, leases)
 		if time.Since(sentAt) > c.lease/3 {
 			w.checkLate(leases)
 		}
