@@ -80,11 +80,40 @@ def test_the_worker_runs_the_tasks_of_all_queues(site, flags):
         "echo is SUCCESSFUL",
         "fail is FAILED",
         "exporting",
+        "ROUND_HALF_UP",
     ):
         worker.printed(line)
     worker.stop()
     assert [site.queue.find(id).state for id in ("later", "export")] == ["delayed", "waiting"]
     assert {site.queue.find(id).state for id in unknown} <= {"waiting", "delayed"}
+
+
+def test_tasks_know_their_job_share_caches_and_clean_up_at_the_deadline(site):
+    site.run("""
+        for _ in range(2):
+            describe_task.using(queue_name="mail", priority=7).enqueue()
+        job_options(hang, id="hang").enqueue()
+    """)
+    worker = site.worker("-v2", "--shutdown-timeout=0")
+    assert worker.printed("described (.*)", 2) == ["mail 7 True 1", "mail 7 True 2"]
+    worker.printed(r"\(shop.tasks.describe, attempt 1\) has returned")
+    worker.printed("hanging")
+    worker.stop()
+    worker.printed("cleaned up")
+    assert site.queue.find("hang").state == "waiting"
+
+
+def test_a_removed_setting_is_named_until_it_is_reset(site):
+    for settings, is_named in (
+        ({"rate": 7}, False),
+        ({}, True),
+        ({"rate": None}, False),
+        ({}, False),
+    ):
+        site.options["settings"] = settings
+        command = site.worker("--declare-only", "--queues=default")
+        assert command.wait() == 0
+        assert ("rate=7" in command.printed("not given in TASKS.*")[0]) == is_named
 
 
 def test_the_worker_declares_schedules(site, url, topic):
@@ -103,6 +132,7 @@ def test_the_worker_declares_schedules(site, url, topic):
         ({"URL": ""}, [], "unknown option 'URL'"),
         ({"schedules": {"a": {"task": "shop.tasks.eco", "every": 1}}}, [], "not 'shop.tasks.eco'"),
         ({"queues": {"mail": {"settings": {"rat": 1}}}}, [], "CommandError: INVALID_SETTING"),
+        ({"schedules": {"a b": {}}}, [], "its name may have only letters"),
         ({}, ["--queues=mial"], "CommandError: unknown queue 'mial'"),
     ],
 )

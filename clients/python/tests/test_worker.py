@@ -8,7 +8,7 @@ import time
 import pytest
 from support import is_running, reaches, until, working
 
-from tsq import NewJob, Postpone, Queue
+from tsq import Client, NewJob, Postpone, Queue
 
 KINDS = pytest.mark.parametrize(
     ("prefix", "processes"), [("", False), ("async ", False), ("", True), ("async ", True)]
@@ -59,15 +59,18 @@ def test_a_shutdown_is_seen_and_gives_jobs_back_at_its_deadline(queue, script, p
             say("begun in", os.getpid())
             while not job.stopping:
                 {sleep}(0.01)
-            {sleep}(job.data)
-        queue.work(handle, concurrency=2, shutdown_timeout=1, processes={processes})
+            try:
+                {sleep}(job.data)
+            finally:
+                say(job.id, "cleans up")
+        queue.work(handle, concurrency=2, shutdown_timeout=2, processes={processes})
     """)
     pids = set(map(int, worker.printed(r"begun in (\d+)", 2)))
     for pid in pids - {worker.pid}:
         os.kill(pid, signal.SIGTERM)  # As systemd does.
     worker.stop()
     assert (queue.find("short").completed, queue.find("long").state) == (True, "waiting")
-    assert ("abandoned" in worker.output) == (not prefix)
+    assert ("long cleans up" in worker.output) == bool(prefix or processes)
     assert not any(map(is_running, pids))
 
 
@@ -94,6 +97,7 @@ def test_a_hung_child_is_killed_with_its_subprocess(queue, url, script):
         def handle(job):
             if job.data:
                 say("pids", os.getpid(), subprocess.Popen(["sleep", "100"]).pid)
+                signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
                 ctypes.PyDLL(None).sleep(100)
         queue.work(handle, processes=True)
     """)
@@ -139,6 +143,25 @@ def test_no_process_outlives_a_killed_worker(queue, script, processes):
     assert len(pids) == 2
     worker.kill()
     until(lambda: not any(map(is_running, pids)))
+
+
+def test_a_child_has_no_terminal_and_is_replaced_after_its_jobs(queue, script):
+    queue.add_bulk([NewJob(1)] * 5)
+    worker = script("""
+        handle = lambda job: say("session", os.getsid(0))
+        queue.work(handle, processes=True, max_jobs_per_child=2)
+    """)
+    sessions = worker.printed(r"session (\d+)", 5)
+    assert [sessions.index(one) for one in sessions] == [0, 0, 2, 2, 4]
+    worker.stop()
+
+
+def test_the_attempts_of_a_job_count_even_if_its_producer_has_declared_nothing(url, topic):
+    queue = Queue(topic, url, retry=0.01)
+    queue.declare()
+    Client(url).publish(topic, 1, id="a", headers={"##max_attempts": "1"})
+    with working(queue, lambda job: 1 / 0):
+        assert reaches(queue, "a", "dead").attempts == 1
 
 
 def test_a_hung_thread_is_replaced_and_ends_with_its_handler(url, topic):

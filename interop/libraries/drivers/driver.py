@@ -120,7 +120,7 @@ def with_delay(given: dict[str, Any]) -> dict[str, Any]:
 
 
 def describe(added: tsq.Added, given: dict[str, Any]) -> object:
-    return {k: v for k, v in asdict(added).items() if k != "status" or "replace" in given}
+    return asdict(added) | ({"status": added.status} if "replace" in given else {})
 
 
 def perform(call: str, **given: Any) -> object:

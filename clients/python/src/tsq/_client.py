@@ -122,11 +122,14 @@ class Client(_BaseClient, Closing):
         shutdown_timeout: Duration | None = None,
         around: Around[Message] | None = None,
         processes: bool = False,
+        max_jobs_per_child: int | None = None,
     ) -> None:
         """Handle a channel's messages as `Queue.work` does jobs. Creates a missing channel."""
         source = ClientChannel(self._transport, topic, channel, self._declared)
         handlers = Handlers(topic, read_message, handler, around)
-        Session(source, handlers, concurrency, shutdown_timeout, processes).run(stop, signals)
+        Session(source, handlers, concurrency, shutdown_timeout, processes, max_jobs_per_child).run(
+            stop, signals
+        )
 
 
 class AsyncClient(_BaseClient, AsyncClosing):

@@ -48,6 +48,8 @@ class Notices:
 
     is_stopping: bool = False
     is_lost: bool = False
+    must_end: bool = False
+    """Whether the handler is about to be abandoned, which kills a child process."""
     has_seen_loss: bool = False
     """A handler that has not seen it cannot have stopped halfway, so its result still counts."""
 
@@ -77,6 +79,8 @@ class Delivery:
     """Which attempt this is, from 1."""
     headers: Mapping[str, Any] = field(default_factory=dict)
     """Names that begin with `##` are tsq's own."""
+    published_ms: int | None = field(default=None, compare=False)
+    """When nsqd has stored it, in Unix milliseconds."""
     lease_lost: _LeaseLost = field(default=_LeaseLost(), repr=False, compare=False)
     """Becomes true when another worker may get it. Return or raise then: it will run again."""
 
@@ -154,15 +158,26 @@ class Schedule:
     max_missed: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, init=False)
 class Added:
     """The result of adding a job."""
 
     id: str
     duplicate: bool
     """Whether nsqd already had this id from another call."""
-    status: AddStatus = field(default="added", compare=False)
-    """With `running`, the job to replace has started, and nothing has changed."""
+
+    def __init__(self, id: str, duplicate: bool, status: AddStatus | None = None) -> None:
+        # `status` is not a field, so that `asdict` and `astuple` return what they did in 0.6.0.
+        status = status or ("duplicate" if duplicate else "added")
+        vars(self).update(id=id, duplicate=duplicate, _status=status)
+
+    @property
+    def status(self) -> AddStatus:
+        """With `running`, the job to replace has started, and nothing has changed."""
+        return cast(AddStatus, vars(self)["_status"])
+
+    def __repr__(self) -> str:
+        return f"Added(id={self.id!r}, duplicate={self.duplicate}, status={self.status!r})"
 
 
 @dataclass(frozen=True, slots=True)
@@ -211,6 +226,7 @@ def read_message(received: Json) -> Message:
         key=received.get("key"),
         attempts=received["attempts"],
         headers=received["headers"],
+        published_ms=received["published_ms"],
     )
 
 
@@ -223,6 +239,7 @@ def read_job(received: Json) -> Job:
         key=received.get("key"),
         attempts=received["attempts"],
         headers=received["headers"],
+        published_ms=received["published_ms"],
     )
 
 

@@ -199,6 +199,7 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
         shutdown_timeout: Duration | None = None,
         around: Around[Job[Data]] | None = None,
         processes: bool = False,
+        max_jobs_per_child: int | None = None,
     ) -> None:
         """Run jobs until SIGTERM or SIGINT, and return when the running ones have ended.
 
@@ -216,12 +217,15 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
                 default. It then gives them back, which uses no attempt.
             around: Takes a job, and returns a context manager in which its handler runs.
             processes: Run each handler in a forked child process, which is killed if it hangs.
+            max_jobs_per_child: Replace a child after this many jobs, to free leaked memory.
 
         Raises:
             RefusedError: nsqd has refused the first request. Later failures are logged and retried.
         """
         handlers = Handlers(self.name, read_job, handler, around)
-        session = Session(self._channel, handlers, concurrency, shutdown_timeout, processes)
+        session = Session(
+            self._channel, handlers, concurrency, shutdown_timeout, processes, max_jobs_per_child
+        )
         session.run(stop, signals)
 
 

@@ -39,4 +39,6 @@ def start_thread(name: str, target: Callable[..., object], *args: object) -> thr
 
 def printable(text: str) -> str:
     """Escape line breaks and control characters, for a log."""
+    if text.isprintable():
+        return text
     return "".join(one if one.isprintable() else repr(one)[1:-1] for one in text)

@@ -137,6 +137,7 @@ class _Entry:
     def received(self) -> Json:
         return {
             "id": self.job.id,
+            "published_ms": round(self.added * 1000),
             "key": self.job.key,
             "headers": self.job.headers,
             "attempts": self.attempts + (self.state == "waiting"),

@@ -39,6 +39,7 @@ class QueueChannel(Channel):
         version: int,
     ) -> None:
         super().__init__(transport, topic, name)
+        self.worker_needs: Needs = frozenset()
         self._settings = settings
         self._schedules = schedules
         self._version = {"version": version} if version else {}
@@ -49,7 +50,25 @@ class QueueChannel(Channel):
 
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
         send = partial(super().receive, fields=fields | {"declared": "true"}, worker=worker)
-        return await self._while_declared(send, frozenset(), node, waiter)
+        reply = await self._while_declared(send, self.worker_needs, node, waiter)
+        # The program that has put a job into the outbox may never have reached nsqd.
+        if needs := settings_for(name for one in reply["messages"] for name in one["headers"]):
+            try:
+                await self._declare_settings(needs, node, waiter)
+            except TsqError as error:
+                log.warning("%s: cannot turn on a job's options: %s", self.topic, str(error))
+        return reply
+
+    async def other_settings(self, waiter: Waiter) -> Json:
+        """The settings that are in force although this program does not give them."""
+
+        async def read(node: Node, waiter: Waiter) -> Json:
+            topic = await node.send_json("GET", "/topic/settings", waiter, {"topic": self.topic})
+            channel = await node.send_json("GET", "/topic/settings", waiter, self.names)
+            return {**topic["own"], **channel["own"]}
+
+        own = await self.call(waiter, read)
+        return {name: own[name] for name in sorted(own.keys() - self._settings.keys())}
 
     async def call(
         self,

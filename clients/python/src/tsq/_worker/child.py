@@ -1,6 +1,7 @@
 """What runs in the fork server and in the child processes of `processes.py`."""
 
 import asyncio
+import decimal
 import logging
 import os
 import pickle
@@ -8,12 +9,13 @@ import queue
 import signal
 import socket
 import sys
+import threading
 import time
 import traceback
 import weakref
 from collections.abc import Callable
 from contextlib import suppress
-from contextvars import Context
+from contextvars import Context, ContextVar
 from functools import partial
 from typing import Any
 
@@ -22,10 +24,17 @@ from .._models import Json, Notices
 from .._runtime import start_thread
 from .handlers import Handlers, Remainder
 from .in_process import create_task
-from .lease import Response
+from .lease import INTERRUPTED, Response
 
 _REAP_TIMEOUT = 5.0
 """A killed process lives on while it waits for a hung disk."""
+
+on_interrupt: ContextVar[Callable[[], object]] = ContextVar("tsq_on_interrupt")
+"""Is called on the main thread shortly before a child is killed. Only a job's context has it."""
+
+
+class Interrupted(BaseException):
+    """Raised in a handler whose process is about to be killed, so that `finally` blocks run."""
 
 
 class Link:
@@ -60,11 +69,11 @@ class Link:
         with suppress(OSError):
             self.socket.shutdown(socket.SHUT_RDWR)
 
-    def close_and_wait(self) -> None:
+    def close_and_wait(self, seconds: float) -> None:
         """Let the other process exit, and wait for that."""
         with self.socket, suppress(OSError):
             self.socket.shutdown(socket.SHUT_WR)
-            self.socket.recv(1)
+            is_ready(self.socket, False, seconds)
 
     def close(self) -> None:
         self.socket.close()
@@ -106,7 +115,9 @@ def fork(main: Callable[[], None]) -> int:
     try:
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-        os.setpgid(0, 0)  # So that it can be killed together with its subprocesses.
+        # With a group of its own, it can be killed together with its subprocesses. In the worker's
+        # session that would be a background group, which is stopped when it uses the terminal.
+        os.setsid()
         main()
         code = 0
     except BaseException:
@@ -188,10 +199,12 @@ class _Child:
         self._cancel_if_lost: Callable[[], None] | None = None
 
     def run(self) -> None:
-        start_thread("listener", self._listen)
+        signal.signal(signal.SIGUSR1, lambda *_: on_interrupt.get(_ignore_signal)())
+        start_thread("listener", self._listen, threading.get_ident())
         while (job := self._jobs.get()) is not None:
             context = Context()
-            result = context.run(self._handlers.start, *job)
+            context.run(decimal.setcontext, decimal.getcontext().copy())
+            result = context.run(self._start, *job)
             if not isinstance(result, tuple):
                 # One loop for all jobs, since an application's connections are bound to it.
                 loop = self._loop = self._loop or asyncio.new_event_loop()
@@ -201,6 +214,21 @@ class _Child:
             self._is_busy = False
             with suppress(OSError):
                 self._link.send(result)
+
+    def _start(self, received: Json, notices: Notices) -> Response | Remainder:
+        def interrupt() -> None:
+            # A handler that has seen `lease_lost` is already cleaning up.
+            if notices.must_end and not notices.has_seen_loss:
+                notices.has_seen_loss = True
+                raise Interrupted
+
+        try:
+            token = on_interrupt.set(interrupt)
+            result = self._handlers.start(received, notices)
+            on_interrupt.reset(token)  # A coroutine is cancelled instead.
+        except Interrupted:
+            return INTERRUPTED
+        return result
 
     async def _complete(self, remainder: Remainder, received: Json, notices: Notices) -> Response:
         task = asyncio.current_task()
@@ -219,7 +247,7 @@ class _Child:
             self._cancel_if_lost = None
         return self._handlers.outcome(received, notices, None)
 
-    def _listen(self) -> None:
+    def _listen(self, main_thread: int) -> None:
         notices = Notices()
         with suppress(OSError, EOFError):
             while True:
@@ -230,6 +258,9 @@ class _Child:
                     continue
                 notices.is_stopping |= message.is_stopping
                 notices.is_lost |= message.is_lost
+                if message.must_end and not notices.must_end:
+                    notices.must_end = True
+                    signal.pthread_kill(main_thread, signal.SIGUSR1)
                 if self._loop is not None and (cancel := self._cancel_if_lost) is not None:
                     self._loop.call_soon_threadsafe(cancel)
         if self._is_busy:

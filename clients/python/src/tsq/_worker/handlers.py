@@ -19,7 +19,7 @@ from typing import Any, TypeVar
 from .._errors import Postpone, Reject
 from .._models import Delivery, Json, Notices, format_duration
 from .._runtime import log
-from .lease import FINISH, INTERRUPTED, Response, id_of
+from .lease import FINISH, INTERRUPTED, Response, label_of
 
 D = TypeVar("D", bound=Delivery)
 Handler = Callable[[D], object] | Mapping[str, Callable[[D], object]]
@@ -105,7 +105,7 @@ class Handlers:
             return FINISH
         if isinstance(error, Unhandled):
             return "/postpone", {"reason": "unhandled", "error": str(error)[:1024]}
-        log.error("%s: %s has failed", self.topic, id_of(received), exc_info=error)
+        log.error("%s: %s has failed", self.topic, label_of(received), exc_info=error)
         return "/reject" if isinstance(error, Reject) else "/requeue", {
             "error": "".join(traceback.format_exception_only(error)).strip()[:1024],
             "stack": "".join(traceback.format_exception(error))[-4096:],

@@ -42,17 +42,19 @@ class Lease:
     """Passes `notices` on to a coroutine or a child process. It must not block."""
 
     @property
-    def id(self) -> str:
-        return id_of(self.received)
+    def label(self) -> str:
+        return label_of(self.received)
 
     def notify(self) -> None:
         if (on_notice := self.on_notice) is not None:
             on_notice()
 
 
-def id_of(received: Json) -> str:
-    """For the log. An id may be made from a user's text."""
-    return printable(str(received.get("publish_id") or received["id"]))
+def label_of(received: Json) -> str:
+    """For the log. An id or a name may be made from a user's text."""
+    name = f"{name}, " if (name := received["headers"].get("name")) else ""
+    id = received.get("publish_id") or received["id"]
+    return printable(f"{id} ({name}attempt {received['attempts']})")
 
 
 def tokens_of(leases: Iterable[Lease]) -> list[str]:

@@ -111,7 +111,7 @@ class Leases:
             start_thread("response", self._deliver, leases, FINISH, True)
 
     def warn_unconfirmed(self, lease: Lease, reason: str) -> None:
-        log.warning("%s: %s may run again: %s", self._topic, lease.id, reason)
+        log.warning("%s: %s may run again: %s", self._topic, lease.label, reason)
 
     def _send_finishes(self, node: Node) -> None:
         """The jobs that end during one request share the next."""
@@ -180,7 +180,7 @@ class Leases:
             if error.code == "UNSUPPORTED_ARG" and fields.keys() & {"reason", "stopping"}:
                 return self._send(leases, (path, _for_older_nsqd(fields)))
             if error.code == "INVALID_ARG_DELAY":  # A handler's `Postpone` is beyond the limit.
-                log.error("%s: %s has failed: %s", self._topic, leases[0].id, str(error))
+                log.error("%s: %s has failed: %s", self._topic, leases[0].label, str(error))
                 return self._send(leases, ("/requeue", {"error": str(error)}))
             # In a cluster, any node that is still up may take over and let the lease expire.
             holders = transport.nodes if "peers" in origin.known_info else [origin]

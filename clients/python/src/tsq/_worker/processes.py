@@ -72,11 +72,13 @@ class ProcessRunner:
         server: ForkServer,
         topic: str,
         count: int,
+        max_jobs: int | None,
         on_failure: Callable[[BaseException], None],
     ) -> None:
         self._worker = worker
         self._server = server
         self._topic = topic
+        self._max_jobs = max_jobs
         self._on_failure = on_failure
         self._inbox: queue.SimpleQueue[Lease | None] = queue.SimpleQueue()
         self._links: dict[Lease, Link] = {}
@@ -99,22 +101,27 @@ class ProcessRunner:
 
     def _serve(self) -> None:
         child: tuple[int, Link] | None = None
+        jobs = 0
         while (lease := self._inbox.get()) is not None:
             response = GIVE_BACK
             try:
-                if child is not None and child[1].has_ended():
+                if child is not None and (jobs == self._max_jobs or child[1].has_ended()):
                     self._kill(*child)
                     child = None
-                child = child or self._server.start_child()
+                if child is None:
+                    child, jobs = self._server.start_child(), 0
                 response, is_alive = self._run(lease, *child)
+                jobs += 1
                 if not is_alive:
                     child = None
             except (OSError, EOFError) as error:
                 self._on_failure(RuntimeError(f"cannot manage child processes: {error!r}"))
                 child = None
             self._worker.handled(lease, response)
+            if child is not None and jobs == self._max_jobs:
+                child[1].close_and_wait(_EXIT_TIMEOUT)
         if child is not None:
-            child[1].close_and_wait()
+            child[1].close_and_wait(_EXIT_TIMEOUT)
 
     def _run(self, lease: Lease, pid: int, link: Link) -> tuple[Response, bool]:
         """Returns the response, and whether the child can take another job."""
@@ -135,13 +142,15 @@ class ProcessRunner:
         else:
             response = GIVE_BACK
         is_abandoned = self._links.pop(lease, None) is None
-        if response is not None and not is_abandoned:
+        # An interrupted handler may have left subprocesses or broken state behind.
+        if response is not None and not is_abandoned and not lease.notices.must_end:
             return response, True
         lease.on_notice = None
         ending = self._kill(pid, link)
-        if is_abandoned:
-            return INTERRUPTED, False
-        log.error("%s: %s has failed: its process %s", self._topic, lease.id, ending)
+        if is_abandoned or lease.notices.must_end:
+            log.warning("%s: the process of %s is killed", self._topic, lease.label)
+            return response or INTERRUPTED, False
+        log.error("%s: %s has failed: its process %s", self._topic, lease.label, ending)
         return ("/requeue", {"error": f"its process {ending}"}), False
 
     def _kill(self, pid: int, link: Link) -> str:

@@ -33,11 +33,17 @@ class Session:
         concurrency: int,
         shutdown_timeout: Duration | None,
         processes: bool = False,
+        max_jobs_per_child: int | None = None,
     ) -> None:
         if not isinstance(concurrency, int) or not 1 <= concurrency <= MAX_CONCURRENCY:
             raise ValueError(f"concurrency must be an integer from 1 to {MAX_CONCURRENCY}")
         if not isinstance(processes, bool):
             raise TypeError("processes must be True or False; their number is the concurrency")
+        if max_jobs_per_child is not None:
+            if not processes:
+                raise ValueError("a limit of jobs per child needs child processes")
+            if not isinstance(max_jobs_per_child, int) or max_jobs_per_child < 1:
+                raise ValueError("a limit of jobs per child must be an integer from 1")
         if fake.servers:
             raise RuntimeError("a FakeServer has no workers; call its run() instead")
         limit = (
@@ -48,6 +54,7 @@ class Session:
         self._channel = channel
         self._handlers = handlers
         self._concurrency = concurrency
+        self._max_jobs = max_jobs_per_child
         self._stop: Stop = threading.Event()
         self._is_cancelled = False
         self._failure: BaseException | None = None
@@ -145,7 +152,9 @@ class Session:
     def _start_runner(self) -> None:
         worker, handlers, count = self._worker, self._handlers, self._concurrency
         if (server := self._fork_server) is not None:
-            worker.runner = ProcessRunner(worker, server, handlers.topic, count, self._fail)
+            worker.runner = ProcessRunner(
+                worker, server, handlers.topic, count, self._max_jobs, self._fail
+            )
             return
         if handlers.are_coroutines:
             worker.runner = self._coroutines

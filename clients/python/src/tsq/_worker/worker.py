@@ -236,6 +236,9 @@ class Worker:
             self._tell(lease, "the worker has reached its shutdown_timeout", now)
         elif self.leases.is_in_doubt(lease, now):
             self._tell(lease, "nsqd has not confirmed its renewals")
+        if now >= lease.abandon_at - _GRACE and not lease.notices.must_end:
+            lease.notices.must_end = True
+            lease.notify()
 
     def _on_lost(self, lease: Lease) -> None:
         if lease in self._running:
@@ -248,7 +251,7 @@ class Worker:
         lease.abandon_at = min(lease.abandon_at, wait_until + _GRACE)
         if lease.notices.is_lost:
             return
-        log.warning("%s: lease lost for %s: %s", self._topic, lease.id, reason)
+        log.warning("%s: lease lost for %s: %s", self._topic, lease.label, reason)
         lease.notices.is_lost = True
         lease.notify()
         if lease in self._unstarted:
@@ -257,7 +260,7 @@ class Worker:
 
     def _abandon(self, lease: Lease) -> None:
         log.warning(
-            "%s: the handler of %s has not stopped, and is abandoned", self._topic, lease.id
+            "%s: the handler of %s has not stopped, and is abandoned", self._topic, lease.label
         )
         self.runner.abandon(lease)
         self._abandoned.add(lease)

@@ -1,5 +1,6 @@
 """Adds a job for each task that is enqueued."""
 
+import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -73,9 +74,9 @@ class Backend(BaseTaskBackend):
         added = await self._shared(task.queue_name, AsyncQueue).add(data, **options)
         return await sync_to_async(self._enqueued)(result, added.id)
 
-    def run(self, job: Job) -> None:
+    def run(self, job: Job, queue: str | None = None) -> None:
         """Run the task of a job. In a test, pass this to `FakeServer.run`."""
-        run_task(self, job)
+        run_task(self, job, queue)
 
     def check(self, **_: object) -> Iterator[Any]:
         try:
@@ -122,11 +123,18 @@ class Backend(BaseTaskBackend):
     def _worker_queue(self, name: str) -> Queue:
         """Only workers declare schedules, so that a web server of an older release changes none."""
         schedules = self._schedules().get(name, {}) if "schedules" in self.options else None
-        return Queue(**self._arguments(name), schedules=schedules)
+        queue: Queue = Queue(**self._arguments(name), schedules=schedules)
+        if self.options.get("outbox_table"):
+            # The site may not reach nsqd, and an urgent job must not wait until a worker meets it.
+            queue._channel.worker_needs = frozenset(["priorities"])
+        return queue
 
     def _schedules(self) -> dict[str, dict[str, Schedule]]:
         by_queue: dict[str, dict[str, Schedule]] = {}
         for name, given in self.options.get("schedules", {}).items():
+            if not re.fullmatch(r"[A-Za-z0-9._-]+", name):
+                rule = 'its name may have only letters, digits, ".", "_" and "-"'
+                raise ImproperlyConfigured(f"schedule {name!r}: {rule}")
             fields = dict(given)
             path = fields.pop("task", None)
             data = {"args": fields.pop("args", []), "kwargs": fields.pop("kwargs", {})}

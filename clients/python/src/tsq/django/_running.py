@@ -1,17 +1,23 @@
 """Runs the task of a job, and sends Django's signals about it."""
 
+import asyncio
+import inspect
 import os
 import socket
 import traceback
+from contextlib import suppress
 from contextvars import ContextVar
+from datetime import datetime
 from importlib import import_module
 from typing import Any
 
+from asgiref.sync import async_to_sync
 from django.utils import timezone
 
 from .._errors import Postpone
 from .._models import Job
 from .._runtime import printable
+from .._worker.child import on_interrupt
 from .._worker.handlers import Unhandled
 from ._tasks import Task, base, new_result, signals, update
 
@@ -35,21 +41,30 @@ def find_task(path: object) -> Any:
     for count in range(len(parts) - 1, 0, -1):
         module = ".".join(parts[:count])
         try:
-            found: Any = import_module(module)
+            namespace = import_module(module)
         except ModuleNotFoundError as error:
             if not f"{module}.".startswith(f"{error.name}."):
                 raise  # The module exists, but one of its own imports fails.
             continue
+        found: Any = namespace
         for name in parts[count:]:
             found = getattr(found, name, None)
         if isinstance(found, Task):
             return found
+        # After `send_task = task(send)`, the path is that of the plain function.
+        for value in list(vars(namespace).values()):
+            if issubclass(type(value), Task) and value.func is found:
+                return value
         break
     raise Unhandled(path)
 
 
-def run_task(backend: Any, job: Job) -> None:
+def run_task(backend: Any, job: Job, queue: str | None) -> None:
+    # Another language may have used a priority beyond Django's range.
+    priority = max(-100, min(-int(job.headers.get("##priority", 0)), 100))
     task = find_task(job.name)
+    if (task.priority, task.queue_name, task.backend) != (priority, queue, backend.alias):
+        task = task.using(priority=priority, queue_name=queue, backend=backend.alias)
     if not isinstance(job.data, dict) or job.data.keys() - {"args", "kwargs"}:
         raise TypeError('the data of a task must be {"args": [...], "kwargs": {...}}')
     args, kwargs = job.data.get("args") or [], job.data.get("kwargs") or {}
@@ -59,6 +74,8 @@ def run_task(backend: Any, job: Job) -> None:
     # Django counts attempts by this list, but nsqd does not record the earlier workers.
     workers = ["unknown"] * (job.attempts - 1) + [f"{socket.gethostname()[:50]}-{os.getpid()}"]
     update(result, status=status.RUNNING, started_at=now, last_attempted_at=now, worker_ids=workers)
+    if job.published_ms is not None:
+        update(result, enqueued_at=datetime.fromtimestamp(job.published_ms / 1000, now.tzinfo))
     context = [base.TaskContext(task_result=result)] if task.takes_context else []
 
     def finish(**fields: object) -> None:
@@ -69,11 +86,11 @@ def run_task(backend: Any, job: Job) -> None:
     token = _job.set(job)
     try:
         signals.task_started.send(type(backend), task_result=result)
-        value = task.call(*context, *result.args, **result.kwargs)
-    except Postpone:
-        finish(status=status.READY)
-        raise
+        value = _call(task, job, [*context, *result.args], result.kwargs)
     except BaseException as error:
+        if isinstance(error, Postpone) or (job.stopping and job._notices.has_seen_loss):
+            finish(status=status.READY)
+            raise
         kind = f"{type(error).__module__}.{type(error).__qualname__}"
         failure = base.TaskError(exception_class_path=kind, traceback=traceback.format_exc())
         finish(status=status.FAILED, errors=[failure])
@@ -82,3 +99,25 @@ def run_task(backend: Any, job: Job) -> None:
         finish(status=status.SUCCESSFUL, _return_value=value)
     finally:
         _job.reset(token)
+
+
+def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) -> object:
+    if not inspect.iscoroutinefunction(task.func):
+        return task.call(*args, **kwargs)
+    running: list[Any] = []
+
+    async def run() -> object:
+        running.append(asyncio.current_task())
+        return await task.acall(*args, **kwargs)
+
+    def cancel() -> None:
+        """The coroutine runs on another thread, which an exception on this one would not reach."""
+        if running and job.lease_lost:
+            with suppress(RuntimeError):  # Its loop has just ended.
+                running[0].get_loop().call_soon_threadsafe(running[0].cancel)
+
+    token = on_interrupt.set(cancel)
+    try:
+        return async_to_sync(run)()
+    finally:
+        on_interrupt.reset(token)

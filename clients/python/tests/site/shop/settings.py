@@ -1,7 +1,10 @@
+import decimal
 import json
 import os
 
 import django
+
+decimal.getcontext().rounding = decimal.ROUND_HALF_UP
 
 SECRET_KEY = "test"
 ALLOWED_HOSTS = ["*"]

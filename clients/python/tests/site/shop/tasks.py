@@ -1,8 +1,11 @@
+import asyncio
+import decimal
 import os
 import time
 from contextlib import contextmanager
 
 import django
+from django.core.cache import caches
 from django.db import connection
 
 from tsq import Postpone
@@ -36,6 +39,7 @@ def around(job):
 @task
 def echo(text):
     say(f"echo {text}")
+    say(decimal.getcontext().rounding)
     return object()
 
 
@@ -56,6 +60,25 @@ def export():
     while not current_job().stopping:
         time.sleep(0.01)
     raise Postpone(0)
+
+
+@task
+async def hang():
+    try:
+        say("hanging")
+        await asyncio.sleep(600)
+    finally:
+        say("cleaned up")
+
+
+def describe(context):
+    result, cache = context.task_result, caches["default"]
+    cache.uses = getattr(cache, "uses", 0) + 1
+    has_waited = result.enqueued_at < result.started_at
+    say(f"described {result.task.queue_name} {result.task.priority} {has_waited} {cache.uses}")
+
+
+describe_task = task(describe, takes_context=True)
 
 
 @task

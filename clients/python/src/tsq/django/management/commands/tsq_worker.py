@@ -1,29 +1,37 @@
 """`manage.py tsq_worker`."""
 
+import decimal
+import logging
 import os
+import threading
+import time
 from argparse import ArgumentParser
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
 from typing import Any
 
-from django.core.cache import close_caches
+from django.core.cache import caches, close_caches
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management.base import BaseCommand, CommandError
 from django.db import close_old_connections, connections, reset_queries
 from django.utils.module_loading import autodiscover_modules, import_string
 
 from tsq._errors import TsqError
+from tsq._http.waiting import Waiter, run
 from tsq._models import Job, read_job
-from tsq._runtime import log
+from tsq._queue import Queue
+from tsq._runtime import log, printable, start_thread
 from tsq._worker.handlers import Handlers
 from tsq._worker.session import Session
 from tsq.django._backend import Backend
 from tsq.django._tasks import framework
 
+_thread = threading.local()
+
 
 class Command(BaseCommand):
-    help = "Runs the tasks of a tsq backend until SIGTERM or Ctrl-C."
+    help = "Runs the tasks of a tsq backend until SIGTERM or Ctrl-C. -v 2 logs each task."
 
     def add_arguments(self, parser: ArgumentParser) -> None:
         add = parser.add_argument
@@ -42,43 +50,75 @@ class Command(BaseCommand):
             metavar="SECONDS",
             help="how long running tasks get after SIGTERM, before they go back; 25 by default",
         )
+        add("--max-tasks-per-child", type=int, metavar="COUNT", help="then replace the process")
+        add(
+            "--declare-only", action="store_true", help="apply the settings and schedules, and exit"
+        )
 
     def handle(self, *_: object, **options: Any) -> None:
+        _set_up_log(options["verbosity"])
         autodiscover_modules("tasks")  # Before the fork, so that the children share the memory.
         try:
-            sessions = self._sessions(options)
-        except (ImproperlyConfigured, ValueError) as error:
-            raise CommandError(error) from error
-        try:
+            backend = framework.task_backends[options["backend"]]
+            queues = _queues_of(backend, options["queues"] or [])
+            if options["declare_only"]:
+                for queue in queues.values():
+                    queue.declare()
+                    _log_other_settings(queue)
+                return
+            sessions = _sessions_of(backend, queues, options)
+            for queue in queues.values():
+                start_thread("settings", _log_other_settings, queue)
             Session.run_all(sessions)
-        except TsqError as error:
+        except (ImproperlyConfigured, TsqError, ValueError) as error:
             raise CommandError(error) from error
 
-    def _sessions(self, options: dict[str, Any]) -> list[Session]:
-        backend = framework.task_backends[options["backend"]]
-        if not isinstance(backend, Backend):
-            raise CommandError(f"the BACKEND of TASKS[{backend.alias!r}] is not tsq.django.Backend")
-        given = {name.strip() for one in options["queues"] or () for name in one.split(",")}
-        if not (names := sorted(given or backend.queues)):
-            raise CommandError("QUEUES is empty, so name the queues with --queues")
-        queues = [backend._worker_queue(name) for name in names]
-        hook = backend.options.get("around") or nullcontext
-        around = partial(_like_a_request, import_string(hook) if isinstance(hook, str) else hook)
-        count, timeout = options["concurrency"], options["shutdown_timeout"]
-        processes = not options["threads"] and hasattr(os, "fork")
-        _close_connections()
-        # A kept or pooled connection that the database has dropped would cost a job an attempt.
-        for database in connections.settings.values():
-            database["CONN_HEALTH_CHECKS"] = True
-        sessions = []
-        for queue in queues:
-            handlers = Handlers(queue.name, read_job, backend.run, around)
-            sessions.append(Session(queue._channel, handlers, count, timeout, processes))
-            if options["verbosity"] > 0:
-                where = "in child processes" if processes else "on threads"
-                self.stdout.write(f"Running the tasks of {queue.name}, {count} at a time, {where}")
-                self.stdout.flush()
-        return sessions
+
+def _set_up_log(verbosity: int) -> None:
+    """Fill in what the project's LOGGING leaves open."""
+    if not log.hasHandlers():
+        handler = logging.StreamHandler()
+        handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
+        log.addHandler(handler)
+    if verbosity != 1 or log.level == logging.NOTSET:
+        log.setLevel([logging.WARNING, logging.INFO, logging.DEBUG][min(verbosity, 2)])
+
+
+def _queues_of(backend: Any, lists: list[str]) -> dict[str, Queue]:
+    if not isinstance(backend, Backend):
+        raise CommandError(f"the BACKEND of TASKS[{backend.alias!r}] is not tsq.django.Backend")
+    names = {name.strip() for one in lists for name in one.split(",")} or backend.queues
+    if not names:
+        raise CommandError("QUEUES is empty, so name the queues with --queues")
+    return {name: backend._worker_queue(name) for name in sorted(names)}
+
+
+def _log_other_settings(queue: Queue) -> None:
+    """A setting that is removed from TASKS stays, since another program may have given it too."""
+    with suppress(TsqError):  # The worker meets the same error, and reports it.
+        others = run(queue._channel.other_settings(Waiter()))
+        text = printable(" ".join(f"{name}={value}" for name, value in others.items()))
+        log.info("%s: in force, but not given in TASKS: %s", queue.name, text)
+
+
+def _sessions_of(backend: Backend, queues: dict[str, Queue], options: Any) -> list[Session]:
+    hook = backend.options.get("around") or nullcontext
+    hook = import_string(hook) if isinstance(hook, str) else hook
+    count, timeout = options["concurrency"], options["shutdown_timeout"]
+    max_tasks = options["max_tasks_per_child"]
+    processes = not options["threads"] and hasattr(os, "fork")
+    _close_connections()
+    # A kept or pooled connection that the database has dropped would cost a job an attempt.
+    for database in connections.settings.values():
+        database["CONN_HEALTH_CHECKS"] = True
+    sessions = []
+    for name, queue in queues.items():
+        around = partial(_like_a_request, queue.name, decimal.getcontext(), hook)
+        handlers = Handlers(queue.name, read_job, partial(backend.run, queue=name), around)
+        sessions.append(Session(queue._channel, handlers, count, timeout, processes, max_tasks))
+        where = "in child processes" if processes else "on threads"
+        log.info("%s: running tasks, %d at a time, %s", queue.name, count, where)
+    return sessions
 
 
 def _close_connections() -> None:
@@ -90,13 +130,31 @@ def _close_connections() -> None:
             connection.close_pool()
 
 
+def _reuse_caches() -> None:
+    """Django keeps cache clients in the context, so each job would open new connections."""
+    if not hasattr(_thread, "caches"):
+        _thread.caches = {}
+        for alias in caches:
+            with suppress(Exception):  # Only the tasks that use a broken cache are to fail.
+                _thread.caches[alias] = caches[alias]
+    for alias, cache in _thread.caches.items():
+        caches[alias] = cache
+
+
 @contextmanager
-def _like_a_request(hook: Callable[[Job], Any], job: Job) -> Iterator[None]:
+def _like_a_request(
+    topic: str, numbers: decimal.Context, hook: Callable[[Job], Any], job: Job
+) -> Iterator[None]:
+    label, began = printable(f"{job.id} ({job.name}, attempt {job.attempts})"), time.monotonic()
+    log.debug("%s: %s starts", topic, label)
+    _reuse_caches()
     reset_queries()
     close_old_connections()
     try:
-        with hook(job):
+        # A job starts without context variables, but must round as the project has configured.
+        with decimal.localcontext(numbers), hook(job):
             yield
+        log.debug("%s: %s has returned after %.3f s", topic, label, time.monotonic() - began)
     finally:
         try:
             close_old_connections()
