@@ -37,6 +37,7 @@ async function playSample(t: TestContext, site: Site): Promise<void> {
     { script: scriptWith('publish', 'seek', 'set') },
     ...(drivers ?? []).flatMap((driver) => [
       { script: scriptWith('add', 'cancel', 'startJobs'), driver },
+      { script: scriptWith('addBulk', 'addInTransaction', 'relay'), driver },
       { script: scriptWith('publish'), driver },
     ]),
   ])

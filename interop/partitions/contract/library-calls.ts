@@ -2,22 +2,40 @@
 
 import assert from 'node:assert/strict'
 
+import type { Pool } from 'pg'
 import { type Answer, DELAY_MS, type Script, type Step } from 'tsq/testing'
 
-import type { Caller, TestJob } from '../../libraries/driver.ts'
+import type { Added, Caller, TestJob } from '../../libraries/driver.ts'
+
+type NewMessage = Extract<Step, { call: 'add' }>['message']
+
+function resultOf({ id, duplicate, status }: Added): object {
+  return { id, status: status ?? (duplicate ? 'duplicate' : 'added') }
+}
 
 /** Makes the call and checks its result. Returns false if the library has no such call. */
 export async function checkWithLibrary(
   caller: Caller,
+  db: Pool,
   { orderBy }: Script,
   step: Step,
   expected: Answer,
 ): Promise<boolean> {
-  if (step.call === 'add' || step.call === 'publish') {
-    const { id, data, isDelayed, replace, reuseId } = step.message
-    if (replace !== undefined || reuseId === true) return false
+  const jobOf = ({ id, data, isDelayed, replace }: NewMessage) => {
     const key = orderBy === 'key' ? data.key : undefined
-    const options = { id, key, delayMs: isDelayed ? DELAY_MS : undefined }
+    return { data, id, key, replace, delayMs: isDelayed ? DELAY_MS : undefined }
+  }
+  if ('message' in step && step.message.reuseId === true) return false
+  if (step.call === 'addBulk') {
+    // Which jobs of a failed bulk are stored is not specified.
+    if (step.messages.some(({ reuseId }) => reuseId) || expected.failure !== undefined) return false
+    assert.deepEqual((await caller.addBulk(step.messages.map(jobOf))).map(resultOf), expected.value)
+  } else if (step.call === 'addInTransaction') {
+    for (const statement of await caller.addInTransaction(jobOf(step.message)))
+      await db.query(statement)
+  } else if (step.call === 'add' || step.call === 'publish') {
+    const { data, ...options } = jobOf(step.message)
+    if (step.call === 'publish' && options.replace !== undefined) return false
     const call =
       step.call === 'add'
         ? caller.add(data as unknown as TestJob, options)
@@ -27,8 +45,7 @@ export async function checkWithLibrary(
       return true
     }
     const added = await call
-    if (added !== null)
-      assert.deepEqual({ id, status: added.duplicate ? 'duplicate' : 'added' }, expected.value)
+    if (added !== null) assert.deepEqual(resultOf(added), expected.value)
   } else if (step.call === 'cancel') {
     assert.equal(await caller.cancel(step.id), expected.value === 'cancelled')
   } else if (step.call === 'find') {

@@ -62,6 +62,7 @@ async function play(
   const config = {
     urls: [`http://${site.httpAddress}`],
     topic: setup.topic,
+    outboxTable: setup.topic,
     secret: site.secrets.app,
   }
   using caller = driver && new Caller([...driver, JSON.stringify(config)])
@@ -69,8 +70,10 @@ async function play(
   async function check(step: Step, before: Step | undefined): Promise<void> {
     const wanted = expected[at]!
     // The libraries do not read the outbox.
-    const mayUseLibrary = caller !== undefined && (await rowCount(site, setup.topic)) === 0
-    if (mayUseLibrary && (await checkWithLibrary(caller, script, step, wanted))) return
+    const mayUseLibrary =
+      caller !== undefined &&
+      (step.call === 'addInTransaction' || (await rowCount(site, setup.topic)) === 0)
+    if (mayUseLibrary && (await checkWithLibrary(caller, site.db, script, step, wanted))) return
     if (before !== undefined && isDelivery(before)) {
       const isSettled = async (): Promise<boolean> =>
         comparison.isSame(wanted, await application.take(step))
