@@ -130,7 +130,9 @@ async function measure(jobs: number): Promise<string[]> {
     ),
     repeat(() => other.add(DATA), stop.signal),
   ])
-  const growMs = await grow(second).finally(() => sleep(AFTERWARDS_MS).then(() => stop.abort()))
+  const growMs = await grow(second).finally(
+    () => void setTimeout(() => stop.abort(), AFTERWARDS_MS),
+  )
   const calls = await calling
   const failures = calls.reduce((sum, one) => sum + one.failures, 0)
   if (failures === 0) assert.equal((await queue.counts()).delayed, jobs + calls[0].count)

@@ -69,11 +69,20 @@ async function completeTopics(admin: Admin, topics: readonly string[]): Promise<
   return complete
 }
 
+interface TopicsOnNodes {
+  readonly names: readonly string[]
+  readonly doubts: readonly string[]
+  readonly complete: ReadonlySet<string>
+}
+
+function unknown(reason: string): TopicsOnNodes {
+  return { names: [], doubts: [reason], complete: new Set() }
+}
+
 async function topicsOnNodes(
   options: CoverageOptions,
   partitioned: readonly string[],
-): Promise<{ names: string[]; doubts: string[]; complete: Set<string> }> {
-  const unknown = (reason: string) => ({ names: [], doubts: [reason], complete: new Set<string>() })
+): Promise<TopicsOnNodes> {
   if (options.lookupds.length === 0)
     return unknown('give --lookupd-http-address or --connection-file')
   try {
