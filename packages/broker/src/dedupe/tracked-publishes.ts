@@ -133,7 +133,7 @@ export class TrackedPublishes {
     }
     if (earlier === 0 && (flags & IS_PROBE) !== 0) {
       // An update adds nothing if its message has ended.
-      if (EXPECTS.find(source, headers, body)) return NOT_HERE
+      if (headers < body && EXPECTS.find(source, headers, body)) return NOT_HERE
       // The id passes to a message in another partition. If that is cancelled or discarded, neither
       // the id nor the record of one that has ended here may come back.
       if (directive !== CANCEL) pending.part.reusedIds?.usedElsewhere(id)
