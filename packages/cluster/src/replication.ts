@@ -158,6 +158,7 @@ export class Replication implements ReplicationView {
         adoptAfterMs,
         freeDiskBytes: () => this.#context.freeBytes(),
         written: () => this.written([...(this.#adoptions?.adopted.values() ?? [])]),
+        servedStreams: () => this.holdingsOf(undefined).streams,
         answerRoute: (call) => (signal.aborted ? undefined : this.answerRoute?.(call)),
       })
     if (transport !== undefined)

@@ -4,7 +4,7 @@ import { deadTopicName, isDeadLetterTopic, MAX_PARTITIONS, recordTopicName } fro
 import type { TopicName } from '@tsq/protocol'
 
 import { TOPICS } from '../partitions/catalog/catalog.ts'
-import { allPartitions, type TopicEntry } from '../partitions/catalog/entry.ts'
+import { allPartitions, outcomeOf, type TopicEntry } from '../partitions/catalog/entry.ts'
 import * as json from '../json-codec.ts'
 import { readRecord } from '../replication/record/record.ts'
 import { SCHEDULES, type ScheduleEntry } from '../partitions/catalog/schedule-entry.ts'
@@ -114,7 +114,11 @@ export function topicsOf({ entries, schedules, shards }: SavedCluster): SavedTop
     const known = byName.get(name)
     const logs = [...shards].flatMap(([shard, saved]) => {
       const log = saved.logs.get(name)
-      return log === undefined || wasDeleted(log, known) ? [] : [[shard, log] as const]
+      if (log === undefined || wasDeleted(log, known)) return []
+      // Until its conversion is committed, a copy only repeats the log of a node.
+      const mark = log.state.conversion
+      if (mark && outcomeOf(byName.get(mark.topic as TopicName), mark.id) !== 'committed') return []
+      return [[shard, log] as const]
     })
     const entry = known?.created === undefined ? undefined : known
     const own = schedules.filter(({ definition }) => definition?.topic === name)

@@ -78,6 +78,8 @@ export interface CoordinatorContext {
   readonly freeDiskBytes: () => number | undefined
   /** Whether the own and the adopted streams have, in time, stored everything done so far. */
   readonly written: () => Promise<boolean>
+  /** The replica streams whose logs are open here. */
+  readonly servedStreams: () => readonly string[]
   /** Runs an HTTP route for another node. Returns undefined while this one starts or stops. */
   readonly answerRoute: (call: RouteCall) => Promise<RouteAnswer> | undefined
 }
@@ -186,6 +188,7 @@ export class Coordinator implements RouterHost {
       earlierLogs: this.#remote.earlierLogs,
       freeDiskBytes: context.freeDiskBytes,
       written: context.written,
+      servedStreams: context.servedStreams,
       leaseInFlight: (parts) => this.#remote.handOver(parts),
       useShard: (shard) => {
         this.useShard(shard)

@@ -134,7 +134,7 @@ export class Operations {
 
   /**
    * The first step of partitioning a topic. If the nodes have messages, this converts their logs, which
-   * partitions it. A node that does not answer keeps its log, since that must not stop a new queue.
+   * partitions it. A node that does not answer stops this, unless the topic seems to be new.
    *
    * @returns the topic as the nodes had it.
    */
@@ -143,10 +143,16 @@ export class Operations {
     request: ConversionRequest,
     ifVersion = Infinity,
   ): Promise<LocalTopic> {
-    const { catalog, topics } = this.#context
+    const { broker, catalog, topics } = this.#context
     const { values } = request
     checkPartitionable(name)
-    const { members } = await this.#deadline().retry(() => survey(this.#context, name))
+    const { members, absent } = await this.#deadline().retry(() => survey(this.#context, name))
+    // There are no members during an upgrade, when partitioning works as in the older release.
+    const isInUse = members.some(
+      ({ report }) => report.isUsed || broker.settingsOf(name).isDeclared,
+    )
+    if (isInUse && absent.length > 0 && catalog.get(name)?.layout === undefined)
+      throw new ResizeFailed(absent.join('; '))
     if (sourcesOf(members).length > 0 && catalog.get(name)?.layout === undefined) {
       if ((catalog.get(name)?.version ?? 0) > ifVersion) throw new ChangeOutdated(OUTDATED)
       const waitMs = ifVersion === Infinity ? COPY_WAIT_MS.operator : COPY_WAIT_MS.declaration

@@ -214,6 +214,31 @@ test('growing is refused without room in NATS, and while a node is down', async 
   await world.cluster.timeline.wait(world.a.stop())
   await world.cluster.timeline.pass(15_000)
   assert.match((await world.grow()).detail, /10\.0\.0\.1:2 is down/)
+  const set = await world.send(world.b, 'PUT /topic/settings?topic=q', { partitions: 2 })
+  assert.match(set.detail, /is down/)
+  const { warnings } = await world.declare(world.b, { partitions: 2 })
+  assert.match(warnings.join(), /not applied yet.*is down/)
+  const settings = { partitions: 2 }
+  await world.must(world.b, 'PUT /channel/declare?topic=new&channel=c&queue=true', { settings })
+  const { partitions } = await world.must(world.b, 'POST /topic/grow?topic=new&dry_run=true')
+  assert.equal(partitions, 2)
+})
+
+test('growing waits until the backlog of a dead node has been adopted and read', async (t) => {
+  const world = await World.start()
+  const { cluster } = world
+  await world.add(world.a, 1, 2)
+  await world.join()
+  const stream = world.first.replication.streamName
+  await world.destroyFirst()
+  const { replication } = cluster.listening.find((one) => one.replication.adopted.length > 0)!
+  const adopted = replication.adopted.map((one) => ({ ...one, state: 'reading' as const }))
+  assert.equal(adopted[0]!.streamName, stream)
+  const reading = t.mock.getter(replication, 'adopted', () => adopted)
+  assert.match((await world.grow()).detail, /has not opened the backlog of 10\.0\.0\.1/)
+  reading.mock.restore()
+  assert.equal((await world.grow()).state, 'done')
+  assert.equal((await world.counts()).waiting, 2)
 })
 
 test('a source that cannot be read stays, and goes on taking jobs', async (t) => {
@@ -291,4 +316,14 @@ test('a large backlog is not adopted while it is opened, but soon after its node
   assert.equal(adoptions(), 0)
   await world.destroyFirst()
   assert.equal(adoptions(), 1)
+})
+
+test('backlogs on two nodes do not prevent an order that they have never had', async () => {
+  const world = await World.start()
+  await world.add(world.a, 1)
+  await world.join()
+  await world.add(world.b, 2)
+  await world.must(world.c, 'PUT /topic/settings?topic=q', { partitions: 3, order_by: 'key' })
+  const { state, partitions } = await world.grow()
+  assert.deepEqual([state, partitions, (await world.counts()).waiting], ['done', 3, 2])
 })

@@ -9,6 +9,8 @@ export interface ParticipantContext extends OperationsContext {
   readonly earlierLogs: EarlierLogs
   /** Undefined if the system does not report it. */
   freeDiskBytes(): number | undefined
+  /** The replica streams whose logs are open here. */
+  servedStreams(): readonly string[]
   /** Makes sure that a shard exists and has a leader. */
   useShard(shard: number): void
   /** Whether this node's own and adopted streams have, in time, stored everything done so far. */

@@ -39,6 +39,8 @@ import type { Destination, Member, Step, StepRequest } from './messages.ts'
 import { ask, freeShards, obstaclesTo, type Source, sourcesOf } from './survey.ts'
 
 const DRAIN_CHECK_MS = 100
+/** During the copy, this many rounds of requests in a row may fail. */
+const MAX_FAILED_ROUNDS = 2
 
 export interface ConversionRequest {
   /** The settings to set, with `partitions`. They are ignored for a topic that is partitioned. */
@@ -58,13 +60,18 @@ export function agreedTopic(members: readonly Member[], values: Settings): Local
   if (differences.length > 0) throw new ResizeFailed(differences.join('; '))
   const agreed = 'order_by' in values ? topic : withOrderOnTopic(topic)
   checkChannelOrders({ ...agreed.settings, ...values }, agreed.channels)
-  if (isOrdered(agreed, values))
+  if (isOrdered(agreed, values) && hasOrderToKeep(members))
     checkBacklogs(sourcesOf(members).filter(({ isDraining }) => !isDraining))
   return agreed
 }
 
 function isOrdered({ settings }: LocalTopic, values: Settings): boolean {
   return ({ ...settings, ...values }['order_by'] ?? 'off') !== 'off'
+}
+
+/** False if only the request brings an order. */
+function hasOrderToKeep(members: readonly Member[]): boolean {
+  return members.some(({ report: { topic } }) => topic && isOrdered(withOrderOnTopic(topic), {}))
 }
 
 /** @param left the logs of an ordered topic that keep a backlog. @throws {ResizeFailed} */
@@ -81,6 +88,8 @@ export class Conversion {
   readonly #context: OperationsContext
   readonly #topic: TopicName
   readonly #request: ConversionRequest
+  /** The version of the entry when the first attempt began. */
+  readonly #requestedAt: number
   readonly #id: string
   /** The entry when the attempt began. */
   readonly #before: TopicEntry
@@ -93,7 +102,9 @@ export class Conversion {
     topic: TopicName,
     members: readonly Member[],
     request: ConversionRequest,
+    requestedAt: number,
   ) {
+    this.#requestedAt = requestedAt
     this.#context = context
     this.#topic = topic
     this.#members = members
@@ -126,6 +137,8 @@ export class Conversion {
     if (!isPartitioned) agreedTopic(this.#members, this.#request.values)
     this.#chooseShards(placed)
     await this.#reach('copy')
+    // The small logs have grown while the largest was copied, which must not lengthen the pause.
+    await this.#reach('catch up')
     await this.#reach('pause')
     const partitioning = isPartitioned ? undefined : await this.#plan(placed)
     const version = Math.min(...sourcesOf(this.#members).map(({ member }) => member.report.version))
@@ -188,12 +201,23 @@ export class Conversion {
     return ask(this.#context, member, request)
   }
 
+  /** One lost request must not undo a long copy, while a pause must end soon. */
+  async #askAll(step: Step, settings?: Settings): Promise<Member[]> {
+    for (let left = step === 'copy' || step === 'catch up' ? MAX_FAILED_ROUNDS : 0; ; left--) {
+      try {
+        return await Promise.all(this.#members.map((one) => this.#ask(one, step, settings)))
+      } catch (error) {
+        if (left === 0) throw error
+      }
+    }
+  }
+
   /** Resolves once every node has completed a step. */
   async #reach(step: Step, settings?: Settings): Promise<void> {
     const { peers, signal } = this.#context
     do {
       signal.throwIfAborted()
-      this.#members = await Promise.all(this.#members.map((one) => this.#ask(one, step, settings)))
+      this.#members = await this.#askAll(step, settings)
       for (const { address, report } of this.#members) {
         if (report.failure !== undefined) throw new Error(`${address}: ${report.failure}`)
         if (report.conversion !== this.#id) throw new Error(`${address} has given up`)
@@ -213,7 +237,7 @@ export class Conversion {
     const values = { ...this.#currentValues() }
     if (isOrdered(agreedTopic(this.#members, values), values)) {
       const left = await this.#drain(values['partitions'] === 1 ? 1 : 0)
-      checkBacklogs(left)
+      if (hasOrderToKeep(this.#members)) checkBacklogs(left)
       if (left.length === 1) values['partitions'] = 1
     }
     const local = agreedTopic(this.#members, values)
@@ -225,7 +249,7 @@ export class Conversion {
   #currentValues(): Settings {
     const { settings } = this.#context.catalog.get(this.#topic) ?? this.#before
     const isCurrent = ([name]: [string, unknown]): boolean =>
-      FIXED_SETTINGS.includes(name) || (settings[name]?.version ?? 0) <= this.#before.version
+      FIXED_SETTINGS.includes(name) || (settings[name]?.version ?? 0) <= this.#requestedAt
     return Object.fromEntries(Object.entries(this.#request.values).filter(isCurrent))
   }
 

@@ -69,14 +69,16 @@ export class Converter {
 
   async #run(topic: TopicName, request: ConversionRequest): Promise<void> {
     const { catalog, clock, signal } = this.#context
+    const version = catalog.get(topic)?.version ?? 0
     for (let attempts = 0; attempts < MAX_ATTEMPTS; await pause(clock, CHECK_MS, signal)) {
-      const { members } = await survey(this.#context, topic)
+      const { members, absent } = await survey(this.#context, topic)
       // Another node runs one. The nodes give it up if that node fails.
       if (members.some(({ report }) => report.conversion !== undefined)) continue
+      if (absent.length > 0) throw new ResizeFailed(absent.join('; '))
       if (sourcesOf(members).length === 0) return catalog.refresh()
       attempts += 1
       try {
-        await new Conversion(this.#context, topic, members, request).run()
+        await new Conversion(this.#context, topic, members, request, version).run()
         return await this.#confirm(topic)
       } catch (error) {
         if (!(error instanceof PlanOutdated)) throw error

@@ -6,7 +6,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import * as json from '../../json-codec.ts'
 import type { LocalChannel, LocalTopic, Settings } from '../catalog/changes.ts'
 
-export type Step = 'copy' | 'pause' | 'seal'
+export type Step = 'copy' | 'catch up' | 'pause' | 'seal'
 
 /** Where one source goes. */
 export interface Destination {
@@ -50,6 +50,8 @@ export interface OccupiedShard {
 
 export interface Report {
   readonly sources: readonly SourceReport[]
+  /** The replica streams whose logs the node has open, its own and adopted ones. */
+  readonly streams: readonly string[]
   /** Among the shards that the node leads. */
   readonly occupied: readonly OccupiedShard[]
   /** Undefined if the node lacks the topic. */
@@ -121,6 +123,7 @@ const TOPIC = json.object<LocalTopic>({
 
 export const REPORT = json.object<Report>({
   sources: ['sources', json.array(SOURCE)],
+  streams: ['streams', json.array(json.string)],
   occupied: ['occupied', json.array(OCCUPIED)],
   topic: ['topic', json.optional(TOPIC)],
   isUsed: ['isUsed', json.boolean],

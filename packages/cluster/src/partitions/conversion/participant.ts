@@ -87,6 +87,7 @@ export class Participant {
     })
     return {
       sources,
+      streams: this.#context.servedStreams(),
       occupied,
       topic: broker.find(topic) && topics.describe(topic),
       isUsed: hasHadMessages(broker.find(topic)?.own),

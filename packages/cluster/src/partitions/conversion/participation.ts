@@ -56,7 +56,8 @@ export class Participation {
     if (this.failure !== undefined || this.work !== undefined) return
     let work: Promise<void>
     if (step === 'copy' && this.#step === 'join') work = this.#copy(destinations)
-    else if (step === 'pause' && this.#step === 'copy') work = this.#quiesce(hasRequests)
+    else if (step === 'catch up' && this.#step === 'copy') work = this.#catchUp()
+    else if (step === 'pause' && this.#step === 'catch up') work = this.#quiesce(hasRequests)
     else if (step === 'seal' && this.#step === 'pause') work = this.#seal(settings)
     else return
     this.#step = step
@@ -84,6 +85,10 @@ export class Participation {
       })
       await this.transfers.get(source)!.catchUp()
     }
+  }
+
+  async #catchUp(): Promise<void> {
+    for (const transfer of this.transfers.values()) await transfer.catchUp()
   }
 
   /** Asks for a shard until this node leads it. The handover of a large one takes as long as reading it. */

@@ -5,7 +5,7 @@ import type { TopicName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
 import { pause } from '../../replication/retry.ts'
-import { allOwners } from '../../replication/term/owners.ts'
+import { allOwners, type StreamOwner } from '../../replication/term/owners.ts'
 import { allPartitions, SCHEDULES_SHARD, unfinishedRestore } from '../catalog/entry.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import {
@@ -22,7 +22,7 @@ const ANNOUNCEMENT_MS = 4_000
 const CHECK_MS = 200
 /** Checkpoints, the headers of records and further publishes need room too. */
 const ROOM_FACTOR = 1.25
-const STEPS = ['copy', 'pause', 'seal']
+const STEPS = ['copy', 'catch up', 'pause', 'seal']
 const MIB = 1024 * 1024
 
 export interface Survey {
@@ -55,10 +55,9 @@ export async function ask(
 
 /** @throws if NATS does not respond. */
 export async function survey(context: OperationsContext, topic: TopicName): Promise<Survey> {
-  const { peers } = context
-  const absent = (await unheardOwners(context)).map(
-    (address) => `${address} is down, and may have messages: start it, or wait for its adoption`,
-  )
+  const { peers, replicaStreams } = context
+  const owners = (await allOwners(replicaStreams)).filter((one) => !one.ownerRecord.isRetired)
+  await awaitAnnouncements(context, owners)
   // Such a node would neither pause its publishes, nor know an unfinished copy in a shard.
   const old = peers.lacking('conversions')
   if (old.length > 0)
@@ -69,25 +68,44 @@ export async function survey(context: OperationsContext, topic: TopicName): Prom
     ),
   )
   const members: Member[] = []
+  const absent: string[] = []
   for (const answer of answers) {
     if (answer.status === 'fulfilled') members.push(answer.value)
     else absent.push((answer.reason as Error).message)
   }
-  return { members, absent }
+  return { members, absent: absent.length > 0 ? absent : await unserved(context, owners, members) }
 }
 
-/** The addresses of the nodes that own a replica stream, and do not announce themselves. */
-async function unheardOwners(context: OperationsContext): Promise<string[]> {
-  const { clock, peers, replicaStreams, signal } = context
-  const owners = (await allOwners(replicaStreams))
-    .map(({ ownerRecord }) => ownerRecord)
-    .filter(({ isRetired, waitMs }) => isRetired !== true && waitMs !== 0)
-  for (;;) {
-    const unheard = owners.filter(({ http }) => !peers.all.some(({ address }) => address === http))
-    if (unheard.length === 0 || peers.self.upMs > ANNOUNCEMENT_MS)
-      return [...new Set(unheard.map(({ http }) => http))]
+/** A node that has just started has not heard of all others yet. */
+async function awaitAnnouncements(
+  { clock, peers, signal }: OperationsContext,
+  owners: readonly StreamOwner[],
+): Promise<void> {
+  const isHeard = ({ ownerRecord }: StreamOwner): boolean =>
+    peers.all.some(({ address }) => address === ownerRecord.http)
+  while (peers.self.upMs <= ANNOUNCEMENT_MS && !owners.every(isHeard))
     await pause(clock, CHECK_MS, signal)
-  }
+}
+
+/** A sentence for each replica stream whose logs no member has open. */
+async function unserved(
+  { replicaStreams }: OperationsContext,
+  owners: readonly StreamOwner[],
+  members: readonly Member[],
+): Promise<string[]> {
+  const served = new Set(members.flatMap(({ report }) => report.streams))
+  const left = owners.filter(({ streamName }) => !served.has(streamName))
+  if (left.length === 0) return []
+  // An adopter may have delivered and deleted one meanwhile.
+  const existing = new Set((await replicaStreams.list()).map(({ streamName }) => streamName))
+  const sentences = left
+    .filter(({ streamName }) => existing.has(streamName))
+    .map(({ ownerRecord: { http, from = http } }) =>
+      members.some(({ address }) => address === http)
+        ? `${http} has not opened the backlog of ${from} yet: wait for its adoption`
+        : `${http} is down, and may have messages: start it, or wait for its adoption`,
+    )
+  return [...new Set(sentences)]
 }
 
 export function sourcesOf(members: readonly Member[]): Source[] {

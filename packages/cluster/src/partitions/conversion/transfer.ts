@@ -8,6 +8,8 @@ import { LogCopy } from './log-copy.ts'
 
 /** A copy that has not caught up with the publishers after this many passes never will. */
 const MAX_PASSES = 10
+/** The pause takes about as long as the last pass. */
+const MAX_LAST_PASS_MS = 5_000
 
 export interface TransferOptions {
   readonly topic: TopicName
@@ -36,12 +38,16 @@ export class Transfer {
 
   /** Copies while the sources serve, until little is left. */
   async catchUp(): Promise<void> {
-    const pieceBytes = (this.#shard.context.limits ?? LIMITS).copiedBytes
+    const { clock, limits = LIMITS } = this.#shard.context
+    let startMs = 0
     for (let pass = 0; pass < MAX_PASSES; pass++) {
+      startMs = clock.now()
       const before = this.copiedBytes
       for (const copy of this.#currentCopies()) await copy.catchUp()
-      if (this.copiedBytes - before <= pieceBytes) return
+      if (this.copiedBytes - before <= limits.copiedBytes) return
     }
+    if (clock.now() - startMs > MAX_LAST_PASS_MS)
+      throw new Error('messages arrive faster than they are copied: try again with less traffic')
   }
 
   /** Completes the copies of the frozen sources, and resolves once they are open, verified and replicated. */

@@ -13,6 +13,10 @@ export interface LastOwner {
   readonly ownerRecord: OwnerRecord
 }
 
+export interface StreamOwner extends LastOwner {
+  readonly streamName: string
+}
+
 /** The last owner of a stream; undefined if it never had one or has been deleted. */
 export async function lastOwnerOf(
   replicaStreams: ReplicaStreams,
@@ -38,13 +42,13 @@ export function ownerOf(stored: StoredRecord | undefined): LastOwner | undefined
  * The last owner of every stream. A stream's inherited state moves to another stream before it is deleted, so the scan restarts
  * if a stream disappears meanwhile.
  */
-export async function allOwners(replicaStreams: ReplicaStreams): Promise<LastOwner[]> {
+export async function allOwners(replicaStreams: ReplicaStreams): Promise<StreamOwner[]> {
   let names = await ledStreams(replicaStreams)
   for (let polls = 0; polls < MAX_POLLS; polls++) {
-    const owners: LastOwner[] = []
+    const owners: StreamOwner[] = []
     for (const streamName of names) {
       const owner = await lastOwnerOf(replicaStreams, streamName)
-      if (owner !== undefined) owners.push(owner)
+      if (owner !== undefined) owners.push({ ...owner, streamName })
     }
     const now = await ledStreams(replicaStreams)
     if (names.every((streamName) => now.includes(streamName))) return owners
