@@ -410,6 +410,11 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   }
 
   #setFilter({ filter }: ChannelValues): void {
+    // After a crash, the new filter would bring back what was skipped since the last checkpoint.
+    if (this.filter?.isWidenedBy(filter) === true) {
+      this.checkpoints.onceDurable(() => {})
+      this.#host.channelAwaitsSave(this)
+    }
     if (filter.length > 0) {
       this.filter ??= new ChannelFilter(this.#state, this.#host, () =>
         this.checkpoints.markChanged(),

@@ -57,8 +57,7 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
         ? withRuns(whereabouts(view, sequence, laterMs), view, sequence)
         : { state: 'finished' }
       const isCompleted = view.messages.completions?.has(sequence) === true
-      if (isStored && !isCompleted && channel.filter?.excludes(sequence) === true)
-        filtered.add(channel.name)
+      if (isStored && channel.filter?.excludes(sequence) === true) filtered.add(channel.name)
       else channels.set(channel.name, isCompleted ? { ...found, completed: true } : found)
     }
     return { isStored, channels, filtered }

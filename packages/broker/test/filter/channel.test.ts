@@ -190,3 +190,10 @@ test('a requeued message goes behind the backlog, and a replayed delay keeps its
   seek(broker, 'beginning')
   assert.deepEqual(handled(5), events(1, 2, 3, 4, 5))
 })
+
+test('a crash just after a filter is widened brings back no skipped message', () => {
+  const broker = filtered(new MemoryBroker())
+  broker.pub(event('b'))
+  filtered(broker, 'off').pass(1)
+  assert.deepEqual(consumed(broker.afterKill()), [])
+})

@@ -60,6 +60,11 @@ export class ChannelFilter implements MessageFilter {
     this.#countedEnd = host.releasedSequence
   }
 
+  /** Whether another filter may match messages that this one has skipped. */
+  isWidenedBy(filter: Filter): boolean {
+    return !coversFilter(this.#filter, filter)
+  }
+
   apply(filter: Filter): void {
     if (formatFilter(filter) === formatFilter(this.#filter)) return
     if (!coversFilter(filter, this.#filter)) this.#beginRecheck()
