@@ -188,13 +188,24 @@ export class Declaration {
    * So unless this declaration is known to be newer, the channel keeps what it gets so far.
    */
   #withoutNarrowing(wanted: Wanted): [Wanted, warnings: string[]] {
-    const given = wanted.settings['filter']
+    const isFirst = this.#declared['filter'] === undefined
+    const stated = wanted.settings['filter']
+    if (stated === undefined && !isFirst) return [wanted, []]
+    // A withdrawn filter stays declared as none, or that of old code would count as the first.
+    const given = stated ?? wanted.defaults['filter'] ?? (isFirst ? undefined : formatFilter([]))
     if (!given || this.#veto('filter') !== undefined) return [wanted, []]
     const { filter: current, isProtected } = this.topic.settings.forChannel(this.#channel)
-    const isFirst = this.#declared['filter'] === undefined
-    const mayNarrow =
-      isFirst || (this.#version > versionOf(this.#declared, 'filter') && !isProtected)
-    if (mayNarrow || coversFilter(filterOf(given), current)) return [wanted, []]
+    const isNarrower = !coversFilter(filterOf(given), current)
+    if (isFirst) {
+      // A new channel of a protected topic must get its filter.
+      const isEstablished =
+        this.#earlier !== undefined || 'protected' in this.topic.settings.view(this.#channel).own
+      if (!isNarrower || !isProtected || !isEstablished) return [wanted, []]
+      const warning = `filter=${given} is not applied: the channel is protected`
+      return [select(wanted, (name) => name !== 'filter'), [warning]]
+    }
+    if (!isNarrower || (this.#version > versionOf(this.#declared, 'filter') && !isProtected))
+      return [{ ...wanted, settings: { ...wanted.settings, filter: given } }, []]
     const filter = formatFilter(uniteFilters(current, filterOf(given)))
     const reason = isProtected ? 'the channel is protected' : 'that needs a higher version'
     const warning = `filter=${given} would skip messages that the channel gets so far, but ${reason}. It is declared as filter=${filter}`

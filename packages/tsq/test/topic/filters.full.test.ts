@@ -68,6 +68,28 @@ test('only a declaration with a higher version narrows a filter', async (t) => {
   assert.equal(await waiting(), 1)
 })
 
+test('old code does not bring back a filter that has been withdrawn', async (t) => {
+  const { admin, waiting, publish } = await shop(t, 'a')
+  const filter = 'json:/type in a'
+  await admin.declare('shop', 'mail', { settings: { filter } })
+  await admin.declare('shop', 'mail', { settings: { filter: null } })
+  await publish('{"type":"b"}')
+  await admin.declare('shop', 'mail', { settings: { filter } })
+  await admin.declare('shop', 'mail', { settings: { filter: null }, defaults: { filter } })
+  assert.equal(await waiting(), 2)
+})
+
+test('a declaration gives a protected channel no first filter, unless it is new', async (t) => {
+  const { admin, set, waiting } = await shop(t, 'a', 'b')
+  const settings = { filter: 'json:/type in a' }
+  await set('protected=yes')
+  assert.match((await admin.declare('shop', 'mail', { settings })).warnings.join(), /is protected/)
+  assert.equal(await waiting(), 2)
+  await admin.setTopicSettings('shop', { protected: 'yes' })
+  const created = await admin.declare('shop', 'new', { settings, version: 1 })
+  assert.equal(created.settings['filter'], settings.filter)
+})
+
 test('status names bodies that are not JSON, and a field that no message has', async (t) => {
   const { set, run, publish } = await shop(t, 'a')
   await set('filter=json:/type in a')
