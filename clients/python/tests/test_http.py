@@ -107,6 +107,20 @@ def test_a_short_timeout_leaves_time_for_the_second_address(queue, url, listener
     assert Queue(queue.name, [listener_url, url]).add(1, timeout=3).status == "added"
 
 
+def test_a_busy_queue_leaves_the_connection_of_its_declaration_once(url, topic, monkeypatch):
+    connect, addresses = socket.socket.connect, []
+
+    def counting(sock, address):
+        addresses.append(address)
+        connect(sock, address)
+
+    monkeypatch.setattr(socket.socket, "connect", counting)
+    queue = Queue(topic, url, lease=60)
+    for _ in range(250):
+        queue.add(1)
+    assert addresses.count(addresses[0]) == 2
+
+
 def test_a_body_that_is_too_large_is_refused(queue):
     with pytest.raises(RefusedError, match="MSG_TOO_BIG"):
         queue.add("x" * 20_000_000)

@@ -211,11 +211,13 @@ def format_duration(seconds: float) -> str:
     return f"{math.ceil(seconds * 1000)}ms"
 
 
+# Other languages cannot read NaN.
+_JSON_OPTIONS: Json = {"allow_nan": False, "ensure_ascii": False, "separators": (",", ":")}
+_PLAIN_ENCODER = json.JSONEncoder(**_JSON_OPTIONS)
+
+
 def encode_json(value: object, encoder: Encoder | None = None) -> str:
-    # Other languages cannot read NaN.
-    return json.dumps(
-        value, cls=encoder, allow_nan=False, ensure_ascii=False, separators=(",", ":")
-    )
+    return (_PLAIN_ENCODER if encoder is None else encoder(**_JSON_OPTIONS)).encode(value)
 
 
 def read_message(received: Json) -> Message:

@@ -120,7 +120,7 @@ class Jobs:
         failure = None
         for scope in scopes:
             try:
-                status = await self._status(waiter, scope, {"publish_id": id}, max_bytes)
+                status = await self._status(waiter, scope, {"publish_id": str(id)}, max_bytes)
                 if status is None and _is_message_id(id):
                     status = await self._status(waiter, scope, {"id": id}, max_bytes)
             except UnavailableError as error:
@@ -150,7 +150,7 @@ class Jobs:
         return False
 
     async def _cancel_by_either_id(self, waiter: Waiter, scope: Node | None, id: str) -> bool:
-        if await self._cancel(waiter, scope, {"publish_id": id}):
+        if await self._cancel(waiter, scope, {"publish_id": str(id)}):
             return True
         # Cancelling by nsqd's id needs a further permission, so it is not tried blindly.
         exists = _is_message_id(id) and await self._status(waiter, scope, {"id": id}, 1) is not None
@@ -161,7 +161,7 @@ class Jobs:
 
         The job has been found, so each node gets one attempt, and its failure is only logged.
         """
-        query = {"topic": self._channel.topic, "publish_id": id}
+        query = {"topic": self._channel.topic, "publish_id": str(id)}
         waiter.timeout = self._transport.request_timeout
         for node in filter(None, scopes):
             with suppress(TsqError):

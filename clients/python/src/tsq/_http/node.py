@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import socket
 import ssl
 from collections.abc import Mapping, Sequence
@@ -19,6 +20,7 @@ Trust = ssl.SSLContext | str | None
 """A context, or the text of CA certificates, or None for those of the system."""
 
 DEFAULT_URL = "http://127.0.0.1:4151"
+_UNRESERVED = re.compile(r"[A-Za-z0-9._-]*")
 _DOWN_CODES = ("EXITING", "HTTP_502", "HTTP_503")
 
 
@@ -93,7 +95,7 @@ class Node:
         """Send one request. `UnavailableError` means that it is worth repeating."""
         target = self._prefix + path
         if query:
-            target += "?" + "&".join([f"{k}={quote(str(v))}" for k, v in query.items()])
+            target += "?" + _encode_query(query)
         head = f"{method} {target} HTTP/1.1\r\n{self._head}"
         if worker is not None:
             head += f"X-Tsq-Worker: {worker}\r\n"
@@ -154,6 +156,13 @@ class Node:
         # A load balancer may choose another node only for a new connection.
         self.disconnect()
         return error
+
+
+def _encode_query(query: Mapping[str, str]) -> str:
+    """`quote` is slow, and most queries need none."""
+    if _UNRESERVED.fullmatch("".join(query.values())):
+        return "&".join(map("=".join, query.items()))
+    return "&".join(f"{name}={quote(value)}" for name, value in query.items())
 
 
 def _context_of(tls: Trust) -> ssl.SSLContext:

@@ -69,7 +69,9 @@ class ResponseReader:
             if len(self._buffer) > _MAX_HEAD_BYTES:
                 raise BadResponse("headers too long")
             await self._fill()
-        return (await self._take(index + len(end)))[:index]
+        line = bytes(self._buffer[:index])
+        del self._buffer[: index + len(end)]
+        return line
 
     async def _take(self, count: int) -> bytes:
         while len(self._buffer) < count:

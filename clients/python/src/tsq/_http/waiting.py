@@ -7,9 +7,9 @@ non-blocking and belong to no loop, so any thread or loop can reuse a connection
 
 import asyncio
 import math
+import queue
 import select
 import socket
-import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, TypeVar, cast
@@ -51,7 +51,10 @@ class CallLimit:
     """The semaphores for `MAX_CALLS`. That of an event loop exists only while a call uses it."""
 
     def __init__(self) -> None:
-        self.threads = threading.Semaphore(MAX_CALLS)
+        # A queue of permits is much faster than `threading.Semaphore`.
+        self.threads: queue.SimpleQueue[None] = queue.SimpleQueue()
+        for _ in range(MAX_CALLS):
+            self.threads.put(None)
         self.loops: WeakValueDictionary[object, asyncio.Semaphore] = WeakValueDictionary()
 
 
@@ -83,12 +86,14 @@ class Waiter:
         self, limit: CallLimit, seconds: float, call: Callable[[], Awaitable[T]]
     ) -> T:
         """Make a call once there is room for it, if that is within `seconds`."""
-        if not limit.threads.acquire(timeout=seconds):
-            raise too_many_calls()
+        try:
+            limit.threads.get(timeout=seconds)
+        except queue.Empty:
+            raise too_many_calls() from None
         try:
             return await call()
         finally:
-            limit.threads.release()
+            limit.threads.put(None)
 
 
 class AsyncWaiter(Waiter):
