@@ -60,3 +60,8 @@ test('does not recognise anything that could be read in two ways, or comes from 
   ]
   for (const head of heads) assert.equal(read(head), undefined, JSON.stringify(head))
 })
+
+test("a job worker's request is recognised", () => {
+  const text = 'POST /receive HTTP/1.1\r\nHost: a\r\nX-Tsq-Worker: w1\r\nContent-Length: 2\r\n\r\n'
+  assert.equal(recognise(Buffer.from(text))?.headers['x-tsq-worker'], 'w1')
+})

@@ -28,6 +28,7 @@ const KNOWN_HEADERS = [
   // Node's fetch sends it.
   'sec-fetch-mode',
   'user-agent',
+  'x-tsq-worker',
 
   // Proxies
   'forwarded',
