@@ -50,7 +50,7 @@ interface BrokerLimits extends Readonly<Partial<Record<NumericOption, number>>> 
   readonly topics?: readonly TopicSettings[]
   /** Schedules that exist as long as they are listed here. `Admin` can add others. */
   readonly schedules?: readonly ScheduleTable[]
-  /** The path of a file of topics, channels and schedules. It is applied at every start, as by `tsq apply --yes`. */
+  /** The path of a file of topics, channels and schedules. It is applied at every start, except for changes that would discard messages. */
   readonly topology?: string | URL
   readonly runSchedules?: 'auto' | 'yes' | 'no'
   readonly blockingSync?: boolean

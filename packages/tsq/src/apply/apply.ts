@@ -4,7 +4,7 @@ import { Admin, type AdminOptions } from '@tsq/admin/api'
 
 import { makeChanges, repartitions } from './changes.ts'
 import { checkPlan, fitToCluster } from './checks.ts'
-import { lossesOf } from './losses.ts'
+import { type Loss, lossesOf, lossLine, withoutLoss } from './losses.ts'
 import { makePlan, type Plan } from './plan.ts'
 import { RunningCluster } from './running.ts'
 import { changeLines, extraLine } from './text.ts'
@@ -17,8 +17,7 @@ export interface CheckedPlan extends Plan {
   /** The file's, without what this cluster has no use for. */
   readonly topology: Topology
   readonly notes: readonly string[]
-  /** The messages that it would discard, in words. */
-  readonly losses: readonly string[]
+  readonly losses: readonly Loss[]
 }
 
 /** Changes nothing. @throws if the cluster cannot be read, or would refuse a change. */
@@ -48,14 +47,25 @@ export async function carryOut(
   throw new Error(['the changes were made, but the cluster still differs:', ...lines].join('\n'))
 }
 
-/** For `tsq up` and `openBroker`, which have nobody to ask. Returns the warnings. */
+/**
+ * For `tsq up` and `openBroker`. They have nobody to ask, and may have been rolled back to an older
+ * file, so they leave out what would discard messages. Returns the warnings.
+ */
 export async function applyAtStart(options: AdminOptions, topology: Topology): Promise<string[]> {
   using admin = new Admin({ ...options, allowPartial: true, requestTimeoutMs: REQUEST_TIMEOUT_MS })
   const cluster = new RunningCluster(admin)
-  const plan = await prepare(cluster, topology)
-  await carryOut(cluster, plan)
+  let plan = await prepare(cluster, topology)
   const leftOver = plan.extras.filter(({ setting }) => setting !== undefined).map(extraLine)
-  return [...allWarnings(cluster, topology), ...plan.losses, ...leftOver]
+  const omitted: string[] = []
+  // Each round removes a key from the topology.
+  for (let [loss] = plan.losses; loss !== undefined; [loss] = plan.losses) {
+    omitted.push(
+      `${lossLine(loss)}, so ${loss.keys.join(' or ')} is not applied; to accept that, use "tsq apply --yes" or Admin`,
+    )
+    plan = await prepare(cluster, withoutLoss(plan.topology, loss))
+  }
+  await carryOut(cluster, plan)
+  return [...allWarnings(cluster, topology), ...omitted, ...leftOver]
 }
 
 /** nsqd repeats some of the file's warnings, without their place. */

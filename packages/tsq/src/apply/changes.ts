@@ -135,10 +135,10 @@ async function setUpChannel(cluster: RunningCluster, change: ChangeOf<'channel'>
     ? [{ ...values, protected: 'no' }, { protected: values['protected'] ?? null }]
     : [values]
   for (const step of steps) await cluster.complete(admin.setChannelSettings(topic, channel, step))
-  // The topic's limits may have removed some of the history that the channel's own would keep.
-  const mayHaveLost =
-    ('ttl' in values && inherited['ttl'] !== '') || inherited['when_full'] !== 'refuse'
-  if (mayHaveLost && from !== undefined && !from.startsWith(COPY_OF))
+  // The topic's ttl may have removed history that the channel's own would keep. Its max_depth cannot
+  // have, because nsqd refuses a position that would fill the channel.
+  const mayHaveExpired = 'ttl' in values && !['', 'off'].includes(inherited['ttl'] ?? '')
+  if (mayHaveExpired && from !== undefined && !from.startsWith(COPY_OF))
     await cluster.complete(admin.seek(topic, channel, from, { keepUnread: true }))
 }
 

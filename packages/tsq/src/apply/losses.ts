@@ -6,7 +6,7 @@ import { deadTopicName, SETTINGS } from '@tsq/broker'
 import { counted } from '../common/output.ts'
 import { type ChangeOf, type Difference, labelOf, type Plan, settingsOf } from './plan.ts'
 import type { RunningCluster } from './running.ts'
-import { COPY_OF, TopologyError } from './topology.ts'
+import { COPY_OF, type Settings, type Topology } from './topology.ts'
 
 /** The limits that also apply to what is stored already. */
 const LIMITS: Readonly<Record<string, 'history' | 'waiting messages' | 'dead letters'>> = {
@@ -17,31 +17,64 @@ const LIMITS: Readonly<Record<string, 'history' | 'waiting messages' | 'dead let
   keep_dead_for: 'dead letters',
 }
 
-/** Returns them in words. @throws {TopologyError} if a protected channel would lose any to its filter. */
-export async function lossesOf(cluster: RunningCluster, plan: Plan): Promise<string[]> {
-  const losses: string[] = []
+export interface Loss {
+  readonly change: ChangeOf<'topic' | 'channel'>
+  /** The keys of the file that cause it. */
+  readonly keys: readonly string[]
+  readonly text: string
+  /** Set if nsqd would refuse it, because the channel is protected. */
+  readonly isRefused?: boolean
+}
+
+export async function lossesOf(cluster: RunningCluster, plan: Plan): Promise<Loss[]> {
+  const losses: Loss[] = []
   for (const change of plan.changes) {
     if (change.kind === 'schedule' || !plan.running.has(change.topic)) continue
-    const texts = await limitLosses(cluster, change, plan)
+    losses.push(...(await limitLosses(cluster, change, plan)))
     if (change.kind === 'channel')
-      texts.push(
+      losses.push(
         ...(await filterLosses(cluster, change, plan)),
         ...(await startLosses(cluster, change, plan)),
+        ...backlogLosses(change, plan),
       )
-    losses.push(...texts.map((text) => `${labelOf(change)}: ${text}`))
   }
   return losses
+}
+
+export function lossLine({ change, text }: Loss): string {
+  return `${labelOf(change)}: ${text}`
+}
+
+/** The topology without the keys that cause a loss. */
+export function withoutLoss(topology: Topology, { change, keys }: Loss): Topology {
+  const kept = (settings: Settings): Settings =>
+    Object.fromEntries(Object.entries(settings).filter(([name]) => !keys.includes(name)))
+  const topics = topology.topics.map((topic) => {
+    if (topic.name !== change.topic) return topic
+    if (change.kind === 'topic') return { ...topic, settings: kept(topic.settings) }
+    const channels = topic.channels.map((one) =>
+      one.name === change.channel
+        ? {
+            ...one,
+            settings: kept(one.settings),
+            from: keys.includes('from') ? undefined : one.from,
+          }
+        : one,
+    )
+    return { ...topic, channels }
+  })
+  return { ...topology, topics }
 }
 
 async function limitLosses(
   cluster: RunningCluster,
   change: ChangeOf<'topic' | 'channel'>,
   { running }: Plan,
-): Promise<string[]> {
-  if (change.action === 'create') return []
+): Promise<Loss[]> {
   const channel = change.kind === 'channel' ? change.channel : undefined
   const topic = running.get(change.topic)!
   const channels = topic.channels.filter(({ name }) => channel === undefined || name === channel)
+  if (channel !== undefined && channels.length === 0) return []
   const dead = channels.flatMap(
     ({ name }) => running.get(deadTopicName(topic.name, name) ?? '')?.channels ?? [],
   )
@@ -53,16 +86,22 @@ async function limitLosses(
   }
   const losses = change.values
     .filter((one) => one.name in LIMITS && has[LIMITS[one.name]!] && isLowered(one))
-    .map(({ name, value }) => `${name}=${value} discards any ${LIMITS[name]} beyond that limit`)
+    .map(({ name, value }) => ({
+      change,
+      keys: [name],
+      text: `${name}=${value} discards any ${LIMITS[name]} beyond that limit`,
+    }))
   const changed = settingsOf(change)
   const { max_depth: limit, when_full: whenFull } = { ...before, ...changed }
   const drops =
     ('max_depth' in changed || 'when_full' in changed) && limit !== '0' && whenFull !== 'refuse'
   // The size of a backlog is unknown here, so any may exceed a limit in bytes.
   if (drops && [topic, ...channels].some(({ depth }) => depth > (Number(limit) || 0)))
-    losses.push(
-      `max_depth=${limit} with when_full=${whenFull} discards any waiting messages beyond that limit`,
-    )
+    losses.push({
+      change,
+      keys: ['max_depth', 'when_full'],
+      text: `max_depth=${limit} with when_full=${whenFull} discards any waiting messages beyond that limit`,
+    })
   return losses
 }
 
@@ -80,7 +119,7 @@ async function filterLosses(
   cluster: RunningCluster,
   change: ChangeOf<'channel'>,
   plan: Plan,
-): Promise<string[]> {
+): Promise<Loss[]> {
   const { topic, channel } = change
   const { filter, protected: protection } = settingsOf(change)
   if (!filter || !plan.running.get(topic)!.channels.some(({ name }) => name === channel)) return []
@@ -88,18 +127,16 @@ async function filterLosses(
   if (preview.skipped + preview.unchecked === 0) return []
   const text = describeFilterPreview(preview)
   const { nodes } = await cluster.settings(topic, channel)
-  if (protection === 'no' || nodes.every(({ settings }) => settings['protected'] !== 'yes'))
-    return [text]
-  throw new TopologyError(`${labelOf(change)} is protected`, [
-    `${text}; let its consumers finish them, or give it protected = false`,
-  ])
+  const isRefused =
+    protection !== 'no' && nodes.some(({ settings }) => settings['protected'] === 'yes')
+  return [{ change, keys: ['filter'], text, isRefused }]
 }
 
 async function startLosses(
   cluster: RunningCluster,
   change: ChangeOf<'channel'>,
   plan: Plan,
-): Promise<string[]> {
+): Promise<Loss[]> {
   const { topic, channel, from } = change
   if (from === undefined || from.startsWith(COPY_OF)) return []
   // This also fails if the channel would be too full.
@@ -109,6 +146,22 @@ async function startLosses(
   )
   const first = plan.changes.find((one) => one.kind === 'channel' && one.topic === topic)
   return plan.running.get(topic)!.channels.length === 0 && first === change && skipped
-    ? [`from=${from} skips ${counted(skipped, 'message')} that no channel has received`]
+    ? [
+        {
+          change,
+          keys: ['from'],
+          text: `from=${from} skips ${counted(skipped, 'message')} that no channel has received`,
+        },
+      ]
     : []
+}
+
+/** A topic keeps its messages for its first channels. If they all have filters, the rest is gone. */
+function backlogLosses(change: ChangeOf<'channel'>, plan: Plan): Loss[] {
+  const { channels, depth } = plan.running.get(change.topic)!
+  const created = plan.changes.filter((one) => one.kind === 'channel' && one.topic === change.topic)
+  if (channels.length > 0 || depth === 0 || created[0] !== change) return []
+  if (created.some((one) => (settingsOf(one)['filter'] ?? 'off') === 'off')) return []
+  const text = `any of the topic's ${counted(depth, 'waiting message')} that no filter matches are skipped`
+  return [{ change, keys: ['filter'], text }]
 }

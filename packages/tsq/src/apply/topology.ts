@@ -1,6 +1,13 @@
 // The topology file: reads it, and checks everything that can be checked without a server.
 
-import { checkSettings, parsePosition, SETTINGS, SettingsError, warningsOf } from '@tsq/broker'
+import {
+  checkFilterable,
+  checkSettings,
+  parsePosition,
+  SETTINGS,
+  SettingsError,
+  warningsOf,
+} from '@tsq/broker'
 import { nearest, parseToml, readTextFile, tables } from '@tsq/daemon'
 import { asError, isEphemeralName, isObject, isValidName, typographyHint } from '@tsq/protocol'
 
@@ -145,6 +152,8 @@ class TopologyReader {
     if ('declared' in given) this.#problem(path, 'declared: unknown')
     try {
       const values = checkSettings(given, of, { maxReqTimeoutMs: Infinity })
+      const [, topic, , channel] = path
+      checkFilterable(values, topic!, channel)
       this.#warnings.push(...warningsOf(given).map((text) => `${headerOf(path)} ${text}`))
       return Object.fromEntries(
         Object.entries(values).map(([name, value]) => [name, String(value)]),

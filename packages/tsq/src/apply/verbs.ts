@@ -10,9 +10,10 @@ import { confirm, isInteractive } from '../common/safety.ts'
 import { allWarnings, carryOut, type CheckedPlan, prepare, REQUEST_TIMEOUT_MS } from './apply.ts'
 import { repartitions } from './changes.ts'
 import { exportTopology } from './export.ts'
+import { lossLine } from './losses.ts'
 import { RunningCluster } from './running.ts'
 import { changeLines, extraLine } from './text.ts'
-import { readTopology, type Topology } from './topology.ts'
+import { readTopology, type Topology, TopologyError } from './topology.ts'
 
 const REFERENCE = 'See [the topology file](../topology.md).'
 
@@ -55,8 +56,10 @@ export const apply = defineVerb({
       async (admin) => {
         const cluster = new RunningCluster(admin)
         const plan = await prepare(cluster, topology)
-        const { changes, extras, losses, notes } = plan
+        const { changes, extras, notes } = plan
+        const losses = plan.losses.map(lossLine)
         if (!json) for (const line of planLines(plan)) print(printable(line))
+        checkUnprotected(plan)
         if (!dryRun && !yes) await approve(plan)
         if (!dryRun) await carryOut(cluster, plan, maxPauseMs || undefined)
         const hasDrift = changes.length > 0 || extras.some(({ setting }) => setting !== undefined)
@@ -104,14 +107,21 @@ function planLines({ changes, extras, losses, notes }: CheckedPlan): string[] {
   return [
     ...changes.flatMap(changeLines),
     ...extras.map((one) => `? ${extraLine(one)}`),
-    ...losses.map((text) => `! ${text}`),
+    ...losses.map((one) => `! ${lossLine(one)}`),
     ...notes.map((text) => `note: ${text}`),
   ]
 }
 
+function checkUnprotected({ losses }: CheckedPlan): void {
+  const problems = losses
+    .filter(({ isRefused }) => isRefused)
+    .map((one) => `${lossLine(one)}; let its consumers finish them, or give it protected = false`)
+  if (problems.length > 0) throw new TopologyError('a channel is protected', problems)
+}
+
 /** @throws unless the plan is harmless, or the user agrees. */
 async function approve({ changes, losses }: CheckedPlan): Promise<void> {
-  const loss = losses.join('; ')
+  const loss = losses.map(lossLine).join('; ')
   if (!isInteractive()) {
     if (loss !== '') throw new Error(`${loss}. Nothing was changed; add --yes to accept that`)
   } else if (loss !== '') {

@@ -97,7 +97,7 @@ export const upOptions = {
     flag: 'topology',
     default: '',
     group: CLUSTER,
-    doc: 'file of topics, channels and schedules to apply at every start, as by "tsq apply --yes"',
+    doc: 'file of topics, channels and schedules to apply at every start, except for changes that would discard messages',
   }),
   // `defineOptions` reserves this flag for a daemon's own file.
   config: text({

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { test, type TestContext } from 'node:test'
 
 import { Admin, type ChannelSummary } from '@tsq/admin/api'
+import { Producer } from '@tsq/client'
 import { TempFolder } from '@tsq/testing'
 
 import { openBroker } from '../../src/open-broker.ts'
@@ -146,6 +147,7 @@ test('what the cluster would refuse, or what discards messages, changes nothing'
     '[topics.early]\nttl = "1h"': /ttl=1h discards any waiting/,
     '[topics.early]\nmax_depth = "1MB"\nwhen_full = "drop_oldest"': /drop_oldest discards/,
     '[schedules.s]\ntopic = "t"\ncron = "@daily"\nzone = "BST"\nbody = "x"': /abbreviation/,
+    '[topics.early.channels.c]\nfilter = "name in a"': /no filter matches.*--yes/,
     '[topics.early.channels.c]\nfrom = "end"': /skips 1 message.*--yes/,
     '[schedules.yearly]\ntopic = "shop"\nevery = "1h"\nbody = "x"': /it publishes to shop.eu/,
   }
@@ -207,4 +209,28 @@ test("a channel loses nothing to a topic's limit from which the file exempts it"
   )
   await world.must(`apply --yes ${fileWith(t, `[topics.shop]\nttl = "10ms"\n${exempt.join('')}`)}`)
   assert.deepEqual(await depths(world), { billing: 4, mail: 0, late: 4 })
+})
+
+test('openBroker leaves out only what would discard messages', async (t) => {
+  using folder = new TempFolder('apply')
+  const open = (text: string) => openBroker({ dataPath: folder.path, topology: fileWith(t, text) })
+  {
+    await using nsqd = await open(SHOP)
+    await using producer = new Producer({ nsqd })
+    await producer.publishJson('shop', { order: 1, type: 'b' })
+  }
+  const warn = t.mock.method(process, 'emitWarning', () => {})
+  await using nsqd = await open(
+    SHOP.replace('7d', '1h').replace(
+      'max_attempts = 5',
+      'max_attempts = 4\nfilter = "json:/type in a"',
+    ),
+  )
+  using admin = new Admin({ nsqd })
+  const { own, channels } = (await admin.topicSettings('shop')).nodes[0]!
+  assert.deepEqual([own['retain_for'], channels['billing']], ['7d', { max_attempts: '4' }])
+  assert.match(
+    warn.mock.calls.map((call) => String(call.arguments[0])).join(),
+    /retain_for is not applied.*filter is not applied/,
+  )
 })

@@ -35,6 +35,7 @@ test('each mistake is named with its table', () => {
     '[topics.a.settings]': /directly under \[topics.a\]/,
     '[topics."a*"]': /invalid name/,
     '[topics.a.channels."b#ephemeral"]': /is ephemeral/,
+    '[topics.a]\nfilter = "name in b"': /filter: can only be set on a channel/,
     '[topics.a]\nfrom = "1d"': /only be set on a channel/,
     '[topics.a]\nmax-depth = 1\nmax_depth = 2': /given twice/,
     '[topics.a.channels.b]\nfrom = 7': /from=7: must be/,
