@@ -34,7 +34,8 @@ type node struct {
 	info    atomic.Pointer[nodeInfo] // set before the first attempt
 	failing atomic.Bool
 	probing atomic.Bool
-	down    atomic.Bool // from a sign that nsqd is not running, until it responds
+	streak  atomic.Int64 // see returnToFastPath
+	down    atomic.Bool  // from a sign that nsqd is not running, until it responds
 }
 
 type nodeInfo struct {
@@ -123,8 +124,23 @@ func (n *node) send(ctx context.Context, method, path string, query url.Values, 
 		return nil, err
 	}
 	n.down.Store(false)
+	n.returnToFastPath(path)
 	n.failing.Store(false)
 	return reply, nil
+}
+
+// returnToFastPath replaces the connections once a client has settled into publishing and consuming.
+// nsqd serves those routes faster, but only on a connection that has sent no other request.
+func (n *node) returnToFastPath(path string) {
+	const settledAfter = 100
+	switch path {
+	case "/pub", "/receive", "/finish", "/extend", "/requeue", "/postpone", "/reject":
+		if n.streak.Add(1) == settledAfter && n.custom == nil {
+			n.disconnect()
+		}
+	case "/info", "/channel/declare": // these are rare, unlike a lookup
+		n.streak.Store(0)
+	}
 }
 
 func (n *node) networkError(ctx context.Context, path string, cause error) error {
