@@ -123,6 +123,23 @@ def test_an_older_version_changes_no_schedule(url, topic, caplog):
     assert (settings["priorities"], str(settings["max_attempts"])) == ("yes", "5")
 
 
+def test_a_result_has_the_fields_of_0_6_0():
+    assert asdict(Added("a", False, "replaced")) == {"id": "a", "duplicate": False}
+
+
+def test_a_coroutine_that_a_handler_only_returns_is_run():
+    async def reject():
+        raise Reject
+
+    async def handle(job):
+        return reject()
+
+    with FakeServer() as server:
+        (queue := Queue("mail")).add(1, id="a")
+        server.run("mail", handle)
+        assert queue.find("a").state == "dead"
+
+
 def test_a_job_is_a_plain_dataclass():
     job = Job({"a": 1}, id="x", lease_lost=True)
     assert pickle.loads(pickle.dumps(job)) == replace(job) == job

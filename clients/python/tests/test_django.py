@@ -176,14 +176,19 @@ def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox
     )
 
 
-def test_tasks_are_tested_without_a_server(site, listener_url):
+def test_tasks_are_tested_without_a_server(start, listener_url):
+    site = Site(start, listener_url, "unused")
     site.options = {"url": listener_url}
     output = site.run("""
+        import contextlib
         from django.test import override_settings
         from tsq.testing import FakeServer
         with FakeServer() as server:
             echo.enqueue("faked")
-            server.run("default", backend.run)
+            hidden.enqueue()
+            generator.enqueue()
+            with contextlib.suppress(TypeError):
+                server.run("default", backend.run)
             try:
                 task(say).enqueue("its name leads to a plain function")
             except ValueError as error:
@@ -193,6 +198,7 @@ def test_tasks_are_tested_without_a_server(site, listener_url):
             fail.enqueue()
     """)
     assert "echo faked" in output and "fail is FAILED" in output
+    assert "the hidden coroutine runs" in output and "generator is FAILED" in output
     assert "a worker cannot import the task shop.tasks.say" in output
 
 

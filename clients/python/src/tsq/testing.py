@@ -33,7 +33,7 @@ from ._models import (
     read_message,
     seconds_of,
 )
-from ._worker.handlers import Around, Handler, Handlers, Remainder
+from ._worker.handlers import Around, Handler, Handlers, Remainder, unwrap
 
 __all__ = ["FakeServer"]
 
@@ -109,10 +109,11 @@ class FakeServer:
         entry.attempts += 1
         try:
             yield
-        except Postpone as postponement:
-            entry.state, entry.due = "waiting", self._now + postponement.seconds
-            entry.attempts -= 1
-        except BaseException as error:
+        except BaseException as raised:
+            if isinstance(error := unwrap(raised), Postpone):
+                entry.state, entry.due = "waiting", self._now + error.seconds
+                entry.attempts -= 1
+                return
             entry.error = f"{type(error).__name__}: {error}"
             entry.state = "dead" if isinstance(error, Reject) else "waiting"
             if entry.state == "waiting":

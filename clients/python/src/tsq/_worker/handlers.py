@@ -76,8 +76,7 @@ class Handlers:
                 stack.enter_context(self._around(delivery))
             if (result := handler(delivery)) is None:
                 return None
-            if isinstance(result, (GeneratorType, AsyncGeneratorType)):
-                raise TypeError("the handler has returned a generator, which nothing runs")
+            refuse_generator(result)
             # A lambda or a decorator may hide a coroutine function.
             if inspect.isawaitable(result):
                 return partial(_await_within, stack.pop_all(), result)
@@ -85,18 +84,18 @@ class Handlers:
 
     async def _call_coroutine(self, handler: Callable[[D], Awaitable[object]], delivery: D) -> None:
         if self._around is None:
-            await handler(delivery)
+            await complete(handler(delivery))
             return
         async with AsyncExitStack() as stack:
             if isinstance(manager := self._around(delivery), AbstractAsyncContextManager):
                 await stack.enter_async_context(manager)
             else:
                 stack.enter_context(manager)
-            await handler(delivery)
+            await complete(handler(delivery))
 
     def outcome(self, received: Json, notices: Notices, error: BaseException | None) -> Response:
         """Call this in the job's context, so that an error tracker gets its user with the log."""
-        if error is not None and isinstance(error := _unwrap(error), Postpone):
+        if error is not None and isinstance(error := unwrap(error), Postpone):
             return "/postpone", {"delay": format_duration(error.seconds)}
         # A handler that was told to stop may have returned with its work half done.
         if notices.has_seen_loss:
@@ -114,7 +113,20 @@ class Handlers:
 
 async def _await_within(stack: ExitStack, pending: Awaitable[object]) -> None:
     with stack:
-        await pending
+        await complete(pending)
+
+
+def refuse_generator(result: object) -> None:
+    if isinstance(result, (GeneratorType, AsyncGeneratorType)):
+        raise TypeError("the handler has returned a generator, which nothing runs")
+
+
+async def complete(pending: Awaitable[object]) -> object:
+    """Await a handler, and also a coroutine that an asynchronous decorator has only returned."""
+    result = await pending
+    while inspect.iscoroutine(result):
+        result = await result
+    return result
 
 
 def _is_handler(value: object) -> bool:
@@ -122,7 +134,7 @@ def _is_handler(value: object) -> bool:
     return callable(value) and not is_generator
 
 
-def _unwrap(error: BaseException) -> BaseException:
+def unwrap(error: BaseException) -> BaseException:
     """Take a lone `Postpone` or `Reject` out of the group in which a `TaskGroup` raises it."""
     inner = error
     if sys.version_info >= (3, 11):

@@ -18,7 +18,7 @@ from .._errors import Postpone
 from .._models import Job
 from .._runtime import printable
 from .._worker.child import on_interrupt
-from .._worker.handlers import Unhandled
+from .._worker.handlers import Unhandled, complete, refuse_generator, unwrap
 from ._tasks import Task, base, new_result, signals, update
 
 _job: ContextVar[Job] = ContextVar("tsq_job")
@@ -88,7 +88,7 @@ def run_task(backend: Any, job: Job, queue: str | None) -> None:
         signals.task_started.send(type(backend), task_result=result)
         value = _call(task, job, [*context, *result.args], result.kwargs)
     except BaseException as error:
-        if isinstance(error, Postpone) or (job.stopping and job._notices.has_seen_loss):
+        if isinstance(unwrap(error), Postpone) or (job.stopping and job._notices.has_seen_loss):
             finish(status=status.READY)
             raise
         kind = f"{type(error).__module__}.{type(error).__qualname__}"
@@ -102,13 +102,16 @@ def run_task(backend: Any, job: Job, queue: str | None) -> None:
 
 
 def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) -> object:
-    if not inspect.iscoroutinefunction(task.func):
-        return task.call(*args, **kwargs)
+    # Only the result tells whether there is a coroutine, since a decorator may hide that.
+    result = task.func(*args, **kwargs)
+    refuse_generator(result)
+    if not inspect.isawaitable(result):
+        return result
     running: list[Any] = []
 
     async def run() -> object:
         running.append(asyncio.current_task())
-        return await task.acall(*args, **kwargs)
+        return await complete(result)
 
     def cancel() -> None:
         """The coroutine runs on another thread, which an exception on this one would not reach."""

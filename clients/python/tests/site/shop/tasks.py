@@ -1,5 +1,6 @@
 import asyncio
 import decimal
+import functools
 import os
 import time
 from contextlib import contextmanager
@@ -69,6 +70,21 @@ async def hang():
         await asyncio.sleep(600)
     finally:
         say("cleaned up")
+
+
+def plainly_wrapped(function):
+    return functools.wraps(function)(lambda *args: function(*args))
+
+
+@task
+@plainly_wrapped
+async def hidden():
+    say("the hidden coroutine runs")
+
+
+@task
+def generator():
+    yield
 
 
 def describe(context):
