@@ -91,7 +91,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'Several nodes without partitions',
-    what: 'Ids, order and history hold on each node only. A pool chooses the node by the `key` option, or else by the id, and another while that one is down',
+    what: 'Ids, order and history hold on each node only. A pool chooses the node by the `key` option, or else by the id, and another while that one is down or not yet discovered',
     appliesTo: isUnpartitioned,
     avoid: withIdsAndKeysOnOneNode,
   },

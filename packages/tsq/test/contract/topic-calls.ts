@@ -8,6 +8,8 @@ import { CONCURRENCY, DELAY_MS, trace } from './queue-calls.ts'
 import { type Data, MAIN_CHANNEL, type NewMessage, type Script, type TopicCall } from './script.ts'
 import type { Setup } from './setup.ts'
 
+/** As in `Queue`. A node that is back counts as down until the pool's next poll. */
+const POLL_MS = 5_000
 const SCHEDULED: Data = { n: 0, key: 'ann' }
 
 export class TopicCalls {
@@ -127,7 +129,10 @@ export class TopicCalls {
     this.#producer ??=
       typeof nsqd === 'object' && 'request' in nsqd
         ? new Producer({ nsqd }).on('error', trace)
-        : new ProducerPool(client as object).on('error', trace)
+        : new ProducerPool({ ...(client as object), lookupdPollIntervalMs: POLL_MS }).on(
+            'error',
+            trace,
+          )
     const body = JSON.stringify(message.data)
     const id = await this.#producer.publishForId(topic, body, this.#optionsOf(message))
     return { value: id === undefined ? 'duplicate' : 'stored' }
