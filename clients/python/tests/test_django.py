@@ -11,7 +11,7 @@ import django
 import psycopg
 import pytest
 from psycopg.conninfo import conninfo_to_dict
-from support import TESTS, get, reaches
+from support import TESTS, get, reaches, until
 
 from tsq import Queue
 
@@ -113,7 +113,7 @@ def test_a_removed_setting_is_named_until_it_is_reset(site):
         site.options["settings"] = settings
         command = site.worker("--declare-only", "--queues=default")
         assert command.wait() == 0
-        assert ("rate=7" in command.printed("not given in TASKS.*")[0]) == is_named
+        assert re.findall("not given in TASKS: (.*)", command.output) == ["rate=7"] * is_named
 
 
 def test_the_worker_declares_schedules(site, url, topic):
@@ -156,6 +156,17 @@ def test_a_dropped_database_connection_fails_no_task(site, postgres, reuse):
             db.execute("select pg_terminate_backend(%s::int, 10000)", [pid])
 
 
+def test_an_interrupted_query_is_cancelled_and_its_connection_stays_usable(site, postgres):
+    site.use_postgres(postgres)
+    site.queue.add({}, name="shop.tasks.slow_query")
+    worker = site.worker("--queues=default", "--shutdown-timeout=0")
+    with psycopg.connect(postgres, autocommit=True) as db:
+        sleeping = "select pid from pg_stat_activity where wait_event = 'PgSleep'"
+        (pid,) = until(lambda: db.execute(sleeping).fetchone())
+    worker.stop()
+    worker.printed(f"session {pid}")
+
+
 def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox_table):
     site.use_postgres(postgres)
     site.options["outbox_table"] = outbox_table
@@ -186,6 +197,7 @@ def test_tasks_are_tested_without_a_server(start, listener_url):
         with FakeServer() as server:
             echo.enqueue("faked")
             hidden.enqueue()
+            hidden.enqueue()
             generator.enqueue()
             with contextlib.suppress(TypeError):
                 server.run("default", backend.run)
@@ -198,7 +210,8 @@ def test_tasks_are_tested_without_a_server(start, listener_url):
             fail.enqueue()
     """)
     assert "echo faked" in output and "fail is FAILED" in output
-    assert "the hidden coroutine runs" in output and "generator is FAILED" in output
+    assert output.count("one of 1 loops, with queries on MainThread") == 2
+    assert "generator is FAILED" in output
     assert "a worker cannot import the task shop.tasks.say" in output
 
 

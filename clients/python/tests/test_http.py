@@ -122,7 +122,7 @@ def test_a_busy_queue_leaves_the_connection_of_its_declaration_once(url, topic, 
 
 
 def test_a_body_that_is_too_large_is_refused(queue):
-    with pytest.raises(RefusedError, match="MSG_TOO_BIG"):
+    with pytest.raises(RefusedError, match=r"MSG_TOO_BIG.*20000002 bytes.*--max-msg-size"):
         queue.add("x" * 20_000_000)
     assert queue.add("x" * 1_000_000).status == "added"
 

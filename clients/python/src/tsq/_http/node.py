@@ -129,7 +129,11 @@ class Node:
             else:
                 connection.close()
         if status != 200:
-            raise self._error_of(url, status, _object_in(reply))
+            fields = _object_in(reply)
+            if status == 413:
+                limits = "nsqd's --max-msg-size, 1 MiB by default, and the limit of any proxy"
+                fields.setdefault("detail", f"the request has {len(body)} bytes; see {limits}")
+            raise self._error_of(url, status, fields)
         self.is_healthy, self.is_down = True, False
         return reply
 

@@ -33,8 +33,11 @@ on_interrupt: ContextVar[Callable[[], object]] = ContextVar("tsq_on_interrupt")
 """Is called on the main thread shortly before a child is killed. Only a job's context has it."""
 
 
-class Interrupted(BaseException):
-    """Raised in a handler whose process is about to be killed, so that `finally` blocks run."""
+class Interrupted(KeyboardInterrupt):
+    """Raised in a handler whose process is about to be killed, so that `finally` blocks run.
+
+    For this base class, psycopg cancels its query and leaves the connection usable.
+    """
 
 
 class Link:

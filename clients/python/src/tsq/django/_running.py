@@ -5,13 +5,11 @@ import inspect
 import os
 import socket
 import traceback
-from contextlib import suppress
 from contextvars import ContextVar
 from datetime import datetime
 from importlib import import_module
 from typing import Any
 
-from asgiref.sync import async_to_sync
 from django.utils import timezone
 
 from .._errors import Postpone
@@ -19,6 +17,7 @@ from .._models import Job
 from .._runtime import printable
 from .._worker.child import on_interrupt
 from .._worker.handlers import Unhandled, complete, refuse_generator, unwrap
+from ._event_loop import run_on_shared_loop
 from ._tasks import Task, base, new_result, signals, update
 
 _job: ContextVar[Job] = ContextVar("tsq_job")
@@ -116,11 +115,10 @@ def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) ->
     def cancel() -> None:
         """The coroutine runs on another thread, which an exception on this one would not reach."""
         if running and job.lease_lost:
-            with suppress(RuntimeError):  # Its loop has just ended.
-                running[0].get_loop().call_soon_threadsafe(running[0].cancel)
+            running[0].get_loop().call_soon_threadsafe(running[0].cancel)
 
     token = on_interrupt.set(cancel)
     try:
-        return async_to_sync(run)()
+        return run_on_shared_loop(run)
     finally:
         on_interrupt.reset(token)

@@ -2,10 +2,12 @@ import asyncio
 import decimal
 import functools
 import os
+import threading
 import time
 from contextlib import contextmanager
 
 import django
+from asgiref.sync import sync_to_async
 from django.core.cache import caches
 from django.db import connection
 
@@ -18,6 +20,7 @@ else:
     from django.tasks import default_task_backend, signals, task
 
 backend = default_task_backend
+loops = set()
 
 
 def say(text):
@@ -79,7 +82,9 @@ def plainly_wrapped(function):
 @task
 @plainly_wrapped
 async def hidden():
-    say("the hidden coroutine runs")
+    loops.add(asyncio.get_running_loop())
+    thread = await sync_to_async(threading.current_thread)()
+    say(f"one of {len(loops)} loops, with queries on {thread.name}")
 
 
 @task
@@ -95,6 +100,14 @@ def describe(context):
 
 
 describe_task = task(describe, takes_context=True)
+
+
+@task
+def slow_query():
+    try:
+        connection.cursor().execute("select pg_sleep(600)")
+    finally:
+        query.call()
 
 
 @task

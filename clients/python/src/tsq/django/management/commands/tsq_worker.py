@@ -28,6 +28,22 @@ from tsq.django._backend import Backend
 from tsq.django._tasks import framework
 
 _thread = threading.local()
+_AUTOMATIC_SETTINGS = (
+    "dedupe_by=id",
+    "dedupe_for=1h",
+    "finish_on_shutdown=yes",
+    "max_attempts=5",
+    "max_delay=3650d",
+    "max_reported_attempts=5",
+    "max_run_time=1d",
+    "message_retries=yes",
+    "partitions=6",
+    "priorities=yes",
+    "retry=10s..1h",
+    "retry_jitter=0.25",
+    "track_ids=yes",
+)
+"""What a queue gets without being asked. The log leaves these out."""
 
 
 class Command(BaseCommand):
@@ -97,8 +113,9 @@ def _log_other_settings(queue: Queue) -> None:
     """A setting that is removed from TASKS stays, since another program may have given it too."""
     with suppress(TsqError):  # The worker meets the same error, and reports it.
         others = run(queue._channel.other_settings(Waiter()))
-        text = printable(" ".join(f"{name}={value}" for name, value in others.items()))
-        log.info("%s: in force, but not given in TASKS: %s", queue.name, text)
+        pairs = [f"{name}={value}" for name, value in others.items()]
+        if text := " ".join(pair for pair in pairs if pair not in _AUTOMATIC_SETTINGS):
+            log.info("%s: in force, but not given in TASKS: %s", queue.name, printable(text))
 
 
 def _sessions_of(backend: Backend, queues: dict[str, Queue], options: Any) -> list[Session]:
