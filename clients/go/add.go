@@ -23,6 +23,7 @@ type Replace string
 
 const (
 	// ReplaceWaiting replaces a waiting or delayed job, and changes nothing if the job is running.
+	// In a transaction, the new job is added even if the earlier one is running.
 	ReplaceWaiting Replace = "waiting"
 	// ReplaceAfterRun does the same, but if the job is running, the new one runs after it.
 	ReplaceAfterRun Replace = "after"

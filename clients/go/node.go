@@ -119,7 +119,7 @@ func (n *node) send(ctx context.Context, method, path string, query url.Values, 
 		return nil, n.networkError(ctx, path, err)
 	}
 	if status != http.StatusOK {
-		err := n.statusError(path, status, reply)
+		err := n.statusError(path, status, reply, len(body))
 		n.down.Store(hasCode(err, "EXITING", "HTTP_502", "HTTP_503"))
 		return nil, err
 	}
@@ -164,7 +164,7 @@ func (n *node) networkError(ctx context.Context, path string, cause error) error
 	return n.failed(e)
 }
 
-func (n *node) statusError(path string, status int, body []byte) error {
+func (n *node) statusError(path string, status int, body []byte, sentBytes int) error {
 	var reply struct {
 		Message string        `json:"message"`
 		Detail  string        `json:"detail"`
@@ -174,6 +174,9 @@ func (n *node) statusError(path string, status int, body []byte) error {
 		reply.Message = fmt.Sprint("HTTP_", status) // a proxy's error page
 	}
 	code, cause, _ := strings.Cut(reply.Message, " ")
+	if status == http.StatusRequestEntityTooLarge && cause == "" {
+		cause = fmt.Sprintf("the request has %d bytes; see nsqd's --max-msg-size, 1 MiB by default, and the limit of any proxy", sentBytes)
+	}
 	detail := cmp.Or(reply.Detail, cause, fmt.Sprint("status ", status))
 	e := &Error{Code: code, Detail: fmt.Sprintf("%s (%s%s)", detail, n.url, path), results: reply.Results}
 	isBusy := status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests

@@ -191,7 +191,7 @@ def test_tasks_are_tested_without_a_server(start, listener_url):
     site = Site(start, listener_url, "unused")
     site.options = {"url": listener_url}
     output = site.run("""
-        import contextlib
+        import contextlib, tsq
         from django.test import override_settings
         from tsq.testing import FakeServer
         with FakeServer() as server:
@@ -205,6 +205,8 @@ def test_tasks_are_tested_without_a_server(start, listener_url):
                 task(say).enqueue("its name leads to a plain function")
             except ValueError as error:
                 say(error)
+        with contextlib.suppress(asyncio.CancelledError):
+            backend.run(tsq.Job({}, "shop.tasks.hang", lease_lost=True))
         immediate = signals.__package__ + ".backends.immediate.ImmediateBackend"
         with override_settings(TASKS={"default": {"BACKEND": immediate}}):
             fail.enqueue()
@@ -212,6 +214,7 @@ def test_tasks_are_tested_without_a_server(start, listener_url):
     assert "echo faked" in output and "fail is FAILED" in output
     assert output.count("one of 1 loops, with queries on MainThread") == 2
     assert "generator is FAILED" in output
+    assert "cleaned up" in output
     assert "a worker cannot import the task shop.tasks.say" in output
 
 

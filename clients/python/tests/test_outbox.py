@@ -75,4 +75,6 @@ def test_a_transaction_does_not_need_nsqd(listener_url, caplog):
 
     queue, cursor = Queue("mail", listener_url, lease=1), Cursor()
     assert (queue.add(1, transaction=cursor).status, len(cursor)) == ("outbox", 1)
+    queue.add("x" * 2**20, transaction=cursor)
+    assert caplog.text.count("--max-msg-size") == 1
     until(lambda: "cannot declare the queue yet" in caplog.text)

@@ -10,11 +10,13 @@ from typing import Any
 
 from .._http.waiting import AsyncWaiter, Waiter
 from .._models import Json, encode_json
+from .._runtime import log
 from .outgoing import Outgoing
 
 DEFAULT_TABLE = "tsq_outbox"
 _TABLE = re.compile(r"([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,55}")
 _MAX_ID_BYTES = 256
+_DEFAULT_MAX_BODY_BYTES = 2**20
 _STATEMENT_CHARACTERS = 4 * 2**20
 
 # All rows are one parameter, because drivers differ in how they name and encode parameters.
@@ -55,6 +57,9 @@ class Outbox:
                 raise ValueError(f"ids, keys and headers must be strings without NUL, not {text!r}")
         if any(len(text.encode()) > _MAX_ID_BYTES for text in (job.id, job.key or "")):
             raise ValueError(f"an id or a key may have at most {_MAX_ID_BYTES} bytes")
+        if (size := len(job.body)) > _DEFAULT_MAX_BODY_BYTES:
+            risk = "unless --max-msg-size is raised, the relay moves it to the failed rows"
+            log.warning("%s: job %r has %d bytes; %s", self._topic, job.id, size, risk)
         row = {"topic": self._topic, "body": job.body.decode(), "key": job.key, "id": job.id}
         # A row that is due beyond nsqd's limit waits in the outbox, and the job that it replaces
         # must not run meanwhile.

@@ -20,6 +20,7 @@ from .._worker.handlers import Unhandled, complete, refuse_generator, unwrap
 from ._event_loop import run_on_shared_loop
 from ._tasks import Task, base, new_result, signals, update
 
+_CHECK_INTERVAL = 0.05
 _job: ContextVar[Job] = ContextVar("tsq_job")
 
 
@@ -106,18 +107,21 @@ def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) ->
     refuse_generator(result)
     if not inspect.isawaitable(result):
         return result
-    running: list[Any] = []
+
+    async def cancel_when_lost(running: Any) -> None:
+        while not job.lease_lost:
+            await asyncio.sleep(_CHECK_INTERVAL)
+        running.cancel()
 
     async def run() -> object:
-        running.append(asyncio.current_task())
-        return await complete(result)
+        watching = asyncio.create_task(cancel_when_lost(asyncio.current_task()))
+        try:
+            return await complete(result)
+        finally:
+            watching.cancel()
 
-    def cancel() -> None:
-        """The coroutine runs on another thread, which an exception on this one would not reach."""
-        if running and job.lease_lost:
-            running[0].get_loop().call_soon_threadsafe(running[0].cancel)
-
-    token = on_interrupt.set(cancel)
+    # The coroutine runs on another thread, which an exception on this one would not reach.
+    token = on_interrupt.set(lambda: None)
     try:
         return run_on_shared_loop(run)
     finally:
