@@ -177,6 +177,9 @@ func (n *node) statusError(path string, status int, body []byte, sentBytes int) 
 	if status == http.StatusRequestEntityTooLarge && cause == "" {
 		cause = fmt.Sprintf("the request has %d bytes; see nsqd's --max-msg-size, 1 MiB by default, and the limit of any proxy", sentBytes)
 	}
+	if (code == "TLS_REQUIRED" || code == "HTTP_400") && strings.HasPrefix(n.url, "http:") {
+		cause = cmp.Or(cause, "if nsqd has TLS, use https:// and its HTTPS port, usually 4152")
+	}
 	detail := cmp.Or(reply.Detail, cause, fmt.Sprint("status ", status))
 	e := &Error{Code: code, Detail: fmt.Sprintf("%s (%s%s)", detail, n.url, path), results: reply.Results}
 	isBusy := status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests

@@ -84,6 +84,16 @@ def test_a_transfer_that_makes_progress_outlasts_the_timeout(listener, listener_
         assert run(Node(listener_url, None, {}).send("GET", "/", Waiter(2))) == b"x" * 25
 
 
+@pytest.mark.parametrize("reply", [b"400 \r\n\r\n", b'403 \r\n\r\n{"message":"TLS_REQUIRED"}'])
+def test_a_refusal_of_plain_http_suggests_https(listener, listener_url, reply):
+    with ThreadPoolExecutor(1) as pool:
+        adding = pool.submit(Queue("mail", listener_url, lease=60).add, 1)
+        with listener.accept()[0] as peer:
+            peer.recv(1000)
+            peer.sendall(b"HTTP/1.1 " + reply)
+        assert "use https://" in str(adding.exception())
+
+
 def test_a_slow_lookup_fails_only_a_hurried_call_and_its_answer_is_kept(url, topic, monkeypatch):
     answers, look_up = threading.Semaphore(0), socket.getaddrinfo
 

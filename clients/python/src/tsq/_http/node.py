@@ -142,6 +142,8 @@ class Node:
 
     def _error_of(self, url: str, status: int, reply: Json) -> TsqError:
         code, _, cause = printable(str(reply.get("message", f"HTTP_{status}"))).partition(" ")
+        if code in ("TLS_REQUIRED", "HTTP_400") and url.startswith("http:"):
+            cause = cause or "if nsqd has TLS, use https:// and its HTTPS port, usually 4152"
         detail = printable(f"{reply.get('detail') or cause or f'status {status}'} ({url})")
         self.is_down = code in _DOWN_CODES
         if "results" in reply:
