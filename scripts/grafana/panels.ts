@@ -177,10 +177,11 @@ export const ROWS: readonly Row[] = [
       },
       {
         id: 21,
-        title: 'Dropped and dead-lettered',
+        title: 'Dropped, expired and dead-lettered',
         unit: 'cps',
         series: {
           'dropped {{topic}} / {{channel}}': `sum by (topic, channel) (rate(nsqd_channel_dropped_total{${CHANNEL}}[$__rate_interval]))`,
+          'expired {{topic}} / {{channel}}': `sum by (topic, channel) (rate(nsqd_channel_expired_total{${CHANNEL}}[$__rate_interval]))`,
           'died {{topic}} / {{channel}}': `sum by (topic, channel) (rate(nsqd_channel_dead_total{${CHANNEL}}[$__rate_interval]))`,
         },
       },
