@@ -1,7 +1,11 @@
 // Every command once as a real process. Daemons and tools parse their own flags, so they start twice.
 
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
+
+import { TempFolder } from '@tsq/testing'
 
 import { commands, loadCommands } from '../src/manual.ts'
 import { spawnTsq, startNsqd, tsq, tsqIntoClosedPipe, wordsOf } from './support/tsq.ts'
@@ -45,6 +49,12 @@ for (const { name, command } of await loadCommands(commands)) {
         .replace(/\w{16}/, id)
         .replace('c:4151', httpAddress)
       words.splice(0, 1, ...wordsOf(example), `--nsqd-http-address=${httpAddress}`)
+      if (path[0] === 'apply') {
+        const folder = new TempFolder('apply')
+        t.after(() => folder[Symbol.dispose]())
+        words[0] = join(folder.path, 'topology.toml')
+        writeFileSync(words[0], '[topics.orders.channels.billing]\n')
+      }
       if (['drain', 'ok-to-stop'].includes(path[0]!))
         words.push(`--nsqd-http-address=${(await startNsqd(t)).httpAddress}`)
     }
