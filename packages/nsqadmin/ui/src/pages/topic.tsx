@@ -19,7 +19,7 @@ import {
   rateColumn,
   rateText,
 } from '../components/tables/columns.tsx'
-import { useDeadColumn, useFilterColumn } from '../components/tables/channel-columns.tsx'
+import { ChannelFilters } from '../components/tables/channel-filters.tsx'
 import { useFeatures } from '../components/cluster/features.tsx'
 import { hostColumn } from '../components/tables/host-column.tsx'
 import { Page, Section } from '../components/layout/page.tsx'
@@ -155,6 +155,7 @@ function TopicTables({ topic, response, at }: TopicTablesProps) {
           <ChannelTable topic={topic} channels={channels} lags={lags} rates={rates} />
         )}
       </Section>
+      <ChannelFilters topic={topic} channels={channels} />
     </>
   )
 }
@@ -256,10 +257,8 @@ function ChannelTable({ topic, channels, lags, rates }: ChannelTableProps) {
         </>
       ),
     },
-    ...useFilterColumn(topic, channels),
     lagColumn((row) => lags.get(row.channel_name)),
     ...channelCountColumns(),
-    ...useDeadColumn(topic),
     rateColumn('rate', 'Rate/s', (row) => rates.get(`channel ${row.channel_name}`)),
     countColumn('connections', 'Connections', (row) => row.client_count),
     ...latencyColumns(channels, (row) => row.e2e_processing_latency),

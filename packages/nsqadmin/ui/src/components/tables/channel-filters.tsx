@@ -1,4 +1,4 @@
-// The columns of a topic's channels that NSQ's statistics lack.
+// Each channel's filter and dead letters. Beside NSQ's statistics they would not fit on a laptop's screen.
 
 import type { ChannelStats } from '@tsq/admin'
 import { useQuery } from '@tanstack/react-query'
@@ -7,18 +7,44 @@ import { formatCount } from '@tsq/ui/format'
 import { settingsQuery, topicDetailQuery } from '../../api/queries.ts'
 import { channelPath } from '../../lib/routes.ts'
 import { useFeatures } from '../cluster/features.tsx'
+import { Section } from '../layout/page.tsx'
 import { Link } from '../ui.tsx'
 import styles from './columns.module.css'
 import { countColumn } from './columns.tsx'
-import type { Column } from './table.tsx'
+import { type Column, Table } from './table.tsx'
 
 const OFF = 'off'
 
+interface ChannelFiltersProps {
+  readonly topic: string
+  readonly channels: readonly ChannelStats[]
+}
+
+export function ChannelFilters({ topic, channels }: ChannelFiltersProps) {
+  const columns = [...useFilterColumn(topic, channels), ...useDeadColumn(topic)]
+  if (columns.length === 0) return undefined
+  const name: Column<ChannelStats> = {
+    id: 'channel',
+    label: 'Channel',
+    sortBy: (row) => row.channel_name,
+    cell: (row) => row.channel_name,
+  }
+  return (
+    <Section title="Filters and Dead Letters">
+      <Table
+        label="Filters and dead letters, by channel"
+        prefix="filters."
+        columns={[name, ...columns]}
+        rows={channels}
+        keyOf={(row) => row.channel_name}
+        defaultSort={{ column: 'channel', descending: false }}
+      />
+    </Section>
+  )
+}
+
 /** Empty unless a channel has a filter. If the nodes differ, it shows each of their filters. */
-export function useFilterColumn(
-  topic: string,
-  channels: readonly ChannelStats[],
-): Column<ChannelStats>[] {
+function useFilterColumn(topic: string, channels: readonly ChannelStats[]): Column<ChannelStats>[] {
   const enabled = useFeatures(topic).has('settings')
   const nodes = useQuery({ ...settingsQuery({ topic }), enabled }).data?.nodes ?? []
   const filtersOf = ({ channel_name: name }: ChannelStats): string[] => [
@@ -34,11 +60,10 @@ export function useFilterColumn(
   return [{ id: 'filter', label: 'Filter', cell }]
 }
 
-/** Empty if no node has dead letters as a feature. */
-export function useDeadColumn(topic: string): Column<ChannelStats>[] {
-  const isSupported = useFeatures(topic).has('dead')
+/** Empty unless a channel has dead letters. */
+function useDeadColumn(topic: string): Column<ChannelStats>[] {
   const sampled = useQuery(topicDetailQuery(topic)).data?.channels ?? []
-  if (!isSupported) return []
+  if (!sampled.some(({ dead }) => dead)) return []
   const counts = new Map(sampled.map(({ channel, dead }) => [channel, dead]))
   const cell = ({ channel_name: name }: ChannelStats) => {
     const count = counts.get(name)
