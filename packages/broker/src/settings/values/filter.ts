@@ -97,7 +97,7 @@ class Parser {
 
   #condition(): Condition {
     const field = this.#field()
-    const isNegated = this.#token(/^(?:not\s+in\b|!==?|<>)/i)
+    const isNegated = this.#token(/^(?:not\s+in\b|!==?)/i)
     if (!isNegated && !this.#token(/^(?:in\b|={1,3}(?!~))/i))
       this.#fail('expected "in" or "not in"')
     const hasBracket = this.#token(/^[([]/)
