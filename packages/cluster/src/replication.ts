@@ -279,7 +279,7 @@ export class Replication implements ReplicationView {
     this.#context.network?.close()
     await this.#running
     const waitMs = isDrained ? 0 : this.#settings.adoptStoppedAfterMs
-    await Promise.all([this.#own.term?.stop(waitMs), this.#adoptions?.stop(waitMs)])
+    await Promise.all([this.#own.stop(waitMs), this.#adoptions?.stop(waitMs)])
     await this.#cluster?.close()
   }
 

@@ -240,12 +240,14 @@ export class TopicFolders {
   /**
    * Revokes `old`, and returns its folder under a new epoch. The epoch is persisted when the
    * topic's state is next written.
+   *
+   * @param sync whether that write is synced.
    */
-  renew(old: TopicFolder): TopicFolder {
+  renew(old: TopicFolder, sync = this.#sync): TopicFolder {
     old.revoke()
     const { path: folder, name, state } = old
     const epoch = this.#useEpoch(this.#epochAfter(name, this.#epoch))
-    const renewed = new TopicFolder(this.#files, folder, name, epoch, state, this.#sync)
+    const renewed = new TopicFolder(this.#files, folder, name, epoch, state, sync)
     renewed.isStateLost = old.isStateLost
     return renewed
   }

@@ -40,6 +40,9 @@ import { planStartup, type StartupFacts } from './startup-plan.ts'
 import { SPILL_BYTES, SpillFiles } from '../spill/spill-files.ts'
 import { readPosition } from '../term/position-file.ts'
 
+/** Keeps the owner record small. */
+const MAX_USED_TOPICS = 100
+
 /** A poll can race with a purge, so damage counts only after two consecutive polls. */
 const DAMAGED_POLLS = 2
 const NEVER_OPENED = 'there was no quorum of NATS servers since nsqd started'
@@ -141,6 +144,17 @@ export class PrimaryStream implements Replicator {
    */
   followedEnd(topic: string): number {
     return this.#followedEnd(topic)
+  }
+
+  /** Records a graceful shutdown. The broker must be closed. @throws what the file system reports. */
+  async stop(waitMs: number): Promise<void> {
+    const term = this.#term
+    if (term === undefined) return
+    const { replicated } = this.#broker
+    const used = replicated.usedTopics()
+    await term.stop(waitMs, used && used.length <= MAX_USED_TOPICS ? used : undefined)
+    // Otherwise the next start could take the new epochs for those of a restored backup.
+    if (term.isStopRecorded) await replicated.renewMoved()
   }
 
   /** Whether an owner record with this key was written from this data path. */

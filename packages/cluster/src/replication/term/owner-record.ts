@@ -47,6 +47,8 @@ export interface OwnerRecord {
   readonly from?: string
   /** Set by a graceful shutdown, and while large logs are opened: how long other nodes must wait before adopting the stream. */
   readonly waitMs?: number | undefined
+  /** Set by a graceful shutdown, unless they are many: the unpartitioned topics that have had messages in the stream. */
+  readonly usedTopics?: readonly string[] | undefined
   /** The stream is retired: it has unreadable records, and stays in NATS until an operator deletes it. */
   readonly isRetired?: boolean
 }
@@ -73,6 +75,7 @@ const OWNER_RECORD = json.object<OwnerRecord>({
   history: ['history', json.withFallback(json.optional(HISTORY), undefined)],
   from: ['from', json.withFallback(json.optional(json.string), undefined)],
   waitMs: ['waitMs', json.withFallback(json.optional(json.number), undefined)],
+  usedTopics: ['usedTopics', json.withFallback(json.optional(json.array(json.string)), undefined)],
   isRetired: ['isRetired', json.withFallback(json.optional(json.boolean), undefined)],
 })
 

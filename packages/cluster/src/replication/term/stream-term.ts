@@ -416,11 +416,11 @@ export class StreamTerm {
    *
    * @throws what the file system reports.
    */
-  async stop(waitMs: number): Promise<void> {
+  async stop(waitMs: number, usedTopics?: readonly string[]): Promise<void> {
     this.beginClosing()
     this.#compactor?.stop()
     this.#slicer.stop()
-    const isWritten = await this.#written({ ...this.#ownerRecord(), waitMs })
+    const isWritten = await this.#written({ ...this.#ownerRecord(), waitMs, usedTopics })
     this.isStopRecorded = isWritten
     this.writer.close()
     this.#end('stopped')
