@@ -160,26 +160,19 @@ test('the catalog and partitioned topics', async (t) => {
     const { warnings } = await withAdmin((admin) =>
       admin.setTopicSettings('invoices', { ...INVOICES, retain_for: '1h' }),
     )
-    // The count can be raised only once the ordered backlog is gone.
-    assert.match(warnings.join(), /invoices keeps partitions=1/)
-    const earlier = await consume('billing')
-    await untilBacklog('billing', 0)
-    earlier.close()
-    assert.deepEqual(
-      earlier.got.map(({ text }) => text),
-      [invoice(1000)],
-    )
-    await withAdmin((admin) => admin.setTopicSettings('invoices', INVOICES))
+    assert.ok(warnings.join().includes(`1 earlier messages of ${nodes.get(2)!.httpAddress}`))
     const ids = []
     for (let i = 0; i < 21; i++) ids.push(await publish(1 + (i % 3), invoice(i), '&answer=id'))
     assert.equal(new Set(ids).size, 21)
     for (const nodeId of nodes.keys())
       assert.equal(await publish(nodeId, invoice(5), '&answer=id'), 'OK')
-    assert.deepEqual([await backlog('billing'), await backlog('audit')], [21, 21])
+    assert.deepEqual([await backlog('billing'), await backlog('audit')], [22, 21])
     const { got, close } = await consume('billing')
     await untilBacklog('billing', 0)
     close()
-    assert.deepEqual(got.map(({ id }) => id).toSorted(), ids.toSorted())
+    const fresh = got.filter(({ text }) => text !== invoice(1000))
+    assert.deepEqual(fresh.map(({ id }) => id).toSorted(), ids.toSorted())
+    assert.equal(got.length, 22)
   })
 
   await t.test('statistics and metrics name the leaders and their backlog', async () => {

@@ -2,7 +2,7 @@
 
 import type { Mutant } from './mutant.ts'
 
-const SITUATIONS = 'packages/nsqd/test/cluster/growing.full.test.ts'
+const SITUATIONS = 'packages/nsqd/test/cluster/growing/situations.full.test.ts'
 
 export const CONVERSION_MUTANTS: readonly Mutant[] = [
   {

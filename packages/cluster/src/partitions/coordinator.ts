@@ -98,8 +98,8 @@ export class Coordinator implements RouterHost {
   readonly reachWatch: ReachWatch
   readonly routes: RouteCalls
   readonly shards: Shards
-  /** By address, the nodes that last announced messages outside the partitions, with their topics if known. */
-  readonly withEarlierLogs = new Map<string, readonly string[] | undefined>()
+  /** The addresses of the nodes up to 0.6.0 that last announced messages outside the partitions. */
+  readonly withEarlierLogs = new Set<string>()
   readonly #context: CoordinatorContext
   readonly #id: string
   readonly #startMs: number
@@ -258,8 +258,9 @@ export class Coordinator implements RouterHost {
       const { catalog, upMs, startedAt = 0 } = status
       clocks.observe(status)
       if (status.id !== this.#id) {
-        if (status.earlierLogs === undefined) this.withEarlierLogs.delete(status.address)
-        else this.withEarlierLogs.set(status.address, status.earlierTopics)
+        const isOld = status.features?.includes('conversions') !== true
+        if (isOld && status.earlierLogs !== undefined) this.withEarlierLogs.add(status.address)
+        else this.withEarlierLogs.delete(status.address)
         this.reachWatch.heard(status)
         this.#trust.heard(status)
       }
@@ -341,7 +342,6 @@ export class Coordinator implements RouterHost {
       shards: this.shards.status,
       standbys: this.shards.standbys,
       earlierLogs,
-      earlierTopics: earlierLogs && this.#remote.earlierLogs.announcedTopics,
       slowNodes: this.pace?.slowNodes,
       isFailing: this.shards.isFailing || undefined,
       isNew: (own.hasNewDataPath && this.#upMs < PROBATION.firstMs) || undefined,

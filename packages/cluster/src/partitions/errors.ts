@@ -6,7 +6,11 @@ export class ChangeRefused extends Error {
 }
 
 /** The entry has changed since the caller read it. Nothing was written. */
-export class ChangeOutdated extends ChangeRefused {}
+export class ChangeOutdated extends ChangeRefused {
+  constructor() {
+    super('the topic was changed at the same time')
+  }
+}
 
 /** The change would discard messages, and the catalog has the setting `protected` for them. */
 export class TopicProtected extends ChangeRefused {

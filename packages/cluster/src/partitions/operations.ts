@@ -7,7 +7,6 @@ import {
   beginChange,
   type Change,
   checkChannelOrders,
-  type LocalTopic,
   partition,
   type Partitioning,
 } from './catalog/changes.ts'
@@ -21,13 +20,11 @@ import {
   type TopicEntry,
 } from './catalog/entry.ts'
 import { checkUnprotected } from './catalog/protection.ts'
-import { agreementOf, withOrderOnTopic } from './conversion/agreement.ts'
-import type { ConversionRequest } from './conversion/conversion.ts'
 import { Converter } from './conversion/converter.ts'
+import { type Prepared, prepareFirstPartitions } from './conversion/first-partitions.ts'
 import { type Growth, growthOf } from './conversion/growth.ts'
-import { sourcesOf, survey } from './conversion/survey.ts'
 import { Deadline } from './deadline.ts'
-import { ChangeOutdated, ChangeRefused, ResizeFailed, StillCopying } from './errors.ts'
+import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
 import { featureFor } from './peers/setting-features.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
@@ -39,10 +36,6 @@ const WRITE_MS = 8_000
 const SYNC_MS = 3_000
 /** How long a request to grow waits before it reports the progress. */
 const PROGRESS_MS = 2_000
-/** How long a change waits for a conversion. Each is shorter than the timeout of its usual client. */
-const COPY_WAIT_MS = { operator: 45_000, declaration: 5_000 }
-
-const OUTDATED = 'the topic was changed at the same time'
 
 export interface ChangeOptions {
   /** Makes a request that is sent to several nodes count once. */
@@ -51,6 +44,10 @@ export interface ChangeOptions {
   readonly maxPauseMs?: number | undefined
   /** Refuses the change with `ChangeOutdated` if the entry is newer than this version. */
   readonly ifVersion?: number | undefined
+  /** Fails with `ResizeFailed` rather than partition a topic at the cost of its order or its ids. */
+  readonly isStrict?: boolean | undefined
+  /** Gets a sentence for each thing that partitioning could not keep. */
+  readonly warn?: ((text: string) => void) | undefined
 }
 
 export interface GrowOptions extends Pick<ChangeOptions, 'maxPauseMs'> {
@@ -92,14 +89,17 @@ export class Operations {
     const values = change.kind === 'set' ? change.values : {}
     this.#checkSupported(values)
     let before = catalog.get(name)?.layout
-    let local: LocalTopic | undefined
+    let prepared: Prepared | undefined
     if (before === undefined && values['partitions']) {
-      local = await this.#moveMessages(name, { values, maxPauseMs, requestId }, options.ifVersion)
+      checkPartitionable(name)
+      const { ifVersion, isStrict = false, warn = ignore } = options
+      const request = { values, maxPauseMs, requestId, ifVersion, isStrict, warn }
+      prepared = await prepareFirstPartitions(this.#context, this.#converter, name, request)
       before = catalog.get(name)?.layout
     }
     const isPartitioning = before === undefined && Boolean(values['partitions'])
     // A conversion may have settled for one partition, and the same request must not undo that.
-    if (before && !local && values['partitions'] && !hasApplied(catalog.get(name)!, requestId)) {
+    if (before && !prepared && values['partitions'] && !hasApplied(catalog.get(name)!, requestId)) {
       const isOther =
         values['partitions'] !== before.partitions.length || before.resize !== undefined
       if (isOther) await this.resizer.resize(name, values, maxPauseMs, requestId)
@@ -109,11 +109,11 @@ export class Operations {
     if (before !== undefined && this.#mayFill(name, change))
       await this.#checkRoom(name, change, requestId, deadline)
     const write = async (): Promise<void> => {
-      const plan = isPartitioning ? await this.#plan(name, values, local!) : undefined
+      const plan = isPartitioning ? await this.#plan(name, values, prepared!) : undefined
       await catalog.update(name, (entry) => {
-        const isOutdated = entry.version > (options.ifVersion ?? Infinity)
+        const isOutdated = entry.version > ((prepared ?? options).ifVersion ?? Infinity)
         if (!beginChange(entry, clock.wallMs(), requestId)) return false
-        if (isOutdated) throw new ChangeOutdated(OUTDATED)
+        if (isOutdated) throw new ChangeOutdated()
         checkCount(entry, values)
         checkUnprotected(entry, change)
         if (plan !== undefined && entry.layout === undefined) partition(entry, plan)
@@ -133,39 +133,6 @@ export class Operations {
   }
 
   /**
-   * The first step of partitioning a topic. If the nodes have messages, this converts their logs, which
-   * partitions it. A node that does not answer stops this, unless the topic seems to be new.
-   *
-   * @returns the topic as the nodes had it.
-   */
-  async #moveMessages(
-    name: TopicName,
-    request: ConversionRequest,
-    ifVersion = Infinity,
-  ): Promise<LocalTopic> {
-    const { broker, catalog, topics } = this.#context
-    const { values } = request
-    checkPartitionable(name)
-    const { members, absent } = await this.#deadline().retry(() => survey(this.#context, name))
-    // There are no members during an upgrade, when partitioning works as in the older release.
-    const isInUse = members.some(
-      ({ report }) => report.isUsed || broker.settingsOf(name).isDeclared,
-    )
-    if (isInUse && absent.length > 0 && catalog.get(name)?.layout === undefined)
-      throw new ResizeFailed(absent.join('; '))
-    if (sourcesOf(members).length > 0 && catalog.get(name)?.layout === undefined) {
-      if ((catalog.get(name)?.version ?? 0) > ifVersion) throw new ChangeOutdated(OUTDATED)
-      const waitMs = ifVersion === Infinity ? COPY_WAIT_MS.operator : COPY_WAIT_MS.declaration
-      if (!(await this.#converter.convert(name, request, waitMs)))
-        throw new StillCopying(
-          `its messages are still being copied, as "tsq cluster grow ${name}" shows`,
-        )
-    }
-    const local = agreementOf(members, values).topic ?? topics.describe(name)
-    return 'order_by' in values ? local : withOrderOnTopic(local)
-  }
-
-  /**
    * Partitions a topic if necessary, and moves every log of it into a partition. The work goes on in
    * the background, so the caller repeats this until it is done.
    *
@@ -180,9 +147,15 @@ export class Operations {
       if (isDryRun || growth.state === 'done' || growth.state === 'missing') return growth
       if (growth.problems.length > 0) throw new ResizeFailed(growth.problems.join('; '))
       if (growth.sources.length === 0 && growth.partitions === 0)
-        await this.change(name, { kind: 'set', values }, { maxPauseMs })
+        await this.change(name, { kind: 'set', values }, { maxPauseMs, isStrict: true })
     }
-    const request = { values, maxPauseMs, requestId: this.#newRequestId() }
+    const request = {
+      values,
+      maxPauseMs,
+      requestId: this.#newRequestId(),
+      isStrict: true,
+      warn: ignore,
+    }
     const hasEnded = await this.#converter.convert(name, request, PROGRESS_MS)
     const after = await growthOf(this.#context, name)
     return hasEnded && after.state !== 'needed'
@@ -256,7 +229,7 @@ export class Operations {
   async #plan(
     name: TopicName,
     values: Partitioning['values'],
-    local: LocalTopic,
+    { local, outside }: Prepared,
   ): Promise<Partitioning> {
     const old = (await liveOwners(this.#context)).filter(({ catalog }) => catalog === undefined)
     if (old.length > 0) {
@@ -266,7 +239,7 @@ export class Operations {
     const requiredShard = (await this.#mayHaveScheduleLog(name)) ? SCHEDULES_SHARD : undefined
     const placed = await placement(this.#context)
     for (const { settings } of [local, ...local.channels]) this.#checkSupported(settings)
-    return { ...placed, requiredShard, values, local }
+    return { ...placed, requiredShard, values, local, outside }
   }
 
   /**
@@ -330,6 +303,8 @@ export class Operations {
     }
   }
 }
+
+function ignore(): void {}
 
 /** @throws {ChangeRefused} */
 function checkPartitionable(name: TopicName): void {

@@ -26,6 +26,7 @@ import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol
 
 import type { Schedules } from '../schedules/schedules.ts'
 import { merge, type Scope, type Values, type Wanted } from './merge.ts'
+import { outsideWarning } from './outside-warning.ts'
 import { declareSchedules, type WantedSchedules } from './schedules.ts'
 import { isVersioned, SCHEDULES, versionOf, withVersion, withVersionsByName } from './versions.ts'
 
@@ -66,6 +67,8 @@ export class Declaration {
   #earlier: Values | undefined
   /** Whether any channel had declared a setting of the topic before this declaration. */
   #wasTopicDeclared = false
+  /** Whether `partitions` is more than a default. Only then does a later declaration try it again. */
+  #statesPartitions = false
   /** The declared values as last read. They grow with the schedules, and are consulted for each. */
   #decoded: { readonly raw?: RawValue | undefined; readonly values: Values } = { values: {} }
 
@@ -215,6 +218,7 @@ export class Declaration {
   /** Also creates the channel. A dry run only throws what would be refused. */
   async applySettings(given: Wanted, isDryRun = false): Promise<void> {
     const stated = Object.keys(given.settings)
+    this.#statesPartitions = stated.includes('partitions')
     this.#earlier = this.#hasRecord ? this.#versions : undefined
     this.#wasTopicDeclared = DECLARED in this.topic.settings.view().own
     if (!this.#isReplicated && given.settings['partitions'])
@@ -344,11 +348,14 @@ export class Declaration {
     const isMissing = channel !== undefined && channelIn(entry, channel) === undefined
     if (isMissing || Object.keys(values).length > 0) {
       const ifVersion = entry?.version ?? 0
+      const warnings: string[] = []
       await coordinator.operations.change(
         this.#name,
         { kind: 'set', channel, values },
-        { ifVersion },
+        { ifVersion, isStrict: this.#statesPartitions, warn: (text) => void warnings.push(text) },
       )
+      if (values['partitions'])
+        this.warnings.push(...warnings, ...outsideWarning(this.#host.replication!, this.#name))
       this.isChanged = true
     }
     // It may have been deleted on this node alone.

@@ -24,7 +24,7 @@ export function holdingsOf(
   if (coordinator === undefined)
     return { shards: [], streams: [], neededShards: [], neededStreams: [own], isRestoring: false }
   const { catalog, shards, withEarlierLogs } = coordinator
-  const layout = catalog.get(topic ?? '')?.layout
+  const { layout, outside } = catalog.get(topic ?? '') ?? {}
   const led = [...shards.led.values()].filter((one) => one.isServing && one.stall === undefined)
   const served = [...(isOpen ? [own] : []), ...adopted.filter(({ state }) => state !== 'reading')]
   const streams = others?.concat(
@@ -43,15 +43,24 @@ export function holdingsOf(
           ),
         ]
       : allPartitions(layout).map(({ shard }) => shard),
-    // A node's stream has a part of a partitioned topic only until a conversion has moved it.
-    neededStreams:
-      layout === undefined
-        ? streams
-        : (streams ?? []).filter(
-            ({ address }) =>
-              withEarlierLogs.has(address) &&
-              withEarlierLogs.get(address)?.includes(topic!) !== false,
-          ),
+    neededStreams: layout === undefined ? streams : withMessages(streams, outside, withEarlierLogs),
     isRestoring: layout?.isRestoring === true,
   }
+}
+
+/**
+ * The streams that have messages of a partitioned topic, which no conversion has moved yet.
+ *
+ * @param outside their names according to the catalog.
+ * @param announced the addresses of the nodes that are too old to keep that list.
+ */
+function withMessages(
+  streams: readonly KnownOwner[] | undefined,
+  outside: readonly string[] | undefined,
+  announced: ReadonlySet<string>,
+): KnownOwner[] | undefined {
+  if (streams === undefined) return outside === undefined ? [] : undefined
+  return streams.filter(
+    ({ streamName, address }) => outside?.includes(streamName) === true || announced.has(address),
+  )
 }

@@ -114,6 +114,7 @@ function deleteTopic(entry: TopicEntry): void {
   entry.created = entry.paused = entry.layout = undefined
   entry.settings = {}
   entry.channels = []
+  delete entry.outside
   entry.operations = []
 }
 
@@ -185,6 +186,13 @@ export interface Partitioning extends Placement {
   readonly values: Settings
   /** The topic as its nodes have it. From now on the catalog alone decides. */
   readonly local: LocalTopic
+  /** See `TopicEntry.outside`. */
+  readonly outside?: readonly string[]
+}
+
+export function setOutside(entry: TopicEntry, streams: readonly string[]): void {
+  if (streams.length === 0) delete entry.outside
+  else entry.outside = streams
 }
 
 /** @param existing partitions that have their logs already. @throws {ChangeRefused} */
@@ -202,6 +210,7 @@ export function partition(
   for (const { settings } of entry.channels) {
     if (settings['order_by']?.value !== 'off') delete settings['order_by']
   }
+  setOutside(entry, plan.outside ?? [])
   const count = Number(values['partitions'])
   const all = atLeast(entry, count, plan, existing)
   const retired = all.length > count && { retired: all.slice(count) }

@@ -129,6 +129,7 @@ const ENTRY = object<TopicEntry>({
   partitionCount: 'partitionCount',
   operations: ['operations', array(versioned(OPERATION))],
   requests: 'requests',
+  outside: 'outside',
   conversions: [
     'conversions',
     object<Conversions>({ committed: 'committed', cancelled: 'cancelled' }),

@@ -116,6 +116,8 @@ export interface TopicEntry extends Scope {
   /** The latest one. It is obsolete if the topic was deleted since. */
   restore?: Restore | undefined
   conversions?: Conversions | undefined
+  /** For a partitioned topic: the nodes' replica streams that may still have messages of it. */
+  outside?: readonly string[] | undefined
 }
 
 /** Undefined while a conversion can still end either way. */

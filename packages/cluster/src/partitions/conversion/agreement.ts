@@ -63,7 +63,7 @@ function differencesIn(subject: string, opinions: readonly Opinion[], given: Set
   const compare = (what: string, valueOf: (scope: LocalScope) => string): string[] => {
     if (new Set(opinions.map(({ scope }) => valueOf(scope))).size === 1) return []
     const each = opinions.map(({ address, scope }) => `${valueOf(scope)} on ${address}`)
-    return [`the nodes disagree: ${what} is ${each.join(', ')}. Set it for the whole cluster first`]
+    return [`the nodes disagree: ${what} is ${each.join(', ')}`]
   }
   const names = Object.keys(unionOf(opinions).settings).filter(
     (name) => name !== DECLARED && !Object.hasOwn(given, name),
@@ -104,4 +104,8 @@ export function withRatesForCluster(topic: LocalTopic): LocalTopic {
 function withSharedRate<T extends LocalScope>(scope: T): T {
   if (!scope.settings['rate']) return scope
   return { ...scope, settings: { rate_scope: 'cluster', ...scope.settings } }
+}
+
+export function askToAgree(difference: string): string {
+  return `${difference}. Set it for the whole cluster first`
 }

@@ -33,7 +33,7 @@ import { Deadline } from '../deadline.ts'
 import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { placement } from '../owners.ts'
-import { agreementOf, withOrderOnTopic, withRatesForCluster } from './agreement.ts'
+import { agreementOf, askToAgree, withOrderOnTopic, withRatesForCluster } from './agreement.ts'
 import { type Commit, commitConversion } from './entry-changes.ts'
 import type { Destination, Member, Step, StepRequest } from './messages.ts'
 import { ask, freeShards, obstaclesTo, type Source, sourcesOf } from './survey.ts'
@@ -48,19 +48,28 @@ export interface ConversionRequest {
   /** How long publishes may wait for ordered channels to drain. */
   readonly maxPauseMs: number
   readonly requestId: string
+  /** Whether to fail or to use fewer partitions, where the request would lose an order, a pause or a setting. */
+  readonly isStrict: boolean
+  /** Otherwise this gets a sentence for each such loss. */
+  readonly warn: (text: string) => void
 }
 
 /** Another conversion is running, or the logs are no longer those that were planned for. */
 export class PlanOutdated extends Error {}
 
 /** The topic as the catalog should have it. @throws {ResizeFailed}, {ChangeRefused} */
-export function agreedTopic(members: readonly Member[], values: Settings): LocalTopic {
+export function agreedTopic(
+  members: readonly Member[],
+  values: Settings,
+  isStrict: boolean,
+): LocalTopic {
   const { topic, differences } = agreementOf(members, values)
   if (topic === undefined) throw new ResizeFailed('the topic was deleted')
-  if (differences.length > 0) throw new ResizeFailed(differences.join('; '))
+  if (isStrict && differences.length > 0)
+    throw new ResizeFailed(differences.map(askToAgree).join('; '))
   const agreed = 'order_by' in values ? topic : withOrderOnTopic(topic)
   checkChannelOrders({ ...agreed.settings, ...values }, agreed.channels)
-  if (isOrdered(agreed, values) && hasOrderToKeep(members))
+  if (isStrict && isOrdered(agreed, values) && hasOrderToKeep(members))
     checkBacklogs(sourcesOf(members).filter(({ isDraining }) => !isDraining))
   return agreed
 }
@@ -83,6 +92,10 @@ function checkBacklogs(left: readonly Source[]): void {
   )
 }
 
+function orderWarning({ member, messages }: Source): string {
+  return `${messages} earlier messages of ${member.address} are delivered, but not in order with new ones`
+}
+
 /** One attempt, on the node that runs it. */
 export class Conversion {
   readonly #context: OperationsContext
@@ -96,6 +109,7 @@ export class Conversion {
   /** With their latest reports. */
   #members: readonly Member[]
   readonly #destinations: (Destination & { readonly node: string })[] = []
+  readonly #warnings: string[] = []
 
   constructor(
     context: OperationsContext,
@@ -121,6 +135,7 @@ export class Conversion {
         throw new ResizeFailed((cause as Error).message, { cause })
       })
       await this.#commit(commit)
+      for (const text of this.#warnings) this.#request.warn(text)
     } catch (error) {
       // A node that misses this gives up by itself.
       await Promise.allSettled(this.#members.map((member) => this.#ask(member, 'leave')))
@@ -134,7 +149,7 @@ export class Conversion {
     await this.#join()
     const obstacles = obstaclesTo(this.#context, this.#topic, this.#members)
     if (obstacles.length > 0) throw new Error(obstacles.join('; '))
-    if (!isPartitioned) agreedTopic(this.#members, this.#request.values)
+    if (!isPartitioned) agreedTopic(this.#members, this.#request.values, this.#request.isStrict)
     this.#chooseShards(placed)
     await this.#reach('copy')
     // The small logs have grown while the largest was copied, which must not lengthen the pause.
@@ -231,16 +246,22 @@ export class Conversion {
 
   /**
    * A key's new messages must follow its unfinished ones. So if one log keeps an ordered backlog, it
-   * becomes the only partition that takes publishes. If several do, no partition is right.
+   * becomes the only partition that takes publishes. If several do, no partition is right. A request
+   * that is not strict gets its count in either case.
    */
   async #plan(placed: Placement): Promise<Partitioning> {
     const values = { ...this.#currentValues() }
-    if (isOrdered(agreedTopic(this.#members, values), values)) {
-      const left = await this.#drain(values['partitions'] === 1 ? 1 : 0)
-      if (hasOrderToKeep(this.#members)) checkBacklogs(left)
-      if (left.length === 1) values['partitions'] = 1
+    const { isStrict } = this.#request
+    if (isOrdered(agreedTopic(this.#members, values, isStrict), values)) {
+      const allowed = values['partitions'] === 1 ? 1 : 0
+      const left = await this.#drain(allowed)
+      if (isStrict && hasOrderToKeep(this.#members)) checkBacklogs(left)
+      if (isStrict && left.length === 1) values['partitions'] = 1
+      else if (left.length > allowed) this.#warnings.push(...left.map(orderWarning))
     }
-    const local = agreedTopic(this.#members, values)
+    const local = agreedTopic(this.#members, values, isStrict)
+    for (const difference of agreementOf(this.#members, values).differences)
+      this.#warnings.push(`${difference}. The partitions have one value for all: check it`)
     const spreads = this.#destinations.length === 1 && values['partitions'] !== 1
     return { ...placed, values, local: spreads ? withRatesForCluster(local) : local }
   }

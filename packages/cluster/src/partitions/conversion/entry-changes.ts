@@ -39,6 +39,8 @@ export function commitConversion(entry: TopicEntry, commit: Commit): void {
   const added = [...commit.moved.map((one) => ({ ...one, movedAt: version })), ...commit.others]
   record(entry, 'committed', commit.id)
   entry.partitionCount += added.length
+  // A conversion takes the logs of all streams.
+  delete entry.outside
   if (layout !== undefined) {
     // No key moves, so the generation stays, and publishes that are on their way remain valid.
     entry.layout = { ...layout, retired: [...(layout.retired ?? []), ...added] }

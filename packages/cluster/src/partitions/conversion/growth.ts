@@ -5,7 +5,7 @@ import type { TopicName } from '@tsq/protocol'
 import { Deadline } from '../deadline.ts'
 import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
-import { agreementOf } from './agreement.ts'
+import { agreementOf, askToAgree } from './agreement.ts'
 import { agreedTopic } from './conversion.ts'
 import { obstaclesTo, type Source, sourcesOf, survey } from './survey.ts'
 
@@ -41,10 +41,10 @@ export async function growthOf(context: OperationsContext, topic: TopicName): Pr
   if (found === undefined)
     return { ...facts, state: absent.length === 0 ? 'missing' : 'needed', problems }
   try {
-    agreedTopic(members, {})
+    agreedTopic(members, {}, true)
   } catch (error) {
     if (!(error instanceof ChangeRefused || error instanceof ResizeFailed)) throw error
-    problems.push(...(differences.length > 0 ? differences : [error.message]))
+    problems.push(...(differences.length > 0 ? differences.map(askToAgree) : [error.message]))
   }
   return { ...facts, state: 'needed', problems }
 }

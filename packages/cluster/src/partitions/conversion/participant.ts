@@ -7,7 +7,8 @@ import { within } from '../deadline.ts'
 import { pendingIn } from '../remote/earlier-logs.ts'
 import type { ParticipantContext } from './context.ts'
 import { REPORT, type Report, STEP_REQUEST, type StepRequest } from './messages.ts'
-import { Participation } from './participation.ts'
+import { OutsideLogs } from './outside-logs.ts'
+import { NO_SHARDS, Participation } from './participation.ts'
 import { describeSource, hasHadMessages, mustMove, relatedTo } from './sources.ts'
 
 /** A request is answered after this long even if its step is still running. */
@@ -18,6 +19,7 @@ const ABANDONED_MS = 8_000
 /** Carries out the steps of conversions on this node, and applies their outcomes to its logs. */
 export class Participant {
   readonly #context: ParticipantContext
+  readonly #outside: OutsideLogs
   /** By the id of the conversion. */
   readonly #all = new Map<string, Participation>()
   /** Each entry is a request that reads or changes a topic's messages. */
@@ -25,6 +27,7 @@ export class Participant {
 
   constructor(context: ParticipantContext) {
     this.#context = context
+    this.#outside = new OutsideLogs(context)
     context.requests.handle('convert', async (_, body) =>
       json.toBytes(REPORT, await this.#serve(json.parse(STEP_REQUEST, body))),
     )
@@ -95,10 +98,15 @@ export class Participant {
       freeDiskBytes: sources.length > 0 ? this.#context.freeDiskBytes() : undefined,
       conversion: own?.id,
       isReady: own?.work === undefined,
-      failure:
-        own?.failure ??
-        (sources.length > 0 ? broker.find(topic)?.settings.damageReport : undefined),
+      failure: own?.failure ?? (sources.length > 0 ? this.#obstacle(topic, own) : undefined),
     }
+  }
+
+  /** Why this node cannot copy its logs of a topic. */
+  #obstacle(topic: TopicName, own: Participation | undefined): string | undefined {
+    const { broker, shards } = this.#context
+    if (own === undefined && !shards.isAvailable) return NO_SHARDS
+    return broker.find(topic)?.settings.damageReport
   }
 
   /**
@@ -135,11 +143,13 @@ export class Participant {
       for (const part of [...this.#context.earlierLogs.all.values()].flat())
         if (part.conversion?.id === one.id) this.#settle(part)
     }
+    this.#of(entry.name)?.yieldTo(entry.layout)
     return ended.length > 0
   }
 
   /** Call once a second. */
   tick(): void {
+    this.#outside.tick()
     const sinceMs = this.#context.clock.now() - ABANDONED_MS
     for (const one of this.#all.values())
       if (one.heardMs < sinceMs) this.#giveUp(one, 'the node that ran it fell silent')

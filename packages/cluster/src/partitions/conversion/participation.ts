@@ -3,6 +3,7 @@ import type { TopicName } from '@tsq/protocol'
 
 import { pause, retryForever } from '../../replication/retry.ts'
 import type { Settings } from '../catalog/changes.ts'
+import { allPartitions, type Layout } from '../catalog/entry.ts'
 import type { ShardAccess } from '../shards/shard-leader.ts'
 import { REQUEST_MS } from '../shards/times.ts'
 import type { ParticipantContext } from './context.ts'
@@ -20,6 +21,9 @@ const MAX_WAIT_MS = 20_000
 /** How long a switchover waits for the requests that were reading or changing the topic's messages. */
 const RUNNING_REQUESTS_MS = 10_000
 
+export const NO_SHARDS =
+  'it cannot take a shard, because it is leaving, slow, or has a disk problem'
+
 /** One node's share of one conversion. */
 export class Participation {
   readonly topic: TopicName
@@ -35,6 +39,7 @@ export class Participation {
   readonly #stopping = new AbortController()
   #step: StepRequest['step'] = 'join'
   #endPause: (() => void) | undefined
+  #destinations: readonly Destination[] = []
 
   constructor(context: ParticipantContext, topic: TopicName, id: string) {
     this.#context = context
@@ -78,6 +83,7 @@ export class Participation {
   async #copy(destinations: readonly Destination[]): Promise<void> {
     const { topic } = this
     const { signal } = this.#stopping
+    this.#destinations = destinations
     for (const { source, shard, idPrefix } of destinations) {
       await this.#lead(shard, (access) => {
         const sources = (): TopicPart[] => this.#partsOf(source)
@@ -98,7 +104,7 @@ export class Participation {
     this.#context.useShard(shard)
     for (let endMs = clock.now() + SHARD_MS; clock.now() < endMs;) {
       signal.throwIfAborted()
-      if (!shards.isAvailable) throw new Error('it takes on no shards now')
+      if (!shards.isAvailable) throw new Error(NO_SHARDS)
       const access = shards.reserve(shard)
       if (access !== undefined) return onLeading(access)
       const leader = peers.leaderOf(shard)?.node
@@ -178,9 +184,24 @@ export class Participation {
     retryForever(clock, signal, cancel, warn).catch(() => undefined)
   }
 
+  /**
+   * Gives up if another change has put a partition into a shard of a copy. Call before the shard
+   * creates that partition, which needs the folder of the unfinished copy.
+   */
+  yieldTo(layout: Layout | undefined): void {
+    const taken = new Set(allPartitions(layout).map(({ shard }) => shard))
+    if (!this.#destinations.some(({ shard }) => taken.has(shard))) return
+    this.fail("another request has changed the topic's partitions")
+    this.#closeTransfers()
+  }
+
   end(): void {
     this.#stopping.abort(new Error('the conversion has ended'))
     this.#endPause?.()
+    this.#closeTransfers()
+  }
+
+  #closeTransfers(): void {
     for (const transfer of this.transfers.values()) {
       try {
         transfer.close()
@@ -189,5 +210,6 @@ export class Participation {
         this.#context.logger.error(text, { about: 'disk' })
       }
     }
+    this.transfers.clear()
   }
 }

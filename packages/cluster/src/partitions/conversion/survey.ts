@@ -30,6 +30,8 @@ export interface Survey {
   readonly members: readonly Member[]
   /** A sentence for each node that may have messages, and has not. */
   readonly absent: readonly string[]
+  /** The replica streams that may have messages of the topic, and for which no node has answered. */
+  readonly unseen: readonly string[]
 }
 
 export interface Source extends SourceReport {
@@ -60,8 +62,13 @@ export async function survey(context: OperationsContext, topic: TopicName): Prom
   await awaitAnnouncements(context, owners)
   // Such a node would neither pause its publishes, nor know an unfinished copy in a shard.
   const old = peers.lacking('conversions')
-  if (old.length > 0)
-    return { members: [], absent: [`upgrade every nsqd first; too old: ${old.join(', ')}`] }
+  const unseen = (isSeen: (owner: StreamOwner) => boolean): string[] =>
+    owners.filter((one) => !isSeen(one) && mayHave(one, topic)).map((one) => one.streamName)
+  if (old.length > 0) {
+    const absent = [`upgrade every nsqd first; too old: ${old.join(', ')}`]
+    // The running nodes report their logs once the topic is partitioned.
+    return { members: [], absent, unseen: unseen((owner) => isHeard(context, owner)) }
+  }
   const answers = await Promise.allSettled(
     [peers.self, ...peers.others].map((node) =>
       ask(context, node, { topic, id: '', step: 'report' }),
@@ -73,17 +80,27 @@ export async function survey(context: OperationsContext, topic: TopicName): Prom
     if (answer.status === 'fulfilled') members.push(answer.value)
     else absent.push((answer.reason as Error).message)
   }
-  return { members, absent: absent.length > 0 ? absent : await unserved(context, owners, members) }
+  if (absent.length === 0) absent.push(...(await unserved(context, owners, members)))
+  const isServed = ({ streamName }: StreamOwner): boolean =>
+    members.some(({ report }) => report.streams.includes(streamName))
+  return { members, absent, unseen: absent.length === 0 ? [] : unseen(isServed) }
+}
+
+function mayHave({ ownerRecord }: StreamOwner, topic: TopicName): boolean {
+  return ownerRecord.usedTopics?.includes(topic) ?? true
+}
+
+function isHeard({ peers }: OperationsContext, { ownerRecord }: StreamOwner): boolean {
+  return peers.all.some(({ address }) => address === ownerRecord.http)
 }
 
 /** A node that has just started has not heard of all others yet. */
 async function awaitAnnouncements(
-  { clock, peers, signal }: OperationsContext,
+  context: OperationsContext,
   owners: readonly StreamOwner[],
 ): Promise<void> {
-  const isHeard = ({ ownerRecord }: StreamOwner): boolean =>
-    peers.all.some(({ address }) => address === ownerRecord.http)
-  while (peers.self.upMs <= ANNOUNCEMENT_MS && !owners.every(isHeard))
+  const { clock, peers, signal } = context
+  while (peers.self.upMs <= ANNOUNCEMENT_MS && !owners.every((one) => isHeard(context, one)))
     await pause(clock, CHECK_MS, signal)
 }
 

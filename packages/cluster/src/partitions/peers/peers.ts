@@ -35,8 +35,6 @@ export interface Status {
   readonly standbys?: readonly StandbyStatus[] | undefined
   /** Its own and adopted logs that have messages of partitioned topics. See `EarlierLogs`. */
   readonly earlierLogs?: readonly number[] | undefined
-  /** The topics of those messages. Omitted if there are many, and up to 0.6.0. */
-  readonly earlierTopics?: readonly string[] | undefined
   /** The ids of the nodes that answer its pings late. Undefined unless it takes pings. See `Pace`. */
   readonly slowNodes?: readonly string[] | undefined
   /** Set if it takes on no shards because of a fault, and not at an operator's request. */
@@ -134,7 +132,6 @@ export const STATUS = json.object<Status>({
   features: ['features', json.optional(json.array(json.string))],
   direct: ['direct', json.optional(DIRECT_ENDPOINT)],
   standbys: ['standbys', json.optional(json.array(STANDBY_STATUS))],
-  earlierTopics: ['earlierTopics', json.optional(json.array(json.string))],
   earlierLogs: ['earlierLogs', json.optional(json.array(json.number))],
   slowNodes: ['slowNodes', json.optional(json.array(json.string))],
   isFailing: ['isFailing', json.optional(json.boolean)],

@@ -7,7 +7,6 @@ import { AdoptedTopics, type Broker, type TopicPart } from '@tsq/broker'
 import type { Catalog } from '../catalog/catalog.ts'
 
 const OWN = 0
-const MAX_ANNOUNCED_TOPICS = 50
 
 /**
  * Numbers the data paths that this node serves outside the shards: its own, and one for each adopted
@@ -31,14 +30,6 @@ export class EarlierLogs {
       partitioned.some(({ name }) => hasMessages(this.find(log, name))),
     )
     return logs.length > 0 ? logs : undefined
-  }
-
-  /** The partitioned topics that have messages here. Undefined if there are none, or too many to announce. */
-  get announcedTopics(): string[] | undefined {
-    const names = this.#catalog.entries
-      .filter(({ name, layout }) => layout !== undefined && this.has(name))
-      .map(({ name }) => name)
-    return names.length > 0 && names.length <= MAX_ANNOUNCED_TOPICS ? names : undefined
   }
 
   has(topic: string): boolean {

@@ -14,6 +14,7 @@ import { inCluster, maxPause } from '../spec/parameters.ts'
 
 const params = readersOf({ optional: { ...inCluster, max_pause: maxPause } })
 const confirmed = new WeakSet<HttpRequest>()
+const warnings = new WeakMap<HttpRequest, string[]>()
 
 /**
  * Applies a change through the catalog if the topic is partitioned or the request has `cluster=true`, and otherwise to this node.
@@ -36,6 +37,7 @@ export function changeTopic(
   const options = {
     requestId,
     maxPauseMs: change.kind === 'set' ? params.max_pause(request) : undefined,
+    warn: (text: string) => void warnings.set(request, [...catalogWarnings(request), text]),
   }
   const existing = topic && broker.find(topic)
   if (existing !== undefined && !needsNoCatalog(change))
@@ -78,6 +80,11 @@ export function changeTopic(
       const effect = isPartitioned ? 'may still take effect' : 'is in effect on this node only'
       throw new HttpError(503, 'NOT_REPLICATED', {}, `the change ${effect}; repeat it - ${message}`)
     })
+}
+
+/** What the request's change through the catalog could not keep. */
+export function catalogWarnings(request: HttpRequest): string[] {
+  return warnings.get(request) ?? []
 }
 
 /** Whether the request has changed a partitioned topic through the catalog, so that the stream of every partition has the change. */

@@ -22,18 +22,3 @@ export function countWarning(topic: TopicName, count: number, wanted: number): s
     `${topic} keeps partitions=${count}. To raise that, run "tsq topic set ${topic} partitions=${wanted}" when no ordered channel has a backlog`,
   ]
 }
-
-/** Says where the result of setting `partitions` falls short of the request. */
-export function partitionWarnings(
-  { replication }: AdminHost,
-  topic: TopicName,
-  wanted: number,
-): string[] {
-  const coordinator = replication!.coordinator!
-  const count = coordinator.catalog.get(topic)?.layout?.partitions.length ?? wanted
-  const outside = `earlier messages remain outside the partitions on ${coordinator.peers.self.address}, so new ones can overtake them or reuse their ids: run "tsq cluster grow ${topic}"`
-  return [
-    ...countWarning(topic, count, wanted),
-    ...(coordinator.hasEarlierLog(topic) ? [outside] : []),
-  ]
-}

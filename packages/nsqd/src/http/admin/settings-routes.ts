@@ -14,12 +14,13 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 import { parseTime, typographyHint } from '@tsq/protocol/values'
 
-import { changeTopic } from './cluster-changes.ts'
+import { catalogWarnings, changeTopic } from './cluster-changes.ts'
 import { checkFilterChange, previewOf } from './filter-changes.ts'
 import { invalidArg } from '../spec/parameter.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
 import { checkChange, warningsAfter } from '../setting-checks.ts'
-import { checkPartitionable, partitionWarnings } from './partitioning.ts'
+import { outsideWarning } from '../../declare/outside-warning.ts'
+import { checkPartitionable } from './partitioning.ts'
 
 const MAX_BODY_BYTES = 64 * 1024
 const NOT_IN_CATALOG =
@@ -85,7 +86,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.logger.warn(scope + text, { about: 'request' })
         if (values['partitions'])
-          warnings.push(...partitionWarnings(nsqd, name, Number(values['partitions'])))
+          warnings.push(...catalogWarnings(request), ...outsideWarning(nsqd.replication!, name))
         const isLocal = changing.cluster(request) === false
         if (isLocal && topic.isReplicated && topic.router === undefined)
           warnings.push(NOT_IN_CATALOG)

@@ -4,108 +4,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import type { TopicName } from '@tsq/protocol'
-import { SEED } from '@tsq/testing'
 
-import { SimulatedMachine } from '../support/simulated-machine.ts'
-import { SimulatedCluster } from './simulation/cluster.ts'
-import { hasReached } from './simulation/growing/steps.ts'
-
-const QUEUE = 'topic=q&channel=c'
-
-/** The fields of all responses that these tests read. */
-interface Reply {
-  readonly status: number
-  readonly state: string
-  readonly partitions: number
-  readonly detail: string
-  readonly problems: string[]
-  readonly warnings: string[]
-  readonly messages: { readonly token: string }[]
-  readonly settings: Record<string, unknown>
-  readonly waiting: number
-  readonly in_flight: number
-  readonly paused: boolean
-}
-
-/** One machine without replication, which has a queue, and two that have not started. */
-class World {
-  readonly cluster = new SimulatedCluster(SEED)
-  readonly a = this.#machine(1)
-  readonly b = this.#machine(2)
-  readonly c = this.#machine(3)
-
-  static async start(settings: object = {}): Promise<World> {
-    const world = new World()
-    await world.cluster.timeline.wait(world.a.start())
-    await world.declare(world.a, settings)
-    return world
-  }
-
-  #machine(nodeId: number): SimulatedMachine {
-    const options = { nodeId, host: `10.0.0.${nodeId}`, isReplicated: nodeId > 1, lookupds: [] }
-    return new SimulatedMachine(this.cluster, options)
-  }
-
-  async send(machine: SimulatedMachine, line: string, body: object = {}): Promise<Reply> {
-    const [method, target] = line.split(' ') as [string, string]
-    const content = method === 'PUT' || target.startsWith('/pub') ? JSON.stringify(body) : ''
-    const { status, text } = await this.cluster.timeline.wait(
-      machine.request(method, target, content),
-    )
-    return { status, ...(text.startsWith('{') && JSON.parse(text)) }
-  }
-
-  async must(...args: Parameters<World['send']>): Promise<Reply> {
-    const reply = await this.send(...args)
-    assert.equal(reply.status, 200, JSON.stringify(reply))
-    return reply
-  }
-
-  declare(machine: SimulatedMachine, settings: object = {}): Promise<Reply> {
-    return this.must(machine, `PUT /channel/declare?${QUEUE}&queue=true`, { settings })
-  }
-
-  async add(machine: SimulatedMachine, ...ids: (string | number)[]): Promise<void> {
-    for (const id of ids) await this.must(machine, `POST /pub?topic=q&id=${id}&key=k`)
-  }
-
-  async receive(machine: SimulatedMachine): Promise<Reply['messages']> {
-    return (await this.must(machine, `POST /receive?${QUEUE}&max=10&wait=5s&lease=10m`)).messages
-  }
-
-  counts(): Promise<Reply> {
-    return this.must(this.b, `GET /channel/counts?${QUEUE}&cluster=true`)
-  }
-
-  /** @param meanwhile runs while only the new machines are up. */
-  async join(meanwhile?: () => Promise<unknown>): Promise<void> {
-    const { timeline } = this.cluster
-    await timeline.wait(Promise.all([this.a.stop(), this.b.start(), this.c.start()]))
-    await timeline.pass(4_000)
-    await meanwhile?.()
-    this.a.joinCluster(11)
-    await timeline.wait(this.a.start())
-    await timeline.pass(5_000)
-  }
-
-  async grow(partitions = 1): Promise<Reply> {
-    for (let i = 0; i < 100; i++) {
-      const reply = await this.send(this.b, `POST /topic/grow?topic=q&partitions=${partitions}`)
-      if (reply.state !== 'copying') return reply
-    }
-    throw new Error('the copy does not end')
-  }
-
-  async destroyFirst(): Promise<void> {
-    this.a.kill()
-    await this.cluster.timeline.pass(30_000)
-  }
-
-  /** The process of the first machine, once it has joined. */
-  get first(): SimulatedCluster['nodes'][number] {
-    return this.cluster.listening.find(({ nodeId }) => nodeId === 11)!
-  }
-}
+import { hasReached } from '../simulation/growing/steps.ts'
+import { joinedWorld, QUEUE, World } from './world.ts'
 
 for (const when of ['before', 'after']) {
   test(`a pause and an operator's value outlast a declaration on a new node ${when} the first joins`, async () => {
@@ -214,8 +115,6 @@ test('growing is refused without room in NATS, and while a node is down', async 
   await world.cluster.timeline.wait(world.a.stop())
   await world.cluster.timeline.pass(15_000)
   assert.match((await world.grow()).detail, /10\.0\.0\.1:2 is down/)
-  const set = await world.send(world.b, 'PUT /topic/settings?topic=q', { partitions: 2 })
-  assert.match(set.detail, /is down/)
   const { warnings } = await world.declare(world.b, { partitions: 2 })
   assert.match(warnings.join(), /not applied yet.*is down/)
   const settings = { partitions: 2 }
@@ -242,9 +141,7 @@ test('growing waits until the backlog of a dead node has been adopted and read',
 })
 
 test('a source that cannot be read stays, and goes on taking jobs', async (t) => {
-  const world = await World.start()
-  await world.add(world.a, 1, 2)
-  await world.join()
+  const world = await joinedWorld()
   const scan = t.mock.method(world.first.broker.find('q')!.log, 'scanFrom', () => {
     throw Object.assign(new Error('EIO: i/o error, read'), {
       code: 'EIO',
@@ -326,4 +223,39 @@ test('backlogs on two nodes do not prevent an order that they have never had', a
   await world.must(world.c, 'PUT /topic/settings?topic=q', { partitions: 3, order_by: 'key' })
   const { state, partitions } = await world.grow()
   assert.deepEqual([state, partitions, (await world.counts()).waiting], ['done', 3, 2])
+})
+
+test('a dry run names a source that can take no shard', async (t) => {
+  const world = await joinedWorld()
+  t.mock.getter(world.first.coordinator.shards, 'isLeaving', () => true)
+  const { problems } = await world.must(world.b, 'POST /topic/grow?topic=q&dry_run=true')
+  assert.match(problems.join(), /10\.0\.0\.1:2: it cannot take a shard/)
+})
+
+test('a node that answers with an error is named, and no copy begins', async (t) => {
+  const world = await joinedWorld()
+  t.mock.getter(world.process(3).broker.replicated, 'areClosed', () => true)
+  const reserve = t.mock.method(world.first.coordinator.shards, 'reserve')
+  assert.match((await world.grow()).detail, /10\.0\.0\.3:2 did not answer/)
+  assert.match((await world.declare(world.b, { partitions: 2 })).warnings.join(), /10\.0\.0\.3/)
+  assert.equal(reserve.mock.callCount(), 0)
+})
+
+test('after a stop, the emptied log disowns its ids in a way that 0.6.0 reads too', async () => {
+  const world = await joinedWorld()
+  await world.add(world.a, 3)
+  const { streamName } = world.first.replication
+  const moved = [...world.first.broker.find('q')!.own.idPrefixes]
+  await world.grow()
+  await world.stop(world.a)
+  await world.resume(world.a)
+  const { timesMoved, idPrefixes } = world.first.broker.find('q')!.own
+  assert.equal(timesMoved, 0)
+  assert.deepEqual(
+    idPrefixes.filter((one) => moved.includes(one)),
+    [],
+  )
+  assert.equal(world.first.replication.streamName, streamName)
+  await world.destroyFirst()
+  assert.equal((await world.counts()).waiting, 3)
 })

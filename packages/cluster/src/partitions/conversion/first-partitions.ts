@@ -1,0 +1,107 @@
+// What happens to a topic's messages when `partitions` is first set. They move into the partitions if
+// they can. Otherwise they stay in their nodes' logs, and the change succeeds with a warning.
+
+import { isDeepStrictEqual } from 'node:util'
+
+import type { TopicName } from '@tsq/protocol'
+
+import type { LocalTopic } from '../catalog/changes.ts'
+import { emptyEntry, type TopicEntry } from '../catalog/entry.ts'
+import { Deadline } from '../deadline.ts'
+import { ChangeOutdated, ResizeFailed, StillCopying } from '../errors.ts'
+import type { OperationsContext } from '../operations-context.ts'
+import { agreementOf, withOrderOnTopic } from './agreement.ts'
+import type { ConversionRequest } from './conversion.ts'
+import type { Converter } from './converter.ts'
+import type { Member } from './messages.ts'
+import { sourcesOf, type Survey, survey } from './survey.ts'
+
+/** How long a change waits for a conversion. */
+const COPY_WAIT_MS = { operator: 45_000, declaration: 5_000 }
+/** This much is copied well within a request's timeout. Only an order or ids are worth a longer wait. */
+const QUICK_COPY_BYTES = 32 * 1024 * 1024
+
+export interface FirstPartitionsRequest extends ConversionRequest {
+  /** As in `ChangeOptions`. */
+  readonly ifVersion: number | undefined
+}
+
+/** What the caller needs in order to partition the topic, unless a conversion has done so. */
+export interface Prepared {
+  /** The topic as its nodes have it. */
+  readonly local: LocalTopic
+  /** The replica streams that may have messages of the topic. */
+  readonly outside: readonly string[]
+  /** The request's `ifVersion`, raised past the record of a conversion that has failed. */
+  readonly ifVersion: number | undefined
+}
+
+/** @throws {ResizeFailed} for a strict request, {StillCopying}, {ChangeRefused}, or errors of NATS. */
+export async function prepareFirstPartitions(
+  context: OperationsContext,
+  converter: Converter,
+  name: TopicName,
+  request: FirstPartitionsRequest,
+): Promise<Prepared> {
+  const { broker, catalog, clock, quorumTimeoutMs, signal, topics } = context
+  const ask = (): Promise<Survey> =>
+    new Deadline(clock, quorumTimeoutMs, signal).retry(() => survey(context, name))
+  const entry = (): TopicEntry => catalog.get(name) ?? emptyEntry(name)
+  let { ifVersion } = request
+  let found = await ask()
+  const before = entry()
+  if (before.layout === undefined) {
+    if (before.version > (ifVersion ?? Infinity)) throw new ChangeOutdated()
+    const isInUse =
+      broker.settingsOf(name).isDeclared || found.members.some(({ report }) => report.isUsed)
+    const isStrict = request.isStrict && isInUse && hasOrderOrIds(found.members)
+    try {
+      await moveMessages(converter, name, found, { ...request, isStrict })
+    } catch (error) {
+      if (isStrict || !(error instanceof ResizeFailed)) throw error
+      if (found.absent.length === 0) found = await ask()
+      if (ifVersion !== undefined && hasSameScopes(before, entry())) ifVersion = entry().version
+      if (outsideOf(found).length > 0) request.warn(`no messages were moved: ${error.message}`)
+    }
+  }
+  const agreed = agreementOf(found.members, request.values).topic ?? topics.describe(name)
+  const local = 'order_by' in request.values ? agreed : withOrderOnTopic(agreed)
+  return { local, outside: outsideOf(found), ifVersion }
+}
+
+/** @throws {ResizeFailed} if messages stay where they are. */
+async function moveMessages(
+  converter: Converter,
+  name: TopicName,
+  found: Survey,
+  request: FirstPartitionsRequest,
+): Promise<void> {
+  const { members, absent } = found
+  if (outsideOf(found).length === 0) return
+  if (absent.length > 0) throw new ResizeFailed(absent.join('; '))
+  const bytes = sourcesOf(members).reduce((sum, source) => sum + source.bytes, 0)
+  const isNeeded = hasOrderOrIds(members)
+  if (!isNeeded && bytes > QUICK_COPY_BYTES)
+    throw new ResizeFailed('copying them would take too long for this request')
+  const isDeclaration = request.ifVersion !== undefined
+  const waitMs = isDeclaration && isNeeded ? COPY_WAIT_MS.declaration : COPY_WAIT_MS.operator
+  if (await converter.convert(name, request, waitMs)) return
+  throw new StillCopying(`its messages are still being copied, as "tsq cluster grow ${name}" shows`)
+}
+
+function outsideOf({ members, unseen }: Survey): string[] {
+  const seen = members.flatMap(({ report }) => (report.sources.length > 0 ? report.streams : []))
+  return [...seen, ...unseen]
+}
+
+function hasOrderOrIds(members: readonly Member[]): boolean {
+  return members
+    .flatMap(({ report: { topic } }) => (topic === undefined ? [] : [topic, ...topic.channels]))
+    .some(({ settings }) =>
+      ['order_by', 'dedupe_by'].some((one) => (settings[one] ?? 'off') !== 'off'),
+    )
+}
+
+function hasSameScopes(a: TopicEntry, b: TopicEntry): boolean {
+  return isDeepStrictEqual([a.settings, a.channels, a.deleted], [b.settings, b.channels, b.deleted])
+}

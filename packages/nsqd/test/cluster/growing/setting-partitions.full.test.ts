@@ -1,0 +1,106 @@
+// Setting `partitions` succeeds where `tsq cluster grow` would stop, and says what it could not keep.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { partitionWithoutMoving } from '../simulation/earlier/earlier-release.ts'
+import { joinedWorld, QUEUE, type Reply } from './world.ts'
+
+const [FOUND, NOT_FOUND, CANNOT_TELL] = [200, 404, 503]
+
+function assertPartitioned({ settings, warnings }: Reply, count: number, warning: RegExp): void {
+  assert.equal(Number(settings['partitions']), count)
+  assert.match(warnings.join('; '), warning)
+}
+
+test('while a node is down, searches cannot tell until its log has moved', async () => {
+  const world = await joinedWorld()
+  await world.stop(world.a)
+  const warning = /is down.*on 10\.0\.0\.1:2 remain outside.*tsq cluster grow q/
+  assertPartitioned(await world.set({ partitions: 2 }), 2, warning)
+  assert.equal(await world.find(1), CANNOT_TELL)
+  await world.resume(world.a)
+  assert.equal(await world.find(1), FOUND)
+  assert.equal((await world.grow()).state, 'done')
+  await world.stop(world.a)
+  assert.deepEqual([await world.find(1), await world.find(9)], [FOUND, NOT_FOUND])
+})
+
+test('a stopped node does not affect a queue that it has never had', async () => {
+  const world = await joinedWorld()
+  await world.stop(world.a)
+  const declared = await world.must(
+    world.b,
+    'PUT /channel/declare?topic=new&channel=c&queue=true',
+    {
+      settings: { partitions: 2 },
+    },
+  )
+  assertPartitioned(declared, 2, /^$/)
+  assert.equal(await world.find(1, 'new'), NOT_FOUND)
+})
+
+test('a log that an earlier release has left is known after a full restart, until it is empty', async () => {
+  const world = await joinedWorld({ dedupe_for: '1s' })
+  const { a, b, c, cluster } = world
+  await partitionWithoutMoving(cluster, 2, 'q')
+  await cluster.timeline.pass(3_000)
+  await cluster.timeline.wait(Promise.all([a.stop(), b.stop(), c.stop()]))
+  await world.resume(b, c)
+  await world.add(b, 3)
+  assert.deepEqual([await world.find(1), await world.find(3)], [CANNOT_TELL, FOUND])
+  await world.resume(a)
+  await world.must(b, `POST /channel/empty?${QUEUE}`)
+  await cluster.timeline.pass(10_000)
+  await world.stop(a)
+  assert.equal(await world.find(9), NOT_FOUND)
+})
+
+for (const logs of [1, 2]) {
+  test(`an ordered backlog in ${logs} logs gets the count, and keeps its ids`, async () => {
+    const world = await joinedWorld({ order_by: 'key' })
+    await world.add(logs === 1 ? world.a : world.b, 3)
+    assertPartitioned(await world.set({ partitions: 3 }), 3, /not in order with new ones/)
+    assertPartitioned(await world.set({ partitions: 3 }), 3, /^$/)
+    await world.add(world.c, 1, 2, 3)
+    assert.equal((await world.counts()).waiting, 3)
+  })
+}
+
+test('a pause on one node holds for all partitions', async () => {
+  const world = await joinedWorld()
+  await world.add(world.b, 3)
+  await world.must(world.a, `POST /channel/pause?${QUEUE}`)
+  assertPartitioned(await world.set({ partitions: 2 }), 2, /the nodes disagree: channel c/)
+  assert.equal((await world.counts()).paused, true)
+})
+
+test('without room for a copy, the messages stay and are delivered', async () => {
+  const world = await joinedWorld()
+  world.cluster.nats.space = { freeBytes: 10, isLow: false }
+  assertPartitioned(await world.set({ partitions: 2 }), 2, /NATS has 0 MiB free.*remain outside/)
+  assert.notEqual((await world.receive(world.b)).length, 0)
+})
+
+test('a large log without an order or ids does not delay the request', async (t) => {
+  const world = await joinedWorld()
+  await world.must(world.a, 'POST /pub?topic=plain')
+  t.mock.getter(world.first.broker.find('plain')!.log, 'diskBytes', () => 2 ** 30)
+  assertPartitioned(await world.set({ partitions: 2 }, 'plain'), 2, /too long.*remain outside/)
+})
+
+test('a topic that becomes a queue gets its default count although the copy fails', async (t) => {
+  const world = await joinedWorld()
+  await world.must(world.a, 'POST /pub?topic=plain')
+  t.mock.method(world.first.broker.find('plain')!.log, 'scanFrom', () => {
+    throw Object.assign(new Error('EIO'), { code: 'EIO', errno: -5, syscall: 'read' })
+  })
+  const declared = await world.must(
+    world.b,
+    'PUT /channel/declare?topic=plain&channel=c&queue=true',
+    {
+      defaults: { partitions: 2 },
+    },
+  )
+  assertPartitioned(declared, 2, /could not be read.*tsq cluster grow plain/)
+})
