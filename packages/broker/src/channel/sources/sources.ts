@@ -130,7 +130,8 @@ export class Sources {
 
   dispatch(hasPriorities: boolean): void {
     for (const source of this.#local) if (source.log.hasUrgent) this.#moveToFront(source)
-    for (const source of hasPriorities ? this.#byPriority() : this.#order.slice()) {
+    if (hasPriorities) this.#sortByPriority()
+    for (const source of this.#order.slice()) {
       let hasDelivered = true
       try {
         hasDelivered = source.dispatch()
@@ -150,8 +151,11 @@ export class Sources {
     this.#order.push(...this.#order.splice(this.#order.indexOf(source), 1))
   }
 
-  /** The order of turns, in which this node's logs have swapped places by their next priority. */
-  #byPriority(): Source[] {
+  /**
+   * Lets this node's logs swap places by their next priority. The swap must last: an empty log would
+   * otherwise stay at the front and lend its place again and again, and no other node would get a turn.
+   */
+  #sortByPriority(): void {
     const local = this.#order
       .filter(isLocal)
       .toSorted(
@@ -159,7 +163,8 @@ export class Sources {
           Number(nextPriorityOf(a) > nextPriorityOf(b)) -
           Number(nextPriorityOf(a) < nextPriorityOf(b)),
       )
-    return this.#order.map((one) => (isLocal(one) ? local.shift()! : one))
+    const order = this.#order
+    for (let i = 0; i < order.length; i++) if (isLocal(order[i]!)) order[i] = local.shift()!
   }
 
   // ---- Responses ------------------------------------------------------------------------------------------------
