@@ -12,10 +12,10 @@ const HOUR_MS = 3_600_000
 const KEYED = [{}, { order_by: 'key' }, { fair_by: 'key' }]
 
 /** A broker whose worker runs the job `a`, with the body `old`. */
-function running(settings = {}) {
+function running(settings = {}, headers = {}) {
   const broker = withSettings({ ...TRACKED, dedupe_for: '1h', max_run_time: '1d', ...settings })
   const worker = new Worker(broker.c)
-  add(broker, 'a', 'old')
+  add(broker, 'a', 'old', 0, headers)
   broker.run()
   return { broker, worker, run: worker.takeLeased()[0]! }
 }
@@ -55,6 +55,28 @@ describe('##after', () => {
       broker.pass(1)
       assert.deepEqual(worker.takeRuns(), ['third#1'])
     }
+  })
+
+  test('is implied for a publisher that gets no result', () => {
+    for (const keys of KEYED) {
+      const { broker, worker, run } = running(keys, { '##key': 'k' })
+      add(broker, 'a', 'new', 0, { '##replace': 'token', '##key': 'k' })
+      broker.pass(1_000)
+      assert.deepEqual(worker.takeRuns(), [])
+      worker.fin(run)
+      broker.pass(1)
+      assert.deepEqual(worker.takeRuns(), ['new#1'])
+    }
+  })
+
+  test("is not implied where it would cost a replacement its place in its key's order", () => {
+    const { broker, worker, run } = running({ order_by: 'key' }, { '##key': 'k' })
+    add(broker, 'a', 'new', 0, { '##replace': 'token', '##key': 'k' })
+    add(broker, 'b', 'later', 0, { '##key': 'k' })
+    broker.pass(1_000)
+    worker.fin(run)
+    broker.pass(1)
+    assert.deepEqual(worker.takeRuns(), ['new#1'])
   })
 
   test('gives a run that fails no further attempt, but its dead letter', () => {

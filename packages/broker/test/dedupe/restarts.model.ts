@@ -160,7 +160,7 @@ class Player {
     const id = this.#random.pick(IDS)
     const header = this.#random.pick(['##replace', '##cancel', undefined])
     const { channels, intake } = this.broker.t
-    // A header alone comes too late for a run.
+    // A header alone may come too late for a run.
     const answer =
       header === undefined || channels.size > 1 || intake.tracked === undefined
         ? this.#replace(id)
