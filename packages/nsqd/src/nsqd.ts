@@ -19,6 +19,7 @@ import {
 } from '@tsq/daemon'
 
 import { Access, type LoadedUsers, loadUsers } from './auth/access.ts'
+import { jobSettingsOn } from './declare/job-settings.ts'
 import { Discovery } from './discovery.ts'
 import { checkAddresses, Listeners, routesOf } from './listeners.ts'
 import { pushStatistics } from './stats/push.ts'
@@ -316,6 +317,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       logger,
       memory,
       refusals: this.flow.refusals,
+      prepareForJob: jobSettingsOn(this),
       auth: this.access.authenticator,
       acceptNode: (transport) =>
         transport instanceof StreamTransport && replication?.acceptNode(transport.stream) === true,

@@ -14,6 +14,7 @@ import {
   withDefaults,
 } from '@tsq/daemon'
 
+import { jobSettingsOn } from '../declare/job-settings.ts'
 import { reportUnfinishedRestore } from '../offline/backup/staging.ts'
 import { importAtStart } from '../offline/import/at-start.ts'
 import { lockForWriting } from '../offline/owned-data-path.ts'
@@ -80,7 +81,13 @@ export class EmbeddedBroker implements AsyncDisposable {
     // advance() would wait for each of a connection's 2,880 heartbeats a day. To them, a jump looks like a stall.
     const real = new SystemClock()
     const heartbeatClock = { now: () => clock.now(), after: real.after.bind(real) }
-    this.#sessions = sessionsFor(this.#broker, { options, logger, clock, heartbeatClock })
+    this.#sessions = sessionsFor(this.#broker, {
+      options,
+      logger,
+      clock,
+      heartbeatClock,
+      prepareForJob: jobSettingsOn({ broker: this.#broker }),
+    })
     this.#schedules = new ScheduleService({
       options,
       broker: this.#broker,

@@ -27,7 +27,8 @@ export interface CommandContext {
   readonly wallMs: number
   /** The `max_delay` of a topic, which need not exist. */
   maxDelayOf(topic: string): number
-  checkDeclared(topic: string): void
+  /** Returns false if the command must wait. */
+  admitJob(topic: string, source: Buffer, start: number): boolean
   /**
    * Ends the session and hands its connection to the cluster layer, because the peer is another
    * nsqd. Returns false if the connection remains a client's.

@@ -92,6 +92,12 @@ export interface SessionHost {
    * @param orConfigured whether `track_ids` in the configuration file counts as a declaration.
    */
   isDeclared(topic: string, orConfigured: boolean): boolean
+  /** Turns on a setting that the headers at `start` need. Returns undefined if none is missing. */
+  readonly prepareForJob?: (
+    topic: string,
+    source: Buffer,
+    start: number,
+  ) => Promise<void> | undefined
 }
 
 /**
@@ -180,7 +186,7 @@ export class Session
     this.publishTargets = new PublishTargets(
       (name, isAgain) => {
         if (this.identity.declaredOnly === 'all') {
-          this.checkDeclared(name)
+          this.#checkDeclared(name)
           // The topic was replaced since the last publish. Another `Queue` may have declared the new
           // one, without this client's options.
           if (isAgain) throw new ProtocolError('E_UNDECLARED', `topic ${name} was opened again`)
@@ -248,12 +254,28 @@ export class Session
 
   maxDelayOf(topic: string): number {
     // `max_delay` is part of a `Queue`'s declaration, so an undeclared topic has the wrong limit.
-    if (this.identity.declaredOnly === 'all') this.checkDeclared(topic)
+    if (this.identity.declaredOnly === 'all') this.#checkDeclared(topic)
     return this.#host.maxDelayOf(topic)
   }
 
+  /** A job from the outbox is stored only once its topic has the settings for it. */
+  admitJob(topic: string, source: Buffer, start: number): boolean {
+    this.#checkDeclared(topic)
+    const preparing = this.#host.prepareForJob?.(topic, source, start)
+    if (preparing !== undefined) this.#retryAfter(preparing, 'E_PUB_FAILED', 'PUB_EXT')
+    return preparing === undefined
+  }
+
+  /** Runs the waiting command again when `change` is done, or refuses it if that fails. */
+  #retryAfter(change: Promise<unknown>, code: ProtocolError['code'], command: string): void {
+    change.then(
+      () => this.#reader.retry(),
+      ({ message }: Error) => this.#refuse(new ProtocolError(code, `${command} failed ${message}`)),
+    )
+  }
+
   /** @throws {ProtocolError} `E_UNDECLARED` if the topic lacks `track_ids` on this nsqd. */
-  checkDeclared(topic: string): void {
+  #checkDeclared(topic: string): void {
     if (!this.#host.isDeclared(topic, this.identity.declaredOnly === 'jobs'))
       throw new ProtocolError(
         'E_UNDECLARED',
@@ -396,11 +418,7 @@ export class Session
     const from = given && startOfChannel(topic, channelName, given, this.#host.logger)
     const creating = topic.router?.ensureChannel(channelName, from)
     if (creating !== undefined) {
-      creating.then(
-        () => this.#reader.retry(),
-        ({ message }: Error) =>
-          this.#refuse(new ProtocolError('E_SUB_FAILED', `SUB failed ${message}`)),
-      )
+      this.#retryAfter(creating, 'E_SUB_FAILED', 'SUB')
       return undefined
     }
     const refusal = topic.refusalOfChannel(channelName)

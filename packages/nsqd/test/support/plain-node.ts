@@ -3,6 +3,7 @@ import { silentLogger } from '@tsq/daemon'
 import type { Random } from '@tsq/testing'
 import { ProcessClock, type Timeline } from '@tsq/testing/simulation'
 
+import { jobSettingsOn } from '../../src/declare/job-settings.ts'
 import { FlowMonitor } from '../../src/flow/monitor.ts'
 import type { NsqdOptions } from '../../src/options/options.ts'
 import { openLocal, type OpenSchedules } from '../../src/schedules/open.ts'
@@ -38,7 +39,12 @@ export class PlainNode {
       { files, clock, random: () => random.next(), logger },
     )
     this.flow = new FlowMonitor(this.broker)
-    this.sessions = sessionsFor(this.broker, { options, logger, refusals: this.flow.refusals })
+    this.sessions = sessionsFor(this.broker, {
+      options,
+      logger,
+      refusals: this.flow.refusals,
+      prepareForJob: jobSettingsOn(this),
+    })
     void this.#start()
   }
 

@@ -28,8 +28,9 @@ export function pubExt(session: CommandContext, input: Input): number {
   let delayMs: number
   try {
     delayMs = checkExtMessage(bytes, bodyStart, end)
-    if (session.identity.declaredOnly === 'jobs' && isJob(bytes, bodyStart))
-      session.checkDeclared(session.publishTargets.nameAt(input, 1))
+    if (session.identity.declaredOnly === 'jobs' && isJob(bytes, bodyStart)) {
+      if (!session.admitJob(session.publishTargets.nameAt(input, 1), bytes, bodyStart)) return WAIT
+    }
     if (delayMs > 0) checkDelay(delayMs, delayLimitOf(session, input))
   } catch (error) {
     throw headerError(error, 'PUB_EXT')

@@ -19,6 +19,7 @@ import type { TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 import { ProcessClock } from '@tsq/testing/simulation'
 
+import { jobSettingsOn } from '../../../src/declare/job-settings.ts'
 import { FlowMonitor } from '../../../src/flow/monitor.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { type OpenSchedules, openShared } from '../../../src/schedules/open.ts'
@@ -165,6 +166,7 @@ export class SimulatedNode {
       isTlsRequired: false,
       maxDelayOf: (topic) => broker.maxDelayOf(topic),
       isDeclared: (topic) => broker.find(topic)?.settings.isDeclared === true,
+      prepareForJob: jobSettingsOn(this),
       topic: (topic) => broker.topic(topic),
       leaseRoute: (topic, channel, sender) => broker.leaseRoute?.(topic, channel, sender),
     })
