@@ -7,10 +7,10 @@ import type { NatsConnection, NodeConnectionOptions } from '@nats-io/transport-n
 import { hostPort } from '@tsq/daemon'
 import { withTrust } from '@tsq/protocol/tls'
 
-import { reasonOf } from '../api.ts'
 import { authenticatorsFor, type LoginOptions } from '../login.ts'
 import { checkServer, type Greeting, type NatsAddress, readGreeting } from '../nats-server.ts'
 import { connectOrClose } from './connect.ts'
+import { withHandshakeHint } from './handshake-hint.ts'
 
 /** The library passes these options to Node's `tls.connect`. */
 type NatsTls = NonNullable<NodeConnectionOptions['tls']>
@@ -64,6 +64,7 @@ export async function dial(
     checkServer(address, { ...greeting, max_payload: maxPayload }, payloadBytes, domain !== '')
   check(greeting.max_payload)
   const wantsTls = address.wantsTls || isTlsFirst || isTlsRequired || greeting.tls_required
+  const startMs = performance.now()
   const connection = await connectOrClose({
     // The library would look the name up again, without a limit on the lookups in progress.
     servers: hostPort(greeting.peerAddress ?? address.host, address.port),
@@ -80,7 +81,9 @@ export async function dial(
     ignoreClusterUpdates: true,
     noAsyncTraces: true,
   }).catch((error: unknown) => {
-    throw greeting.tls_verify === true ? withCertificateHint(error) : error
+    throw greeting.tls_verify === true
+      ? withHandshakeHint(error, performance.now() - startMs)
+      : error
   })
   void closeWhenStale(connection)
   try {
@@ -99,14 +102,6 @@ async function closeWhenStale(connection: NatsConnection): Promise<void> {
   for await (const { type } of connection.status()) {
     if (type === 'staleConnection') void connection.close()
   }
-}
-
-/** A server that refuses a certificate hangs up at once, and the reset often overtakes its TLS alert. */
-function withCertificateHint(cause: unknown): unknown {
-  const reason = reasonOf(cause)
-  if (!/^TLS: .*alert|ECONNRESET|EPIPE|closed/.test(reason)) return cause
-  const hint = 'the server requires a valid client certificate: check --replicate-tls-cert'
-  return new Error(`${reason}; ${hint}`, { cause })
 }
 
 /** The payload limit of the account and the user. A server sends it only after its first response to a ping. */
