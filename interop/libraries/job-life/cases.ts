@@ -53,14 +53,18 @@ async function runsAgain(life: Life, worker: WorkerProcess, event: () => unknown
 function outages(rows: string[], signal: 'SIGTERM' | 'SIGKILL'): Case[] {
   const ofOneNode: Case = {
     rows,
-    title: `jobs continue while nsqd is away for 27 s after ${signal}`,
+    title: `jobs continue while nsqd is away for 40 s after ${signal}`,
     play: (life) =>
-      continues(life, life.worker({ concurrency: 2 }), [25_000, 50_000], () =>
+      continues(life, life.worker({ concurrency: 2 }), [25_000, 65_000], () =>
         life.shared.together(async () => {
           await sleep(SAVED_MS)
           await life.nsqd.end(signal)
-          await sleep(27_000)
+          const endedMs = performance.now()
+          // The start is part of the outage. After a minute, workers rightly stop their handlers.
+          await sleep(Math.max(40_000 - life.shared.startMs, 0))
           await life.nsqd.restart()
+          const awayMs = Math.round(performance.now() - endedMs)
+          assert.ok(awayMs < 59_000, `this machine is too busy: nsqd was away for ${awayMs} ms`)
         }),
       ),
   }

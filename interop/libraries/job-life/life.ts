@@ -39,6 +39,8 @@ export interface Case {
 interface Shared {
   readonly folder: TempFolder
   readonly nodes: readonly NsqdProcess[]
+  /** How long the last node took to start, which is many seconds on a busy machine. */
+  startMs: number
   /** Runs in reverse order when the case ends. */
   readonly cleanup: (() => unknown)[]
   /** Runs the action once, when every language has called this. A case may use it once. */
@@ -140,11 +142,13 @@ async function playCase(one: Case, drivers: ReadonlyMap<string, string[]>): Prom
   using folder = new TempFolder('job-life')
   await using nats = one.isCluster && (await NatsCluster.start(await buildNatsServer()))
   const nodes: NsqdProcess[] = []
-  const shared: Shared = { folder, nodes, cleanup: [], together: barrier(drivers.size) }
+  const shared: Shared = { folder, nodes, startMs: 0, cleanup: [], together: barrier(drivers.size) }
   try {
     for (const id of nats ? [1, 2, 3] : [1]) {
       const flags = nats ? [`--node-id=${id}`, `--replicate-to=${nats.urls.join()}`] : []
+      const beganMs = performance.now()
       const node = await NsqdProcess.start({ flags, keepsPorts: true, killsOnDispose: true })
+      shared.startMs = performance.now() - beganMs
       shared.cleanup.push(() => node[Symbol.asyncDispose]())
       nodes.push(node)
       await until(
