@@ -9,6 +9,8 @@ import pytest
 from support import is_running, reaches, until, working
 
 from tsq import Client, NewJob, Postpone, Queue
+from tsq._worker.lease import Lease
+from tsq._worker.leases import Leases
 
 KINDS = pytest.mark.parametrize(
     ("prefix", "processes"), [("", False), ("async ", False), ("", True), ("async ", True)]
@@ -207,3 +209,14 @@ def test_the_log_escapes_ids_and_names(queue, caplog):
     assert queue.find("unknown").state in ("waiting", "delayed")
     assert "no handler" in caplog.text and "has failed" in caplog.text
     assert all(message.isprintable() for message in caplog.messages)
+
+
+@pytest.mark.parametrize(("outage", "is_told"), [(60, False), (75, True)])
+def test_a_handler_continues_for_a_whole_minute_while_nsqd_is_down(listener_url, outage, is_told):
+    transport = Queue("q", listener_url)._transport
+    leases = Leases(transport, "q", "worker", threading.Condition(), print)
+    renewed_at = -transport.interval
+    lease = Lease(
+        {}, transport.nodes[0], renewed_at, renewed_at, failed_at=outage, node_down_at=outage
+    )
+    assert leases.is_in_doubt(lease, outage) == is_told

@@ -58,7 +58,8 @@ class Leases:
             return False  # At most this process is slow, and then the backup renews the lease.
         period = self._transport.lease - self._transport.interval
         silence = now - max(lease.renewed_at, lease.node_down_at)
-        return silence >= period or now - lease.renewed_at >= max(period, _OUTAGE)
+        # The last renewal precedes the outage, and the next one follows it only after a pause.
+        return silence >= period or now - lease.renewed_at >= _OUTAGE + period
 
     def renew_older_than(self, renewed_at: float) -> None:
         due: dict[Node, list[Lease]] = {}
