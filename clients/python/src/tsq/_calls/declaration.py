@@ -1,5 +1,6 @@
 """Turns settings and schedules into nsqd's syntax."""
 
+import re
 from collections.abc import Mapping
 from datetime import datetime, timedelta, timezone
 
@@ -13,16 +14,19 @@ from .._models import (
     format_duration,
     seconds_of,
 )
+from .._runtime import log
 
-DURATION_SETTINGS = (
-    "dedupe_for",
-    "keep_dead_for",
-    "max_delay",
-    "max_run_time",
-    "retain_for",
-    "ttl",
-)
-"""For these, a number means seconds. nsqd would read it as milliseconds."""
+_DAY = 86_400
+_MAX_SECONDS = {
+    "alert_after": 3650 * _DAY,
+    "dedupe_for": _DAY,
+    "keep_dead_for": 3650 * _DAY,
+    "max_delay": 3650 * _DAY,
+    "max_run_time": 7 * _DAY,
+    "retain_for": 3650 * _DAY,
+    "ttl": 3650 * _DAY,
+}
+"""For these settings, a number means seconds. nsqd would read it as milliseconds."""
 
 
 def format_settings(settings: Settings | None) -> Json:
@@ -30,7 +34,7 @@ def format_settings(settings: Settings | None) -> Json:
 
 
 def _format_setting(name: str, value: Retry | datetime | None) -> object:
-    if value is None or isinstance(value, bool):
+    if value is None or isinstance(value, bool | dict):
         return value
     if isinstance(value, datetime):
         if value.tzinfo is None:
@@ -42,8 +46,14 @@ def _format_setting(name: str, value: Retry | datetime | None) -> object:
         return value
     if not isinstance(value, timedelta | int | float):
         raise TypeError(f"{name} must be a string, a number or a timedelta, not {value!r}")
-    if isinstance(value, timedelta) or name.replace("-", "_") in DURATION_SETTINGS:
+    limit = _MAX_SECONDS.get(name.replace("-", "_"))
+    if isinstance(value, timedelta) or limit:
         seconds = seconds_of(value, name)
+        # Release 0.6.0 passed a number on as milliseconds, and such a program must still start.
+        if limit and seconds > limit and seconds % 1000 == 0 and not isinstance(value, timedelta):
+            advice = "so it is read as milliseconds; give a timedelta"
+            log.warning("%s=%s is above the limit of %d seconds, %s", name, value, limit, advice)
+            return value
         return format_duration(seconds) if seconds else 0
     return value
 
@@ -52,7 +62,8 @@ def format_retry(retry: Retry) -> str:
     if retry in ("off", "0", 0, timedelta(0)):
         return "off"
     if isinstance(retry, str):
-        return retry if ".." in retry or not retry else f"{retry}..{retry}"
+        is_one_delay = re.search(r"\d", retry) and not re.search(r"\.\.|…", retry)
+        return f"{retry}..{retry}" if is_one_delay else retry
     delays = retry if isinstance(retry, tuple | list) else (retry, retry)
     return "..".join(format_duration(seconds_of(delay, "retry")) for delay in delays)
 
