@@ -23,7 +23,7 @@ type Replace string
 
 const (
 	// ReplaceWaiting replaces a waiting or delayed job, and changes nothing if the job is running.
-	// In a transaction, the new job is added even if the earlier one is running.
+	// A transaction cannot be told that, so there the new job runs after a running one.
 	ReplaceWaiting Replace = "waiting"
 	// ReplaceAfterRun does the same, but if the job is running, the new one runs after it.
 	ReplaceAfterRun Replace = "after"
@@ -80,7 +80,7 @@ func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, erro
 	}
 	for rest := all; len(rest) > 0 && err == nil; {
 		count := batchLength(rest)
-		err = q.addSome(ctx, rest[:count])
+		err = q.addSome(ctx, rest[:count], len(all)-len(rest))
 		rest = rest[count:]
 	}
 	return resultsOf(all), err
@@ -114,7 +114,7 @@ func encodeJobs[T any](jobs []NewJob[T]) (all []*outgoing, err error) {
 	all = make([]*outgoing, len(jobs))
 	for i, job := range jobs {
 		if all[i], err = encodeJob(job.Data, job.Options); err != nil {
-			return nil, fmt.Errorf("%w (the job at index %d)", err, i)
+			return nil, atIndex(err, i, 1)
 		}
 	}
 	return all, nil
@@ -139,16 +139,29 @@ func batchLength(jobs []*outgoing) int {
 	return len(jobs)
 }
 
-func (q *Queue[T]) addSome(ctx context.Context, jobs []*outgoing) error {
+// atIndex adds to an error which jobs of a bulk it is about.
+func atIndex(err error, first, count int) error {
+	switch {
+	case err == nil:
+		return nil
+	case count == 1:
+		return fmt.Errorf("%w (the job at index %d)", err, first)
+	default:
+		return fmt.Errorf("%w (the jobs at index %d to %d)", err, first, first+count-1)
+	}
+}
+
+// addSome adds the jobs of one request. first is the index at which they begin in their bulk.
+func (q *Queue[T]) addSome(ctx context.Context, jobs []*outgoing, first int) error {
 	if len(jobs) > 1 {
 		// nsqd 0.6.0 lacks the route, and nsqd or a proxy may have a low limit for requests.
 		if err := q.addBatch(ctx, jobs); !hasCode(err, "NOT_FOUND", "HTTP_404", "BODY_TOO_BIG", "HTTP_413") {
-			return err
+			return atIndex(err, first, len(jobs))
 		}
 	}
-	for _, job := range jobs {
+	for i, job := range jobs {
 		if err := q.addOne(ctx, job); err != nil {
-			return err
+			return atIndex(err, first+i, 1)
 		}
 	}
 	return nil

@@ -32,6 +32,9 @@ const (
 	Dropped   State = "dropped"
 )
 
+// InOutbox is the state of a job that the relay has yet to publish. Only [Queue.FindTx] reports it.
+const InOutbox State = "outbox"
+
 // FoundJob is what nsqd knows of a job. A field is zero if it is unknown.
 type FoundJob[T any] struct {
 	ID    string
@@ -50,6 +53,7 @@ type FoundJob[T any] struct {
 }
 
 // Find looks a job up. It returns [ErrNotFound] only if every node was asked, and none knows the job.
+// For a job that may still be in the outbox, use [Queue.FindTx].
 func (q *Queue[T]) Find(ctx context.Context, id string) (*FoundJob[T], error) {
 	scopes, err := q.client.scopes(ctx)
 	if err != nil {
@@ -80,6 +84,7 @@ func (q *Queue[T]) Find(ctx context.Context, id string) (*FoundJob[T], error) {
 }
 
 // Cancel removes a waiting or delayed job. It returns false if there is none; [Queue.Find] tells why.
+// For a job that may still be in the outbox, use [Queue.CancelTx].
 func (q *Queue[T]) Cancel(ctx context.Context, id string) (bool, error) {
 	scopes, err := q.client.scopes(ctx)
 	if err != nil {

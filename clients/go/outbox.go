@@ -14,6 +14,9 @@ import (
 // outboxRow casts each parameter from text, since some drivers would encode JSON a second time.
 const outboxRow = `($%d::text, $%d::text, nullif($%d::text, ''), $%d::text, $%d::text::json, clock_timestamp() + $%d::float8 * interval '1 ms')`
 
+// cancellation is the body of a row that cancels a job. A queue's topic never delivers it.
+const cancellation = "a cancellation, on a topic without track_ids"
+
 var tableName = regexp.MustCompile(`^([a-z_][a-z\d_]{0,62}\.)?[a-z_][a-z\d_]{0,55}$`)
 
 // Tx is a PostgreSQL transaction, such as a [sql.Tx]. For one of pgx, see [Pgx].
@@ -21,24 +24,38 @@ type Tx interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 }
 
+type scanner = interface{ Scan(dest ...any) error }
+
 // Pgx adapts a pgx.Tx.
-func Pgx[Tag any](tx interface {
+func Pgx[Tag any, Row scanner](tx interface {
 	Exec(ctx context.Context, query string, args ...any) (Tag, error)
+	QueryRow(ctx context.Context, query string, args ...any) Row
 }) Tx {
-	return pgxExec[Tag](tx.Exec)
+	return pgxAdapter{
+		exec: func(ctx context.Context, query string, args ...any) error {
+			_, err := tx.Exec(ctx, query, args...)
+			return err
+		},
+		queryRow: func(ctx context.Context, query string, args ...any) scanner {
+			return tx.QueryRow(ctx, query, args...)
+		},
+	}
 }
 
-type pgxExec[Tag any] func(context.Context, string, ...any) (Tag, error)
+type pgxAdapter struct {
+	exec     func(context.Context, string, ...any) error
+	queryRow func(context.Context, string, ...any) scanner
+}
 
-func (exec pgxExec[Tag]) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
-	_, err := exec(ctx, query, args...)
-	return driver.ResultNoRows, err
+func (a pgxAdapter) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
+	return driver.ResultNoRows, a.exec(ctx, query, args...)
 }
 
 // AddTx adds a job if a PostgreSQL transaction commits. The options may be nil.
 //
-// It inserts a row into the outbox, which "tsq outbox relay" publishes. Until then Find and Cancel
-// do not see the job. It does not wait for nsqd, and declares the queue in the background.
+// It inserts a row into the outbox, which "tsq outbox relay" publishes. Until then only
+// [Queue.FindTx] and [Queue.CancelTx] see the job. It does not wait for nsqd, and declares the queue
+// in the background.
 func (q *Queue[T]) AddTx(ctx context.Context, tx Tx, data T, options *AddOptions) (Added, error) {
 	job, err := encodeJob(data, orZero(options))
 	if err != nil {
@@ -58,19 +75,62 @@ func (q *Queue[T]) AddBulkTx(ctx context.Context, tx Tx, jobs []NewJob[T]) ([]Ad
 	return resultsOf(all), err
 }
 
-func (q *Queue[T]) insert(ctx context.Context, tx Tx, jobs []*outgoing) error {
+// CancelOptions are the options of a cancellation in a transaction.
+type CancelOptions struct {
+	// Key is the job's key. An ordered queue in a cluster needs it while a node runs nsqd 0.6.0.
+	Key string
+}
+
+// CancelTx cancels a job, in the outbox or in nsqd, if a PostgreSQL transaction commits. A job that
+// has started by the time the relay applies that goes on. The options may be nil.
+func (q *Queue[T]) CancelTx(ctx context.Context, tx Tx, id string, options *CancelOptions) error {
+	if id == "" {
+		return errors.New("tsq: the id is empty")
+	}
+	if err := q.checkOutbox(tx); err != nil {
+		return err
+	}
+	q.declareInBackground(nil)
+	statement := q.insertOf(fmt.Sprintf(outboxRow, 1, 2, 3, 4, 5, 6))
+	headers := Headers{"##cancel": randomID()}
+	return q.write(ctx, tx, statement, q.topic, cancellation, orZero(options).Key, id, headers.encode(), nil)
+}
+
+func (q *Queue[T]) checkOutbox(tx Tx) error {
 	if tx == nil {
 		return errors.New("tsq: the transaction is nil")
 	}
 	if !tableName.MatchString(q.outboxTable) {
 		return fmt.Errorf("tsq: OutboxTable must be name or schema.name in lower case, but is %q", q.outboxTable)
 	}
+	return nil
+}
+
+func (q *Queue[T]) quotedTable() string {
+	return `"` + strings.Replace(q.outboxTable, ".", `"."`, 1) + `"`
+}
+
+func (q *Queue[T]) insertOf(rows ...string) string {
+	return "INSERT INTO " + q.quotedTable() + " (topic, body, key, id, headers, deliver_at) VALUES " + strings.Join(rows, ", ")
+}
+
+func (q *Queue[T]) write(ctx context.Context, tx Tx, statement string, args ...any) error {
+	if _, err := tx.ExecContext(ctx, statement, args...); err != nil {
+		return fmt.Errorf("tsq: cannot write to the outbox %s: %w", q.outboxTable, err)
+	}
+	return nil
+}
+
+func (q *Queue[T]) insert(ctx context.Context, tx Tx, jobs []*outgoing) error {
+	if err := q.checkOutbox(tx); err != nil {
+		return err
+	}
 	q.declareInBackground(settingsFor(jobs...))
 	for rest := jobs; len(rest) > 0; {
 		count := batchLength(rest)
 		statement, args := q.insertStatement(rest[:count])
-		if _, err := tx.ExecContext(ctx, statement, args...); err != nil {
-			return fmt.Errorf("tsq: cannot write to the outbox %s: %w", q.outboxTable, err)
+		if err := q.write(ctx, tx, statement, args...); err != nil {
+			return err
 		}
 		rest = rest[count:]
 	}
@@ -108,8 +168,7 @@ func (q *Queue[T]) insertStatement(jobs []*outgoing) (statement string, args []a
 		}
 		addRow(job, job.headers, "##replace", delayMs)
 	}
-	table := `"` + strings.Replace(q.outboxTable, ".", `"."`, 1) + `"`
-	return "INSERT INTO " + table + " (topic, body, key, id, headers, deliver_at) VALUES " + strings.Join(rows, ", "), args
+	return q.insertOf(rows...), args
 }
 
 // declareInBackground has one declaration under way at most, for each list of settings. One that

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
@@ -64,7 +65,30 @@ func TestAFailedBulkReturnsEveryID(t *testing.T) {
 	equal(t, []any{results[999].Status, results[1000].Status == "", len(results[1000].ID)}, []any{tsq.StatusAdded, true, 32})
 }
 
-type pgxTx struct{ statements []string }
+func TestAFailedBulkNamesTheIndex(t *testing.T) {
+	for path, want := range map[string]string{"/pub ": "job at index 1000)", "/pub/batch": "jobs at index 0 to 999)"} {
+		t.Run(want, func(t *testing.T) {
+			s := newStage(t, nil)
+			s.refuseWith(tsq.CodeMessageTooBig, path)
+			_, err := s.queue.AddBulk(background, make([]tsq.NewJob[int], 1001))
+			equal(t, strings.HasSuffix(err.Error(), want), true)
+		})
+	}
+}
+
+type pgxTx struct {
+	statements []string
+	rows       pgxRow
+}
+
+type pgxRow string
+
+func (row pgxRow) Scan(dest ...any) error {
+	*dest[0].(*string) = string(row)
+	return nil
+}
+
+func (tx *pgxTx) QueryRow(context.Context, string, ...any) pgxRow { return tx.rows }
 
 func (tx *pgxTx) Exec(_ context.Context, statement string, _ ...any) (struct{}, error) {
 	tx.statements = append(tx.statements, statement)
@@ -80,4 +104,31 @@ func TestAddTxNeedsNoNsqdButAValidTable(t *testing.T) {
 			equal(t, []bool{err == nil, added.Status == tsq.StatusOutbox, len(tx.statements) == 1}, []bool{isValid, isValid, isValid})
 		})
 	}
+}
+
+func TestFindTxPrefersTheRowThatDecides(t *testing.T) {
+	s := newStage(t, nil)
+	must(s.queue.Add(background, 9, &tsq.AddOptions{ID: "a"}))
+	for directives, want := range map[string]string{
+		"": "waiting 9", "once once": "outbox 0", "once replace": "outbox 1", "cancel once": "outbox 1", "once cancel": "",
+	} {
+		var rows []string
+		for i, directive := range strings.Fields(directives) {
+			rows = append(rows, fmt.Sprintf(`{"key":null,"due":null,"body":"%d","headers":{"##%s":"t"}}`, i, directive))
+		}
+		job, err := s.queue.FindTx(background, tsq.Pgx(&pgxTx{rows: pgxRow("[" + strings.Join(rows, ",") + "]")}), "a")
+		if want == "" {
+			equal(t, err, tsq.ErrNotFound)
+		} else {
+			equal(t, fmt.Sprintf("%s %d", job.State, *job.Data), want)
+		}
+	}
+}
+
+func TestCancelTxNeedsNoNsqdButAnID(t *testing.T) {
+	s, tx := newStage(t, nil), &pgxTx{}
+	s.refuseWith(tsq.CodeAuthFailed, "/")
+	equal(t, s.queue.CancelTx(background, tsq.Pgx(tx), "", nil) != nil, true)
+	equal(t, s.queue.CancelTx(background, tsq.Pgx(tx), "a", nil), nil)
+	equal(t, len(tx.statements), 1)
 }

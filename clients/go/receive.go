@@ -100,8 +100,8 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 	return leases, nil
 }
 
-// enableFor turns on the settings that received jobs need, before they run. A producer that writes
-// to the outbox may never have reached nsqd to do so.
+// enableFor turns on the settings that received jobs need, before they run. nsqd 0.6.0 does not do
+// that for a job from the outbox, whose producer may never have reached it.
 func (w *worker) enableFor(n *node, leases []*lease) {
 	var settings []string
 	for _, l := range leases {

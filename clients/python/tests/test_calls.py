@@ -12,7 +12,18 @@ from decimal import Decimal
 import pytest
 from support import TESTS, Nsqd, get, reaches, until, working
 
-from tsq import Added, Client, Job, NewJob, Postpone, Queue, Reject, Schedule, UnavailableError
+from tsq import (
+    Added,
+    Client,
+    Job,
+    NewJob,
+    Postpone,
+    Queue,
+    RefusedError,
+    Reject,
+    Schedule,
+    UnavailableError,
+)
 from tsq.testing import FakeServer
 
 
@@ -75,7 +86,7 @@ def test_a_failed_call_reveals_its_ids(listener_url):
 @pytest.mark.parametrize("hour", [3600, 3600.0, timedelta(hours=1), "1h"])
 def test_every_duration_in_the_reference_takes_seconds(url, topic, hour):
     reference = (TESTS.parents[2] / "docs/reference/settings.md").read_text()
-    names = re.findall(r"(?m)^\| `(\w+)` +\| \w+ +\| (?:off, or )?a duration", reference)
+    names = re.findall(r"(?m)^\| `(\w+)` +\| \w+ +\| (?:\w+, or )?a duration", reference)
     assert "ttl" in names
     settings = dict.fromkeys(names, hour)
     Queue(topic, url, settings=settings, retry=hour).declare()
@@ -85,6 +96,31 @@ def test_every_duration_in_the_reference_takes_seconds(url, topic, hour):
         stored |= get(f"{url}/topic/settings?topic={name}&channel=workers")["settings"]
         assert {stored[name] for name in names} == {"1h"}
         assert stored["retry"] == "1h..1h"
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "stored"),
+    [
+        ("dedupe_for", 7_200_000, "2h"),
+        ("max_run_time", 1_800_000, "30m"),
+        ("retry", "no", "off"),
+        ("retry", "1s…1m", "1s..1m"),
+        ("fair_weights", {"high": 8}, "high:8"),
+    ],
+)
+def test_a_setting_that_release_0_6_0_took_is_not_refused(url, topic, caplog, name, value, stored):
+    Queue(topic, url, settings={"fair_by": "key", name: value}).declare()
+    settings = get(f"{url}/topic/settings?topic={topic}")["settings"]
+    settings |= get(f"{url}/topic/settings?topic={topic}&channel=workers")["settings"]
+    assert settings[name] == stored
+    assert ("give a timedelta" in caplog.text) == isinstance(value, int)
+
+
+def test_a_failed_bulk_names_the_index(queue):
+    with pytest.raises(RefusedError, match=r"MSG_TOO_BIG.*the job at index 2\)"):
+        queue.add_bulk([NewJob(0), NewJob(1), NewJob("x" * 2**20)])
+    with pytest.raises(RefusedError, match=r"the jobs at index 0 to 1\)"):
+        queue.add_bulk([NewJob(0), NewJob(1, delay=10**9)])
 
 
 def test_an_encoder_applies_to_jobs_and_messages():

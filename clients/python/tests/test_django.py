@@ -178,6 +178,11 @@ def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox
             with transaction.atomic():
                 job_options(echo, id=id).enqueue(1)
                 transaction.set_rollback(id == "undone")
+        with transaction.atomic():
+            job_options(echo, id="undone").enqueue(1)
+            assert backend.queue().find("undone").state == "outbox"
+            assert backend.queue().cancel("undone") == "outbox"
+        assert backend.queue().cancel("unknown") is False
         asyncio.run(job_options(echo, id="async").aenqueue(1))
     """)
     reaches(site.queue, "async", "waiting")

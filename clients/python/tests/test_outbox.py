@@ -36,6 +36,7 @@ def test_a_job_is_added_only_if_its_transaction_commits(postgres, outbox_table, 
                 queue.add(1, id="\0", transaction=db)
             for given, owner in (db, db), (db.cursor(), db), (session, session):
                 added[end].append(queue.add(DATA, transaction=given))
+                assert queue.find(added[end][-1].id, transaction=given).data == DATA
                 getattr(owner, end)()
         for db in (
             await psycopg.AsyncConnection.connect(postgres),
@@ -44,11 +45,13 @@ def test_a_job_is_added_only_if_its_transaction_commits(postgres, outbox_table, 
             with pytest.raises(TypeError, match="AsyncQueue"):
                 queue.add(DATA, transaction=db)
             added[end].append(await async_queue.add(DATA, transaction=db))
+            assert (await async_queue.find(added[end][-1].id, transaction=db)).data == DATA
             await getattr(db, end)()
             await db.close()
         db = await asyncpg.connect(postgres, host=target["host"], port=target.get("port"))
         await db.execute("begin")
         added[end].append(await async_queue.add(DATA, transaction=db))
+        assert (await async_queue.find(added[end][-1].id, transaction=db)).data == DATA
         await db.execute(end)
         await db.close()
 
@@ -63,9 +66,19 @@ def test_a_job_is_added_only_if_its_transaction_commits(postgres, outbox_table, 
             NewJob(1, id="a", key="k"),
             NewJob(2, id="a", key="k", name="n", delay=600, replace=True),
         ]
-        queue.add_bulk(jobs, transaction=db)
+        db.row_factory = psycopg.rows.dict_row
+        queue.add(0, id="unsent", transaction=db)
+        cancelled = "unsent", added["commit"][0].id
+        for id in cancelled:
+            assert queue.cancel(id, transaction=db) == "outbox"
+            assert queue.find(id, transaction=db) is None
+        queue.add_bulk([*jobs, NewJob("duplicate", id="a", key="k")], transaction=db)
+        row = queue.find("a", transaction=db)
+        assert (row.state, row.data, row.key, row.name) == ("outbox", 2, "k", "n")
     found = reaches(queue, "a", "delayed")
     assert (found.data, found.key, found.name) == (2, "k", "n")
+    assert abs((found.due - row.due).total_seconds()) < 60
+    until(lambda: [queue.find(id) for id in cancelled] == [None, None])
 
 
 def test_a_transaction_does_not_need_nsqd(listener_url, caplog):

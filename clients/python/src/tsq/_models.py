@@ -33,6 +33,7 @@ JobState = Literal[
     "replaced",
     "expired",
     "dropped",
+    "outbox",
 ]
 AddStatus = Literal["added", "duplicate", "replaced", "running", "outbox"]
 Settings = Mapping[str, Retry | datetime | None]
@@ -187,7 +188,7 @@ class FoundJob:
     id: str
     state: JobState
     """`waiting`, `delayed`, `running`, `finished` or `dead`. With the setting `keep_finished`,
-    also `cancelled`, `replaced`, `expired` or `dropped`."""
+    also `cancelled`, `replaced`, `expired` or `dropped`. With a `transaction`, also `outbox`."""
     completed: bool
     """Whether a handler is known to have succeeded. `finished` alone does not prove that."""
     data: Any

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Generic, Literal
+from typing import TYPE_CHECKING, Generic, Literal, overload
 
 from ._calls import fake
 from ._calls.declaration import format_schedules, format_settings
@@ -34,6 +34,8 @@ from ._worker.signals import Stop
 
 if TYPE_CHECKING:
     from .testing import _FakeTopic
+
+_Cancelled = bool | Literal["outbox"]
 
 
 class _BaseQueue:
@@ -103,6 +105,14 @@ class _BaseQueue:
             checked.append(outgoing(job, encode_json(job.data, self._encoder).encode()))
         return await self._jobs.add(waiter, checked, transaction)
 
+    async def _cancel(
+        self, waiter: Waiter, id: str, transaction: object, key: str | None
+    ) -> _Cancelled:
+        if transaction is None:
+            return await self._jobs.cancel(waiter, id)
+        await self._jobs.cancel_in(waiter, transaction, id, key)
+        return "outbox"
+
 
 class Queue(_BaseQueue, Closing, Generic[Data]):
     """A queue of jobs, shared with the queues of that name in Node and Go.
@@ -141,7 +151,7 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
             attempts: Replaces the queue's `attempts` for this job.
             retry: Replaces the queue's `retry` for this job.
             replace: Replace the waiting or delayed job with this id. If that is running, nothing
-                changes, but with `"after"` the new job runs after it.
+                changes, but with `"after"` or a `transaction` the new job runs after it.
             transaction: A PostgreSQL connection, cursor or session of psycopg, asyncpg, Django or
                 SQLAlchemy. The job is written to the outbox, and runs only if that commits.
             timeout: Replaces the queue's `timeout`, so that a web request can fail quickly.
@@ -181,13 +191,26 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
         """Declare the queue with its settings and schedules now, instead of at its first use."""
         run(self._jobs.declare(Waiter()))
 
-    def find(self, id: str) -> FoundJob | None:
-        """Look a job up. Returns None only if every node was asked, and none knows it."""
-        return run(self._jobs.find(Waiter(), id))
+    def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
+        """Look a job up. Returns None only if every node was asked, and none knows it.
 
-    def cancel(self, id: str) -> bool:
-        """Remove a waiting or delayed job. Returns False if there is none; `find` tells why."""
-        return run(self._jobs.cancel(Waiter(), id))
+        A job that is still in the outbox is found only with a `transaction`, as `add` takes it.
+        """
+        return run(self._jobs.find(Waiter(), id, transaction))
+
+    @overload
+    def cancel(self, id: str) -> bool: ...
+    @overload
+    def cancel(self, id: str, *, transaction: object, key: str | None = None) -> _Cancelled: ...
+    def cancel(self, id: str, *, transaction: object = None, key: str | None = None) -> _Cancelled:
+        """Remove a waiting or delayed job. Returns False if there is none; `find` tells why.
+
+        With a `transaction`, the cancellation is written to the outbox, where it also meets a job
+        that the relay has not published yet. The result is then `"outbox"`, since the job may
+        start before the relay applies it. An ordered queue in a cluster needs the job's `key` for
+        that while a node runs nsqd 0.6.0.
+        """
+        return run(self._cancel(Waiter(), id, transaction, key))
 
     def work(
         self,
@@ -277,13 +300,21 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
         """Declare the queue now. See `Queue.declare`."""
         await self._jobs.declare(AsyncWaiter())
 
-    async def find(self, id: str) -> FoundJob | None:
+    async def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
         """Look a job up. See `Queue.find`."""
-        return await self._jobs.find(AsyncWaiter(), id)
+        return await self._jobs.find(AsyncWaiter(), id, transaction)
 
-    async def cancel(self, id: str) -> bool:
+    @overload
+    async def cancel(self, id: str) -> bool: ...
+    @overload
+    async def cancel(
+        self, id: str, *, transaction: object, key: str | None = None
+    ) -> _Cancelled: ...
+    async def cancel(
+        self, id: str, *, transaction: object = None, key: str | None = None
+    ) -> _Cancelled:
         """Remove a waiting or delayed job. See `Queue.cancel`."""
-        return await self._jobs.cancel(AsyncWaiter(), id)
+        return await self._cancel(AsyncWaiter(), id, transaction, key)
 
     async def work(
         self,

@@ -182,7 +182,7 @@ class _FakeTopic:
         self.append(job)
         return status
 
-    async def find(self, waiter: Waiter, id: str) -> FoundJob | None:
+    async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
         if (entry := self._by_id.get(id)) is None:
             return None
         job = read_job(entry.received())
@@ -198,6 +198,11 @@ class _FakeTopic:
             due=datetime.fromtimestamp(entry.due, timezone.utc) if is_delayed else None,
             error=entry.error,
         )
+
+    async def cancel_in(
+        self, waiter: Waiter, transaction: object, id: str, key: str | None
+    ) -> None:
+        await self.cancel(waiter, id)
 
     async def cancel(self, waiter: Waiter, id: str) -> bool:
         if id not in self._by_id or self._by_id[id].state != "waiting":

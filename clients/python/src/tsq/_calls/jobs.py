@@ -3,7 +3,6 @@
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from itertools import groupby
 
 from .._errors import RefusedError, TsqError, UnavailableError
 from .._http.node import Node
@@ -38,19 +37,27 @@ class Jobs:
             self._channel.declare_soon(settings_for(name for job in jobs for name in job.headers))
             await self._outbox.write(waiter, transaction, jobs)
             return [job.result("outbox") for job in jobs]
+        results: list[Added] = []
+        count = 1  # Of the jobs in the current request.
         try:
             if len(jobs) == 1:
                 return [await self._add_one(waiter, jobs[0])]
-            results = []
-            for replaces, some in groupby(jobs, lambda job: job.replace):
-                if replaces:
-                    results += [await self._replace(waiter, job) for job in some]
+            for batch, entries in _batches(jobs):
+                count = len(batch)
+                # A single job may be too large for a batch.
+                if count > 1 and (added := await self._add_batch(waiter, batch, entries)):
+                    results += added
                     continue
-                for batch, entries in _batches(some):
-                    results += await self._add_batch(waiter, batch, entries)
+                count = 1
+                for job in batch:
+                    results.append(await self._add_one(waiter, job))
             return results
         except TsqError as error:
             error.ids = [job.id for job in jobs]
+            if count > 1:
+                error.detail += f" (the jobs at index {len(results)} to {len(results) + count - 1})"
+            elif len(jobs) > 1:
+                error.detail += f" (the job at index {len(results)})"
             raise
 
     async def _add_one(self, waiter: Waiter, job: Outgoing) -> Added:
@@ -66,9 +73,8 @@ class Jobs:
 
     async def _add_batch(
         self, waiter: Waiter, jobs: list[Outgoing], entries: list[bytes]
-    ) -> list[Added]:
-        if len(jobs) == 1:  # It may be too large for a batch.
-            return [await self._add_one(waiter, jobs[0])]
+    ) -> list[Added] | None:
+        """Returns None if the jobs must be sent one by one."""
         body = b'{"messages":[%b]}' % b",".join(entries)
         try:
             reply = await self._channel.call(
@@ -81,7 +87,7 @@ class Jobs:
         except RefusedError as error:
             if error.code not in _NO_BATCHES:
                 raise
-            return [await self._add_one(waiter, job) for job in jobs]
+            return None
         return [
             job.result("duplicate" if result["duplicate"] else "added")
             for job, result in zip(jobs, reply["results"], strict=True)
@@ -107,9 +113,15 @@ class Jobs:
         # `duplicate` means that an earlier request of this call has been applied.
         return job.result("replaced" if reply["result"] == "duplicate" else reply["result"])
 
-    async def find(self, waiter: Waiter, id: str) -> FoundJob | None:
+    async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
+        # A row is deleted only after nsqd has its job, so in this order a job cannot be missed.
+        row = None if transaction is None else await self._outbox.find(waiter, transaction, str(id))
+        if row is not None and row.state == "outbox":
+            return row
         scopes = await self._transport.scopes(waiter)
         _, found = await self._search(waiter, scopes, id, _MAX_BODY_BYTES)
+        if row is not None and found is not None and found.state in ("waiting", "delayed"):
+            return None  # Its cancellation is on the way.
         return found
 
     async def _search(
@@ -134,6 +146,12 @@ class Jobs:
         if failure is not None:
             raise failure
         return None, read_found(id, merge_ended(ended)) if ended else None
+
+    async def cancel_in(
+        self, waiter: Waiter, transaction: object, id: str, key: str | None
+    ) -> None:
+        self._channel.declare_soon(frozenset())
+        await self._outbox.cancel(waiter, transaction, str(id), key)
 
     async def cancel(self, waiter: Waiter, id: str) -> bool:
         scopes = await self._transport.scopes(waiter)
@@ -208,13 +226,15 @@ class Jobs:
             raise
 
 
-def _batches(jobs: Iterator[Outgoing]) -> Iterator[tuple[list[Outgoing], list[bytes]]]:
+def _batches(jobs: list[Outgoing]) -> Iterator[tuple[list[Outgoing], list[bytes]]]:
+    """A replacement goes alone."""
     batch: list[Outgoing] = []
     entries: list[bytes] = []
     size = 0
     for job in jobs:
         entry = job.batch_entry()
-        if batch and (len(batch) == _BATCH_JOBS or size + len(entry) > _BATCH_BYTES):
+        is_full = len(batch) == _BATCH_JOBS or size + len(entry) > _BATCH_BYTES
+        if batch and (is_full or job.replace or batch[0].replace):
             yield batch, entries
             batch, entries, size = [], [], 0
         batch.append(job)

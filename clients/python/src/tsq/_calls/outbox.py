@@ -1,15 +1,17 @@
-"""Writes jobs to the outbox table, as part of the application's PostgreSQL transaction."""
+"""Writes and reads the outbox table, as part of the application's PostgreSQL transaction."""
 
 import inspect
+import json
 import re
 import sys
 import uuid
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
+from datetime import datetime, timezone
 from typing import Any
 
 from .._http.waiting import AsyncWaiter, Waiter
-from .._models import Json, encode_json
+from .._models import FoundJob, Json, encode_json
 from .._runtime import log
 from .outgoing import Outgoing
 
@@ -18,13 +20,22 @@ _TABLE = re.compile(r"([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,55}")
 _MAX_ID_BYTES = 256
 _DEFAULT_MAX_BODY_BYTES = 2**20
 _STATEMENT_CHARACTERS = 4 * 2**20
+_CANCELLATION = "a cancellation, on a topic without track_ids"
+"""The body of a row that cancels a job. A queue's topic never delivers it."""
 
 # All rows are one parameter, because drivers differ in how they name and encode parameters.
 _INSERT = """INSERT INTO {table} (topic, body, key, id, headers, deliver_at)
 SELECT job ->> 'topic', job ->> 'body', job ->> 'key', job ->> 'id', job -> 'headers',
   clock_timestamp() + CAST(job ->> 'delay' AS float8) * interval '1 second'
-FROM json_array_elements(CAST(CAST({rows} AS text) AS json)) WITH ORDINALITY AS given (job, number)
+FROM json_array_elements(CAST(CAST({parameter} AS text) AS json))
+  WITH ORDINALITY AS given (job, number)
 ORDER BY number"""
+
+# The result is one text too, because drivers differ in how they decode rows.
+_SELECT = """SELECT CAST(coalesce(json_agg(json_build_object('key', key, 'body', body,
+  'headers', headers, 'due', extract(epoch FROM deliver_at)) ORDER BY seq), '[]') AS text) AS found
+FROM {table}, CAST(CAST({parameter} AS text) AS json) AS job
+WHERE topic = job ->> 'topic' AND id = job ->> 'id'"""
 
 
 class Outbox:
@@ -43,20 +54,34 @@ class Outbox:
             size += len(row)
             if size < _STATEMENT_CHARACTERS and end < len(rows):
                 continue
-            result = self._execute(transaction, f"[{','.join(rows[start:end])}]")
-            if inspect.iscoroutine(result):
-                if not isinstance(waiter, AsyncWaiter):
-                    result.close()
-                    raise TypeError("an asynchronous transaction needs an AsyncQueue")
-                await result
+            await self._execute(waiter, transaction, _INSERT, f"[{','.join(rows[start:end])}]")
             start, size = end, 0
 
+    async def cancel(self, waiter: Waiter, transaction: object, id: str, key: str | None) -> None:
+        _check_texts(id, key)
+        row: Json = {"topic": self._topic, "body": _CANCELLATION, "key": key or None, "id": id}
+        row["headers"] = {"##cancel": str(uuid.uuid4())}
+        await self._execute(waiter, transaction, _INSERT, encode_json([row]))
+
+    async def find(self, waiter: Waiter, transaction: object, id: str) -> FoundJob | None:
+        """What an id's rows amount to: a job in the state `outbox` or `cancelled`."""
+        _check_texts(id, None)
+        job = encode_json({"topic": self._topic, "id": id})
+        result = await self._execute(waiter, transaction, _SELECT, job)
+        found = None
+        for row in json.loads(result["found"] if isinstance(result, dict) else result[0]):
+            headers = row["headers"] or {}
+            # A second add is a duplicate, and changes nothing.
+            if (
+                not found
+                or found.state == "cancelled"
+                or headers.keys() & {"##cancel", "##replace"}
+            ):
+                found = _job_of(id, row, headers)
+        return found
+
     def _rows(self, job: Outgoing) -> Iterator[Json]:
-        for text in job.id, job.key or "", *job.headers, *job.headers.values():
-            if not isinstance(text, str) or "\0" in text:
-                raise ValueError(f"ids, keys and headers must be strings without NUL, not {text!r}")
-        if any(len(text.encode()) > _MAX_ID_BYTES for text in (job.id, job.key or "")):
-            raise ValueError(f"an id or a key may have at most {_MAX_ID_BYTES} bytes")
+        _check_texts(job.id, job.key, *job.headers, *job.headers.values())
         if (size := len(job.body)) > _DEFAULT_MAX_BODY_BYTES:
             risk = "unless --max-msg-size is raised, the relay moves it to the failed rows"
             log.warning("%s: job %r has %d bytes; %s", self._topic, job.id, size, risk)
@@ -71,21 +96,66 @@ class Outbox:
             headers["##after"] = "true"
         yield row | {"headers": headers, "delay": job.delay or None}
 
-    def _execute(self, transaction: Any, rows: str) -> object:
-        def insert(parameter: str) -> str:
-            return _INSERT.format(table=self._table, rows=parameter)
+    async def _execute(self, waiter: Waiter, transaction: Any, statement: str, value: str) -> Any:
+        """Run a statement with one parameter. Returns the row of `_SELECT`."""
+        if not hasattr(transaction, "execute") and hasattr(transaction, "cursor"):
+            with closing(transaction.cursor()) as cursor:
+                return await self._execute(waiter, cursor, statement, value)
+        # A pool would run the statement outside the application's transaction.
+        if not hasattr(transaction, "execute") or hasattr(transaction, "acquire"):
+            kind = type(transaction).__name__
+            raise TypeError(
+                f"transaction must be a connection, a cursor or a session, not a {kind}"
+            )
+
+        def text(parameter: str) -> str:
+            return statement.format(table=self._table, parameter=parameter)
 
         packages = {base.__module__.partition(".")[0] for base in type(transaction).__mro__}
-        # A pool would run the statement outside the application's transaction.
-        if hasattr(transaction, "execute") and not hasattr(transaction, "acquire"):
-            if "sqlalchemy" in packages:
-                statement = sys.modules["sqlalchemy"].text(insert(":rows"))
-                return transaction.execute(statement, {"rows": rows})
-            if "asyncpg" in packages:
-                return transaction.execute(insert("$1"), rows)
-            return transaction.execute(insert("%s"), [rows])
-        if hasattr(transaction, "cursor"):
-            with closing(transaction.cursor()) as cursor:
-                return cursor.execute(insert("%s"), [rows])
-        kind = type(transaction).__name__
-        raise TypeError(f"transaction must be a connection, a cursor or a session, not a {kind}")
+        if "asyncpg" in packages:
+            return await _completed(waiter, transaction.fetchrow(text("$1"), value))
+        if "sqlalchemy" in packages:
+            sent = transaction.execute(
+                sys.modules["sqlalchemy"].text(text(":value")), {"value": value}
+            )
+        else:
+            sent = transaction.execute(text("%s"), [value])
+        result = await _completed(waiter, sent)
+        if statement is not _SELECT:
+            return None
+        # A cursor of psycopg 2 returns nothing, and has the rows itself.
+        return await _completed(waiter, (transaction if result is None else result).fetchone())
+
+
+async def _completed(waiter: Waiter, result: Any) -> Any:
+    if not inspect.iscoroutine(result):
+        return result
+    if not isinstance(waiter, AsyncWaiter):
+        result.close()
+        raise TypeError("an asynchronous transaction needs an AsyncQueue")
+    return await result
+
+
+def _check_texts(id: str, key: str | None, *headers: str) -> None:
+    for text in id, key or "", *headers:
+        if not isinstance(text, str) or "\0" in text:
+            raise ValueError(f"ids, keys and headers must be strings without NUL, not {text!r}")
+    if not id or any(len(text.encode()) > _MAX_ID_BYTES for text in (id, key or "")):
+        raise ValueError(f"an id or a key must have 1 to {_MAX_ID_BYTES} bytes")
+
+
+def _job_of(id: str, row: Json, headers: Json) -> FoundJob:
+    data = None
+    with suppress(ValueError):  # Another client's body may not be JSON.
+        data = json.loads(row["body"] or "")
+    return FoundJob(
+        id=id,
+        state="cancelled" if "##cancel" in headers else "outbox",
+        completed=False,
+        data=data,
+        name=headers.get("name"),
+        key=row["key"],
+        attempts=0,
+        due=None if row["due"] is None else datetime.fromtimestamp(row["due"], timezone.utc),
+        error=None,
+    )

@@ -39,7 +39,6 @@ class QueueChannel(Channel):
         version: int,
     ) -> None:
         super().__init__(transport, topic, name)
-        self.worker_needs: Needs = frozenset()
         self._settings = settings
         self._schedules = schedules
         self._version = {"version": version} if version else {}
@@ -50,8 +49,8 @@ class QueueChannel(Channel):
 
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
         send = partial(super().receive, fields=fields | {"declared": "true"}, worker=worker)
-        reply = await self._while_declared(send, self.worker_needs, node, waiter)
-        # The program that has put a job into the outbox may never have reached nsqd.
+        reply = await self._while_declared(send, frozenset(), node, waiter)
+        # nsqd 0.6.0 does not turn on the settings that a job from the outbox needs.
         if needs := settings_for(name for one in reply["messages"] for name in one["headers"]):
             try:
                 await self._declare_settings(needs, node, waiter)

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any
+from typing import Any, cast
 
 from asgiref.sync import sync_to_async
 from django.conf import settings
@@ -16,6 +16,7 @@ from .._models import Job, Json, Schedule
 from .._queue import AsyncQueue, Queue
 from .._worker.handlers import Unhandled
 from ._job_options import options_of
+from ._outbox_queue import OutboxQueue
 from ._running import find_task, run_task
 from ._tasks import BaseTaskBackend, new_result, signals, update
 
@@ -48,6 +49,7 @@ class Backend(BaseTaskBackend):
     def __init__(self, alias: str, params: Json) -> None:
         super().__init__(alias, params)
         _check_names(self.options, _OPTIONS, f"TASKS[{alias!r}]['OPTIONS']")
+        self._database = self.options.get("database", DEFAULT_DB_ALIAS)
         if not isinstance(by_queue := self.options.get("queues", {}), Mapping):
             raise ImproperlyConfigured("'queues' has options by queue; list the queues in 'QUEUES'")
         for name, options in by_queue.items():
@@ -57,13 +59,14 @@ class Backend(BaseTaskBackend):
 
     def queue(self, name: str = "default") -> Queue:
         """The `tsq.Queue` behind one of Django's queues, to find or cancel a job."""
-        queue: Queue = self._shared(name, Queue)
-        return queue
+        if self.options.get("outbox_table"):
+            return cast(Queue, self._shared(name, OutboxQueue, self._database))
+        return cast(Queue, self._shared(name, Queue))
 
     def enqueue(self, task: Any, args: object, kwargs: object) -> Any:
         result, data, options = self._prepare(task, args, kwargs)
         if self.options.get("outbox_table"):
-            options["transaction"] = connections[self.options.get("database", DEFAULT_DB_ALIAS)]
+            options["transaction"] = connections[self._database]
         added = self.queue(task.queue_name).add(data, **options)
         return self._enqueued(result, added.id)
 
@@ -106,9 +109,9 @@ class Backend(BaseTaskBackend):
         signals.task_enqueued.send(type(self), task_result=result)
         return result
 
-    def _shared(self, name: str, kind: type) -> Any:
+    def _shared(self, name: str, kind: type, *extra: object) -> Any:
         key = self.alias, name, kind
-        return _queues.get(key) or _queues.setdefault(key, kind(**self._arguments(name)))
+        return _queues.get(key) or _queues.setdefault(key, kind(*extra, **self._arguments(name)))
 
     def _arguments(self, name: str) -> Json:
         if self.queues and name not in self.queues:
@@ -123,11 +126,7 @@ class Backend(BaseTaskBackend):
     def _worker_queue(self, name: str) -> Queue:
         """Only workers declare schedules, so that a web server of an older release changes none."""
         schedules = self._schedules().get(name, {}) if "schedules" in self.options else None
-        queue: Queue = Queue(**self._arguments(name), schedules=schedules)
-        if self.options.get("outbox_table"):
-            # The site may not reach nsqd, and an urgent job must not wait until a worker meets it.
-            queue._channel.worker_needs = frozenset(["priorities"])
-        return queue
+        return Queue(**self._arguments(name), schedules=schedules)
 
     def _schedules(self) -> dict[str, dict[str, Schedule]]:
         by_queue: dict[str, dict[str, Schedule]] = {}

@@ -1,0 +1,81 @@
+package tsq
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"time"
+)
+
+// selectRows returns an id's rows as one JSON text, which every driver can scan.
+const selectRows = `SELECT coalesce(json_agg(json_build_object('key', key, 'body', body, 'headers', headers, 'due', deliver_at) ORDER BY seq), '[]')::text
+FROM %s WHERE topic = $1::text AND id = $2::text`
+
+type storedRow struct {
+	Key     string    `json:"key"`
+	Body    string    `json:"body"`
+	Headers Headers   `json:"headers"`
+	Due     time.Time `json:"due"`
+}
+
+func (r *storedRow) has(header string) bool {
+	_, ok := r.Headers[header]
+	return ok
+}
+
+// FindTx is like [Queue.Find], but also finds a job that is still in the outbox. tx may be a pool.
+func (q *Queue[T]) FindTx(ctx context.Context, tx Tx, id string) (*FoundJob[T], error) {
+	// A row is deleted only after nsqd has its job, so in this order a job cannot be missed.
+	row, err := q.decidingRow(ctx, tx, id)
+	if err != nil {
+		return nil, err
+	}
+	if row != nil && !row.has("##cancel") {
+		job := foundJob[T](id, &messageStatus{Body: []byte(row.Body), Headers: row.Headers})
+		job.State, job.Key, job.Due = InOutbox, row.Key, row.Due
+		return job, nil
+	}
+	job, err := q.Find(ctx, id)
+	if err == nil && row != nil && (job.State == Waiting || job.State == Delayed) {
+		return nil, ErrNotFound // its cancellation is on the way
+	}
+	return job, err
+}
+
+// decidingRow returns nil if the id has no rows. A second add is a duplicate, and decides nothing.
+func (q *Queue[T]) decidingRow(ctx context.Context, tx Tx, id string) (deciding *storedRow, err error) {
+	if err := q.checkOutbox(tx); err != nil {
+		return nil, err
+	}
+	var rows []*storedRow
+	text, err := queryText(ctx, tx, fmt.Sprintf(selectRows, q.quotedTable()), q.topic, id)
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &rows)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("tsq: cannot read the outbox %s: %w", q.outboxTable, err)
+	}
+	for _, row := range rows {
+		if deciding == nil || deciding.has("##cancel") || row.has("##cancel") || row.has("##replace") {
+			deciding = row
+		}
+	}
+	return deciding, nil
+}
+
+type sqlQuerier interface {
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
+}
+
+func queryText(ctx context.Context, tx Tx, query string, args ...any) (text string, err error) {
+	switch tx := tx.(type) {
+	case pgxAdapter:
+		err = tx.queryRow(ctx, query, args...).Scan(&text)
+	case sqlQuerier:
+		err = tx.QueryRowContext(ctx, query, args...).Scan(&text)
+	default:
+		err = fmt.Errorf("%T has no method QueryRowContext", tx)
+	}
+	return text, err
+}
