@@ -512,7 +512,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     const { log, releasedSequence } = this.#host
     const { window, redelivery, deferral, held, times, dueTimes, messages } = this.#state
     const state = { window, redelivery, deferral, held, times, dueTimes, messages }
-    return { ...state, index: this.scheduler?.index, log, releasedSequence }
+    return { ...state, retries: this.#retries, index: this.scheduler?.index, log, releasedSequence }
   }
 
   /**

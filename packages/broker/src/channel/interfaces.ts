@@ -32,6 +32,7 @@ export interface ChannelView {
   readonly releasedSequence: number
   readonly dueTimes: Pick<DueTimes, 'offsetMs'>
   readonly times: Pick<ChannelTimes, 'searchDueTimes'>
+  readonly retries: { fatalErrorOf(sequence: number): string | undefined }
   readonly messages: {
     readonly filter: MessageFilter | undefined
     interruptionsOf(sequence: number): number

@@ -24,7 +24,7 @@ export interface Whereabouts {
   readonly startedMs?: number
   /** The id of the subscriber that has it in flight. */
   readonly owner?: number
-  /** Present for a message that waits for a retry, if the error of its last attempt is known. */
+  /** Present for a message that is dead or waits for a retry, if the error of its last attempt is known. */
   readonly error?: string
 }
 
@@ -98,7 +98,7 @@ function withRuns(
 
 /** @param laterMs the due time in the log, if it has not come yet. */
 export function whereabouts(
-  { window, deferral, dueTimes, messages }: ChannelView,
+  { window, deferral, dueTimes, messages, retries }: ChannelView,
   sequence: number,
   laterMs: number | undefined,
 ): Whereabouts {
@@ -112,9 +112,12 @@ export function whereabouts(
       : { state: 'deferred', attempts: 0, dueMs: laterMs }
   }
   const attempts = window.find(sequence) === -1 ? 0 : window.attemptsOf(sequence)
-  if (code === DEAD_LETTERING) return { state: 'dead', attempts }
-  const error = messages.lastErrors?.get(sequence, attempts)
+  const isDead = code === DEAD_LETTERING
+  const error = isDead
+    ? retries.fatalErrorOf(sequence)
+    : messages.lastErrors?.get(sequence, attempts)
   const last = error !== undefined && { error }
+  if (isDead) return { state: 'dead', attempts, ...last }
   if (code !== DEFERRED && code !== IN_FLIGHT) return { state: 'waiting', attempts, ...last }
   const dueMs = Math.round(window.deadlineOf(sequence) + dueTimes.offsetMs())
   return code === DEFERRED

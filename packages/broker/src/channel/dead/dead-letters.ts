@@ -153,6 +153,10 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     this.#wakeups.requestTurn()
   }
 
+  errorOf(sequence: number): string | undefined {
+    return this.#errors.get(sequence)?.error
+  }
+
   /** How many messages wait for room for their dead letters. */
   get unstoredCount(): number {
     return this.#lacksRoom ? this.#waiting.length / FIELDS : 0

@@ -395,6 +395,11 @@ export class Retries<C extends RetryingLog> {
     if (this.#lost?.report(this.#channelLog.channel.subscribers) === true) this.#lost = undefined
   }
 
+  /** The error of a message whose dead letter is not acknowledged yet. */
+  fatalErrorOf(sequence: number): string | undefined {
+    return this.#dead?.errorOf(sequence)
+  }
+
   get unstoredCount(): number {
     return this.#dead?.unstoredCount ?? 0
   }

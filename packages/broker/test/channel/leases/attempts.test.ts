@@ -188,3 +188,15 @@ test('a record names the worker that finishes a lease from before a restart', as
   new Worker(broker.c, holderOf(1, 2), { name: 'web-1' }).fin(worker.takeLeased()[0]!)
   assert.equal(recordsIn(broker)[0]!.headers['##finished_by'], 'web-1')
 })
+
+test('a job has its error as soon as it is dead, before its dead letter is stored', () => {
+  const broker = withJobs({ max_attempts: 1 }, 'a')
+  const worker = connect(broker)
+  const report = { isRejected: false, error: 'declined' }
+  worker.req(worker.takeLeased()[0]!, report)
+  assert.deepEqual(locateMessage(broker.t, broker.t.intake.idOf(1), 0)!.channels.get(C), {
+    state: 'dead',
+    attempts: 1,
+    error: 'declined',
+  })
+})
