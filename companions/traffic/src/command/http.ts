@@ -4,10 +4,11 @@ import { painterFor, tableLines } from '@tsq/daemon/command'
 
 import type { ExchangeFilter } from '../filter/exchange-filter.ts'
 import type { Exchange } from '../http/exchange.ts'
-import { Masking } from '../http/masking.ts'
+import type { Masking } from '../http/masking.ts'
 import { type RouteOf, routesWith } from '../http/route.ts'
 import { routeMetrics } from '../measure/prometheus.ts'
 import { Routes } from '../measure/routes.ts'
+import { maskingFor, printedTooEarly } from '../record/http/file-masking.ts'
 import { exchangeJson, exchangeText } from '../show/http/exchange-line.ts'
 import { routesHtml, routesJson, routesText } from '../show/http/route-summary.ts'
 import { routeColumns } from '../show/http/route-table.ts'
@@ -22,10 +23,16 @@ import { terminalOf } from './views.ts'
 /** A compressed body must be whole to be shown. */
 const SHOWN_BODY_BYTES = 1 << 20
 
-export function httpSniffing(request: Request<ExchangeFilter>, printer: Printer): Sniffing {
-  const { filter, values } = request
+export async function httpSniffing(
+  request: Request<ExchangeFilter>,
+  printer: Printer,
+  warn: (text: string) => void,
+): Promise<Sniffing> {
+  const { verb, files, filter, values } = request
   const routeOf = routesWith(values.routes)
-  const masking = new Masking(values)
+  const showsExchanges = verb !== 'summary' && verb !== 'top'
+  const masking = await maskingFor(values, showsExchanges ? files : [], { isStored: false })
+  if (showsExchanges && masking.needsSecondPass) warn(printedTooEarly('tsq record'))
   const view = viewFor(request, routeOf, masking, printer)
   const measured = new Routes(routeOf)
   const shownBytes = showsBodies(request) ? Math.min(SHOWN_BODY_BYTES, values.maxBodyBytes) : 0
@@ -45,7 +52,7 @@ export function httpSniffing(request: Request<ExchangeFilter>, printer: Printer)
     hints(pipeline) {
       if (pipeline.account.messages === 0) return [`no requests: ${pipeline.whyNoMessages()}`]
       if (!hasMatch) return [`no exchange matches the filter ${filter!.text}`]
-      return showsBodies(request) ? masking.report : []
+      return showsBodies(request) ? masking.report : masking.repeatWarnings
     },
   }
 }

@@ -23,15 +23,21 @@ export interface Sniffing {
   hints(pipeline: Pipeline): string[]
 }
 
+export type SniffingFor<F> = (
+  request: Request<F>,
+  printer: Printer,
+  warn: (text: string) => void,
+) => Sniffing | Promise<Sniffing>
+
 /** Returns false if the command must fail. */
 export async function runSniff<F extends Narrowing>(
   request: Request<F>,
-  sniffingFor: (request: Request<F>, printer: Printer) => Sniffing,
+  sniffingFor: SniffingFor<F>,
   warn: (text: string) => void,
 ): Promise<boolean> {
   const { values, files, filter } = request
   const printer = new Printer(currentIo().stdout)
-  const sniffing = sniffingFor(request, printer)
+  const sniffing = await sniffingFor(request, printer, warn)
   const { view, keptBytes, listener } = sniffing
   const pipeline: Pipeline = new Pipeline({
     command: 'tsq sniff',

@@ -9,10 +9,9 @@ import { routesWith } from '../http/route.ts'
 import { ignoreOtherProtocol, ignoreOtherSources } from '../pipeline/options.ts'
 import { safely, withSafeErrors } from '../show/safe-text.ts'
 import { httpSniffing } from './http.ts'
-import { runSniff, type Sniffing } from './main.ts'
+import { runSniff, type SniffingFor } from './main.ts'
 import { nsqSniffing } from './nsq.ts'
 import { sniffOptions } from './options.ts'
-import type { Printer } from './printer.ts'
 import { filesAndFilter, inputArgument as input, type Request } from './request.ts'
 
 const shared = {
@@ -98,7 +97,7 @@ function show(
   const { options, args, ignore, warn } = invocation
   const run = <F extends Narrowing>(
     compile: (text: string) => F,
-    sniffingFor: (request: Request<F>, printer: Printer) => Sniffing,
+    sniffingFor: SniffingFor<F>,
   ): Promise<boolean> => {
     const { files, filter } = filesAndFilter(args.input, compile)
     if (files.some((file) => file !== '-')) {

@@ -63,8 +63,7 @@ export class Fingerprints {
     if (!/^header authorization basic$/i.test(place)) return undefined
     const [, user = '', password = ''] =
       /^([^:]*):(.*)$/s.exec(Buffer.from(value, 'base64').toString()) ?? []
-    const isDummy = password.length < 2 || /^(?:x-oauth-basic|api_token|x+)$/i.test(password)
-    if (isDummy || user === password || !USER_NAME.test(user)) return undefined
+    if (isDummyPassword(password) || user === password || !USER_NAME.test(user)) return undefined
     return [BASIC_USER + user, this.#hash(BASIC_USER + user)]
   }
 
@@ -122,6 +121,11 @@ export class Fingerprints {
     const hash = createHmac('sha256', this.#key).update(value).digest('base64url')
     return hash.slice(0, FINGERPRINT_CHARS)
   }
+}
+
+/** Whether it only fills the place of the password in a Basic login whose user is a key. */
+export function isDummyPassword(password: string): boolean {
+  return password.length < 2 || /^(?:x-oauth-basic|api_token|x+)$/i.test(password)
 }
 
 export function basicUserOf({ fingerprints }: HttpMessage): string | undefined {

@@ -1,15 +1,16 @@
 // Removes credentials and chosen fields from exchanges before they are shown or stored.
 
 import { Echoes } from '../fields/echoes.ts'
-import { FieldEditor, withBody } from '../fields/editor.ts'
+import { FieldEditor, fieldsOf, withBody } from '../fields/editor.ts'
 import { editEmbedded } from '../fields/embedded.ts'
-import type { Field } from '../fields/field.ts'
+import { type Field, percentDecoded } from '../fields/field.ts'
 import {
   isDistinctive,
   isPublicName,
   looksGenerated,
   isKeyLike,
   isPassword,
+  isPasswordName,
   isSecret,
   isSecretName,
   isSecretSegment,
@@ -31,7 +32,7 @@ import {
   MASKED_QUERY,
   type RequestHead,
 } from './exchange.ts'
-import { Fingerprints, valueOf } from './fingerprints.ts'
+import { Fingerprints, isDummyPassword, valueOf } from './fingerprints.ts'
 import { GeneratedWords } from './generated-words.ts'
 import { mentionedSecrets } from './mentioned-secrets.ts'
 import { PasswordInputs } from './password-inputs.ts'
@@ -55,6 +56,9 @@ const OPAQUE = /protobuf|grpc|thrift|avro|octet-stream|zip|compressed/i
 const MAX_SEARCHED_BYTES = 256 << 10
 const MAX_CLEAR_FINGERPRINTS = 32
 const MAX_NAMES = 50
+/** A name is shortened only when it is shown, since a secret in it would not be recognised once it is cut. */
+const MAX_NOTED_CHARS = 16_384
+const MAX_SHOWN_CHARS = 100
 const MAX_KNOWN_CHARS = 1 << 20
 
 export interface MaskingOptions {
@@ -74,6 +78,8 @@ interface MaskingSetup {
   readonly isStored?: boolean
   /** Has masked the same exchanges. Its values are then masked from the first exchange on. */
   readonly firstPass?: Masking
+  /** Whether further exchanges come from a pipe, which the first pass has not read. */
+  readonly hasPipe?: boolean
 }
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] }
@@ -94,6 +100,8 @@ interface Pass {
 export class Masking {
   /** The exchanges in which it has masked credentials. */
   credentialCount = 0
+  /** Whether an exchange that `apply` returns may have a value that a later one shows to be a secret. */
+  readonly needsSecondPass: boolean
   readonly #options: MaskingOptions
   readonly #headers: ReadonlySet<string>
   readonly #unusedHeaders: Set<string>
@@ -105,6 +113,9 @@ export class Masking {
   readonly #clearNames = new Set<string>()
   readonly #leaks = new Set<string>()
   readonly #keyNames = new Set<string>()
+  /** The places that still repeat a masked value, and the fields whose values cannot be searched for. */
+  readonly #repeats = new Set<string>()
+  readonly #unsearched = new Set<string>()
   /** By a secret's name, the routes whose bodies have it without a masked value. */
   readonly #mentions = new Map<string, Set<string>>()
   /** Set if a flag asks for more than the default masking, which changes no body. */
@@ -114,7 +125,7 @@ export class Masking {
   /** The fingerprints of recent Cookie headers, which a client repeats in every request. */
   readonly #cookies = new Map<string, readonly Fingerprint[]>()
   /** Set with `--redact-secrets`. */
-  readonly #words: GeneratedWords | undefined
+  #words: GeneratedWords | undefined
   readonly #keepsUsers: boolean
   readonly #passwordInputs = new PasswordInputs()
   #cookieChars = 0
@@ -126,7 +137,10 @@ export class Masking {
   #opaqueBodies = 0
   #hasSeenCredentials = false
 
-  constructor(options: MaskingOptions, { isStored = false, firstPass }: MaskingSetup = {}) {
+  constructor(
+    options: MaskingOptions,
+    { isStored = false, firstPass, hasPipe = false }: MaskingSetup = {},
+  ) {
     const { keepsCredentials, redactedHeaders, redacted, redactsSecrets = false } = options
     const named = redactedHeaders.flatMap((names) => names.toLowerCase().split(','))
     this.#options = { keepsCredentials, redactedHeaders, redacted, redactsSecrets }
@@ -140,15 +154,36 @@ export class Masking {
     if (redactsSecrets && isStored) this.#words = new GeneratedWords()
     if (redactsSecrets || redacted.length + named.length > 0)
       this.#echoes = firstPass === undefined ? new Echoes() : firstPass.#echoes
+    this.needsSecondPass = this.#echoes !== undefined && (firstPass === undefined || hasPipe)
     this.#fingerprints = new Fingerprints(
       (name) => note(this.#leaks, name),
       firstPass && firstPass.#fingerprints,
     )
   }
 
-  /** Whether it masks a value wherever that is repeated. */
-  get masksRepeats(): boolean {
-    return this.#echoes !== undefined
+  /** The lines of the report that say where a masked value may still be readable. */
+  get repeatWarnings(): string[] {
+    const advice =
+      '--redact masks a field and --redact-header a header; for other places, edit the output of tsq recording cat, which is a recording too'
+    return [
+      this.#repeats.size > 0 &&
+        `a masked value, or an ordinary word or number that equals it, is still readable (${advice}): ${this.#listed(this.#repeats)}`,
+      this.#unsearched.size > 0 &&
+        `masked values below 4 or above 8,192 characters were not searched for, so look for copies of these fields before you share the output (${advice}): ${this.#listed(this.#unsearched)}`,
+      this.#echoes?.hasForgotten === true &&
+        'there were too many masked values to remember, so some may be readable in other exchanges; keep the output private, or record a shorter time',
+    ].filter((line) => line !== false)
+  }
+
+  /** A route or a name can have a value that was found to be a secret after it was noted. */
+  #listed(names: ReadonlySet<string>): string {
+    const conceal = (text: string): string => this.#echoes?.conceal(text) ?? text
+    const shown = [...names].map((given) => {
+      const name = conceal(given)
+      const decoded = percentDecoded(name)
+      return (conceal(decoded) === decoded ? name : conceal(decoded)).slice(0, MAX_SHOWN_CHARS)
+    })
+    return [...new Set(shown)].join(', ')
   }
 
   /** What was masked, and what was not although the user may think so. One line each. */
@@ -181,19 +216,20 @@ export class Masking {
       ...Object.entries(counts).flatMap(([text, n]) => (n > 0 ? [`${text}: ${whole(n)}`] : [])),
       ...[...this.#mentions].map(
         ([name, routes]) =>
-          `read these bodies before you share them, since they mention "${name}": ${[...routes].join(', ')}`,
+          `read these bodies before you share them, since they mention "${name}": ${this.#listed(routes)}`,
       ),
+      ...this.repeatWarnings,
       ...this.#redaction.warnings,
       ...[...this.#unusedHeaders].map((name) => `--redact-header=${name} matched no header`),
       ...Object.entries(names).flatMap(([text, set]) =>
-        set.size > 0 ? [`${text}: ${[...set].join(', ')}`] : [],
+        set.size > 0 ? [`${text}: ${this.#listed(set)}`] : [],
       ),
     ]
   }
 
   apply({ connection, request, response }: Exchange): Exchange {
     this.#hasSeenCredentials = false
-    this.#echoes?.beginExchange()
+    this.#echoes?.beginExchange(!this.needsSecondPass)
     const route = this.#redaction.isEmpty ? '' : this.#routeOf(request)
     const masked = {
       connection,
@@ -202,19 +238,75 @@ export class Masking {
     }
     if (this.#hasSeenCredentials) this.credentialCount += 1
     if (this.#echoes === undefined) return masked
-    const fingerprintOf = (value: string): string | undefined =>
-      this.#isStored ? this.#fingerprints.ofRepeated(value) : undefined
-    const result = {
-      connection,
-      request: this.#echoes.mask(masked.request, fingerprintOf),
-      response: masked.response && this.#echoes.mask(masked.response, fingerprintOf),
-    }
+    const result = this.#withoutEchoes(masked, this.#echoes)
     this.#nameWordsIn(result)
-    for (const message of [result.request, result.response]) {
-      const body = message === undefined || isAsset(message) ? undefined : decodedBody(message)
-      if (body !== undefined) this.#nameMentionsIn(searchableText(body), result.request)
+    for (const message of messagesOf(result)) {
+      const body = isAsset(message) ? undefined : decodedBody(message)
+      if (body === undefined) continue
+      const text = searchableText(body)
+      this.#nameMentionsIn(text, result.request)
+      if (this.#words !== undefined && /data:image\/(?!svg)/.test(text)) this.#pagesWithImages += 1
     }
     return result
+  }
+
+  /**
+   * Masks all values that are known by now in the exchanges that `apply` has returned. The report then names only what is
+   * still readable.
+   *
+   * @param revisit passes those exchanges to `mask`, which returns the same object if it changes nothing. It resolves to
+   * whether all of them were replaced.
+   */
+  async secondPass(
+    revisit: (mask: (exchange: Exchange) => Exchange) => Promise<boolean>,
+  ): Promise<void> {
+    const echoes = this.#echoes
+    if (echoes === undefined) return
+    const earlier = [this.#leaks, this.#keyNames, this.#repeats].map(
+      (names) => [names, [...names]] as const,
+    )
+    for (const [names] of earlier) names.clear()
+    this.#words &&= new GeneratedWords()
+    echoes.beginExchange(true)
+    const isComplete = await revisit((exchange) => {
+      const result = this.#withoutEchoes(exchange, echoes)
+      this.#nameKeysIn(result)
+      this.#nameWordsIn(result)
+      return result
+    })
+    if (isComplete && !echoes.hasForgotten) return
+    for (const [names, before] of earlier) for (const name of before) note(names, name)
+  }
+
+  #withoutEchoes(given: Exchange, echoes: Echoes): Exchange {
+    const fingerprintOf = (value: string): string | undefined =>
+      this.#isStored ? this.#fingerprints.ofRepeated(value) : undefined
+    const request = echoes.mask(given.request, fingerprintOf)
+    const response = given.response && echoes.mask(given.response, fingerprintOf)
+    for (const part of echoes.leftIn(request))
+      note(this.#repeats, `${part} of ${this.#labelOf(request)}`)
+    for (const part of response ? echoes.leftIn(response) : [])
+      note(this.#repeats, `${part} of the response to ${this.#labelOf(request)}`)
+    const isSame = request === given.request && response === given.response
+    return isSame ? given : { ...given, request, response }
+  }
+
+  #nameKeysIn(exchange: Exchange): void {
+    for (const message of messagesOf(exchange)) {
+      const examined = isAsset(message) ? { ...message, body: Buffer.alloc(0) } : message
+      for (const field of fieldsOf(examined)) {
+        const { kind, name } = field
+        const isExempt = kind === 'cookie' || (kind === 'header' && PLAIN_HEADER.test(name))
+        if (!isExempt) this.#nameIfKey(field, isSecret(field), exchange)
+      }
+    }
+  }
+
+  #nameIfKey(field: Field, looksSecret: boolean, where: Pick<Pass, 'request'>): void {
+    const isKey = !looksSecret && isKeyLike(field)
+    if (isKey) note(this.#keyNames, this.#nameOf(field, where))
+    if (isKey || (field.kind !== 'segment' && isPublicName(field.name)))
+      this.#words?.skip(field.value)
   }
 
   #nameMentionsIn(text: string, request: RequestHead): void {
@@ -241,7 +333,6 @@ export class Masking {
           )
       const body = isAsset(message) ? undefined : decodedBody(message)
       const text = (body && textOf(body)) ?? ''
-      this.#pagesWithImages += Number(/data:image\/(?!svg)/.test(text))
       name(message === request ? 'the body of' : 'the response to', text)
     }
   }
@@ -359,12 +450,9 @@ export class Masking {
       return MASK
     }
     if (!this.#isStored || field.value === '' || this.#echoes?.has(field.value)) return undefined
-    const isKey = !looksSecret && isKeyLike(field)
     pass.hasNamedSecret ||= looksSecret
     if (looksSecret) note(this.#clearNames, this.#nameOf(field, pass))
-    else if (isKey) note(this.#keyNames, this.#nameOf(field, pass))
-    if (isKey || (field.kind !== 'segment' && isPublicName(field.name)))
-      this.#words?.skip(field.value)
+    this.#nameIfKey(field, looksSecret, pass)
     const masksNothing = keepsCredentials && this.#redaction.isEmpty && this.#headers.size === 0
     if (masksNothing && !redactsSecrets) return undefined
     // With `--redact`, a page is masked entirely, and only fingerprints connect its hidden fields with a form.
@@ -382,7 +470,7 @@ export class Masking {
     return undefined
   }
 
-  #nameOf({ kind, name }: Field, { request }: Pass): string {
+  #nameOf({ kind, name }: Field, { request }: Pick<Pass, 'request'>): string {
     if (kind === 'shown') return `the page ${this.#labelOf(request)}`
     if (kind === 'segment') return `a path in ${this.#labelOf(request)}`
     return name || 'a whole body'
@@ -393,14 +481,16 @@ export class Masking {
     const { kind, name, place } = field
     // Other cookies hold such things as a language or a user's name.
     if (kind === 'cookie' && !isSecretName(name) && !/sess/i.test(name)) return
-    this.#echoes.add(valueOf(field), isNamed || isPassword(field))
-    if (kind === 'header' && / basic$/i.test(place))
-      this.#echoes.add(
-        Buffer.from(field.value, 'base64')
-          .toString()
-          .replace(/^[^:]*:/, ''),
-        false,
-      )
+    this.#searchFor(valueOf(field), name, isNamed || isPassword(field))
+    if (kind === 'header' && / basic$/i.test(place)) {
+      const login = Buffer.from(field.value, 'base64').toString()
+      const password = login.replace(/^[^:]*:/, '')
+      this.#searchFor(password, name, !isDummyPassword(password))
+    }
+  }
+
+  #searchFor(value: string, name: string, isCertain: boolean): void {
+    if (!this.#echoes!.add(value, isCertain)) note(this.#unsearched, name || 'a whole body')
   }
 
   #isChosen({ kind, name, path }: Field, route: string): boolean {
@@ -462,8 +552,8 @@ export class Masking {
       note(this.#clearNames, name)
       return undefined
     }
-    editEmbedded(textOf(plain) ?? text, (_, value) => {
-      this.#echoes!.add(value, false)
+    editEmbedded(textOf(plain) ?? text, (key, value) => {
+      this.#searchFor(value, key, isPasswordName(key))
       return undefined
     })
     return this.#maskAll()
@@ -496,9 +586,13 @@ export class Masking {
   }
 }
 
+function messagesOf({ request, response }: Exchange): HttpMessage[] {
+  return response === undefined ? [request] : [request, response]
+}
+
 function note(names: Set<string>, name: string): void {
   if (!names.has(name))
-    names.add(names.size < MAX_NAMES ? detached(name.slice(0, 100)) : 'and others')
+    names.add(names.size < MAX_NAMES ? detached(name.slice(0, MAX_NOTED_CHARS)) : 'and others')
 }
 
 /** Some APIs send JSON as `text/javascript`. */

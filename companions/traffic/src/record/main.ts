@@ -8,6 +8,7 @@ import { Input } from '../capture/input.ts'
 import { filesAndFilter, inputArgument } from '../command/request.ts'
 import { compileExchangeFilter, type ExchangeFilter } from '../filter/exchange-filter.ts'
 import { compileFilter, type Filter } from '../filter/filter.ts'
+import type { Masking } from '../http/masking.ts'
 import { routesWith } from '../http/route.ts'
 import { lossesIn } from '../pipeline/account-report.ts'
 import { ignoreOtherProtocol, ignoreOtherSources } from '../pipeline/options.ts'
@@ -18,7 +19,7 @@ import { counted, size, whole } from '../show/units.ts'
 import type { Listener } from '../sniffer.ts'
 import { ExchangeRecorder } from './http/exchange-recorder.ts'
 import { exchangeWriter, formatOf, onlyForHttp } from './http/exchange-writer.ts'
-import { maskingFor } from './http/file-masking.ts'
+import { closeMasked, MASKED_AT_END, maskingFor } from './http/file-masking.ts'
 import { whyNoPublishes } from './no-publishes.ts'
 import { HTTP_OUTPUT, recordOptions } from './options.ts'
 import { MAX_BODY_BYTES, Recorder, type SizeLimit } from './recorder.ts'
@@ -40,6 +41,7 @@ interface Setup<F> {
 /** The part of the command that depends on the protocol. */
 interface Recording {
   readonly listener: Listener
+  readonly masking?: Masking
   tick(at: number): void
   /** Writes the rest. @param account absent after a failure */
   end(account?: CaptureAccount): void
@@ -135,6 +137,8 @@ async function runRecord<F extends AnyFilter>(
     warn,
   })
   using _ = onFirstSignal(() => pipeline.stop())
+  if (recording.masking?.needsSecondPass === true) warn(MASKED_AT_END)
+  let isMasked: boolean
   try {
     await (files.length === 0
       ? pipeline.readLive({ ...values, filter })
@@ -145,11 +149,17 @@ async function runRecord<F extends AnyFilter>(
     file.removeIfEmpty()
     throw error
   } finally {
-    file.close()
+    isMasked = await closeMasked(file, recording.masking, warn)
   }
   if (file.failure !== undefined) throw file.failure
   for (const line of recording.summary(file.paths, pipeline)) warn(line)
-  return pipeline.report()
+  if (
+    recording.masking?.needsSecondPass === true &&
+    maxTotalBytes > 0 &&
+    file.totalBytes > maxTotalBytes
+  )
+    warn(`masking has made the files larger than --max-total-size: ${size(file.totalBytes)}`)
+  return pipeline.report() && isMasked
 }
 
 function nsqRecording({ values, write, ...options }: Setup<Filter>): Recording {

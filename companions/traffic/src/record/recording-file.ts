@@ -5,9 +5,12 @@ import {
   fsyncSync,
   ftruncateSync,
   openSync,
+  renameSync,
   rmSync,
+  statSync,
   writeSync,
 } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 
 import { strftime } from '@tsq/daemon'
@@ -100,10 +103,42 @@ export class RecordingFile {
     this.#file = undefined
   }
 
+  get isEmpty(): boolean {
+    return this.totalBytes === this.headerBytes
+  }
+
+  /**
+   * Gives one of its closed files another content. After a failure or a crash, the file has all of the old or of the new one.
+   *
+   * @throws file system errors, and those of `pieces`
+   */
+  async replace(path: string, pieces: AsyncIterable<Buffer>): Promise<void> {
+    // Hidden, so that a pattern for the recordings does not match it.
+    const temporary = join(dirname(path), `.${basename(path)}.${process.pid}.tmp`)
+    let growth = -statSync(path).size
+    const file = openSync(temporary, 'wx', 0o600)
+    try {
+      try {
+        giveToInvoker(file)
+        for await (const piece of pieces) if (piece.length > 0) growth += this.#writeTo(file, piece)
+        fsyncSync(file)
+      } finally {
+        closeSync(file)
+      }
+      renameSync(temporary, path)
+    } catch (error) {
+      cleanUp(() => rmSync(temporary))
+      throw error
+    }
+    this.totalBytes += growth
+    // Otherwise a power cut could bring the old content back. Windows cannot sync a folder.
+    if (process.platform !== 'win32') syncIfPresent(dirname(path))
+  }
+
   /** After a failure, so that the command can be repeated with the same name. */
   removeIfEmpty(): void {
     this.#closeFile()
-    if (this.totalBytes === this.headerBytes) rmSync(this.paths[0]!, { force: true })
+    if (this.isEmpty) rmSync(this.paths[0]!, { force: true })
   }
 
   #open(): void {
@@ -146,16 +181,22 @@ export class RecordingFile {
   }
 
   #append(bytes: Buffer): void {
-    // Concatenated gzip members are a valid gzip file.
-    const written = this.#options.path.endsWith('.gz') ? gzipSync(bytes) : bytes
     try {
-      for (let at = 0; at < written.length;) at += writeSync(this.#file!, written, at)
+      const written = this.#writeTo(this.#file!, bytes)
+      this.#bytes += written
+      this.totalBytes += written
     } catch (error) {
       cleanUp(() => ftruncateSync(this.#file!, this.#bytes))
       throw error
     }
-    this.#bytes += written.length
-    this.totalBytes += written.length
+  }
+
+  /** Returns their size in the file. */
+  #writeTo(file: number, bytes: Buffer): number {
+    // Concatenated gzip members are a valid gzip file.
+    const written = this.#options.path.endsWith('.gz') ? gzipSync(bytes) : bytes
+    for (let at = 0; at < written.length;) at += writeSync(file, written, at)
+    return written.length
   }
 }
 

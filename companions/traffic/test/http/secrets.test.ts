@@ -257,7 +257,7 @@ test('a masked value is masked wherever a response or a later exchange repeats i
   }
 })
 
-test('a password that is an ordinary word is masked only in its own response', () => {
+test('a password that is an ordinary word is masked in responses, and stays in requests and paths', () => {
   const response = json({ admin: 'admin', url: '/admin/', text: 'admin, not administer' })
   const request = json({ user: 'admin', password: 'admin' })
   const [own, later] = mask(
@@ -270,7 +270,7 @@ test('a password that is an ordinary word is masked only in its own response', (
     String(own!.response!.body),
     '{"admin":"***","url":"/admin/","text":"***, not administer"}',
   )
-  assert.equal(String(later!.response!.body), response.body)
+  assert.equal(String(later!.response!.body), String(own!.response!.body))
 })
 
 test('a field that looks like a generated key is named, and an id is not', () => {

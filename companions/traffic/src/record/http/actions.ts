@@ -6,6 +6,7 @@ import type { HttpValues } from '../../command/options.ts'
 import { Printer } from '../../command/printer.ts'
 import { routesWith } from '../../http/route.ts'
 import { Routes } from '../../measure/routes.ts'
+import { onFirstSignal } from '../../pipeline/signals.ts'
 import { ExchangeClock, isInWindow } from '../../replay/clock.ts'
 import type { Exchanges } from '../../replay/source/exchange-order.ts'
 import type { ExchangeSource } from '../../replay/source/exchange-source.ts'
@@ -16,7 +17,7 @@ import { counted, duration } from '../../show/units.ts'
 import { RecordingFile } from '../recording-file.ts'
 import { exchangeLine } from './exchange-json.ts'
 import { exchangeWriter, formatOf } from './exchange-writer.ts'
-import { maskingFor } from './file-masking.ts'
+import { closeMasked, MASKED_AT_END, maskingFor, printedTooEarly } from './file-masking.ts'
 
 interface Values extends HttpValues {
   readonly redacted: readonly string[]
@@ -42,6 +43,7 @@ export async function catExchanges({
 }: ExchangeInput): Promise<void> {
   const printer = new Printer(currentIo().stdout)
   const masking = await maskingFor(values, paths)
+  if (masking.needsSecondPass) warn(printedTooEarly('tsq recording convert'))
   for await (const batch of exchanges) {
     for (const exchange of batch) printer.line(safeJson(exchangeLine(masking.apply(exchange))))
     await printer.flush()
@@ -91,6 +93,16 @@ export async function copyExchanges(input: ExchangeInput): Promise<void> {
   })
   const writer = exchangeWriter(format, file.write)
   const clock = new ExchangeClock()
+  const interrupt = (): void => {
+    source.addLoss('the copy was interrupted')
+    source.abort()
+    isInterrupted = true
+  }
+  let isInterrupted = false
+  let isMasked: boolean
+  // Ctrl-C is the usual end of a pipe from tcpdump, and must not leave the masking incomplete.
+  using _ = masking.needsSecondPass ? onFirstSignal(interrupt) : undefined
+  if (masking.needsSecondPass) warn(MASKED_AT_END)
   try {
     for await (const batch of exchanges) {
       for (const exchange of batch) {
@@ -104,11 +116,13 @@ export async function copyExchanges(input: ExchangeInput): Promise<void> {
     file.removeIfEmpty()
     throw error
   } finally {
-    file.close()
+    isMasked = await closeMasked(file, masking, warn)
   }
   warn(`wrote ${counted(writer.count, 'exchange')} to ${file.paths[0]}`)
   if (writer.count > 0) for (const line of masking.report) warn(line)
   for (const loss of writer.losses) source.addLoss(loss)
   if (writer.count === 0 && writer.losses.length === 0 && clock.hasBegun)
     warn('no requests: none is within --skip and --for')
+  if (!isMasked) throw new Error('the masking is incomplete')
+  if (isInterrupted) throw new Error('interrupted; what was copied until then is masked')
 }

@@ -33,6 +33,10 @@ export class ExchangeRecorder {
     this.#options = options
   }
 
+  get masking(): Masking {
+    return this.#options.masking
+  }
+
   #record(exchange: Exchange): void {
     const { filter, masking, hosts, limit } = this.#options
     const { request, response } = exchange

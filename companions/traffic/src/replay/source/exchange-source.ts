@@ -93,7 +93,7 @@ export class ExchangeSource extends InputSource<ExchangeCapture> {
       const connections = new Map<RecordedConnection, HttpConnection>()
       const exchanges: Exchange[] = []
       for (const record of others) {
-        if (record.kind === 'exchange') exchanges.push(decode(record, connections))
+        if (record.kind === 'exchange') exchanges.push(decodeExchange(record, connections))
         else this.note(input, record)
       }
       yield exchanges
@@ -101,9 +101,10 @@ export class ExchangeSource extends InputSource<ExchangeCapture> {
   }
 }
 
-function decode(
+/** @param known lets the exchanges of one connection share its object */
+export function decodeExchange(
   record: RecordedExchange,
-  known: Map<RecordedConnection, HttpConnection>,
+  known = new Map<RecordedConnection, HttpConnection>(),
 ): Exchange {
   let connection = known.get(record.connection)
   if (connection === undefined) {
