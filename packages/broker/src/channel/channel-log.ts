@@ -43,9 +43,11 @@ import type { ChannelCounts } from './stats/stats.ts'
 import { ChannelWarnings } from './stats/warnings.ts'
 import type { WindowView } from '../window/window.ts'
 import { ChannelFilter } from './filter/channel-filter.ts'
+import { FilterHistory } from './filter/filter-history.ts'
+import { type Filter, formatFilter } from '../settings/values/filter.ts'
 import { Recorder } from './finished/recorder.ts'
 import { recordTopicName } from '../base/dead-letter-names.ts'
-import type { QuotaUsage } from '../storage/stored-state.ts'
+import type { QuotaUsage, StoredFilters } from '../storage/stored-state.ts'
 
 /**
  * A channel's position in one log of its topic: a cursor, and a window of the unsettled messages
@@ -392,6 +394,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     if (liftsCap && this.#retries.repeatLastAttempts()) this.checkpoints.markChanged()
     // The first settings of a log that is being opened are no change.
     const wasNotRecording = this.#hasSettings && this.settings.keepFinished === 'off'
+    if (this.#hasSettings) this.#recordFilterChange(this.settings.filter, settings.filter)
     this.#hasSettings = true
     this.settings = settings
     this.#setRecording(settings.keepFinished !== 'off' || settings.droppedTo !== undefined)
@@ -407,6 +410,21 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     // The backlog may exceed the new limit.
     if (this.#backlog.apply(settings)) this.#wakeups.requestTurn()
     this.#scheduling.apply(settings, keySeed)
+  }
+
+  #recordFilterChange(before: Filter, after: Filter): void {
+    if (formatFilter(before) === formatFilter(after)) return
+    this.#messages.filterHistory ??= new FilterHistory()
+    this.#messages.filterHistory.add(before, this.cursor)
+    this.#host.filterHistoryChanged()
+  }
+
+  get filterHistory(): FilterHistory | undefined {
+    return this.#messages.filterHistory
+  }
+
+  restoreFilterHistory(stored: StoredFilters): void {
+    this.#messages.filterHistory = FilterHistory.from(stored)
   }
 
   #setFilter({ filter }: ChannelValues): void {

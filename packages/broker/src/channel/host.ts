@@ -64,6 +64,8 @@ export interface ChannelHost<C> {
   readonly gate: Gate<C>
   /** The channel has changed since its last checkpoint. */
   channelUnsaved(channel: C): void
+  /** A channel's `FilterHistory` must be saved. */
+  filterHistoryChanged(): void
   /** The channel waits for its next checkpoint. */
   channelAwaitsSave(channel: C): void
   /** Writes the channel's checkpoint before returning. */

@@ -5,6 +5,7 @@ import type { ChannelName } from '@tsq/protocol'
 import type { SaveState } from '../checkpoint/save-state.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { WindowView } from '../window/window.ts'
+import type { FilterHistory } from './filter/filter-history.ts'
 import type { MessageFilter } from './messages.ts'
 import type { Quota } from './rate/rate.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
@@ -35,6 +36,7 @@ export interface ChannelView {
   readonly retries: { fatalErrorOf(sequence: number): string | undefined }
   readonly messages: {
     readonly filter: MessageFilter | undefined
+    readonly filterHistory: FilterHistory | undefined
     interruptionsOf(sequence: number): number
     subscriberIdOf(sequence: number): number
     readonly completions: { has(sequence: number): boolean } | undefined
@@ -57,6 +59,7 @@ export interface ObservedChannel {
 /** Reads a channel's state and records how far it is saved. It changes no message. */
 export interface CheckpointedChannel extends ObservedChannel {
   readonly quota: Quota | undefined
+  readonly filterHistory: FilterHistory | undefined
   readonly storedUsage: QuotaUsage | undefined
   readonly admin: Pick<Administration, 'history'>
   readonly isPaused: boolean

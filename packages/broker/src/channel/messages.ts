@@ -9,6 +9,7 @@ import { LastErrors } from './leases/last-errors.ts'
 import type { Grant } from './leases/holder.ts'
 import type { LeaseTable } from './leases/table.ts'
 import type { ChannelTimes } from './time/channel-times.ts'
+import type { FilterHistory } from './filter/filter-history.ts'
 import type { HeldMessages } from './order/held-messages.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import { isTransition, LEASED, STATE_COUNT, UNREAD } from './transitions.ts'
@@ -63,7 +64,7 @@ export interface MessageFilter {
     hasHeaders: boolean,
     dueMs: number,
   ): boolean
-  /** Whether a stored message is not the channel's. It may block on a read, and is false if that fails. */
+  /** Whether a stored message does not match, and is not running. It may block on a read, and is false if that fails. */
   excludes(sequence: number): boolean
   /** Called when the channel is given another position. */
   moved(): void
@@ -97,6 +98,8 @@ export class Messages {
   order: Order | undefined
   /** Undefined without the setting `filter`. */
   filter: MessageFilter | undefined
+  /** Undefined unless that setting has changed. */
+  filterHistory: FilterHistory | undefined
   /** Measures the backlog in bytes; undefined unless `max_depth` is a size. */
   sizes: SizeObserver | undefined
   /** Undefined until the channel has had a holder. */

@@ -10,6 +10,7 @@ import { unsettledBelow } from '../channel/filter/unsettled.ts'
 import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { PartSet, PartState } from '../part/part-state.ts'
+import type { SettingOverrides } from '../settings/overrides.ts'
 import { coversFilter, type Filter } from '../settings/values/filter.ts'
 import type { Clock } from '../time/clock.ts'
 import type { ResolvedPosition } from './positions.ts'
@@ -76,14 +77,17 @@ export interface Unmatched {
 /**
  * For each part, what the channel's filter would skip of the messages from `start` on. Messages that
  * cannot be read in time count as matching.
+ *
+ * @param overrides the settings of a channel that is about to be created.
  */
 export function* countUnmatched(
   { own, parts }: PartSet,
   name: ChannelName,
   start: ResolvedPosition,
   clock: Clock,
+ overrides?: SettingOverrides,
 ): Steps<Map<PartState, Unmatched>> {
-  const { filter } = own.settings.forChannel(name)
+  const { filter } = own.settings.forChannel(name, overrides)
   const result = new Map<PartState, Unmatched>()
   const isLate = deadlineOn(clock)
   const matcher = new Matcher(filter)

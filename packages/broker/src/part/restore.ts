@@ -57,6 +57,8 @@ export function restorePart(
     else channel.quota?.restore(usage ?? [])
     const replay = state.replays?.find((one) => one.channel === name)
     channel.admin.history.sequences.addSorted(replay?.history ?? [])
+    const filters = state.filters?.find((one) => one.channel === name)
+    if (filters !== undefined) channel.restoreFilterHistory(filters)
     if (checkpoint === undefined) {
       const harm = content === undefined ? 'missing' : 'damaged'
       part.logger.error(

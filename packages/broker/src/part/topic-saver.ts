@@ -436,7 +436,10 @@ export class TopicSaver {
     const removals = this.#topic.removals.state()
     const quotas = []
     const replays = []
-    for (const { name, quota, storedUsage, admin } of channels.values()) {
+    const filters = []
+    for (const { name, quota, storedUsage, admin, filterHistory } of channels.values()) {
+ const former = filterHistory?.toStored(name, log.firstSequence)
+ if (former !== undefined) filters.push(former)
       const usage = quota?.usage ?? storedUsage
       if (usage !== undefined) quotas.push({ channel: name, usage })
       if (admin.history.sequences.isEmpty) continue
@@ -458,6 +461,7 @@ export class TopicSaver {
       ...(quotas.length > 0 && { quotas }),
       ...(deletedUntilMs > 0 && { deletedUntilMs }),
       ...(replays.length > 0 && { replays }),
+...(filters.length > 0 && { filters }),
       ...(removals && { removals }),
       ...this.#topic.kept?.state(),
       ...(conversion && { conversion }),

@@ -3,6 +3,7 @@
 import type { ChannelName } from '@tsq/protocol'
 
 import type { ChannelView } from '../channel/interfaces.ts'
+import { isSkipped } from '../channel/filter/lookup.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
 import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../window/cells.ts'
 import { checkedSequenceOf, sequenceOf } from '../history/positions.ts'
@@ -57,7 +58,7 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
         ? withRuns(whereabouts(view, sequence, laterMs), view, sequence)
         : { state: 'finished' }
       const isCompleted = view.messages.completions?.has(sequence) === true
-      if (isStored && channel.filter?.excludes(sequence) === true) filtered.add(channel.name)
+      if (isStored && isSkipped(view, sequence)) filtered.add(channel.name)
       else channels.set(channel.name, isCompleted ? { ...found, completed: true } : found)
     }
     return { isStored, channels, filtered }

@@ -17,8 +17,9 @@ import { HAS_HEADERS, IS_CONTINUED } from '../dedupe/tracked-publishes.ts'
 import { dueMsOf } from './due-time.ts'
 import type { IntakeHost } from './host.ts'
 import { HEADERS_FORMAT } from '../storage/stored-state.ts'
-import { type LimitedPart, refuseWhenFull } from './max-depth.ts'
-import { type AckWaiter, PublishFailure, type PublishOutcome } from '../log/outcomes.ts'
+import type { FullFilters } from './full-filters.ts'
+import { fullFiltersOf, type LimitedPart, refuseWhenFull } from './max-depth.ts'
+import { type AckWaiter, PublishFailure, type PublishOutcome, TopicFull } from '../log/outcomes.ts'
 
 export interface IntakePart extends LimitedPart, TrackedPart {
   readonly conversion: object | undefined
@@ -45,6 +46,7 @@ export abstract class Appender {
   readonly #waiters = new Set<AckWaiter>()
   /** Whether `max_depth` is unchecked in this turn, because every publish so far was exempt. */
   #isUnchecked = false
+  #fullFilters: FullFilters | undefined
   /** Whether `--max-deferred` has been checked since the last commit. */
   #admitsDeferred = false
   /** The log's end when a commit last threw. Unacknowledged messages before it have failed. */
@@ -66,6 +68,8 @@ export abstract class Appender {
    */
   store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
     const isContinued = (flags & IS_CONTINUED) !== 0
+    if (this.#topic.hasMaxDepth && !isContinued)
+ this.refuseIf(this.fullFilters()?.refusalOf(source, start, end, (flags & HAS_HEADERS) !== 0))
     if (delayMs > 0 && !isContinued) this.#admitDeferred()
     this.open(isContinued ? 0 : 1, this.#host.refusal)
     this.takeSpace(1, end - start, isContinued)
@@ -187,6 +191,23 @@ export abstract class Appender {
     const bytes = count * MESSAGE_FRAME_HEADER_BYTES + bodyBytes
     if (isContinued) this.#reserve?.charge(bytes)
     else this.#reserve?.admit(bytes, share)
+  }
+
+  /**
+   * The channels that refuse some of this turn's publishes. Whoever publishes a batch in several calls
+   * must first check all its messages against them, so that it is not refused halfway.
+   */
+  fullFilters(): FullFilters | undefined {
+    if (!this.#topic.hasMaxDepth || this.#topic.isExiting) return undefined
+    if (!this.isDirty || this.#isUnchecked) this.#fullFilters = fullFiltersOf(this.#topic)
+    return this.#fullFilters
+  }
+
+  /** @param reason from {@link fullFilters}. @throws {TopicFull} if there is one. */
+  refuseIf(reason: string | undefined, count = 1): void {
+    if (reason === undefined) return
+    this.refusedCount += count
+    throw new TopicFull(reason)
   }
 
   #admitDeferred(): void {

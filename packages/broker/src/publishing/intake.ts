@@ -386,6 +386,7 @@ export class Intake extends Appender {
    * @throws {PublishFailure}
    */
   publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean, isOwn = false): number {
+    if (!isOwn) this.refuseIf(this.fullFilters()?.refusalFor(channel))
     this.open(isOwn ? 0 : 1, isOwn ? this.#host.ownRefusal : this.#host.refusal, isOwn)
     this.takeSpace(1, message.length, false, isOwn ? FOR_RETURN : FOR_PUBLISH)
     if (isOwn) this.#topic.log.forceWrite()
@@ -407,6 +408,7 @@ export class Intake extends Appender {
    */
   publishMarked(publisher: string, id: string, message: Buffer, hasHeaders = false): number {
     const { log, marks, saver } = this.#topic
+    this.refuseIf(this.fullFilters()?.refusalOf(message, 0, message.length, hasHeaders))
     this.open(1, this.#host.refusal)
     this.takeSpace(1, message.length, false)
     const sequence = log.endSequence
@@ -446,6 +448,7 @@ export class Intake extends Appender {
     bodyBytes: number,
     isContinued = false,
   ): number {
+    if (!isContinued) this.refuseIf(this.fullFilters()?.refusalOfAny(source, start, count, false), count)
     const next = this.#topic.log.endSequence
     if (this.#duplicates === undefined || this.#topic.isExiting) {
       this.open(isContinued ? 0 : count, this.#host.refusal)

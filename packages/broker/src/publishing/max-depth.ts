@@ -10,10 +10,14 @@ import { type ResolvedPosition, previewSeek } from '../history/positions.ts'
 import type { Unmatched } from '../history/unmatched.ts'
 import { BATCH_HEADER_BYTES } from '../log/batch.ts'
 import type { TopicLog } from '../log/topic-log.ts'
+import type { SettingOverrides } from '../settings/overrides.ts'
 import { type ChannelValues, channelTable } from '../settings/table.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import type { PartSet, PartState } from '../part/part-state.ts'
 import { TopicFull } from '../log/outcomes.ts'
+import { FullFilters } from './full-filters.ts'
+
+const NOTHING_HELD = { messages: 0, bytes: 0 }
 
 /**
  * Checks that a channel would not be full if it began at `start`. A full channel would drop the
@@ -21,6 +25,7 @@ import { TopicFull } from '../log/outcomes.ts'
  * whole limit.
  *
  * @param unmatched what the channel's filter would skip, from `countUnmatched`.
+ * @param overrides the settings of a channel that is about to be created.
  * @throws {TopicFull}
  */
 export function checkRoomFrom(
@@ -28,6 +33,7 @@ export function checkRoomFrom(
   channel: ChannelName,
   start: ResolvedPosition,
   unmatched?: ReadonlyMap<PartState, Unmatched>,
+ overrides?: SettingOverrides,
 ): void {
   const { own, parts } = all
   checkRoomIn(
@@ -35,10 +41,10 @@ export function checkRoomFrom(
     channel,
     start,
     unmatched,
-  )
+ overrides)
   for (const part of parts) {
     if (part.kind === 'partition')
-      checkRoomIn({ own: part, parts: [part] }, channel, start, unmatched)
+      checkRoomIn({ own: part, parts: [part] }, channel, start, unmatched, overrides)
   }
 }
 
@@ -47,9 +53,10 @@ function checkRoomIn(
   channel: ChannelName,
   start: ResolvedPosition,
   unmatched: ReadonlyMap<PartState, Unmatched> | undefined,
+ overrides: SettingOverrides | undefined,
 ): void {
   const topic = all.own
-  const { maxDepth } = topic.settings.forChannel(channel)
+  const { maxDepth } = topic.settings.forChannel(channel, overrides)
   if (isEphemeralName(channel) || topic.isEphemeral) return
   if (maxDepth.messages < Infinity) {
     let { messages } = previewSeek(all, start)
@@ -119,7 +126,8 @@ function unwrittenBytes(log: TopicLog, from: number): number {
 
 /**
  * Refuses a publish to a durable topic if one of its channels is full and cannot drop messages.
- * Ephemeral channels always drop messages, so they are not checked.
+ * Ephemeral channels always drop messages, so they are not checked. Neither are channels with a
+ * filter; see {@link fullFiltersOf}.
  *
  * @throws {TopicFull}
  */
@@ -132,9 +140,8 @@ export function refuseWhenFull(topic: LimitedPart): void {
     topic.removals.countOmitted(releasedSequence, log.committedSequence)
   if (channels.size === 0) refuse(topic.name, settings.forChannel(), held)
   for (const channel of channels.values()) {
-    if (channel.isEphemeral) continue
-    // Whether an unreleased message matches a filter is not known yet.
-    const waiting = (channel.filter === undefined ? held : 0) + channel.depth.waiting
+    if (channel.isEphemeral || channel.filter !== undefined) continue
+    const waiting = held + channel.depth.waiting
     refuse(`${topic.name}/${channel.name}`, channel.settings, waiting, channel)
   }
 
@@ -147,9 +154,7 @@ export function refuseWhenFull(topic: LimitedPart): void {
     const { maxDepth, whenFull } = limits
     if (whenFull !== 'refuse' && channel?.isLargestUnknown !== true) return
     let bytes = 0
-    if (maxDepth.bytes < Infinity && channel?.filter !== undefined) {
-      bytes = channel.waitingBytes(maxDepth.bytes)
-    } else if (maxDepth.bytes < Infinity) {
+    if (maxDepth.bytes < Infinity) {
       const { unreleasedBytes } = topic.fanout
       // Counting the bytes exactly may take a disk read, so it is done only near the limit.
       const needed = maxDepth.bytes - unreleasedBytes.upperBound(releasedSequence)
@@ -157,18 +162,49 @@ export function refuseWhenFull(topic: LimitedPart): void {
       if (bytes >= needed) bytes += unreleasedBytes.count(releasedSequence, log.endSequence)
     }
     if (messages < maxDepth.messages && bytes < maxDepth.bytes) return
-    const waiting = bytes > 0 ? `${bytes} bytes` : String(messages)
-    const max = channelTable.maxDepth.write(maxDepth)
-    const why = whenFull === 'refuse' ? '' : ', and its key index is too small for drop_largest'
-    throw new TopicFull(`${where} is full: ${waiting} waiting, max_depth is ${max}${why}`)
+    throw new TopicFull(describeFull(where, limits, messages, bytes))
   }
 }
 
-/** Why the next publish would be refused for `max_depth`, if it would. */
+/** The full channels that have a filter, and so refuse only the messages that match it. */
+export function fullFiltersOf(topic: LimitedPart): FullFilters | undefined {
+  if (topic.isEphemeral) return undefined
+  let full: FullFilters | undefined
+  for (const channel of topic.channels.values()) {
+    const { filter, settings } = channel
+    const { maxDepth, whenFull } = settings
+    if (filter === undefined || channel.isEphemeral) continue
+    if (Math.min(maxDepth.messages, maxDepth.bytes) === Infinity) continue
+    if (whenFull !== 'refuse' && !channel.isLargestUnknown) continue
+    const held = topic.isPaused ? filter.countUnreleased() : NOTHING_HELD
+    const messages = channel.depth.waiting + held.messages
+    const bytes =
+      maxDepth.bytes < Infinity ? channel.waitingBytes(maxDepth.bytes - held.bytes) + held.bytes : 0
+    if (messages < maxDepth.messages && bytes < maxDepth.bytes) continue
+    const reason = describeFull(`${topic.name}/${channel.name}`, settings, messages, bytes)
+    full ??= new FullFilters()
+    full.channels.push({ name: channel.name, filter, reason })
+  }
+  return full
+}
+
+function describeFull(
+  where: string,
+  { maxDepth, whenFull }: ChannelValues,
+  messages: number,
+  bytes: number,
+): string {
+  const waiting = bytes > 0 ? `${bytes} bytes` : String(messages)
+  const max = channelTable.maxDepth.write(maxDepth)
+  const why = whenFull === 'refuse' ? '' : ', and its key index is too small for drop_largest'
+  return `${where} is full: ${waiting} waiting, max_depth is ${max}${why}`
+}
+
+/** Why the next publish would be refused for `max_depth`, if it could be. */
 export function whyFull(topic: LimitedPart): string | undefined {
   try {
     if (!topic.isEphemeral) refuseWhenFull(topic)
-    return undefined
+    return fullFiltersOf(topic)?.channels[0]!.reason
   } catch (error) {
     if (error instanceof TopicFull) return error.message
     throw error

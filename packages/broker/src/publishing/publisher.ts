@@ -22,7 +22,7 @@ export interface Publisher {
     | 'outcomeOf'
     | 'awaitAck'
   > &
-    Partial<Pick<Intake, 'tracked'>>
+    Partial<Pick<Intake, 'tracked' | 'fullFilters' | 'refuseIf'>>
   /**
    * Identifies how this publisher's messages were assigned to partitions. Nodes that report the
    * same tag would have stored each of them in the same partition. Absent if that is not certain.

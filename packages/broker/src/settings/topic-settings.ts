@@ -138,9 +138,12 @@ export class TopicSettings {
     return orderBy === 'off' ? values : { ...values, dedupeWithin: orderBy }
   }
 
-  /** @param name undefined for what a new channel would have. */
-  forChannel(name?: ChannelName): ChannelValues {
-    const values = channelValues(merge(this.#layersOf(name)), this.#rules.limits)
+  /**
+   * @param name undefined for what a new channel would have.
+   * @param overrides in place of the channel's own.
+   */
+  forChannel(name?: ChannelName, overrides?: SettingOverrides): ChannelValues {
+    const values = channelValues(merge(this.#layersOf(name, overrides)), this.#rules.limits)
     if (this.isDamaged) return { ...values, isDamaged: true }
     return name === KEPT ? withDeadLimits(values, this.deadLimits) : values
   }
@@ -154,11 +157,11 @@ export class TopicSettings {
     return this.#topic['track_ids'] !== undefined || this.isDamaged
   }
 
-  #layersOf(channel: string | undefined): readonly Layer[] {
+  #layersOf(channel: string | undefined, own = this.#ownOf(channel)): readonly Layer[] {
     // Configuration files may differ between the nodes that serve a partitioned topic.
     const rules = this.isPartitioned ? [] : this.#layers
     const layers = [...rules, { from: 'the topic', overrides: this.#topic }]
-    if (channel !== undefined) layers.push({ from: 'the channel', overrides: this.#ownOf(channel) })
+    if (channel !== undefined) layers.push({ from: 'the channel', overrides: own })
     // Declared values yield to an operator's on any level.
     const declared = layers.flatMap((layer, i) => {
       if (!Object.hasOwn(layer.overrides, DECLARED)) return []

@@ -55,6 +55,8 @@ export interface TopicState {
   readonly deletedUntilMs?: number | undefined
   /** Optional: the history of each channel that has been moved. */
   readonly replays?: readonly StoredReplay[] | undefined
+  /** Optional: the former filters of channels. Only lookups use them. */
+  readonly filters?: readonly StoredFilters[] | undefined
   /** Optional: the messages that were cancelled or replaced, or have freed their id. */
   readonly removals?: StoredRemovals | undefined
   /** For dead letters and records: those whose publish id a later message has used. */
@@ -75,6 +77,12 @@ export interface ConversionMark {
   readonly id: string
   /** The copy has the messages below this sequence number. */
   readonly end: number
+}
+
+export interface StoredFilters {
+  readonly channel: string
+  readonly former: readonly { readonly filter: string; readonly end: number }[]
+  readonly removed: readonly (readonly [number, number])[]
 }
 
 interface StoredReplay {
@@ -137,6 +145,7 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(known?.quotas && isListOf(known.quotas, isQuota) ? { quotas: known.quotas } : {}),
     ...(isCount(known?.deletedUntilMs) ? { deletedUntilMs: known.deletedUntilMs } : {}),
     ...(known?.replays && isListOf(known.replays, isReplay) ? { replays: known.replays } : {}),
+    ...(known?.filters && isListOf(known.filters, isFilters) ? { filters: known.filters } : {}),
     ...(isStoredRemovals(known?.removals) ? { removals: known.removals } : {}),
     ...(known?.outdated && isListOf(known.outdated, isRange) ? { outdated: known.outdated } : {}),
     ...(isCount(known?.keptForMs) ? { keptForMs: known.keptForMs } : {}),
@@ -163,6 +172,17 @@ function isQuota(value: unknown): boolean {
 function isReplay(value: unknown): boolean {
   const { channel, history } = (value ?? {}) as Partial<StoredReplay>
   return typeof channel === 'string' && history !== undefined && isListOf(history, isRange)
+}
+
+function isFilters(value: unknown): boolean {
+  const { channel, former, removed } = (value ?? {}) as Partial<StoredFilters>
+  if (typeof channel !== 'string' || former === undefined || removed === undefined) return false
+  return isListOf(former, isFormerFilter) && isListOf(removed, isRange)
+}
+
+function isFormerFilter(value: unknown): boolean {
+  const { filter, end } = (value ?? {}) as Record<string, unknown>
+  return typeof filter === 'string' && isCount(end)
 }
 
 function isRange(value: unknown): boolean {

@@ -193,7 +193,7 @@ export class TopicFolder {
    * caller must write the state instead.
    */
   tryUnlist(name: string): boolean {
-    const { channels, quotas = [], replays = [] } = this.state
+    const { channels, quotas = [], replays = [], filters = [] } = this.state
     const deletions = this.#saved.deletions ?? {
       names: new Set<string>(),
       lineCount: 0,
@@ -202,7 +202,7 @@ export class TopicFolder {
     if (this.#replaced === undefined || !deletions.canAppend) return false
     if (channels.length - deletions.lineCount <= MANY_CHANNELS) return false
     // A new channel of the same name must not inherit these after a crash.
-    if ([...quotas, ...replays].some(({ channel }) => channel === name)) return false
+    if ([...quotas, ...replays, ...filters].some(({ channel }) => channel === name)) return false
     this.#saved.deletions = deletions
     try {
       this.#append(path.join(this.path, DELETED_CHANNELS_FILE), encodeDeletion(name), true)

@@ -7,6 +7,7 @@ import { PublishFailure } from '../log/outcomes.ts'
 import { whenRecorded } from '../publishing/emptied-ids.ts'
 import type { TopicPart } from './part.ts'
 import type { Topic } from './topic.ts'
+import { isSkipped } from '../channel/filter/lookup.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { recordUnreleased } from '../part/unreleased-records.ts'
@@ -56,7 +57,7 @@ async function cancel(
     (channel) => !isReleased || isWaiting(channel.view().window, sequence, due !== 0),
   )
   const late = channels.filter((channel) => !cancelled.includes(channel))
-  const excluded = channels.filter(({ filter }) => filter?.excludes(sequence) === true)
+  const excluded = channels.filter((channel) => isSkipped(channel.view(), sequence))
   const namesOf = (logs: readonly ChannelLog[]): ChannelName[] =>
     logs.filter((log) => !excluded.includes(log)).map(({ name }) => name)
   if (!isDryRun && (!isReleased || cancelled.length > 0)) {

@@ -380,6 +380,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#host.checkpointer.saveAtOnce(this, channel)
   }
 
+  filterHistoryChanged(): void {
+    this.saver.saveState()
+  }
+
   saveNow(channel: ChannelLog): void {
     this.saver.saveChannel(channel)
   }
@@ -589,9 +593,11 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const source = start.sourceChannel && this.channels.get(start.sourceChannel)
     if (!channel.isEphemeral) history.record(source?.admin.history, unreadFrom)
     moveTo(start, this, channel)
+    channel.filterHistory?.forgetFrom(Math.min(channel.cursor, channel.usage.floor))
     // Save the topic's state before the checkpoint, so that no crash leaves a replay without the
     // record of its history.
-    if (history.sequences.nextFrom(channel.usage.floor) < Infinity) this.saver.saveState()
+    const isReplay = history.sequences.nextFrom(channel.usage.floor) < Infinity
+ if (isReplay || channel.filterHistory !== undefined) this.saver.saveState()
   }
 
   /**

@@ -7,6 +7,7 @@ import { countUnmatched, MAX_COUNT_MS, previewFilter } from '../../src/history/u
 import { locateMessage } from '../../src/peek/locate.ts'
 import { checkRoomFrom } from '../../src/publishing/max-depth.ts'
 import { parseFilter } from '../../src/settings/values/filter.ts'
+import { cancelMessage } from '../../src/topic/cancelling.ts'
 import { deadLetters, MemoryBroker, withChannels, withSettings } from '../support/memory-broker.ts'
 import { pagesOf } from '../support/pages.ts'
 import { seek } from '../support/seek.ts'
@@ -196,4 +197,47 @@ test('a crash just after a filter is widened brings back no skipped message', ()
   broker.pub(event('b'))
   filtered(broker, 'off').pass(1)
   assert.deepEqual(consumed(broker.afterKill()), [])
+})
+
+for (const max_depth of [3, '120B']) {
+  for (const isPaused of [false, true]) {
+    test(`a full channel refuses only what it would get: ${max_depth}, paused: ${isPaused}`, () => {
+      const broker = filtered(withSettings({ max_depth }))
+      broker.pub(event('a', 1))
+      broker.t.setPaused(isPaused)
+      for (const n of [2, 3]) broker.mpub([...others(5_000), event('a', n)])
+      assert.throws(() => broker.pub(event('a')), /t\/c is full/)
+      assert.throws(() => broker.publish('t', event('a'), 0, { x: 'y' }), /is full/)
+      assert.throws(() => broker.mpub([event('b'), event('a')]), /is full/)
+      assert.throws(() => broker.t.intake.publishFor(broker.c.name, Buffer.from('x'), false), /is full/)
+      broker.pub(event('b'))
+      broker.publish('t', event('b'), 0, { x: 'y' })
+      assert.equal(broker.t.stats().messageCount, 10_005)
+      void cancelMessage(broker.t, broker.t.intake.idOf(5_002))
+      broker.run()
+      broker.pub(event('a', 4))
+      assert.throws(() => broker.pub(event('a')), /is full/)
+      broker.t.setPaused(false)
+      assert.deepEqual(consumed(broker), [1, 3, 4].map((n) => event('a', n)))
+    })
+  }
+}
+
+test('a lookup goes by the filter that has judged the message, also after a crash', () => {
+  let broker = withSettings({ retain_for: '1d' })
+  const found = (): number[] =>
+    [1, 2, 3, 4, 5].filter((n) => locateMessage(broker.t, broker.t.intake.idOf(n), 0)!.channels.size > 0)
+  broker.pub(event('b'))
+  consumed(broker)
+  broker.c.subscribers[0]!.close()
+  filtered(broker, 'json:/type in a,c').pub(event('a'), event('b'), event('c'))
+  filtered(broker).pub(event('c'))
+  assert.deepEqual(found(), [1, 2])
+  filtered(broker, 'off').pass(2_000)
+  assert.deepEqual(found(), [1, 2])
+  broker = broker.afterKill()
+  assert.deepEqual(found(), [1, 2])
+  seek(filtered(broker, 'json:/type in c'), 'beginning')
+  consumed(broker)
+  assert.deepEqual(found(), [4, 5])
 })

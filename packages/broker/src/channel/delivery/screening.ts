@@ -109,6 +109,7 @@ export class Screening {
   reject(sequence: number, rejection: Rejection): void {
     if (rejection === 'expire') this.#expiry.expire(sequence)
     else this.#state.messages.settle(sequence, rejection === 'filter' ? 'filtered' : 'dropped')
+    if (rejection === 'filter') this.#state.messages.filterHistory?.addRemoved(sequence)
     this.#onChanged()
   }
 

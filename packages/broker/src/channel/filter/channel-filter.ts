@@ -11,12 +11,18 @@ import { FrameFinder } from '../order/frame-finder.ts'
 import type { ChannelState } from '../state.ts'
 import { FOR_CURSOR, FOR_RECHECK } from '../wakeups.ts'
 import { type FieldCounts, Matcher } from './matcher.ts'
+import { UnreleasedMatches } from './unreleased-matches.ts'
 import { unsettledBelow } from './unsettled.ts'
 
 /** The work of one turn, in bytes of messages: a millisecond or two. */
 const BUDGET = 1024 * 1024
 /** What a message costs apart from its bytes. */
 const OVERHEAD = 128
+
+interface FilterHost {
+  readonly releasedSequence: number
+  filterHistoryChanged(): void
+}
 
 /**
  * Applies a channel's filter to one log.
@@ -31,7 +37,7 @@ const OVERHEAD = 128
  */
 export class ChannelFilter implements MessageFilter {
   readonly #state: ChannelState
-  readonly #host: { readonly releasedSequence: number }
+  readonly #host: FilterHost
   readonly #onChanged: () => void
   readonly #unreadFrames: FrameFinder
   readonly #earlierFrames: FrameFinder
@@ -45,11 +51,14 @@ export class ChannelFilter implements MessageFilter {
   #toRecheck: Iterator<number, undefined> | undefined
   /** Messages below were released before the filter applied, and are in `message_count` already. */
   #countedEnd: number
+  /** Whether the current recheck has removed a message. */
+  #hasRemoved = false
+  #unreleased: UnreleasedMatches | undefined
 
   /** @param onChanged called when the channel needs a new checkpoint. */
   constructor(
     state: ChannelState,
-    host: { readonly releasedSequence: number },
+    host: FilterHost,
     onChanged: () => void,
   ) {
     this.#state = state
@@ -71,6 +80,15 @@ export class ChannelFilter implements MessageFilter {
     this.#filter = filter
     this.#matcher = new Matcher(filter, this.#state.log)
     this.#secondMatcher = new Matcher(filter)
+    this.#unreleased = undefined
+  }
+
+  /** What the channel will get of the messages that its paused topic withholds; never too much. */
+  countUnreleased(): { messages: number; bytes: number } {
+    this.#unreleased ??= new UnreleasedMatches(this.#state.log, (frame) =>
+      isAddressed(frame.dueMs) ? false : this.matches(frame.bytes, frame.start, frame.hasHeaders),
+    )
+    return this.#unreleased.count(this.#host.releasedSequence)
   }
 
   /** The counts since the filter was set or the log was opened. */
@@ -103,6 +121,10 @@ export class ChannelFilter implements MessageFilter {
 
   // ---- Single messages ------------------------------------------------------------------------------------------
 
+  matches(bytes: Buffer, offset: number, hasHeaders: boolean): boolean {
+    return this.#secondMatcher.matches(bytes, offset, hasHeaders)
+  }
+
   rejects(
     sequence: number,
     bytes: Buffer,
@@ -113,7 +135,7 @@ export class ChannelFilter implements MessageFilter {
     // A message with cells may be ahead of the cursor, or may have been in flight at the last check.
     const isChecked = sequence < this.#recheckAt && this.#state.window.held.has(sequence)
     return (
-      !isChecked && !isAddressed(dueMs) && !this.#secondMatcher.matches(bytes, offset, hasHeaders)
+      !isChecked && !isAddressed(dueMs) && !this.matches(bytes, offset, hasHeaders)
     )
   }
 
@@ -132,6 +154,7 @@ export class ChannelFilter implements MessageFilter {
     const state = window.stateOf(sequence)
     if (isRunning(state)) return
     messages.settle(sequence, 'filtered')
+    messages.filterHistory?.addRemoved(sequence)
     if (state === WAITING) redelivery.drop()
     this.#onChanged()
   }
@@ -228,11 +251,15 @@ export class ChannelFilter implements MessageFilter {
         const { bytes } = chunk
         const hasHeaders = chunk.hasHeaders(sequence)
         left -= frameBytesAt(bytes, frames.offset)
-        if (this.rejects(sequence, bytes, frames.offset, hasHeaders, chunk.dueMsOf(sequence)))
+        if (this.rejects(sequence, bytes, frames.offset, hasHeaders, chunk.dueMsOf(sequence))) {
           this.#remove(sequence)
+ this.#hasRemoved = true
+}
       }
       this.#recheckAt = rest.next().value ?? Infinity
     }
+    if (this.#hasRemoved) this.#host.filterHistoryChanged()
+    this.#hasRemoved = false
   }
 }
 

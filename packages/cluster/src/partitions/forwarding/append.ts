@@ -15,6 +15,11 @@ import { BatchReader, DUPLICATE, KIND, NOT_FOUND, RESULT_BYTES, WAS_PENDING } fr
 const NO_REFUSALS = json.toBytes(REFUSALS, [])
 const OUTDATED = 'the topic was deleted, or its partition count is changing'
 
+interface FoundTarget {
+  readonly target: Target
+  readonly part: TopicPart | undefined
+}
+
 /**
  * Appends a forwarded batch, and resolves to the response once the stream has its messages and the originals of its duplicates.
  *
@@ -25,7 +30,7 @@ export async function appendBatch(
   batch: Buffer,
   find: (target: Target) => TopicPart | undefined,
 ): Promise<Buffer> {
-  const targets: { readonly target: Target; readonly part: TopicPart | undefined }[] = []
+  const targets: FoundTarget[] = []
   let count = 0
   for (const reader = new BatchReader(batch); reader.next();) {
     if (reader.kind === KIND.target) {
@@ -39,6 +44,7 @@ export async function appendBatch(
   const refused = new Map<number, number>()
   /** For each log, the first message to wait for. */
   const awaited = new Map<TopicPart, number>()
+  const full = refusedByFilters(batch, targets)
   let index = -1
   let at = 0
   for (const reader = new BatchReader(batch); reader.next();) {
@@ -51,6 +57,7 @@ export async function appendBatch(
     try {
       if (result === DUPLICATE && reader.kind !== KIND.withdrawn) {
         if (part === undefined) throw new PublishFailure('maintenance', OUTDATED)
+        if (full !== undefined && isPublish(reader)) part.intake.refuseIf(full.get(reader.sender))
         const next = part.endSequence
         const from = publish(part, target, batch, reader)
         // A probe that finds no message may still append a record, which frees an id.
@@ -84,6 +91,31 @@ export async function appendBatch(
     results,
     refusals.length === 0 ? NO_REFUSALS : json.toBytes(REFUSALS, refusals),
   ])
+}
+
+/**
+ * The senders of which a full channel would refuse a message after an earlier one has been stored, with
+ * the reason. Both may belong to one MPUB, whose every retry would store the earlier one again.
+ */
+function refusedByFilters(batch: Buffer, targets: readonly FoundTarget[]): Map<number, string> | undefined {
+  if (targets.every(({ part }) => part?.intake.fullFilters() === undefined)) return undefined
+  const full = targets.map(({ target, part }) => target.channel === undefined ? part?.intake.fullFilters() : undefined)
+  const reasons = new Map<number, string>()
+  const accepted = new Set<number>()
+  let index = -1
+  for (const reader = new BatchReader(batch); reader.next();) {
+    const { kind, sender, start, end } = reader
+    if (kind === KIND.target) index += 1
+    if (!isPublish(reader)) continue
+    const reason = full[index]?.refusalOf(batch, start, end, kind === KIND.withHeaders)
+    if (reason === undefined) accepted.add(sender)
+    else if (accepted.has(sender)) reasons.set(sender, reason)
+  }
+  return reasons
+}
+
+function isPublish({ kind }: BatchReader): boolean {
+  return kind === KIND.plain || kind === KIND.withHeaders
 }
 
 /** Returns the first message to wait for; undefined for a probe that found nothing. */

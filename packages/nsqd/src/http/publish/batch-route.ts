@@ -40,6 +40,11 @@ export function batchRoute(nsqd: HttpHost): Route {
       const messages = entriesOf(request).map((entry) => messageOf(request, entry, limits, name))
       if (messages.length === 0) return { results: [] }
       const topic = topicFor(nsqd, name)
+      const full = topic.intake.fullFilters?.()
+      for (const { bytes } of full === undefined || messages.length === 1 ? [] : messages) {
+        const reason = full!.refusalOf(bytes, 0, bytes.length, true)
+        orRefuse(nsqd, name, () => topic.intake.refuseIf!(reason, messages.length))
+      }
       let from = Infinity
       const sequences = orRefuse(nsqd, name, () =>
         messages.map(({ bytes, delayMs }) => {

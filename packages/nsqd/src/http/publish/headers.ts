@@ -1,6 +1,6 @@
 // Headers of messages that are published over HTTP.
 
-import type { Publisher } from '@tsq/broker'
+import type { FullFilters, Publisher } from '@tsq/broker'
 import { headerText, HttpError, type HttpRequest } from '@tsq/daemon'
 import {
   HeaderError,
@@ -144,6 +144,18 @@ export class ExtBatch {
     if (count > 1 && new HeaderFinder('##id').find(headers, 0, headers.length)) {
       throw new HttpError(400, 'INVALID_HEADER header ##id is for a single message')
     }
+  }
+
+  /** Why any of the `count` messages from the offset `start` on is refused, if one is. */
+  refusalBy(full: FullFilters, start: number, count: number): string | undefined {
+    let reason: string | undefined
+    for (let i = 0, at = start; i < count && reason === undefined; i++) {
+      const body = at + SIZE_BYTES
+      at = body + readUint32(this.#source, at)
+      this.#source.copy(this.#message, this.#headBytes, body, at)
+      reason = full.refusalOf(this.#message, 0, this.#headBytes + at - body, true)
+    }
+    return reason
   }
 
   /** Publishes the batch's messages between the offsets `start` and `end`. See `Intake.publishMany`. */

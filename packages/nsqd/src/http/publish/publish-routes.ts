@@ -245,6 +245,11 @@ function* publishBatch(
   { source, start, count }: Batch,
   extended: ExtBatch | undefined,
 ): Steps<number> {
+  const full = topic.intake.fullFilters?.()
+  if (full !== undefined) {
+    const reason = extended === undefined ? full.refusalOfAny(source, start, count, false) : extended.refusalBy(full, start, count)
+    orRefuse(nsqd, topic.name, () => topic.intake.refuseIf!(reason, count))
+  }
   let lowest = Infinity
   let at = start
   for (let left = count; left > 0;) {
