@@ -60,10 +60,10 @@ export function startOfChannel(
 
 /**
  * Whether a consumer asks for stored messages that its channel has never had, because something else
- * created the channel later than `from`. That is logged. A consumer that only restarts with the same
+ * created the channel later than `from`. A consumer that only restarts with the same
  * option misses nothing. Where a channel began is known until it moves or its log is reopened.
  */
-export function checkMissedStart(topic: Topic, channel: ChannelName, from: Position): boolean {
+export function hasMissedStart(topic: Topic, channel: ChannelName, from: Position): boolean {
   if (isEphemeralName(channel)) return false
   const late = topic.parts
     .map((part) => ({ part, end: part.channels.get(channel)?.admin.history.createdAt ?? 0 }))
@@ -76,6 +76,12 @@ export function checkMissedStart(topic: Topic, channel: ChannelName, from: Posit
   } catch {
     // An unreadable message must not keep the consumer from subscribing. It may be a missed one.
   }
+  return true
+}
+
+/** Like {@link hasMissedStart}, and logs it. */
+export function checkMissedStart(topic: Topic, channel: ChannelName, from: Position): boolean {
+  if (!hasMissedStart(topic, channel, from)) return false
   topic.logger.warn(
     `channel(${channel}): a consumer's "from" has no effect, because the channel was created without it. To deliver the earlier messages, run "tsq channel seek --keep-unread ${topic.name} ${channel} <position>"`,
     { about: 'input' },

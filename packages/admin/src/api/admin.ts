@@ -247,7 +247,7 @@ export class Admin implements Disposable {
     return this.#runOnAll(
       options?.from === undefined ? 'provision' : 'alone',
       { topic, channel, options },
-      ['from', 'dryRun'],
+      ['from', 'dryRun', 'settings', 'together'],
       (op) => {
         const create = (): ReturnType<typeof createChannel> =>
           createChannel(op, topic, channel, options)

@@ -50,6 +50,7 @@ const RULES = {
   options: OBJECT,
   settings: OBJECT,
   defaults: OBJECT,
+  together: OBJECT,
   schedules: OBJECT,
   version: ['an integer from 0', (value) => Number.isSafeInteger(value) && Number(value) >= 0],
   holdForMs: ['a number from 0', (value) => Number.isFinite(value) && Number(value) >= 0],

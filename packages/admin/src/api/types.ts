@@ -214,6 +214,10 @@ export type Position = string | Date
 export interface CreateChannelOptions extends DryRunOptions {
   /** Where the channel starts. With it, the topic must exist and the channel must not. */
   readonly from?: Position | undefined
+  /** A new channel has these from its first moment. An existing one keeps its own. Needs an nsqd later than 0.6.0. */
+  readonly settings?: SettingsChange | undefined
+  /** Further channels, with their settings, that begin with the same message. As a topic's first, all get its backlog. Not with `from`. */
+  readonly together?: Readonly<Record<string, SettingsChange>> | undefined
 }
 
 export interface SeekOptions extends DryRunOptions {

@@ -5,6 +5,10 @@ import { scoped } from './scope.ts'
 
 const damaged = boolean("True if the node could not read the topic's stored settings.")
 
+const widensFilter = boolean(
+  'True in a dry run if the change widens the filter of a channel that is not replicated. A node that misses it would lose messages.',
+)
+
 const preview = object(
   {
     waiting: integer('How many messages are waiting or deferred.'),
@@ -27,6 +31,7 @@ export const SETTINGS = object(
     declared: list(text(), 'The names in `own` whose values an application has declared.'),
     damaged,
     preview,
+    widens_filter: widensFilter,
     ...scoped,
   },
 )
@@ -86,6 +91,7 @@ export const DECLARED = object(
     ),
   },
   {
+    widens_filter: widensFilter,
     ids_across_keys: boolean(
       'For a partitioned topic: true if `track_ids` finds an id whatever its key. False or absent while a node runs 0.6.0 or earlier.',
     ),

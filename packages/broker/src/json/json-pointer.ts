@@ -52,7 +52,7 @@ export class JsonPointer {
 
   /**
    * @param text such as `/customer/id`.
-   * @param findsWords whether it also finds words such as `true` and `null`.
+   * @param findsWords whether it also finds words such as `true` and `null`, and the opening bracket of an object or array.
    */
   constructor(text: string, findsWords = false) {
     this.#findsWords = findsWords
@@ -100,6 +100,10 @@ export class JsonPointer {
         closers[level] = closer
         positions[level] = 0
         if (isOnPath && level < names.length) matched = level + 1
+        else if (isOnPath && this.#findsWords) {
+          start = at
+          end = at + 1
+        }
         level += 1
         at = skipSpace(bytes, at + 1, to)
         if (at < to && bytes[at] !== closer) continue

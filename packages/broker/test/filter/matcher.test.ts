@@ -36,7 +36,8 @@ const FIELDS = ['json:/x', 'json:/y/0', 'header:name']
 type Fields = Readonly<Record<string, string | undefined>>
 
 function isListed(json: string | undefined, { text, kind }: FilterValue): boolean {
-  if (json === undefined || /^[[{]/.test(json)) return false
+  if (json === undefined || (json === 'null' && kind === 'prefix')) return false
+  if (/^[[{]/.test(json)) return kind === 'prefix' && text === ''
   const value = JSON.parse(json) as string | number | boolean | null
   if (kind === 'prefix') return (typeof value === 'string' ? value : json).startsWith(text)
   return kind === 'string' ? value === text : String(value) === text

@@ -132,7 +132,7 @@ export class Readiness {
     const nodes = listings.flatMap((one) => one.nodes)
     this.#needsAllNodes ||= nodes.length === 0
     if (this.#needsAllNodes) {
-      const all = await this.#askAll(lookupds, (one) => lookUpNodes(nodesRouteOf(one), request))
+      const all = await this.#askAll(lookupds, (one) => lookUpAllNodes(one, topic, request))
       if (all.length === 0) return undefined
       nodes.push(...all.flat())
     }
@@ -161,6 +161,15 @@ export class Readiness {
     clearTimeout(timer)
     return [...responses]
   }
+}
+
+/** Every node at which a message of the topic can arrive, including those that lack it so far. */
+export function lookUpAllNodes(
+  lookupd: LookupTarget,
+  topic: string,
+  request: LookupRequest,
+): Promise<string[]> {
+  return lookUpNodes(nodesRouteOf(lookupd), request, topic)
 }
 
 function emptyIfUnknown(error: unknown): Listing {

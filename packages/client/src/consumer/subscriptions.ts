@@ -17,7 +17,7 @@ import type { ConsumerSettings } from './consumer-options.ts'
 import { Holder } from './leases/holder.ts'
 import type { Message } from './message.ts'
 import { Nodes } from './nodes.ts'
-import { Readiness } from './readiness.ts'
+import { lookUpAllNodes, Readiness } from './readiness.ts'
 import { ReadyControl } from './ready-control.ts'
 import { Subscription, type SubscriptionEvents } from './subscription.ts'
 
@@ -67,6 +67,8 @@ export class Subscriptions {
   /** The calls of `ready()` that are waiting. */
   readonly #waiting = new Set<Readiness>()
   #startedAtMs: number | undefined
+  /** No node passes an ephemeral channel on, so after `ready()` it follows the nodes that join. */
+  #followsAllNodes = false
   #reservedForLeases = 0
   #isSuspended = false
   #isClosing = false
@@ -146,6 +148,8 @@ export class Subscriptions {
     try {
       this.start()
       await readiness.wait(timeoutMs)
+      this.#followsAllNodes =
+        isEphemeralName(channel) && ![...this.#open].some((one) => one.coversCluster)
     } finally {
       this.#waiting.delete(readiness)
       stopListening()
@@ -246,7 +250,11 @@ export class Subscriptions {
       intervalMs: options.lookupdPollIntervalMs,
       jitter: options.lookupdPollJitter,
       filter: options.discoveryFilter,
-      lookUp: (lookupd, signal) => lookUpTopic(lookupd, topic, { ...request, signal }),
+      lookUp: (lookupd, signal) =>
+        (this.#followsAllNodes ? lookUpAllNodes : lookUpTopic)(lookupd, topic, {
+          ...request,
+          signal,
+        }),
       onNodes: (addresses) => {
         this.nodes.setListed(addresses)
         if (addresses.length > 0 || this.#open.size > 0) return

@@ -91,12 +91,13 @@ export function lookUpListing(
   return queryNodes(lookupd, '/lookup', topic, request)
 }
 
-/** Queries one nsqlookupd for the addresses of all nsqd. */
+/** Queries one nsqlookupd for the addresses of all nsqd, except those on which `topic` is tombstoned. */
 export async function lookUpNodes(
   lookupd: LookupTarget,
   request: LookupRequest,
+  topic?: string,
 ): Promise<string[]> {
-  return (await queryNodes(lookupd, '/nodes', undefined, request)).nodes
+  return (await queryNodes(lookupd, '/nodes', topic, request)).nodes
 }
 
 async function queryNodes(
@@ -109,7 +110,8 @@ async function queryNodes(
   if (url.pathname === '' || url.pathname === '/') url.pathname = path
   // A consumer that is given this route wants every node, and nsqlookupd warns of a parameter that
   // it ignores.
-  if (topic !== undefined && url.pathname !== '/nodes') url.searchParams.set('topic', topic)
+  if (topic !== undefined && path === '/lookup' && url.pathname !== '/nodes')
+    url.searchParams.set('topic', topic)
   const { status, text } = await retryAfterPause(() => get(url, lookupd.ip, request))
   const address = lookupd.ip === undefined ? url.host : `${url.host} (${lookupd.ip})`
   if (status !== 200) {
@@ -123,9 +125,12 @@ async function queryNodes(
   if (!Array.isArray(nodes)) {
     throw new LookupError(`${shownUrl(url)} returned no list of producers`, { address, status })
   }
+  const wanted = nodes
+    .filter(isObject)
+    .filter((node) => path === '/lookup' || !isTombstoned(node, topic))
   const channels = data?.['channels']
   return {
-    nodes: nodes.flatMap((node: unknown) => (isObject(node) ? nodeAddress(node) : [])),
+    nodes: wanted.flatMap(nodeAddress),
     channels: Array.isArray(channels) ? channels : undefined,
   }
 }
@@ -134,6 +139,15 @@ async function queryNodes(
 function shownUrl({ origin, pathname, searchParams }: URL): string {
   const topic = searchParams.get('topic')
   return `${origin}${pathname}${topic === null ? '' : `?topic=${encodeURIComponent(topic)}`}`
+}
+
+function isTombstoned(
+  { topics, tombstones }: Readonly<Record<string, unknown>>,
+  topic: string | undefined,
+): boolean {
+  return (
+    Array.isArray(topics) && Array.isArray(tombstones) && tombstones[topics.indexOf(topic)] === true
+  )
 }
 
 function nodeAddress(node: Readonly<Record<string, unknown>>): string[] {

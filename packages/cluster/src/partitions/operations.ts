@@ -88,6 +88,7 @@ export class Operations {
     const { catalog, clock, quorumTimeoutMs, signal } = this.#context
     const values = change.kind === 'set' ? change.values : {}
     this.#checkSupported(values)
+    if (change.kind === 'create') change.initial?.forEach((one) => this.#checkSupported(one))
     let before = catalog.get(name)?.layout
     let prepared: Prepared | undefined
     if (before === undefined && values['partitions']) {
@@ -180,7 +181,7 @@ export class Operations {
   /** Whether the change moves a channel that has a `max_depth`. */
   #mayFill(name: TopicName, change: Change): boolean {
     if (seekIn(change) === undefined) return false
-    const { maxDepth } = this.#context.broker.settingsOf(name).forChannel(change.channel)
+    const { maxDepth } = this.#context.broker.settingsOf(name).forChannel(change.channel, initialIn(change))
     return Math.min(maxDepth.messages, maxDepth.bytes) < Infinity
   }
 
@@ -198,7 +199,7 @@ export class Operations {
   ): Promise<void> {
     const { catalog } = this.#context
     const { layout, version } = catalog.get(name)!
-    const request = { topic: name, version, proposed: seekIn(change) }
+    const request = { topic: name, version, proposed: seekIn(change), settings: initialIn(change) }
     const responses = await Promise.all(
       allPartitions(layout).map(({ shard }) => deadline.retry(() => this.#sync(shard, request))),
     )
@@ -311,6 +312,10 @@ function checkPartitionable(name: TopicName): void {
   if (!isKeptTopic(name)) return
   const what = isRecordTopic(name) ? 'records' : 'dead letters'
   throw new ChangeRefused(`partitions: ${what} stay in the partition of their message`)
+}
+
+function initialIn(change: Change): Partitioning['values'] | undefined {
+  return change.kind === 'create' ? change.initial?.get(change.channel!) : undefined
 }
 
 function seekIn(change: Change): Operation | undefined {

@@ -29,11 +29,14 @@ import { merge, type Scope, type Values, type Wanted } from './merge.ts'
 import { outsideWarning } from './outside-warning.ts'
 import { declareSchedules, type WantedSchedules } from './schedules.ts'
 import { isVersioned, SCHEDULES, versionOf, withVersion, withVersionsByName } from './versions.ts'
+import { widensFilter } from './widening.ts'
 
 /** How often a change is planned again because another node has changed the topic. */
 const MAX_ATTEMPTS = 10
 /** The channel settings that say how to read the publishers' headers. All channels of the topic get them. */
 const FOR_ALL_CHANNELS = new Set(['priorities', 'message_retries'])
+/** Among the declared values of a channel that was created ahead of its first declaration. */
+const INITIAL = 'initial'
 
 interface Plan {
   readonly change: Values
@@ -57,6 +60,7 @@ export function isDeclaredQueue({ settings }: Topic): boolean {
 /** Applies one declaration of a channel: through the catalog if the topic is replicated, and otherwise to this node. */
 export class Declaration {
   isChanged = false
+  widensFilter = false
   readonly warnings: string[] = []
   readonly #host: DeclarationHost
   readonly #name: TopicName
@@ -102,6 +106,7 @@ export class Declaration {
   get #hasRecord(): boolean {
     return (
       this.topic.channels.has(this.#channel) &&
+      !(INITIAL in this.#declared) &&
       Object.keys(this.#declared).some((name) => name !== HOLD_UNTIL)
     )
   }
@@ -215,6 +220,43 @@ export class Declaration {
     return [{ ...wanted, settings: { ...wanted.settings, filter } }, [warning]]
   }
 
+  /** The overrides with which to create the channel, so that it has them before this declaration is applied. */
+  initialValues(given: Wanted): Values {
+    const wantsPartitions =
+      this.#isReplicated && Boolean({ ...given.defaults, ...given.settings }['partitions'])
+    const { change } = this.#planChannel(
+      select(given, (name) => this.#isForChannel(name, wantsPartitions)),
+    )
+    if (!(DECLARED in change)) return change
+    return {
+      ...change,
+      [DECLARED]: encodeDeclared({ ...decodeDeclared(change[DECLARED]), [INITIAL]: 1 }),
+    }
+  }
+
+  #isForChannel(name: string, wantsPartitions: boolean): boolean {
+    // Partitions are chosen by the topic's key.
+    if (name === 'order_by') return !wantsPartitions && !this.topic.settings.isPartitioned
+    return name !== DECLARED && !isForTopic(name)
+  }
+
+  #planChannel(wanted: Wanted): Plan {
+    const { settings } = this.topic
+    const ofTopic = settings.view().own
+    const { own } = settings.view(this.#channel)
+    const [allowed, warnings] = this.#withoutNarrowing(wanted)
+    const plan = this.#merge(allowed, {
+      own,
+      inherited: (name) => ofTopic[name] ?? settings.configured(name),
+      fixed: () => undefined,
+    })
+    return {
+      ...plan,
+      change: withInitial(plan.change, own),
+      warnings: [...warnings, ...plan.warnings],
+    }
+  }
+
   /** Also creates the channel. A dry run only throws what would be refused. */
   async applySettings(given: Wanted, isDryRun = false): Promise<void> {
     const stated = Object.keys(given.settings)
@@ -230,11 +272,7 @@ export class Declaration {
       (!isDeclaredQueue(this.topic) || isPartitioned || 'partitions' in given.settings)
     const wanted = select(given, (name) => name !== 'partitions' || mayPartition)
     const wantsPartitions = Boolean(wanted.settings['partitions'] ?? wanted.defaults['partitions'])
-    // Partitions are chosen by the topic's key.
-    const isForChannel = (name: string): boolean =>
-      name === 'order_by'
-        ? !wantsPartitions && !this.topic.settings.isPartitioned
-        : name !== DECLARED && !isForTopic(name)
+    const isForChannel = (name: string): boolean => this.#isForChannel(name, wantsPartitions)
     const planTopic = ({ settings }: Topic): Plan => {
       const view = settings.view()
       if (settings.isPartitioned)
@@ -251,21 +289,13 @@ export class Declaration {
         },
       )
     }
-    const planChannel = ({ settings }: Topic): Plan => {
-      const ofTopic = settings.view().own
-      const [allowed, warnings] = this.#withoutNarrowing(select(wanted, isForChannel))
-      const plan = this.#merge(allowed, {
-        own: settings.view(this.#channel).own,
-        inherited: (name) => ofTopic[name] ?? settings.configured(name),
-        fixed: () => undefined,
-      })
-      return { ...plan, warnings: [...warnings, ...plan.warnings] }
-    }
+    const planChannel = (): Plan => this.#planChannel(select(wanted, isForChannel))
     // A refusal must come before the first write. It would otherwise leave a channel that nobody
     // consumes, or a version that keeps the running code from declaring.
-    const values = { ...planChannel(this.topic).change, ...planTopic(this.topic).change }
+    const values = { ...planChannel().change, ...planTopic(this.topic).change }
     if (this.#isReplicated)
       this.#host.replication!.coordinator?.operations.checkSettings(this.#name, values)
+    this.widensFilter = widensFilter(this.topic, this.#channel, values)
     if (isDryRun) return
     // First, so that older code on another node cannot undo the changes below. This also converts
     // the record of nsqd 0.5.0, so a declaration without a version needs it too.
@@ -274,7 +304,12 @@ export class Declaration {
       await this.#recordVersion(stated.filter((name) => name !== 'filter'))
     // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
     if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))
-      await this.#write(this.#channel, () => ({ change: {}, warnings: [] }))
+      await this.#write(this.#channel, () => ({
+        change: this.topic.channels.has(this.#channel)
+          ? {}
+          : this.initialValues(select(wanted, (name) => name === 'filter')),
+        warnings: [],
+      }))
     try {
       await this.#write(undefined, planTopic)
     } catch (error) {
@@ -375,6 +410,14 @@ export class Declaration {
     const { settingsError } = topic.own.saver
     if (settingsError !== undefined) throw settingsError
   }
+}
+
+/** Writes the initial values again, since the catalog may lack them, and removes their mark. */
+function withInitial(change: Values, own: Values): Values {
+  const { [INITIAL]: mark, ...declared } = decodeDeclared({ ...own, ...change }[DECLARED])
+  if (mark === undefined) return change
+  const initial = Object.entries(own).filter(([name, value]) => declared[name] === value)
+  return { ...Object.fromEntries(initial), ...change, [DECLARED]: encodeDeclared(declared) }
 }
 
 /** Whether all channels share what one of them declares under this name. */

@@ -16,9 +16,11 @@ type MissingField = NonNullable<FlowSnapshot['missing_filter_fields']>[number]
 const POINTER = 'json:'
 /** A field may be optional, so it counts as missing only if no message has had it for this long. */
 const ABSENT_MS = 600_000
-const NOTHING = { found: 0, missing: 0, notJson: 0 }
+/** A condition is reported if it has listed none of the first this many values. */
+const MIN_UNLISTED = 100
+const NOTHING = { found: 0, listed: 0, missing: 0, nested: 0, notJson: 0 }
 
-/** Finds the filters that cannot read their fields. */
+/** Finds the filters that cannot read their fields, or never match. */
 export class Filters {
   readonly #watches = new WeakMap<Channel, { text: string; conditions: ConditionWatch[] }>()
 
@@ -48,6 +50,9 @@ class ConditionWatch {
   /** The messages without the field, since the last that had it. */
   #absent = { count: 0, lastMs: -Infinity }
   #notJson = { count: 0, lastMs: -Infinity }
+  #nested = { count: 0, lastMs: -Infinity }
+  #foundCount = 0
+  #hasListed = false
   #nearMatch: string | undefined
 
   constructor(index: number) {
@@ -56,7 +61,10 @@ class ConditionWatch {
 
   sample(topic: Topic, channel: Channel, nowMs: number): MissingField[] {
     const { field, isNegated } = channel.settings.filter[this.#index]!
-    const { found, missing, notJson } = this.#increase(channel)
+    const { found, listed, missing, nested, notJson } = this.#increase(channel)
+    this.#foundCount += found
+    this.#hasListed ||= listed > 0
+    if (nested > 0) this.#nested = { count: this.#nested.count + nested, lastMs: nowMs }
     if (notJson > 0) this.#notJson = { count: this.#notJson.count + notJson, lastMs: nowMs }
     if (found > 0) {
       this.#foundMs = nowMs
@@ -66,9 +74,16 @@ class ConditionWatch {
       this.#absent = { count: this.#absent.count + missing, lastMs: nowMs }
       this.#nearMatch ??= similarField(topic, field)
     }
+    const neverMatches = !isNegated && !this.#hasListed && this.#foundCount >= MIN_UNLISTED
     const reasons = [
       { reason: 'absent', ...this.#absent },
       { reason: 'not_json', ...this.#notJson },
+      { reason: 'nested', ...this.#nested },
+      {
+        reason: 'no_match',
+        count: this.#foundCount,
+        lastMs: neverMatches ? this.#foundMs : -Infinity,
+      },
     ] as const
     return reasons.flatMap(({ reason, count, lastMs }) => {
       const affectsAll = lastMs - this.#foundMs >= ABSENT_MS
@@ -92,12 +107,14 @@ class ConditionWatch {
     for (const log of logs) {
       const counts = log.filter?.fields[this.#index]
       if (counts === undefined) continue
-      const { found, missing, notJson } = counts
+      const { found, listed, missing, nested, notJson } = counts
       const last = this.#last.get(counts) ?? NOTHING
       sum.found += found - last.found
+      sum.listed += listed - last.listed
+      sum.nested += nested - last.nested
       sum.missing += missing - last.missing
       sum.notJson += notJson - last.notJson
-      this.#last.set(counts, { found, missing, notJson })
+      this.#last.set(counts, { found, listed, missing, nested, notJson })
     }
     return sum
   }

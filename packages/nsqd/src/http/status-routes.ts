@@ -35,6 +35,7 @@ export const FEATURES = [
   'jobs',
   'hold_for',
   'declare_dry_run',
+  'create_with',
   'queues',
   'settings_copy',
   'settings_dry_run',

@@ -5,6 +5,7 @@ import { Admin, type AdminOptions } from '@tsq/admin/api'
 import { makeChanges, repartitions } from './changes.ts'
 import { checkPlan, fitToCluster } from './checks.ts'
 import { type Loss, lossesOf, lossLine, withoutLoss } from './losses.ts'
+import { pauseNotes, warnOfLateStarts } from './notes.ts'
 import { makePlan, type Plan } from './plan.ts'
 import { RunningCluster } from './running.ts'
 import { changeLines, extraLine } from './text.ts'
@@ -25,6 +26,8 @@ export async function prepare(cluster: RunningCluster, file: Topology): Promise<
   const { topology, notes } = await fitToCluster(cluster, file)
   const plan = await makePlan(cluster, topology)
   await checkPlan(cluster, topology, plan)
+  notes.push(...(await pauseNotes(cluster, plan)))
+  await warnOfLateStarts(cluster, topology, plan)
   return { ...plan, topology, notes, losses: await lossesOf(cluster, plan) }
 }
 

@@ -1,5 +1,6 @@
 // Makes the changes of a plan, in an order in which the states in between lose no messages.
 
+import type { TopicSummary } from '@tsq/admin/api'
 import { asError } from '@tsq/protocol'
 
 import { type Change, type ChangeOf, labelOf, type Plan, settingsOf } from './plan.ts'
@@ -32,12 +33,30 @@ export async function makeChanges(
       cluster.complete(cluster.admin.setSchedule(schedule, definitionOf(schedules.get(schedule)!))),
   )
   // A backlog can make nsqd give this up. Consumers then have their channels, and can catch up.
-  await inTurn(plan.changes.filter(repartitions), (change) => {
+  await inTurn(plan.changes.filter(repartitions), async (change) => {
+    const obstacle = await obstacleToResize(cluster, change.topic)
+    if (obstacle !== undefined) throw new Error(`partitions is unchanged: ${obstacle}`)
     const { partitions = null } = settingsOf(change)
     return cluster.complete(
       cluster.admin.setTopicSettings(change.topic, { partitions }, { maxPauseMs }),
     )
   })
+}
+
+/** A new count pauses publishes until the ordered channels are empty. Says why that would be in vain, if so. */
+export async function obstacleToResize(
+  cluster: RunningCluster,
+  topic: string,
+): Promise<string | undefined> {
+  const running = (await cluster.topics()).find(({ name }) => name === topic)
+  if (running?.partitions === undefined) return undefined
+  for (const { name, depth, consumers, paused } of running.channels) {
+    if (depth === 0 || (consumers > 0 && !paused)) continue
+    const { nodes } = await cluster.settings(topic, name)
+    if (nodes.some(({ settings }) => settings['order_by'] !== 'off'))
+      return `channel ${name} has ordered messages waiting, and ${paused ? 'is paused' : 'no consumer'}. Let consumers catch up`
+  }
+  return undefined
 }
 
 /** Whether it changes the partitions of a topic that exists. */
@@ -50,7 +69,6 @@ async function changeTopic(cluster: RunningCluster, topic: string, plan: Plan): 
   const changes = plan.changes.filter((one) => one.kind !== 'schedule' && one.topic === topic)
   const ofTopic = changes.filter(({ kind }) => kind === 'topic')
   const channels = changes.filter((one) => one.kind === 'channel')
-  const existing = new Set(plan.running.get(topic)?.channels.map(({ name }) => name))
 
   await inTurn(
     channels.filter(({ action }) => action === 'update'),
@@ -66,17 +84,16 @@ async function changeTopic(cluster: RunningCluster, topic: string, plan: Plan): 
         : admin.setTopicSettings(topic, settingsOf({ ...change, values })),
     )
   })
-  await createChannels(
-    cluster,
-    channels.filter(({ action }) => action === 'create'),
-    existing.size === 0,
-  )
+  const missing = channels.filter(({ action }) => action === 'create')
+  if (missing.length > 0) {
+    const create = (await cluster.createsWithSettings(topic)) ? createChannels : createOnOlderNodes
+    await create(cluster, missing, plan.running.get(topic))
+  }
+  // Also for new channels, since some nodes may have had them already.
   await inTurn(
     channels.filter(({ values }) => values.length > 0),
     (change) =>
-      existing.has(change.channel)
-        ? cluster.complete(admin.setChannelSettings(topic, change.channel, settingsOf(change)))
-        : setUpChannel(cluster, change),
+      cluster.complete(admin.setChannelSettings(topic, change.channel, settingsOf(change))),
   )
 }
 
@@ -103,43 +120,97 @@ async function setExemptions(
 }
 
 /**
- * A topic's first channel takes the messages that have waited in the topic. The others must get them
- * too, so they copy it, and do so before it has a filter.
+ * Creates each channel with its settings. A topic's first channel takes the messages that have waited
+ * in the topic, so all that want them are created by one request, which no interruption can split.
  */
 async function createChannels(
   cluster: RunningCluster,
   changes: readonly ChangeOf<'channel'>[],
-  areFirst: boolean,
+  running: TopicSummary | undefined,
 ): Promise<void> {
   const { admin } = cluster
+  const group: ChangeOf<'channel'>[] = []
+  await inTurn(changes, async (change) => {
+    if (await startsByDefault(cluster, change, running)) group.push(change)
+  })
+  const together = Object.fromEntries(group.slice(1).map((one) => [one.channel, settingsOf(one)]))
+  await inTurn(group.slice(0, 1), (change) =>
+    cluster.complete(
+      admin.createChannel(change.topic, change.channel, { settings: settingsOf(change), together }),
+    ),
+  )
+  await inTurn(
+    changes.filter((one) => !group.includes(one)),
+    async (change) => {
+      const { topic, channel, from } = change
+      const settings = settingsOf(change)
+      await cluster.complete(
+        admin.createChannel(topic, channel, { from, settings }),
+        'CHANNEL_EXISTS',
+      )
+      // This completes a channel that some nodes had already.
+      await cluster.complete(admin.createChannel(topic, channel, { settings }))
+    },
+  )
+}
+
+/** Whether a channel has no position, or one that gives it exactly the messages that wait in its topic. */
+async function startsByDefault(
+  cluster: RunningCluster,
+  { topic, channel, from }: ChangeOf<'channel'>,
+  running: TopicSummary | undefined,
+): Promise<boolean> {
+  if (from === undefined) return true
+  const { admin } = cluster
+  if (from.startsWith(COPY_OF) || !running?.depth || running.paused) return false
+  const dryRun = { dryRun: true, settings: { max_depth: 0 } }
+  const start = await cluster.complete(
+    admin.createChannel(topic, channel, { ...dryRun, from }),
+    'CHANNEL_EXISTS',
+    'CHANNEL_STARTED_LATER',
+  )
+  const usual = await cluster.complete(admin.createChannel(topic, channel, dryRun))
+  return start.nodes.every(
+    ({ node, skipped, messages }) =>
+      skipped === 0 && messages <= (usual.nodes.find((one) => one.node === node)?.messages ?? 0),
+  )
+}
+
+/** For nsqd 0.6.0 and earlier. Further first channels copy the first, and each gets its settings afterwards. */
+async function createOnOlderNodes(
+  cluster: RunningCluster,
+  changes: readonly ChangeOf<'channel'>[],
+  running: TopicSummary | undefined,
+): Promise<void> {
+  const { admin } = cluster
+  const areFirst = !running?.channels.length
   let backlog: string | undefined
   await inTurn(changes, async (change) => {
     const { topic, channel, from = backlog } = change
-    if (from !== undefined)
-      await cluster.complete(admin.createChannel(topic, channel, { from }), 'CHANNEL_EXISTS')
-    // After a position, this completes a channel that some nodes had already.
+    const created =
+      from !== undefined &&
+      (await cluster.complete(admin.createChannel(topic, channel, { from }), 'CHANNEL_EXISTS'))
     const { messages } = await cluster.complete(admin.createChannel(topic, channel))
     if (areFirst && change === changes[0] && messages > 0) backlog = COPY_OF + channel
+    if (created && created.ok && !from.startsWith(COPY_OF))
+      await restoreExpired(cluster, change, from)
   })
 }
 
-/** Gives a channel that has just been created its settings. Until now it has had its topic's. */
-async function setUpChannel(cluster: RunningCluster, change: ChangeOf<'channel'>): Promise<void> {
+/** The topic's ttl may have removed history that the new channel's own would keep. */
+async function restoreExpired(
+  cluster: RunningCluster,
+  change: ChangeOf<'channel'>,
+  from: string,
+): Promise<void> {
   const { admin } = cluster
-  const { topic, channel, from } = change
-  const values = settingsOf(change)
-  const inherited = (await cluster.settings(topic, channel)).nodes[0]?.settings ?? {}
-  // The messages that its filter skips were never meant for it, and need no protection.
-  const isProtected = 'filter' in values && inherited['protected'] === 'yes'
-  const steps = isProtected
-    ? [{ ...values, protected: 'no' }, { protected: values['protected'] ?? null }]
-    : [values]
-  for (const step of steps) await cluster.complete(admin.setChannelSettings(topic, channel, step))
-  // The topic's ttl may have removed history that the channel's own would keep. Its max_depth cannot
-  // have, because nsqd refuses a position that would fill the channel.
-  const mayHaveExpired = 'ttl' in values && !['', 'off'].includes(inherited['ttl'] ?? '')
-  if (mayHaveExpired && from !== undefined && !from.startsWith(COPY_OF))
-    await cluster.complete(admin.seek(topic, channel, from, { keepUnread: true }))
+  const { topic, channel } = change
+  const { ttl } = settingsOf(change)
+  if (ttl === undefined) return
+  const inherited = (await cluster.settings(topic, channel)).nodes[0]?.settings['ttl']
+  if (!inherited || inherited === 'off') return
+  await cluster.complete(admin.setChannelSettings(topic, channel, { ttl }))
+  await cluster.complete(admin.seek(topic, channel, from, { keepUnread: true }))
 }
 
 async function inTurn<C extends Change>(

@@ -2,6 +2,7 @@
 
 import { describeFilterPreview } from '@tsq/admin/api'
 import { deadTopicName, SETTINGS } from '@tsq/broker'
+import { isObject } from '@tsq/protocol'
 
 import { counted } from '../common/output.ts'
 import { type ChangeOf, type Difference, labelOf, type Plan, settingsOf } from './plan.ts'
@@ -9,12 +10,15 @@ import type { RunningCluster } from './running.ts'
 import { COPY_OF, type Settings, type Topology } from './topology.ts'
 
 /** The limits that also apply to what is stored already. */
-const LIMITS: Readonly<Record<string, 'history' | 'waiting messages' | 'dead letters'>> = {
+const LIMITS: Readonly<
+  Record<string, 'history' | 'waiting messages' | 'dead letters' | 'records'>
+> = {
   retain_for: 'history',
   retain_bytes: 'history',
   ttl: 'waiting messages',
   max_dead: 'dead letters',
   keep_dead_for: 'dead letters',
+  keep_finished: 'records',
 }
 
 export interface Loss {
@@ -83,6 +87,7 @@ async function limitLosses(
     history: before['retain_for'] !== '0',
     'waiting messages': [topic, ...channels].some(({ depth }) => depth > 0),
     'dead letters': dead.some(({ depth }) => depth > 0),
+    records: await hasRecords(cluster, change, channels),
   }
   const losses = change.values
     .filter((one) => one.name in LIMITS && has[LIMITS[one.name]!] && isLowered(one))
@@ -105,14 +110,34 @@ async function limitLosses(
   return losses
 }
 
-function isLowered({ name, old, value }: Difference): boolean {
-  const row = SETTINGS.find((one) => one.name === name)!
-  const limitOf = (text: string | null): number => {
-    if (text === null || text === '0') return name === 'retain_for' ? 0 : Infinity
-    const limit = row.read(text, { maxReqTimeoutMs: undefined })
-    return typeof limit === 'number' ? limit : Infinity
+async function hasRecords(
+  cluster: RunningCluster,
+  change: ChangeOf<'topic' | 'channel'>,
+  channels: readonly { readonly name: string }[],
+): Promise<boolean> {
+  if (!('keep_finished' in settingsOf(change))) return false
+  for (const { name } of channels) {
+    const { finished } = await cluster.complete(cluster.admin.countMessages(change.topic, name))
+    if (finished) return true
   }
-  return (old.length === 0 ? [null] : old).some((one) => limitOf(one) > limitOf(value))
+  return false
+}
+
+function isLowered({ name, old, value }: Difference): boolean {
+  const after = limitsOf(name, value)
+  return (old.length === 0 ? [null] : old).some((one) =>
+    limitsOf(name, one).some((limit, at) => limit > (after[at] ?? after[0]!)),
+  )
+}
+
+/** The numbers in a value. Only `keep_finished` has two. */
+function limitsOf(name: string, text: string | null): number[] {
+  if (text === null || text === '0') return [name === 'retain_for' ? 0 : Infinity]
+  const limit = SETTINGS.find((one) => one.name === name)!.read(text, {
+    maxReqTimeoutMs: undefined,
+  })
+  if (isObject(limit)) return [Number(limit['forMs']), Number(limit['count'])]
+  return [typeof limit === 'number' ? limit : Infinity]
 }
 
 async function filterLosses(
@@ -139,10 +164,12 @@ async function startLosses(
 ): Promise<Loss[]> {
   const { topic, channel, from } = change
   if (from === undefined || from.startsWith(COPY_OF)) return []
+  const settings = (await cluster.createsWithSettings(topic)) ? settingsOf(change) : undefined
   // This also fails if the channel would be too full.
   const { skipped } = await cluster.complete(
-    cluster.admin.createChannel(topic, channel, { from, dryRun: true }),
+    cluster.admin.createChannel(topic, channel, { from, settings, dryRun: true }),
     'CHANNEL_EXISTS',
+    'CHANNEL_STARTED_LATER',
   )
   const first = plan.changes.find((one) => one.kind === 'channel' && one.topic === topic)
   return plan.running.get(topic)!.channels.length === 0 && first === change && skipped

@@ -1,5 +1,6 @@
 // Reads what a cluster has, for a comparison with the topology file or for an export.
 
+import { groupBy } from '@tsq/admin'
 import type { Admin, AdminResult, EffectiveSettings, Schedule, TopicSummary } from '@tsq/admin/api'
 import { isKeptTopic, KEPT } from '@tsq/broker'
 import { isEphemeralName } from '@tsq/protocol'
@@ -23,16 +24,19 @@ export class RunningCluster {
     this.admin = admin
   }
 
-  /** @param harmless the code of a failure that leaves nothing to do. @throws if a node has failed otherwise. */
-  async complete<R extends AdminResult>(call: Promise<R>, harmless?: string): Promise<R> {
+  /** @param harmless the codes of failures that leave nothing to do. @throws if a node has failed otherwise. */
+  async complete<R extends AdminResult>(call: Promise<R>, ...harmless: string[]): Promise<R> {
     const result = await call
     for (const text of result.warnings) this.warnings.add(text)
     if (result.departed !== undefined) this.isWhole = false
-    const failed = result.failed.filter(({ code }) => code !== harmless)
+    const failed = result.failed.filter(({ code }) => !harmless.includes(code))
     if (failed.length === 0) return result
-    throw new Error(
-      failed.map(({ kind, node, message }) => `${kind} ${node} failed: ${message}`).join('; '),
+    const reasons = Array.from(
+      groupBy(failed, ({ message }) => message),
+      ([message, group]) =>
+        `${group.map(({ kind, node }) => `${kind} ${node}`).join(', ')} failed: ${message}`,
     )
+    throw new Error(reasons.join('; '))
   }
 
   /** The durable topics with their durable channels. */
@@ -53,6 +57,12 @@ export class RunningCluster {
     const damaged = result.nodes.find((one) => one.damaged)
     if (damaged === undefined) return result
     throw new Error(`${damaged.node}: topic ${topic}: ${damaged.warnings.join('; ')}`)
+  }
+
+  /** False while a node runs 0.6.0 or earlier. Dry runs of settings came with the same release. */
+  async createsWithSettings(topic: string): Promise<boolean> {
+    const { absent } = await this.admin.setTopicSettings(topic, {}, { dryRun: true })
+    return absent.every(({ code }) => code !== 'NOT_SUPPORTED')
   }
 
   async schedules(): Promise<readonly Schedule[]> {

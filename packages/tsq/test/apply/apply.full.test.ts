@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
-import { test, type TestContext } from 'node:test'
+import { test } from 'node:test'
 
-import { Admin, type ChannelSummary } from '@tsq/admin/api'
+import { Admin } from '@tsq/admin/api'
 import { Producer } from '@tsq/client'
 import { TempFolder } from '@tsq/testing'
 
 import { openBroker } from '../../src/open-broker.ts'
-import { NatsWorld } from '../matrix/nats-world.ts'
 import { PlainWorld } from '../matrix/plain-world.ts'
-import { type Mode, MODES, type World } from '../matrix/world.ts'
+import { MODES } from '../matrix/world.ts'
+import { depths, expectFailure, fileWith, publish, start } from './support.ts'
 
 const SHOP = `
 [topics.shop]
@@ -25,41 +24,6 @@ topic = "shop.eu"
 cron = "0 2 1 JUL *"
 body = { kind = "report" }
 `
-
-function fileWith(t: TestContext, text: string): string {
-  const folder = new TempFolder('apply')
-  t.after(() => folder[Symbol.dispose]())
-  writeFileSync(folder.at('topology.toml'), text)
-  return folder.at('topology.toml')
-}
-
-function start(t: TestContext, mode: Mode): Promise<World> {
-  return mode === 'without NATS' ? PlainWorld.start(t) : NatsWorld.start(t, mode)
-}
-
-/** Four messages, through both nodes. */
-async function publish(world: World): Promise<void> {
-  for (const [i, type] of ['a', 'b', 'b', 'b'].entries())
-    await world.http(
-      world.nodes[i % 2]!,
-      'POST',
-      '/pub?topic=shop',
-      JSON.stringify({ order: i, type }),
-    )
-  await world.settle()
-}
-
-async function depths(world: World): Promise<Record<string, number>> {
-  await world.settle()
-  const { channels } = (await world.json<{ channels: ChannelSummary[] }>('channel list shop'))!
-  return Object.fromEntries(channels.map(({ name, depth }) => [name, depth]))
-}
-
-async function expectFailure(world: World, line: string, message: RegExp): Promise<void> {
-  const { code, text } = await world.run(line)
-  assert.match(text, message)
-  assert.equal(code, 1)
-}
 
 for (const mode of MODES) {
   const shop = mode === 'replicated' ? SHOP.replace('partitions = 2', '') : SHOP
@@ -233,4 +197,30 @@ test('openBroker leaves out only what would discard messages', async (t) => {
     warn.mock.calls.map((call) => String(call.arguments[0])).join(),
     /retain_for is not applied.*filter is not applied/,
   )
+})
+
+test('publishes are not paused for a change of partitions that cannot succeed', async (t) => {
+  const world = await start(t, 'partitioned')
+  await world.must(`apply ${fileWith(t, SHOP)}`)
+  const file = fileWith(t, SHOP.replace('partitions = 2', 'partitions = 3'))
+  await expectFailure(world, `apply --dry-run ${file}`, /pauses publishes/)
+  await publish(world)
+  await expectFailure(
+    world,
+    `apply ${file}`,
+    /partitions is unchanged: channel billing.*no consumer/,
+  )
+})
+
+test('a lower keep_finished needs consent if there are records', async (t) => {
+  const world = await PlainWorld.start(t)
+  const keeping = (value: string) =>
+    `apply ${fileWith(t, `[topics.shop.channels.c]\nkeep_finished = "${value}"`)}`
+  await world.must(keeping('7d'))
+  await world.must(keeping('2d,100'))
+  await publish(world)
+  await world.must('tail --channel=c --n=1 shop')
+  for (const lower of ['1d,200', '3d,50'])
+    await expectFailure(world, keeping(lower), /discards any records/)
+  await world.must(keeping('3d'))
 })

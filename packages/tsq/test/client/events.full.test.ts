@@ -57,6 +57,18 @@ test('after ready(), a node that gets the topic later has the channel', async (t
   assert.match(await world.must('channel list shop'), /^shop +b +1 /m)
 })
 
+test('after ready(), an ephemeral channel follows a node that joins', async (t) => {
+  const world = await PlainWorld.start(t)
+  const lookupd = world.lookupds[0]!.httpAddress
+  const { consumer, got, run } = service(t, 'a#ephemeral', { lookupd, lookupdPollIntervalMs: 50 })
+  run()
+  await consumer.ready()
+  await world.add()
+  await until('it is subscribed there', () => consumer.stats.connections === 3)
+  await world.http(world.nodes[2]!, 'POST', '/pub?topic=shop', 'x')
+  await until('it arrives', () => got.length === 1)
+})
+
 test('ready() names what is missing, and ends with its signal or the consumer', async (t) => {
   const down = `127.0.0.1:${await findFreePort()}`
   const { consumer } = service(t, 'a', { nsqd: down })

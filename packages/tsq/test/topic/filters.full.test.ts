@@ -98,6 +98,11 @@ test('status names bodies that are not JSON, and a field that no message has', a
   await set('filter=header:kind in a', '--yes')
   await publish('{}', '{}')
   assert.match((await run('status')).out, /skipped 2 messages without header:kind/)
+  await set('filter=json:/type in payed')
+  await publish('{"type":["payed"]}', ...Array<string>(100).fill('{"type":"paid"}'))
+  const { out } = await run('status')
+  assert.match(out, /skipped 100 messages and matched none/)
+  assert.match(out, /1 message whose json:.type is an object/)
 })
 
 test('list --where takes a filter', async (t) => {

@@ -7,6 +7,7 @@ import type { OnNode, Operation } from '../operation.ts'
 import { statsParams } from '../transport.ts'
 import type { AdminResult, TotalResult } from '../types.ts'
 import { excuseAbsent } from './absent-nodes.ts'
+import { refusePartialWidening } from './filters.ts'
 import { createChannel } from './positions.ts'
 import { takeRefusals } from './refusals.ts'
 import { nodesForSchedules } from './schedules.ts'
@@ -28,6 +29,15 @@ export async function declare(
     schedules &&
     (await nodesForSchedules(operation, topic, Object.keys(schedules), Boolean(given.version)))
   const able = await operation.supporting(await operation.allNodes(), 'jobs', 'declarations')
+  // A repetition must reach a node that has returned, even while another is away.
+  if ('filter' in (values.settings ?? {}) && Object.keys(appliedOn).length === 0) {
+    const change = {
+      path: '/channel/declare',
+      params: { topic, channel },
+      body: JSON.stringify(values),
+    }
+    await refusePartialWidening(operation, able, change)
+  }
   // Only an explicit request partitions pending messages that have an order or ids. With
   // `cluster=true`, nsqd checks that itself.
   const { partitions, ...unpartitioned } = values.defaults ?? {}
@@ -107,7 +117,9 @@ export async function startDeclared(
   await trial.each(able, (node) => trial.transport.request(node, request))
   if (takeRefusals(step, trial)) return step.result([])
 
-  const { nodes } = await createChannel(step, topic, channel, { from })
+  const isSupported = [...features.values()].every((list) => list.includes('create_with'))
+  const initial = isSupported ? ({ kind: 'declaration', body: request.body } as const) : undefined
+  const { nodes } = await createChannel(step, topic, channel, { from }, initial)
   // Another instance of the application was faster there.
   step.takeFailed('CHANNEL_EXISTS')
   return step.result(nodes)

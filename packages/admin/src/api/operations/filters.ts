@@ -1,7 +1,10 @@
 import { readAs } from '../../responses/fields.ts'
 import { SETTINGS } from '../../responses/settings.ts'
 import { invalid } from '../arguments.ts'
-import type { Operation } from '../operation.ts'
+import { nodesAway } from '../departed.ts'
+import { AdminError } from '../error.ts'
+import { Operation } from '../operation.ts'
+import { describeFailures, type Params } from '../transport.ts'
 import type { FilterPreview, TotalResult } from '../types.ts'
 
 export async function previewFilter(
@@ -27,6 +30,42 @@ export async function previewFilter(
     skipped: total('skipped'),
     unchecked: total('unchecked'),
   }
+}
+
+/**
+ * Without replication, a node that is away would return with its old filter, and skip for good what only
+ * the new one matches. That includes a node that has only the topic's settings so far.
+ *
+ * @param change the request that would set the filter on these nodes.
+ * @throws {AdminError} `UNREACHABLE`
+ */
+export async function refusePartialWidening(
+  operation: Operation,
+  nodes: readonly string[],
+  change: { readonly path: string; readonly params: Params; readonly body: string },
+): Promise<void> {
+  const trial = new Operation(operation.transport, operation.isWholeCluster)
+  const features = await trial.features(nodes)
+  const request = {
+    ...change,
+    method: 'PUT',
+    params: { ...change.params, dry_run: 'true' },
+  } as const
+  const answers = await trial.each(
+    nodes.filter((node) => features.get(node)?.includes('filter')),
+    (node) => trial.transport.request(node, request),
+  )
+  if (!answers.some((one) => one['widens_filter'] === true)) return
+  const silent = [...operation.failed, ...trial.failed].filter(
+    ({ kind, code }) => kind === 'nsqd' && (code === 'UNREACHABLE' || code === 'EXITING'),
+  )
+  const away = [...silent, ...operation.missed, ...(await nodesAway(operation, undefined))]
+  if (away.length === 0) return
+  throw new AdminError(
+    'UNREACHABLE',
+    `nothing was changed, because a node that misses a wider filter would go on skipping messages: ${describeFailures(away)}`,
+    { ...operation.result([]), ok: false, failed: away },
+  )
 }
 
 /** One sentence for the user who is about to set the filter. */

@@ -18,10 +18,11 @@ import type {
 } from '../types.ts'
 import { excuseAbsent, excuseIfInCatalog, usesCatalog } from './absent-nodes.ts'
 import { copySettings, settingsToCopy, splitAtMove, undoSettings } from './copy-settings.ts'
+import { checkSupported, type Initial, initialOf, postCreate } from './initial-settings.ts'
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
 import { findMessage, refuseAmbiguous } from './one-message.ts'
-import { listIfHidden } from './spread-settings.ts'
+import { listIfHidden, spreadSettings } from './spread-settings.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
 
 type Started = TotalResult<ChannelStart>
@@ -33,23 +34,44 @@ export async function createChannel(
   operation: Operation,
   topic: string,
   channel: string,
-  { from, dryRun = false }: CreateChannelOptions,
+  options: CreateChannelOptions,
+  initial = initialOf(channel, options),
 ): Promise<Started> {
-  if (from === undefined) return ensureChannel(operation, topic, channel, dryRun)
+  const { from, dryRun = false } = options
+  const { nodes } = await (from === undefined
+    ? ensureChannel(operation, topic, channel, dryRun, initial)
+    : createAt(operation, topic, channel, from, dryRun, initial))
+  if (initial?.kind === 'settings' && !dryRun && operation.failed.length === 0) {
+    const changed = nodes.map(({ node }) => node)
+    await spreadSettings(operation, { topic, having: changed, changed, creates: true })
+  }
+  return total(operation, nodes)
+}
+
+async function createAt(
+  operation: Operation,
+  topic: string,
+  channel: string,
+  from: Position,
+  dryRun: boolean,
+  initial: Initial | undefined,
+): Promise<Started> {
   const position = await positionOf(operation, topic, from)
   const features = await operation.features(await operation.topicNodes(topic))
   const addresses = [...features.keys()]
+  if (initial !== undefined) await checkSupported(operation, addresses)
   const able = addresses.filter((node) => features.get(node)?.includes('replay'))
   operation.expectSome(able, 'NOT_SUPPORTED', 'no nsqd with this topic supports replay')
   const states = await readStates(operation, addresses, topic)
   const queried = states.filter(({ node }) => able.includes(node))
   await checkId(operation, queried, position, '/channel/create', { topic, channel, from: position })
   const post = async (node: string, params: Params, time = position): Promise<Json> => {
-    if (backlogsOf(states, channel).has(node)) {
+    // Such a dry run finds out whether an existing channel has started later.
+    if (backlogsOf(states, channel).has(node) && !(dryRun && initial !== undefined)) {
       throw refusal(node, 'CHANNEL_EXISTS', `channel ${channel} already exists`)
     }
     if (able.includes(node)) {
-      return operation.post(node, '/channel/create', { topic, channel, from: time, ...params })
+      return postCreate(operation, node, { topic, channel, from: time, ...params }, initial)
     }
     // Without the channel, this node's new messages would be missed too.
     if (!('dry_run' in params)) await operation.post(node, '/channel/create', { topic, channel })
@@ -61,7 +83,7 @@ export async function createChannel(
   const nodes = await moveOnNodes(operation, states, dryRun, post, (json, node) =>
     createdIn(json, node, channel, position),
   )
-  if (!dryRun) await recordChannel(operation, states, nodes, topic, channel)
+  if (!dryRun) await recordChannel(operation, states, nodes, topic, channel, initial)
   operation.expectTarget(nodes, topic, sourceOf(position))
   if (!dryRun) await listIfHidden(operation, topic, addresses)
   excuseIfPartitioned(operation, states, nodes, channel)
@@ -85,12 +107,14 @@ async function ensureChannel(
   topic: string,
   channel: string,
   dryRun: boolean,
+  initial: Initial | undefined,
 ): Promise<Started> {
   // Only nsqlookupd passes a channel on to nodes that get the topic later.
   const having = operation.transport.lookupds.length > 0 ? await operation.discover(topic) : []
   // If no node is listed for the topic, all must be, or consumers would not find the channel.
   const isEverywhere = operation.areUnlisted(having)
   const addresses = isEverywhere ? await operation.allNodes() : having
+  if (initial !== undefined) await checkSupported(operation, addresses)
   const nodes = await operation.each(addresses, async (node) => {
     const request = { method: 'GET', path: '/stats', params: statsParams(topic) } as const
     const stats = await operation.transport.request(node, request)
@@ -98,11 +122,7 @@ async function ensureChannel(
     const mustList = isEverywhere && statsIn(stats).topics?.[0]?.unlisted === true
     if (!dryRun) {
       if (before === undefined || mustList) await operation.post(node, '/topic/create', { topic })
-      await operation.post(node, '/channel/create', {
-        topic,
-        channel,
-        ...operation.scope('create'),
-      })
+      await postCreate(operation, node, { topic, channel, ...operation.scope('create') }, initial)
     }
     const existing = before?.channels.filter(({ name }) => name === channel) ?? []
     return { ...EMPTY, messages: (before?.depth ?? 0) + unfinished(existing) }
@@ -248,6 +268,7 @@ async function recordChannel(
   created: readonly OnNode<object>[],
   topic: string,
   channel: string,
+  initial?: Initial,
 ): Promise<void> {
   const replicated = states
     .filter(({ isReplicated, partitions }) => isReplicated && partitions.length === 0)
@@ -255,7 +276,9 @@ async function recordChannel(
     .filter((node) => created.some((one) => one.node === node))
   if (operation.failed.length > 0) return
   const params = { topic, channel, ...operation.scope('create') }
-  await operation.postAll(replicated.slice(0, 1), '/channel/create', params)
+  await operation.each(replicated.slice(0, 1), (node) =>
+    postCreate(operation, node, params, initial),
+  )
 }
 
 /** `/channel/create` leaves an existing channel where it is, and responds without a body. */

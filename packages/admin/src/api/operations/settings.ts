@@ -15,6 +15,7 @@ import type {
   TopicSettingsOptions,
 } from '../types.ts'
 import { excuseIfInCatalog } from './absent-nodes.ts'
+import { refusePartialWidening } from './filters.ts'
 import { isRefusal, takeRefusals } from './refusals.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
 
@@ -50,6 +51,7 @@ export async function changeSettings(
   const able = await operation.supporting(addresses, 'settings', 'settings')
   const pause = maxPauseMs === undefined ? {} : { max_pause: `${maxPauseMs}ms` }
   const params = { ...targetParams(topic, channel), ...operation.scope('settings'), ...pause }
+  if ('filter' in change) await refusePartialWidening(operation, able, { path: PATH, params, body })
   const nodes = await putUnlessRefused(operation, able, params, body)
   if (nodes.length === 0 && operation.failed.some(isRefusal)) return operation.result([])
   operation.expectTarget(nodes, topic, channel)

@@ -26,10 +26,7 @@ export function filterFindings(nodes: readonly NodeReport[]): TopicFinding[] {
     const near = group.find((one) => one.near_match !== undefined)?.near_match
     const count = group.reduce((sum, one) => sum + one.count, 0)
     const skipsAll = skipped && count >= MIN_MISSES && group.every((one) => one.affects_all)
-    const why =
-      reason === 'not_json'
-        ? `whose body is not JSON, and so has no ${field}`
-        : `without ${field}, and has recently seen none with it`
+    const why = describe(reason, field)
     const hint = near === undefined ? '' : `; they have ${near}`
     const found = finding('FILTER_FIELD_MISSING', {
       level: skipsAll || near !== undefined ? 'warning' : 'notice',
@@ -40,4 +37,11 @@ export function filterFindings(nodes: readonly NodeReport[]): TopicFinding[] {
     })
     return { ...found, topic }
   })
+}
+
+function describe(reason: string, field: string): string {
+  if (reason === 'not_json') return `whose body is not JSON, and so has no ${field}`
+  if (reason === 'nested') return `whose ${field} is an object or an array`
+  if (reason === 'no_match') return `and matched none; check its values for ${field}`
+  return `without ${field}, and has recently seen none with it`
 }

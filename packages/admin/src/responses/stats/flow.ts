@@ -141,7 +141,9 @@ const MISSING_FIELD = object(
   {
     channel: text(),
     field: text(),
-    reason: text('`absent` if the messages lack the field, or `not_json`.'),
+    reason: text(
+      '`absent` if the messages lack the field, `not_json`, `nested` if it is an object or array, or `no_match` if it has never had a wanted value.',
+    ),
     count: integer('How many messages were affected.'),
     last_age_ms: integer('The time since the last of them.'),
     skipped: boolean('False if the condition is negated, and so has let them pass.'),

@@ -8,12 +8,13 @@ import { HEADER_FIELD, JSON_FIELD } from '../../settings/values/filter.ts'
 
 // What a read finds.
 export const NOT_JSON = 0
-/** The field is absent, or is an object or an array. */
 export const MISSING = 1
 /** A value whose bytes are in canonical form. */
 export const PLAIN = 2
 /** A string with escapes or a number that is not a plain integer, which `JsonValue` must convert. */
 export const ENCODED = 3
+/** An object or an array. */
+export const NESTED = 4
 
 const QUOTE = 0x22
 const OPEN_ARRAY = 0x5b
@@ -106,13 +107,13 @@ export class FieldReader {
     if (!header.findInFrame(bytes, offset)) return MISSING
     const { start, end } = header
     if (bytes[start - 1] === QUOTE) return this.#found(bytes, start - 1, end + 1)
-    const isNested = bytes[start] === OPEN_ARRAY || bytes[start] === OPEN_OBJECT
-    return isNested ? MISSING : this.#found(bytes, start, end)
+    return this.#found(bytes, start, end)
   }
 
   #found(bytes: Buffer, start: number, end: number): number {
     this.start = start
     this.end = end
+    if (bytes[start] === OPEN_ARRAY || bytes[start] === OPEN_OBJECT) return NESTED
     // A word such as `true` ends with a letter, and has only one spelling.
     if (bytes[end - 1]! > DIGIT_9) return PLAIN
     VALUE.read(bytes, start, end)

@@ -2,16 +2,22 @@
 
 import { JsonValue } from '../../json/json-value.ts'
 import { type Condition, type Filter, JSON_LITERAL } from '../../settings/values/filter.ts'
-import { ENCODED, FieldReader, NOT_JSON, PLAIN } from './field-reader.ts'
+import { ENCODED, FieldReader, NESTED, NOT_JSON, PLAIN } from './field-reader.ts'
 
 const QUOTE = 0x22
+/** Of all JSON values, only `null` begins with it. */
+const SMALL_N = 0x6e
 const VALUE = new JsonValue()
 
 /** What a condition has found in the messages that reached it. */
 export interface FieldCounts {
   readonly field: string
   readonly found: number
+  /** How many of the found values the condition lists. */
+  readonly listed: number
   readonly missing: number
+  /** Objects and arrays, which only a lone `*` matches. */
+  readonly nested: number
   readonly notJson: number
 }
 
@@ -41,10 +47,13 @@ export class Matcher {
 class ConditionTest implements FieldCounts {
   readonly field: string
   found = 0
+  listed = 0
   missing = 0
+  nested = 0
   notJson = 0
   readonly #reader: FieldReader
   readonly #isNegated: boolean
+  readonly #listsAnyValue: boolean
   /** In canonical form. Strings have their quotes. */
   readonly #values: Uint8Array[] = []
   /** Without quotes. */
@@ -54,6 +63,7 @@ class ConditionTest implements FieldCounts {
     this.field = field
     this.#reader = new FieldReader(field, log)
     this.#isNegated = isNegated
+    this.#listsAnyValue = values.some(({ text, kind }) => kind === 'prefix' && text === '')
     for (const { text, kind } of values) {
       const string = canonical(JSON.stringify(text))
       if (kind === 'prefix') this.#prefixes.push(string.slice(1, -1))
@@ -64,8 +74,9 @@ class ConditionTest implements FieldCounts {
 
   passes(bytes: Buffer, offset: number, hasHeaders: boolean, sequence: number): boolean {
     const result = this.#reader.read(bytes, offset, hasHeaders, sequence)
-    if (result !== PLAIN && result !== ENCODED) {
+    if (result !== PLAIN && result !== ENCODED && !(result === NESTED && this.#listsAnyValue)) {
       if (result === NOT_JSON) this.notJson += 1
+      else if (result === NESTED) this.nested += 1
       else this.missing += 1
       return this.#isNegated
     }
@@ -74,7 +85,8 @@ class ConditionTest implements FieldCounts {
     const isListed =
       result === PLAIN
         ? this.#hasValue(bytes, start, end) || this.#hasPrefix(bytes, start, end)
-        : this.#listsEncoded(bytes, start, end)
+        : result === NESTED || this.#listsEncoded(bytes, start, end)
+    if (isListed) this.listed += 1
     return isListed !== this.#isNegated
   }
 
@@ -95,7 +107,7 @@ class ConditionTest implements FieldCounts {
 
   #hasPrefix(bytes: Uint8Array, start: number, end: number): boolean {
     const prefixes = this.#prefixes
-    if (prefixes.length === 0) return false
+    if (prefixes.length === 0 || bytes[start] === SMALL_N) return false
     const quote = bytes[start] === QUOTE ? 1 : 0
     const length = end - start - 2 * quote
     for (let i = 0; i < prefixes.length; i++)

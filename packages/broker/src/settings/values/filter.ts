@@ -233,6 +233,7 @@ function listsAll(larger: Condition, smaller: Condition): boolean {
 
 function coversValue(outer: FilterValue, inner: FilterValue): boolean {
   if (outer.kind !== 'prefix') return outer.text === inner.text && outer.kind === inner.kind
+  if (inner.kind === 'any' && inner.text === 'null') return false
   // A number has many spellings, and a prefix matches only some of them.
   const mayBeNumber = inner.kind === 'any' && JSON_LITERAL.test(inner.text)
   return outer.text === '' || (inner.text.startsWith(outer.text) && !mayBeNumber)

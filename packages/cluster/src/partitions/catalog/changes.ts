@@ -38,6 +38,8 @@ export type Change =
       readonly channel?: ChannelName | undefined
       /** Applied only if the channel is new. */
       readonly start?: Operation | undefined
+      /** By channel. Those that are new are created together, each with its settings. */
+      readonly initial?: ReadonlyMap<ChannelName, Settings> | undefined
     }
 
 /** A topic or channel as one node has it. */
@@ -83,6 +85,10 @@ export function applyChange(entry: TopicEntry, change: Change): void {
   const scope = ensure(entry, change.channel)
   switch (change.kind) {
     case 'create':
+      for (const [channel, values] of change.initial ?? []) {
+        if (channel === change.channel ? isNew : channelIn(entry, channel) === undefined)
+          applyChange(entry, { kind: 'set', channel, values })
+      }
       if (isNew && change.start !== undefined) applyChange(entry, change.start)
       break
     case 'pause':

@@ -14,6 +14,7 @@ import {
 } from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
 
+import type { Settings } from './changes.ts'
 import type { Operation } from './entry.ts'
 
 type Seek = Extract<Operation, { kind: 'seek' }>
@@ -47,18 +48,19 @@ export function startOf(
   return keepsUnread ? start?.keepingUnread(channel) : start
 }
 
-/** Says so if the seek would fill the channel up to its `max_depth` in this partition. */
+/** Says so if the seek would fill the channel up to its `max_depth` in this partition. A new channel has `settings`. */
 export function* refusalOfSeek(
   part: TopicPart,
   seek: Seek,
   clock: Clock,
+  settings?: Settings,
 ): Steps<string | undefined> {
   const start = startOf(part, seek)
-  if (start === undefined || !part.hasMaxDepth) return undefined
+  if (start === undefined || (!part.hasMaxDepth && settings === undefined)) return undefined
   const parts = { own: part, parts: [part] }
-  const unmatched = yield* countUnmatched(parts, seek.channel, start, clock)
+  const unmatched = yield* countUnmatched(parts, seek.channel, start, clock, settings)
   try {
-    checkRoomFrom(parts, seek.channel, start, unmatched)
+    checkRoomFrom(parts, seek.channel, start, unmatched, settings)
     return undefined
   } catch (error) {
     if (error instanceof TopicFull) return error.message

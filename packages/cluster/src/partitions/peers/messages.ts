@@ -4,6 +4,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
 import { HISTORY, type History } from '../../replication/term/history.ts'
+import type { Settings } from '../catalog/changes.ts'
 import { OPERATION } from '../catalog/entry-format.ts'
 import type { Operation } from '../catalog/entry.ts'
 
@@ -16,16 +17,24 @@ export interface SyncRequest {
   readonly version: number
   /** A seek that is not in the catalog yet. The response to `sync` says why the partition refuses it, or is empty. */
   readonly proposed?: Operation | undefined
+  /** Those of the channel that `proposed` creates. */
+  readonly settings?: Settings | undefined
   /** The response to `sync` is then {@link NO_LOG} if the shard has no log of the topic. */
   readonly asksForLog?: boolean | undefined
 }
 
 export const NO_LOG = 'no log'
 
+const SETTINGS: json.Codec<Settings> = {
+  encode: (values) => values,
+  decode: (values) => values as Settings,
+}
+
 export const SYNC_REQUEST = json.object<SyncRequest>({
   topic: ['topic', topicName],
   version: ['version', json.number],
   proposed: ['proposed', json.optional(OPERATION)],
+  settings: ['settings', json.optional(SETTINGS)],
   asksForLog: ['asksForLog', json.optional(json.boolean)],
 })
 

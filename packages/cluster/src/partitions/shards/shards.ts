@@ -71,13 +71,14 @@ export class Shards implements VacanciesHost {
     health.onFull = () => this.#readAhead.giveWay(0) || makeRoom()
     requests.handle('publish', async (shard, body) => this.#leading(shard).append(body))
     requests.handle('sync', async (shard, body) => {
-      const { topic, version, proposed, asksForLog } = json.parse(SYNC_REQUEST, body)
+      const { topic, version, proposed, settings, asksForLog } = json.parse(SYNC_REQUEST, body)
       await this.#leading(shard).sync(topic, version)
       if (asksForLog === true && !this.#leading(shard).find(topic)) return Buffer.from(NO_LOG)
       if (proposed?.kind !== 'seek') return undefined
       const part = this.#leading(shard).find(topic)
       const slicer = new TimeSlicer(context.clock)
-      const refusal = part && (await slicer.run(refusalOfSeek(part, proposed, context.clock)))
+      const refusal =
+        part && (await slicer.run(refusalOfSeek(part, proposed, context.clock, settings)))
       return Buffer.from(refusal ?? '')
     })
     requests.handle('prepare', async (shard, body) => {

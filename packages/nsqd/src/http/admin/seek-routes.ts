@@ -15,11 +15,14 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
 import { changeTopic, checkCatalog, isConfirmedByShards } from './cluster-changes.ts'
+import { createChannels, type InitialSettings, initialSettingsIn } from './initial-settings.ts'
 import { checkUnprotected } from './protection.ts'
 import { checkSaved, notSaved, saveErrorOf, withSaveTimeout } from './save-timeout.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { invalidArg } from '../spec/parameter.ts'
-import { type GivenPosition, positionInTopic } from '../../positions.ts'
+import { type GivenPosition, hasMissedStart, positionInTopic } from '../../positions.ts'
+
+const MAX_BODY_BYTES = 1024 * 1024
 
 const creating = paramsOf('POST /channel/create')
 const seeking = paramsOf('POST /channel/seek')
@@ -30,23 +33,33 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     {
       method: 'POST',
       path: '/channel/create',
+      maxBodyBytes: MAX_BODY_BYTES,
       handle: async (request) => {
         const topicName = creating.topic(request)
         const channelName = creating.channel(request)
+        if (creating.with(request) !== undefined)
+          await nsqd.lookupds?.pendingSettings?.(topicOf(nsqd, topicName))
         const topic = topicOf(nsqd, topicName)
+        const initial = initialSettingsIn(nsqd, request, topic)
         const refusal = topic.refusalOfChannel(channelName)
         if (refusal !== undefined) throw new HttpError(503, 'NOT_REPLICATED', {}, refusal)
         const from = creating.from(request)?.(nsqd.broker.clock.wallMs())
         // Behaves like nsqd 1.3.0, which has no `from`.
         if (from === undefined || topic.channels.has(channelName)) {
-          if (creating.dry_run(request)) return undefined
-          const change = { kind: 'create', channel: channelName } as const
+          if (creating.dry_run(request)) {
+            const isLate =
+              initial && from && hasMissedStart(topic, channelName, positionInTopic(topic, from))
+            if (isLate) throw new HttpError(409, 'CHANNEL_STARTED_LATER')
+            return undefined
+          }
+          const change = { kind: 'create', channel: channelName, initial } as const
           return changeTopic(nsqd, request, change, () => {
-            topic.channel(channelName)
-            checkSaved(saveErrorOf(topic, (saver) => saver.creationError(channelName)))
+            createChannels(topic, channelName, initial)
+            for (const name of [channelName, ...(initial?.keys() ?? [])])
+              checkSaved(saveErrorOf(topic, (saver) => saver.creationError(name)))
           })
         }
-        return moveTo(request, topic, channelName, 'from', from)
+        return moveTo(request, topic, channelName, 'from', from, initial)
       },
     },
     {
@@ -69,6 +82,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     name: ChannelName,
     param: 'from' | 'to',
     given: GivenPosition,
+    initial?: InitialSettings,
   ): Promise<ResponseBody<'Position'> | undefined> {
     const position = positionInTopic(topic, given)
     const params = param === 'to' ? seeking : creating
@@ -86,15 +100,16 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const replayed = replayedIds(topic, found)
     const deduplicated = exceptIds(topic, found, [...replayed, ...(except?.split(',') ?? [])])
     const start = keepsUnread ? deduplicated.keepingUnread(name) : deduplicated
-    const hasFilter = topic.settings.forChannel(name).filter.length > 0
+    const overrides = initial?.get(name)
+    const hasFilter = topic.settings.forChannel(name, overrides).filter.length > 0
     const unmatched = hasFilter
-      ? await nsqd.slicer.run(countUnmatched(topic, name, start, nsqd.broker.clock))
+      ? await nsqd.slicer.run(countUnmatched(topic, name, start, nsqd.broker.clock, overrides))
       : undefined
     // The topic may have been deleted during the search.
     if (topic.isExiting) throw new HttpError(404, 'TOPIC_NOT_FOUND')
     // The channel may have been created during the search. It then keeps its position.
     if (param === 'from' && topic.channels.has(name)) return undefined
-    checkRoom(topic, name, start, unmatched)
+    checkRoom(topic, name, start, unmatched, overrides)
     const preview = previewSeek(topic, start, name)
     const filtered = [...(unmatched?.values() ?? [])].reduce((sum, one) => sum + one.messages, 0)
     const view = {
@@ -111,9 +126,9 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
       throw new HttpError(404, 'MESSAGE_NOT_FOUND')
     const locally = (): void => {
       if (param === 'to') topic.seekChannel(channelOf(topic, name), start)
-      else topic.channel(name, start)
+      else createChannels(topic, name, initial, start)
     }
-    const create = { kind: 'create', channel: name, start: seek } as const
+    const create = { kind: 'create', channel: name, start: seek, initial } as const
     if (seek === undefined) locally()
     else await changeTopic(nsqd, request, param === 'to' ? seek : create, locally)
     if (isConfirmedByShards(request)) return view

@@ -15,6 +15,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import { parseTime, typographyHint } from '@tsq/protocol/values'
 
 import { catalogWarnings, changeTopic } from './cluster-changes.ts'
+import { widensFilter } from '../../declare/widening.ts'
 import { checkFilterChange, previewOf } from './filter-changes.ts'
 import { invalidArg } from '../spec/parameter.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
@@ -107,7 +108,8 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
     // The catalog takes a change whatever the state of one node's file.
     if (!topic.isReplicated && topic.settings.refuses(values))
       throw new HttpError(409, `SETTINGS_DAMAGED ${topic.settings.damageReport}`)
-    return settingsView(topic, channel)
+    const widens = channel !== undefined && widensFilter(topic, channel, values)
+    return { ...settingsView(topic, channel), ...(widens && { widens_filter: true }) }
   }
 
   /**

@@ -8,6 +8,7 @@ import { HttpError, HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import { isDeclaredQueue } from '../../declare/declaration.ts'
+import { channelsIn } from '../admin/initial-settings.ts'
 import { settingsIn } from '../admin/settings-routes.ts'
 import type { HttpHost } from '../host.ts'
 import { declarationIn } from '../jobs/declare-route.ts'
@@ -147,6 +148,8 @@ function isPartitioned({ request }: Inquiry, { broker }: HttpHost): boolean {
 }
 
 export function createChannel(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  // Only this node knows the caller's permissions.
+  channelsIn(inquiry.request)
   return (inquiry.request.query.has('from') ? move : atHolder)(inquiry, host, route)
 }
 

@@ -79,8 +79,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   const { warnings } = declaration
   if (grantOf(request)?.allows('subscribe', topic, channel) === false)
     warnings.push(...checkCreation(host, topic, channel))
-  const check = (given: Fields): Values =>
-    checkChange(given, { topic, channel, of: 'topic' }, { maxReqTimeoutMs: undefined })
+  const check = checkerFor(request)
   const stated = valuesOf(check, fields.settings, flags, warnings)
   const settings = withHold(stated, params.hold_for(request), host.broker.clock.wallMs())
   const defaults = valuesOf(check, fields.defaults, flags, [])
@@ -107,6 +106,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   const { maxDelayMs } = effective.forTopic()
   return {
     changed: declaration.isChanged,
+    ...(isDryRun && declaration.widensFilter && { widens_filter: true }),
     incarnation: declaration.incarnation,
     settings: { ...effective.view().settings, ...effective.view(channel).settings },
     limits: {
@@ -124,6 +124,24 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
       ...warningsAfter(host, declaration.topic, channel, settings, true),
     ],
   }
+}
+
+/** The overrides with which a channel is created ahead of the declaration in the request's body. */
+export function initialValuesIn(host: AdminHost, request: HttpRequest): Values {
+  const { settings, defaults, version } = declarationIn(request)
+  const read = (given: Fields | undefined): Values =>
+    valuesOf(checkerFor(request), given, host.broker.topicRules.limits, [])
+  const declaration = new Declaration(host, params.topic(request), params.channel(request), version)
+  return declaration.initialValues({ settings: read(settings), defaults: read(defaults) })
+}
+
+function checkerFor(request: HttpRequest): (given: Fields) => Values {
+  const target = {
+    topic: params.topic(request),
+    channel: params.channel(request),
+    of: 'topic',
+  } as const
+  return (given) => checkChange(given, target, { maxReqTimeoutMs: undefined })
 }
 
 /**

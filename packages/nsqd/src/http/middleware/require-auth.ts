@@ -38,11 +38,19 @@ export function requireAuth(
   }
 
   function guarded(route: Route): Route {
-    const { permission, discards, isCheckedByHandler } = endpointOf(route)
+    const { permission, discards, isCheckedByHandler, declaresWith } = endpointOf(route)
     if (permission === 'none') return route
     if (isCheckedByHandler === true || permission === undefined) {
       const guard: Route['guard'] = (request) =>
         auth.check(request, undefined, (grant) => void grants.set(request.raw, grant))
+      return { ...route, guard }
+    }
+    if (declaresWith !== undefined) {
+      const guard: Route['guard'] = async (request) => {
+        await auth.check(request, permission)
+        if (request.query.has(declaresWith))
+          await auth.check(request, 'declare', (grant) => void grants.set(request.raw, grant))
+      }
       return { ...route, guard }
     }
     if (permission !== 'manage' && permission !== 'declare')

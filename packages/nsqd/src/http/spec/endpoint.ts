@@ -12,6 +12,8 @@ export interface Endpoint extends Declared {
   readonly notes?: string
   /** What `--http-auth` requires, for the topic or channel unless it is `operate`. Without it any valid secret will do. */
   readonly permission?: RoutePermission | 'none'
+  /** With this parameter, the body has settings by channel, and the request also needs `declare`. */
+  readonly declaresWith?: string
   /** Whether the handler checks the permission, because the body may name the channels. */
   readonly isCheckedByHandler?: true
   /** Whether a request by `publish_id` to a topic with `track_ids` needs only the permission to publish. */

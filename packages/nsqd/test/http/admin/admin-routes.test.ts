@@ -215,6 +215,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'jobs',
       'hold_for',
       'declare_dry_run',
+      'create_with',
       'queues',
       'settings_copy',
       'settings_dry_run',

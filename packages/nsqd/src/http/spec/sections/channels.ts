@@ -1,7 +1,7 @@
 // The routes that manage channels.
 
 import type { Section } from '../endpoint.ts'
-import { duration, flag, textIfAny } from '../parameter.ts'
+import { duration, flag, matching, textIfAny } from '../parameter.ts'
 import { dryRun, except, inCluster, position, requiredPosition } from '../parameters.ts'
 import {
   discarding,
@@ -41,6 +41,19 @@ export const CHANNELS = {
       except: { ...except, onlyWith: 'from' },
       ...dryRun,
       ...inCluster,
+      with: matching(
+        'What the body holds, so that a new channel never runs without its settings. `settings`: an object with the settings of each channel by its name. Without `from` it may name further channels, which begin with the same message. `declaration`: the body of the `PUT /channel/declare` that must follow. An existing channel keeps its settings, and a dry run with `from` fails with `CHANNEL_STARTED_LATER` if it is known to have begun later. Needs the permission `declare` too, and the feature `create_with`.',
+        /^(settings|declaration)$/,
+        'settings or declaration',
+      ),
+    },
+    declaresWith: 'with',
+    body: 'application/json',
+    isBodyOptional: true,
+    errors: {
+      ...positioning.errors,
+      400: 'CHANNEL_FULL INVALID_SETTING',
+      409: 'SETTINGS_DAMAGED CHANNEL_STARTED_LATER',
     },
     returnsWith: ['from', 'Position'],
   },

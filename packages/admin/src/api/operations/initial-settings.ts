@@ -1,0 +1,55 @@
+// Creates channels that have their settings from the first moment.
+
+import type { Json } from '../../shapes.ts'
+import { invalid } from '../arguments.ts'
+import { AdminError } from '../error.ts'
+import { Operation } from '../operation.ts'
+import type { Params } from '../transport.ts'
+import type { CreateChannelOptions } from '../types.ts'
+import { portableSettings } from './settings.ts'
+
+/** The parameter `with` of `/channel/create`, and the body that it announces. */
+export interface Initial {
+  readonly kind: 'settings' | 'declaration'
+  readonly body: string
+}
+
+export function initialOf(
+  channel: string,
+  { from, settings, together }: CreateChannelOptions,
+): Initial | undefined {
+  if (settings === undefined && together === undefined) return undefined
+  if (from !== undefined && together !== undefined) invalid('together cannot be combined with from')
+  const all = Object.entries({ ...together, [channel]: settings ?? {} })
+  const portable = all.map(([name, values]) => [name, portableSettings(values)])
+  return { kind: 'settings', body: JSON.stringify(Object.fromEntries(portable)) }
+}
+
+/** An older node would create the channel and ignore its settings. @throws {AdminError} `NOT_SUPPORTED` */
+export async function checkSupported(
+  { transport, isWholeCluster }: Operation,
+  nodes: readonly string[],
+): Promise<void> {
+  const features = await new Operation(transport, isWholeCluster).features(nodes)
+  const older = nodes.filter((node) => features.get(node)?.includes('create_with') === false)
+  if (older.length > 0)
+    throw new AdminError(
+      'NOT_SUPPORTED',
+      `${older.join(', ')} cannot create a channel with settings`,
+    )
+}
+
+export function postCreate(
+  { transport }: Operation,
+  node: string,
+  params: Params,
+  initial: Initial | undefined,
+): Promise<Json> {
+  const request = { method: 'POST', path: '/channel/create', params } as const
+  if (initial === undefined) return transport.request(node, request)
+  return transport.request(node, {
+    ...request,
+    params: { ...params, with: initial.kind },
+    body: initial.body,
+  })
+}

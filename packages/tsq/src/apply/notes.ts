@@ -1,0 +1,43 @@
+// What the reader of a plan should know beside its changes.
+
+import { obstacleToResize, repartitions } from './changes.ts'
+import { labelOf, type Plan } from './plan.ts'
+import type { RunningCluster } from './running.ts'
+import { COPY_OF, type Topology } from './topology.ts'
+
+export async function pauseNotes(cluster: RunningCluster, { changes }: Plan): Promise<string[]> {
+  const notes: string[] = []
+  for (const change of changes.filter(repartitions)) {
+    const obstacle = await obstacleToResize(cluster, change.topic)
+    const effect =
+      obstacle === undefined ? 'pauses publishes for up to --max-pause' : `will fail: ${obstacle}`
+    notes.push(`${labelOf(change)}: changing partitions ${effect}`)
+  }
+  return notes
+}
+
+/** Warns of the channels that lack the history of their `from`, usually because a consumer has created them. */
+export async function warnOfLateStarts(
+  cluster: RunningCluster,
+  { topics }: Topology,
+  { running }: Plan,
+): Promise<void> {
+  for (const { name: topic, channels } of topics) {
+    const existing = new Set(running.get(topic)?.channels.map(({ name }) => name))
+    const positioned = channels.filter(
+      ({ name, from }) => existing.has(name) && from?.startsWith(COPY_OF) === false,
+    )
+    if (positioned.length === 0 || !(await cluster.createsWithSettings(topic))) continue
+    for (const { name, from } of positioned) {
+      const { failed } = await cluster.admin.createChannel(topic, name, {
+        from,
+        settings: {},
+        dryRun: true,
+      })
+      if (!failed.some(({ code }) => code === 'CHANNEL_STARTED_LATER')) continue
+      cluster.warnings.add(
+        `channel ${topic}/${name}: from=${from} has no effect, because the channel was created without it. To get the earlier messages once the file is applied, run "tsq channel seek --keep-unread ${topic} ${name} ${from}"`,
+      )
+    }
+  }
+}

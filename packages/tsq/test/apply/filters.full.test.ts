@@ -1,0 +1,142 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Admin } from '@tsq/admin/api'
+import { Producer } from '@tsq/client'
+
+import { carryOut, prepare } from '../../src/apply/apply.ts'
+import { RunningCluster } from '../../src/apply/running.ts'
+import { readTopology } from '../../src/apply/topology.ts'
+import { PlainWorld } from '../matrix/plain-world.ts'
+import { MODES } from '../matrix/world.ts'
+import { startNsqd } from '../support/tsq.ts'
+import { depths, expectFailure, fileWith, publish, start } from './support.ts'
+
+const ONLY_A = 'json:/type in a'
+
+function channel(name: string, types: string, more = ''): string {
+  return `[topics.shop.channels.${name}]\nfilter = "json:/type in ${types}"\n${more}\n`
+}
+
+for (const mode of MODES) {
+  const partitions = mode === 'partitioned' ? ' partitions=1' : ''
+
+  test(`${mode}: a new channel is never without its filter`, async (t) => {
+    const world = await start(t, mode)
+    await world.must(`topic set shop retain_for=1d max_depth=2 protected=yes${partitions}`)
+    await world.must(`apply ${fileWith(t, channel('none', 'z'))}`)
+    await publish(world)
+    // The whole history exceeds max_depth.
+    const apply = `apply ${fileWith(t, channel('applied', 'a', 'from = "1h"'))}`
+    await world.must(apply)
+    assert.doesNotMatch(await world.must(apply), /no effect/)
+    await expectFailure(
+      world,
+      `apply ${fileWith(t, channel('all', 'a,b', 'from = "1h"'))}`,
+      /would have/,
+    )
+    using admin = new Admin({ nsqd: world.nodes.map(({ address }) => address), wholeCluster: true })
+    const settings = { filter: ONLY_A, max_delay: '2h' }
+    assert.deepEqual(
+      (await admin.declare('shop', 'declared', { from: '1h', settings })).warnings,
+      [],
+    )
+    await world.add()
+    await world.http(world.nodes[2]!, 'POST', '/pub?topic=shop', '{"type":"b"}')
+    assert.deepEqual(await depths(world), { none: 0, applied: 1, declared: 1 })
+
+    await world.must('channel create shop early')
+    const late = `apply ${fileWith(t, channel('early', 'a', 'from = "1h"'))}`
+    assert.match(await world.must(late), /no effect.*seek --keep-unread shop early 1h/)
+    await world.must('channel seek --keep-unread shop early 1h')
+    assert.doesNotMatch(await world.must(late), /no effect/)
+  })
+
+  test(`${mode}: an interrupted run costs no channel its backlog or protection`, async (t) => {
+    const world = await start(t, mode)
+    await world.must(`topic set shop protected=yes${partitions}`)
+    await publish(world)
+    const file = fileWith(
+      t,
+      channel('a', 'a') + channel('b', 'b') + channel('c', 'b', 'from = "1h"'),
+    )
+    using admin = new Admin({
+      nsqd: world.nodes.map(({ address }) => address),
+      wholeCluster: true,
+      allowPartial: true,
+    })
+    const cluster = new RunningCluster(admin)
+    const plan = await prepare(cluster, readTopology(file))
+    const create = admin.createChannel.bind(admin)
+    admin.createChannel = async (...call) => {
+      const result = await create(...call)
+      if (call[2]?.dryRun !== true) throw new Error('interrupted')
+      return result
+    }
+    await assert.rejects(carryOut(cluster, plan), /interrupted/)
+    await world.must(`apply ${file}`)
+    assert.deepEqual(await depths(world), { a: 1, b: 3, c: 3 })
+    await expectFailure(world, 'channel empty shop a', /protected/)
+  })
+
+  test(`${mode}: a full channel refuses a whole batch, if it wants one of its messages`, async (t) => {
+    const world = await start(t, mode)
+    await world.must(`topic set shop retain_for=1d${partitions}`)
+    await world.must(`apply ${fileWith(t, channel('a', 'a', 'max_depth = 1') + channel('b', 'b'))}`)
+    const post = async (types: string[], headers = {}): Promise<number> => {
+      const body = types.map((type) => JSON.stringify({ type })).join('\n')
+      const url = `http://${world.first.address}/mpub?topic=shop`
+      return (await fetch(url, { method: 'POST', body, headers })).status
+    }
+    assert.equal(await post(['a']), 200)
+    for (const headers of [{}, { 'X-NSQEXT-region': 'eu' }]) {
+      assert.equal(await post(['b', 'a'], headers), 503)
+      assert.equal(await post(['b', 'b'], headers), 200)
+    }
+    assert.deepEqual(await depths(world), { a: 1, b: 4 })
+  })
+}
+
+test('a full channel also refuses a whole MPUB_EXT', async (t) => {
+  const { httpAddress, tcpAddress } = await startNsqd(t)
+  using admin = new Admin({ nsqd: httpAddress })
+  await admin.createChannel('shop', 'a', {
+    settings: { filter: ONLY_A, max_depth: 1 },
+    together: { all: {} },
+  })
+  await using producer = new Producer({ nsqd: tcpAddress })
+  const send = (...types: string[]) =>
+    producer.publishMany(
+      'shop',
+      types.map((type) => JSON.stringify({ type })),
+      { headers: { region: 'eu' } },
+    )
+  await send('a')
+  await send('b', 'b')
+  await assert.rejects(send('b', 'a'), /is full/)
+  assert.equal((await admin.countMessages('shop', 'all')).waiting, 3)
+})
+
+test('a filter is not widened while a node without replication is away', async (t) => {
+  const world = await PlainWorld.start(t)
+  using admin = new Admin({ lookupd: world.lookupds[0]!.httpAddress })
+  using direct = new Admin({ nsqd: world.nodes.map(({ address }) => address), allowPartial: true })
+  const declare = (filter: string) => admin.declare('shop', 'c', { settings: { filter } })
+  await declare(ONLY_A)
+  await world.settle()
+  await world.stop(world.first)
+  const refused = /nothing was changed.*wider filter/
+  await assert.rejects(declare(`${ONLY_A},b`), refused)
+  await assert.rejects(direct.setChannelSettings('shop', 'c', { filter: 'off' }), refused)
+  await expectFailure(world, 'channel unset shop c filter', refused)
+  await expectFailure(
+    world,
+    `apply --yes ${fileWith(t, channel('c', 'b'))}`,
+    new RegExp(world.first.address),
+  )
+  assert.equal((await declare(ONLY_A)).settings['filter'], ONLY_A)
+  await world.restart(world.first)
+  await declare(`${ONLY_A},b`)
+  await publish(world)
+  assert.deepEqual(await depths(world), { c: 4 })
+})
