@@ -35,10 +35,10 @@ export function encodeSub(
   topic: TopicName,
   channel: ChannelName,
   from?: string,
-  wantsReport = false,
+  mode?: 'report' | 'gapless',
 ): Buffer {
   const start = from === undefined ? '' : ` from=${from}`
-  return line(`SUB ${topic} ${channel}${start}${wantsReport ? ' report' : ''}`)
+  return line(`SUB ${topic} ${channel}${start}${mode === undefined ? '' : ` ${mode}`}`)
 }
 
 /** PUB topic LF size(int32) body */

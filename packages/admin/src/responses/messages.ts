@@ -274,6 +274,10 @@ export const POSITION = object(
       textLike(ID_RANGE),
       'Ranges of message ids that this node replays, and that a node which adopted its backlog may also have. Pass them to that node as `except`.',
     ),
+    ordered_since: textLike(
+      ISO_TIME,
+      'Present if an ordered channel would start before the partition count was last set: that time.',
+    ),
     unreadable: text('Present if a read error left `from` and `time` unknown: that error.'),
     ...scoped,
   },

@@ -174,14 +174,14 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
    *
    * @param from start position of the channel, if nsqd does not have it yet.
    * @param signal closes the connection.
-   * @param wantsReport whether `coversCluster` and `hasMissedStart` are needed.
+   * @param mode SUB's last word. `coversCluster` and `hasMissedStart` need `report`.
    */
   async subscribe(
     topic: TopicName,
     channel: ChannelName,
     from: string | undefined,
     signal: AbortSignal,
-    wantsReport = false,
+    mode?: 'report' | 'gapless',
   ): Promise<void> {
     const connection = this.#connection
     const stopListening = onAbort(signal, () => this.destroy())
@@ -199,8 +199,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
         }
         connection.attach(this)
         // Only tsq reports its limits. Forks of NSQ give a third parameter other meanings.
-        const asks = wantsReport && connection.server?.limits !== undefined
-        connection.commandBuffer.bytes(encodeSub(topic, channel, from && withLocalZone(from), asks))
+        const word = connection.server?.limits === undefined ? undefined : mode
+        connection.commandBuffer.bytes(encodeSub(topic, channel, from && withLocalZone(from), word))
       })
       connection.recordRoundTrip(sentAt)
     } catch (error) {

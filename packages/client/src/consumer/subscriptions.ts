@@ -67,8 +67,8 @@ export class Subscriptions {
   /** The calls of `ready()` that are waiting. */
   readonly #waiting = new Set<Readiness>()
   #startedAtMs: number | undefined
-  /** No node passes an ephemeral channel on, so after `ready()` it follows the nodes that join. */
-  #followsAllNodes = false
+  /** Set by `ready()` for an ephemeral channel. It then follows the nodes that join, and asks to be disconnected at a gap. */
+  #isBroadcast = false
   #reservedForLeases = 0
   #isSuspended = false
   #isClosing = false
@@ -144,12 +144,11 @@ export class Subscriptions {
       connectTo: (addresses) => this.nodes.connectTo(addresses),
     })
     const stopListening = onAbort(signal, () => readiness.abort(signal!.reason))
+    this.#isBroadcast = isEphemeralName(channel)
     this.#waiting.add(readiness)
     try {
       this.start()
       await readiness.wait(timeoutMs)
-      this.#followsAllNodes =
-        isEphemeralName(channel) && ![...this.#open].some((one) => one.coversCluster)
     } finally {
       this.#waiting.delete(readiness)
       stopListening()
@@ -251,7 +250,7 @@ export class Subscriptions {
       jitter: options.lookupdPollJitter,
       filter: options.discoveryFilter,
       lookUp: (lookupd, signal) =>
-        (this.#followsAllNodes ? lookUpAllNodes : lookUpTopic)(lookupd, topic, {
+        (this.#isBroadcast ? lookUpAllNodes : lookUpTopic)(lookupd, topic, {
           ...request,
           signal,
         }),
@@ -326,8 +325,14 @@ export class Subscriptions {
       throw error
     })
     const subscription = new Subscription(connection, this.#events)
-    const wantsReport = from !== undefined || this.#waiting.size > 0
-    await subscription.subscribe(topic, channel, from, signal, wantsReport)
+    const report = from !== undefined || this.#waiting.size > 0 ? 'report' : undefined
+    await subscription.subscribe(
+      topic,
+      channel,
+      from,
+      signal,
+      this.#isBroadcast ? 'gapless' : report,
+    )
     // From here to `add` nothing may be awaited, or a close in between would be missed.
     subscription.activate(signal)
     this.#open.add(subscription)

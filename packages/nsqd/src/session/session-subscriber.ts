@@ -69,6 +69,7 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   isSilent = false
   isClosing = false
   isTurnedAway = false
+  isGapless = false
   inFlight = 0
   inFlightElsewhere = 0
   reserved = 0

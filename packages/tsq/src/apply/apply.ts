@@ -25,7 +25,8 @@ export interface CheckedPlan extends Plan {
 export async function prepare(cluster: RunningCluster, file: Topology): Promise<CheckedPlan> {
   const { topology, notes } = await fitToCluster(cluster, file)
   const plan = await makePlan(cluster, topology)
-  await checkPlan(cluster, topology, plan)
+  // With its partitions, so that a laptop refuses what a cluster would.
+  await checkPlan(cluster, file, plan)
   notes.push(...(await pauseNotes(cluster, plan)))
   await warnOfLateStarts(cluster, topology, plan)
   return { ...plan, topology, notes, losses: await lossesOf(cluster, plan) }
@@ -60,10 +61,12 @@ export async function applyAtStart(options: AdminOptions, topology: Topology): P
   let plan = await prepare(cluster, topology)
   const leftOver = plan.extras.filter(({ setting }) => setting !== undefined).map(extraLine)
   const omitted: string[] = []
-  // Each round removes a key from the topology.
+  // Each round removes a key from the topology, or makes it harmless.
   for (let [loss] = plan.losses; loss !== undefined; [loss] = plan.losses) {
+    const filter = loss.instead?.['filter']
+    const outcome = filter === undefined ? 'is not applied' : `is applied as ${filter}`
     omitted.push(
-      `${lossLine(loss)}, so ${loss.keys.join(' or ')} is not applied; to accept that, use "tsq apply --yes" or Admin`,
+      `${lossLine(loss)}, so ${loss.keys.join(' or ')} ${outcome}; to accept that, use "tsq apply --yes" or Admin`,
     )
     plan = await prepare(cluster, withoutLoss(plan.topology, loss))
   }

@@ -1,7 +1,14 @@
 // Finds out which stored messages a plan would discard, so that the user can be asked.
 
 import { describeFilterPreview } from '@tsq/admin/api'
-import { deadTopicName, SETTINGS } from '@tsq/broker'
+import {
+  coversFilter,
+  deadTopicName,
+  filterOf,
+  formatFilter,
+  SETTINGS,
+  uniteFilters,
+} from '@tsq/broker'
 import { isObject } from '@tsq/protocol'
 
 import { counted } from '../common/output.ts'
@@ -26,6 +33,8 @@ export interface Loss {
   /** The keys of the file that cause it. */
   readonly keys: readonly string[]
   readonly text: string
+  /** Values for those keys that lose nothing, where leaving them out would. */
+  readonly instead?: Settings
   /** Set if nsqd would refuse it, because the channel is protected. */
   readonly isRefused?: boolean
 }
@@ -50,9 +59,11 @@ export function lossLine({ change, text }: Loss): string {
 }
 
 /** The topology without the keys that cause a loss. */
-export function withoutLoss(topology: Topology, { change, keys }: Loss): Topology {
-  const kept = (settings: Settings): Settings =>
-    Object.fromEntries(Object.entries(settings).filter(([name]) => !keys.includes(name)))
+export function withoutLoss(topology: Topology, { change, keys, instead }: Loss): Topology {
+  const kept = (settings: Settings): Settings => ({
+    ...Object.fromEntries(Object.entries(settings).filter(([name]) => !keys.includes(name))),
+    ...instead,
+  })
   const topics = topology.topics.map((topic) => {
     if (topic.name !== change.topic) return topic
     if (change.kind === 'topic') return { ...topic, settings: kept(topic.settings) }
@@ -154,7 +165,12 @@ async function filterLosses(
   const { nodes } = await cluster.settings(topic, channel)
   const isRefused =
     protection !== 'no' && nodes.some(({ settings }) => settings['protected'] === 'yes')
-  return [{ change, keys: ['filter'], text, isRefused }]
+  // The old filter would skip the messages that only the new one matches.
+  const current = nodes.map(({ settings }) => filterOf(settings['filter']))
+  const united = [...current, filterOf(filter)].reduce(uniteFilters)
+  const either = current.every((one) => coversFilter(united, one)) ? united : []
+  const instead = nodes.some(({ own }) => 'filter' in own) ? { filter: formatFilter(either) } : {}
+  return [{ change, keys: ['filter'], text, isRefused, instead }]
 }
 
 async function startLosses(

@@ -68,9 +68,7 @@ for (const mode of MODES) {
     const world = await start(t, mode)
     await publish(world)
     const apply = `apply ${fileWith(t, shop)}`
-    // Backlogs on two nodes cannot be partitioned in order, but everything else is in place by then.
-    if (mode === 'partitioned') await expectFailure(world, apply, /Let consumers catch up/)
-    else await world.must(apply)
+    await world.must(apply)
     assert.deepEqual(await depths(world), { billing: 4, mail: 4 })
     for (const name of ['billing', 'mail']) await world.must(`channel empty shop ${name}`)
     await world.must(apply)
@@ -210,6 +208,11 @@ test('publishes are not paused for a change of partitions that cannot succeed', 
     `apply ${file}`,
     /partitions is unchanged: channel billing.*no consumer/,
   )
+  for (const name of ['billing', 'mail']) await world.must(`channel empty shop ${name}`)
+  const late = `apply --dry-run ${fileWith(t, '[topics.shop.channels.late]\nfrom = "7d"')}`
+  assert.doesNotMatch((await world.run(late)).text, /overtake/)
+  await world.must(`apply ${file}`)
+  await expectFailure(world, late, /may overtake earlier ones/)
 })
 
 test('a lower keep_finished needs consent if there are records', async (t) => {
@@ -219,8 +222,27 @@ test('a lower keep_finished needs consent if there are records', async (t) => {
   await world.must(keeping('7d'))
   await world.must(keeping('2d,100'))
   await publish(world)
-  await world.must('tail --channel=c --n=1 shop')
+  using admin = new Admin({ nsqd: world.first.address })
+  await admin.cancel('shop', (await admin.listMessages('shop', 'c')).messages[0]!.id)
   for (const lower of ['1d,200', '3d,50'])
     await expectFailure(world, keeping(lower), /discards any records/)
   await world.must(keeping('3d'))
+})
+
+test('openBroker adds what a new filter matches, while it keeps what the old one has', async (t) => {
+  using folder = new TempFolder('apply')
+  t.mock.method(process, 'emitWarning', () => {})
+  for (const [index, type] of ['a', 'b'].entries()) {
+    const topology = fileWith(t, `[topics.shop.channels.c]\nfilter = "json:/type in ${type}"`)
+    await using nsqd = await openBroker({ dataPath: folder.path, topology })
+    await using producer = new Producer({ nsqd })
+    using admin = new Admin({ nsqd })
+    for (const one of [type, 'other']) await producer.publishJson('shop', { type: one })
+    assert.equal((await admin.countMessages('shop', 'c')).waiting, index + 1)
+  }
+})
+
+test('openBroker refuses an order that partitions would not allow', async (t) => {
+  const topology = fileWith(t, `${SHOP}[topics.shop.channels.c]\norder_by = "key"`)
+  await assert.rejects(openBroker({ inMemory: true, topology }), /its partitioned topic has/)
 })

@@ -100,7 +100,7 @@ test('status names bodies that are not JSON, and a field that no message has', a
   assert.match((await run('status')).out, /skipped 2 messages without header:kind/)
   await set('filter=json:/type in payed')
   await publish('{"type":["payed"]}', ...Array<string>(100).fill('{"type":"paid"}'))
-  const { out } = await run('status')
+  const { out } = await run('status', '--all')
   assert.match(out, /skipped 100 messages and matched none/)
   assert.match(out, /1 message whose json:.type is an object/)
 })

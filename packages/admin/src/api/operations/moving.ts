@@ -60,7 +60,12 @@ export async function moveOnNodes(
   prepare?: () => Promise<void>,
 ): Promise<OnNode<ChannelStart>[]> {
   const parse: Parse = (json, node) => {
-    if (readAs(POSITION, json).unreadable !== undefined)
+    const { unreadable, ordered_since: since } = readAs(POSITION, json)
+    if (since !== undefined)
+      operation.warnings.push(
+        `the topic's partitions were set at ${since}, and later messages may overtake earlier ones of their key; to keep the order, start at that time`,
+      )
+    if (unreadable !== undefined)
       operation.warnings.push(`${node} cannot read the first message at this position`)
     return parseStart(json, node)
   }

@@ -59,6 +59,8 @@ export interface Subscriber {
   readonly isClosing?: boolean
   /** Set when its node closes it so that it uses another. Its deliveries then do not count as failed. */
   isTurnedAway?: boolean
+  /** Whether it wants to be disconnected when its ephemeral channel may have missed a partition's messages. */
+  readonly isGapless?: boolean
   /** Set while another node fetches regular messages for it. */
   readonly refusesSuspects?: boolean
   /** Whether it has messages in flight. Set only if the counts below may lack some. */

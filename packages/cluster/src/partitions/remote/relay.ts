@@ -1,4 +1,4 @@
-import type { Channel, Position, Topic } from '@tsq/broker'
+import type { Channel, Position, Subscriber, Topic } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import { allPartitions } from '../catalog/entry.ts'
@@ -14,6 +14,8 @@ export class Relay {
   readonly #byChannel = new WeakMap<Channel, Set<RemotePartition>>()
   /** Where ephemeral channels began. */
   readonly #starts = new WeakMap<Channel, string>()
+  /** For each gapless subscriber, the {@link #servingTerms} when it subscribed. */
+  readonly #terms = new WeakMap<Subscriber, ReadonlySet<string>>()
   #lastWatch = 0
 
   constructor(context: RelayContext) {
@@ -28,6 +30,8 @@ export class Relay {
     const topic = this.#context.broker.find(topicName)!
     const channel = topic.channels.get(name)!
     if (from !== undefined && channel.isEphemeral) this.#starts.set(channel, formatPosition(from))
+    for (const one of gaplessOf(channel))
+      if (!this.#terms.has(one)) this.#terms.set(one, new Set(this.#servingTerms(topic)))
     for (const partition of this.#partitionsOf(topic, [channel])) partition.setWatching(true)
   }
 
@@ -38,6 +42,7 @@ export class Relay {
     for (const { name, layout } of catalog.entries) {
       const topic = layout && broker.find(name)
       if (topic === undefined) continue
+      this.#closeAtGaps(topic)
       const consumed = [...topic.channels.values()].filter((one) => one.subscribers.length > 0)
       for (const partition of this.#partitionsOf(topic, consumed)) wanted.add(partition)
     }
@@ -48,6 +53,23 @@ export class Relay {
       this.#byWatch.delete(partition.watch)
       this.#byChannel.get(partition.watched.channel)!.delete(partition)
     }
+  }
+
+  /** An ephemeral channel is not replicated, so a partition's new leader starts it at the end of the log. */
+  #closeAtGaps(topic: Topic): void {
+    const subscribers = [...topic.channels.values()].flatMap(gaplessOf)
+    const terms = subscribers.length > 0 ? this.#servingTerms(topic) : []
+    for (const one of subscribers)
+      if (!terms.every((term) => this.#terms.get(one)?.has(term))) one.close()
+  }
+
+  /** `shard/term` of each partition that has a serving leader. */
+  #servingTerms({ name }: Topic): string[] {
+    const { catalog, peers } = this.#context
+    return allPartitions(catalog.get(name)?.layout).flatMap(({ shard }) => {
+      const leader = peers.leaderOf(shard)
+      return leader?.isServing === true ? `${shard}/${leader.term}` : []
+    })
   }
 
   /** Disconnects the consumers of partitioned topics, so that they connect to another node. */
@@ -100,6 +122,10 @@ export class Relay {
     this.#byWatch.set(watch, partition)
     return partition
   }
+}
+
+function gaplessOf({ isEphemeral, subscribers }: Channel): Subscriber[] {
+  return isEphemeral ? subscribers.filter(({ isGapless }) => isGapless) : []
 }
 
 function formatPosition(position: Position): string {

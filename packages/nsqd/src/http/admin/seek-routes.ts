@@ -101,10 +101,11 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const deduplicated = exceptIds(topic, found, [...replayed, ...(except?.split(',') ?? [])])
     const start = keepsUnread ? deduplicated.keepingUnread(name) : deduplicated
     const overrides = initial?.get(name)
-    const hasFilter = topic.settings.forChannel(name, overrides).filter.length > 0
-    const unmatched = hasFilter
-      ? await nsqd.slicer.run(countUnmatched(topic, name, start, nsqd.broker.clock, overrides))
-      : undefined
+    const { filter, orderBy } = topic.settings.forChannel(name, overrides)
+    const unmatched =
+      filter.length > 0
+        ? await nsqd.slicer.run(countUnmatched(topic, name, start, nsqd.broker.clock, overrides))
+        : undefined
     // The topic may have been deleted during the search.
     if (topic.isExiting) throw new HttpError(404, 'TOPIC_NOT_FOUND')
     // The channel may have been created during the search. It then keeps its position.
@@ -114,6 +115,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const filtered = [...(unmatched?.values() ?? [])].reduce((sum, one) => sum + one.messages, 0)
     const view = {
       ...preview,
+      ...(orderBy !== 'off' && orderedSince(nsqd, topic, preview.time)),
       messages: Math.max(preview.messages - filtered, 0),
       ...(replayed.length > 0 ? { replayed } : {}),
     }
@@ -139,6 +141,22 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     checkSaved(error)
     return view
   }
+}
+
+/** A new count moves keys to other partitions, and nothing orders a replay across those. */
+function orderedSince(
+  { replication }: AdminHost,
+  topic: Topic,
+  start: string | null,
+): { ordered_since: string } | undefined {
+  const { layout, settings } = replication?.coordinator?.catalog.get(topic.name) ?? {}
+  if (layout === undefined || start === null) return undefined
+  if (layout.partitions.length === 1 && !layout.retired?.length) return undefined
+  // Each of the two versions also rises for other reasons.
+  const sinceMs = Math.min(layout.generation, settings!['partitions']?.version ?? 0)
+  return Date.parse(start) < sinceMs
+    ? { ordered_since: new Date(sinceMs).toISOString() }
+    : undefined
 }
 
 /** @throws {HttpError} */

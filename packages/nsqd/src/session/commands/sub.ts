@@ -14,7 +14,7 @@ import { OK_FRAME } from '../send-buffer.ts'
 import { type GivenPosition, parseGivenPosition } from '../../positions.ts'
 
 /**
- * SUB topic channel [from=position] [report] LF: subscribes the connection to a channel. A channel that does
+ * SUB topic channel [from=position] [report|gapless] LF: subscribes the connection to a channel. A channel that does
  * not exist is created at that position.
  */
 export function sub(session: CommandContext, input: Input): number {
@@ -36,6 +36,7 @@ export function sub(session: CommandContext, input: Input): number {
     throw new ProtocolError('E_BAD_CHANNEL', `SUB channel name ${quoted} is not valid`)
   }
   if (session.auth !== undefined && !session.auth.maySubscribe(topicName, channelName)) return WAIT
+  session.subscriber.isGapless = hasWord(input, 'gapless')
   let report: SubscriptionReport | undefined
   try {
     report = session.subscribe(topicName, channelName, positionIn(session, input))
@@ -48,12 +49,15 @@ export function sub(session: CommandContext, input: Input): number {
     throw new ProtocolError('E_SUB_FAILED', `SUB failed ${where} ${error.message}`)
   }
   if (report === undefined) return WAIT
-  const wantsReport = [3, 4].some((at) => input.params >= at && input.text(at) === 'report')
-  const isReported = wantsReport && (report.cluster || report.missed)
+  const isReported = hasWord(input, 'report') && (report.cluster || report.missed)
   session.reply(
     isReported ? encodeResponse(RESPONSE_SUBSCRIBED + JSON.stringify(report)) : OK_FRAME,
   )
   return input.next
+}
+
+function hasWord(input: Input, word: string): boolean {
+  return [3, 4].some((at) => input.params >= at && input.text(at) === word)
 }
 
 const FROM = 'from='

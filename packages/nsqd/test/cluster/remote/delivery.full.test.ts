@@ -160,6 +160,19 @@ test('an ephemeral channel begins at its position, and lasts while any node has 
   }
 })
 
+test('a gapless consumer of an ephemeral channel is disconnected by a change of leader', async () => {
+  const { cluster, leader, relay, pass } = await stage()
+  for (const channel of ['a#ephemeral gapless', 'b#ephemeral']) consumerOn(relay, { channel })
+  const channels = (): string[] =>
+    [...relay.broker.find(TOPIC)!.channels.keys()].slice(1).toSorted()
+  await pass(3_000)
+  assert.deepEqual(channels(), ['a#ephemeral', 'b#ephemeral'])
+  leader.kill()
+  assert.ok(await cluster.timeline.until(() => leaderOf(cluster) !== undefined, 20_000))
+  await pass(2_000)
+  assert.deepEqual(channels(), ['b#ephemeral'])
+})
+
 test('a disconnect returns the message at once, and a suspect is then alone on its connection', async () => {
   const { relay, publish, pass } = await stage({ partitions: 3, max_attempts: 5 })
   await publish(keys(12))
