@@ -54,7 +54,7 @@ export function coverageOf(
   for (const part of parts) {
     const kept = part.kept?.channel
     if (kept === undefined) continue
-    count += kept.pendingCount
+    count += part.kept!.count
     missingUntilMs = Math.max(missingUntilMs, part.kept!.missingUntilMs)
     const [first] = framesIn(part, firstKeptIn(kept), part.log.committedSequence)
     if (first === undefined) continue

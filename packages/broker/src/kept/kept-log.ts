@@ -61,6 +61,14 @@ export class KeptLog {
     return this.#part.isExiting ? undefined : this.#part.channels.get(KEPT)
   }
 
+  /** How many entries it keeps, including those that a partition has yet to replicate and release to its channel. */
+  get count(): number {
+    const { channel } = this
+    if (channel === undefined) return 0
+    const { log, releasedSequence } = this.#part
+    return channel.pendingCount + log.countBetween(releasedSequence, log.committedSequence)
+  }
+
   /** Its fields of `topic.json`. */
   state(): Partial<TopicState> {
     const { firstSequence } = this.#part.log
@@ -135,7 +143,7 @@ export class KeptLog {
 
   /** Called periodically, so that the index of an idle log shrinks too. */
   sweep(): void {
-    if (this.channel?.pendingCount === 0) this.#index = undefined
+    if (this.count === 0) this.#index = undefined
     this.#index?.sweep()
   }
 

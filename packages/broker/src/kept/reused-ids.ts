@@ -52,8 +52,7 @@ export class ReusedIds {
       for (const name of this.#keptTopicsOf(channel)) {
         const parts = this.#host.partsOf(name)
         if (parts === undefined) continue
-        for (const { kept } of parts)
-          if ((kept?.channel?.pendingCount ?? 0) > 0) this.#check(from, kept!)
+        for (const { kept } of parts) if ((kept?.count ?? 0) > 0) this.#check(from, kept!)
       }
     }
   }
@@ -87,7 +86,7 @@ export class ReusedIds {
         if (parts === undefined) continue
         for (const { kept, leadership } of parts) {
           // The other partition may be on this node, and may find the message to be a duplicate.
-          if (leadership !== this.#part.leadership || !kept?.channel?.pendingCount) continue
+          if (leadership !== this.#part.leadership || !kept?.count) continue
           kept.updateIndex(this.#dedupeBy)
           kept.idReused(id)
         }

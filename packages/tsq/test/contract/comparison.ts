@@ -21,13 +21,18 @@ export class Comparison {
     return this.#textOf(expected) === this.#textOf(actual)
   }
 
-  /** Lists the script up to a step, with the oracle's answers and then the one that differs. */
+  /**
+   * Shows the step that differs, and then the script up to it with the oracle's answers. The
+   * difference comes first because reports cut off long messages.
+   */
   describe(at: number, expected: readonly Answer[], actual: Answer): string {
     const { steps, ...options } = this.script
     const lines = steps
       .slice(0, at + 1)
       .map(({ call, ...args }, i) => `  ${call} ${brief(args)} -> ${brief(expected[i])}`)
-    return [`  ${brief(options)}`, ...lines, `  but got ${brief(actual)}`].join('\n')
+    return [lines.pop(), `  but got ${brief(actual)}`, `  after ${brief(options)}`, ...lines].join(
+      '\n',
+    )
   }
 
   #textOf({ text: _text, ...answer }: Answer): string {
