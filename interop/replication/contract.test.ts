@@ -19,7 +19,7 @@ async function damage(
   link: NatsLink,
   streamName: string,
   { records, on, isNoticed }: StreamDamage,
-): Promise<void> {
+) {
   const stream = `TSQ_${streamName}`
   const { state } = await link.streams.info(stream)
   const servers = on === 'leader' ? nats.servers.slice(0, 1) : nats.servers
@@ -40,26 +40,32 @@ async function damage(
       if (round === 1) assert.equal(count, records.size)
     }
     await nats.start()
-    await electFirstServer(nats, link, stream)
-    if (!servers.some((server) => server.hasStored(stream, texts))) return
+    const view = await listWhileFirstLeads(nats, link, streamName)
+    if (!servers.some((server) => server.hasStored(stream, texts))) return view
   }
-  assert.fail('NATS repaired the records at every start')
+  return assert.fail('NATS repaired the records at every start')
 }
 
-async function electFirstServer(nats: NatsCluster, link: NatsLink, stream: string): Promise<void> {
-  const [leader] = nats.servers
-  const leads = async (): Promise<boolean> => {
+/** Elects the first server. A listing counts only if that server has led from before it until after it. */
+async function listWhileFirstLeads(nats: NatsCluster, link: NatsLink, streamName: string) {
+  const stream = `TSQ_${streamName}`
+  const first = nats.servers[0]!
+  const leadsSince = async () => (await first.detailOf(stream))?.cluster?.leader_since
+  let views: Awaited<ReturnType<NatsLink['replicaStreams']['list']>> = []
+  const isListed = async (): Promise<boolean> => {
     const current = await nats.leaderOf(stream)
-    const placement = JSON.stringify({ placement: { preferred: leader!.name } })
-    if (current !== undefined && current !== leader) {
+    const placement = JSON.stringify({ placement: { preferred: first.name } })
+    if (current !== undefined && current !== first) {
       await link.request(`$JS.API.STREAM.LEADER.STEPDOWN.${stream}`, placement).catch(() => {})
     }
-    const views = await link.replicaStreams.list().catch(() => [])
+    const since = await leadsSince()
+    if (current !== first || since === undefined) return false
+    views = await link.replicaStreams.list().catch(() => [])
     const areLed = views.length > 0 && views.every(({ hasLeader }) => hasLeader)
-    // Followers name their former leader until an election, for which the listing may have waited.
-    return current === leader && areLed && (await nats.leaderOf(stream)) === leader
+    return areLed && (await leadsSince()) === since
   }
-  await until('the damaged server leads', leads, WAIT)
+  await until('the damaged server leads', isListed, WAIT)
+  return views.find((view) => view.streamName === streamName)!
 }
 
 test('NATS behaves like the in-memory streams', async (t) => {

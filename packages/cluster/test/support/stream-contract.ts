@@ -13,7 +13,11 @@ import {
   RecordBuffer,
   WRITER_BYTES,
 } from '../../src/replication/record/record.ts'
-import { type ReplicaStreams, StreamGone } from '../../src/replication/stream/replica-streams.ts'
+import {
+  type ReplicaStreams,
+  type StreamView,
+  StreamGone,
+} from '../../src/replication/stream/replica-streams.ts'
 import { impatientClock } from '../replication/random-use.ts'
 
 /** NATS stores a stream in files of 8 MB, so these records fill several. */
@@ -30,7 +34,8 @@ export interface StreamDamage {
 export interface ContractSubject {
   readonly streams: ReplicaStreams
   readonly catalog: CatalogStore
-  damage(streamName: string, damage: StreamDamage): Promise<void>
+  /** Resolves with the stream as it is listed while a damaged replica leads. NATS may elect another at any time. */
+  damage(streamName: string, damage: StreamDamage): Promise<StreamView>
 }
 
 function markOf(number: number): string {
@@ -187,8 +192,7 @@ export async function checkStreamContract(t: TestContext, subject: ContractSubje
       const streamName = `${i}_damaged`
       await fill(streamName, LARGE.count, LARGE.bytes)
       const records = new Map(numbers.map((number) => [number, markOf(number)]))
-      await subject.damage(streamName, { records, on: 'leader', isNoticed })
-      const view = (await viewOf(streamName))!
+      const view = await subject.damage(streamName, { records, on: 'leader', isNoticed })
       assert.equal(view.first > 1 || !view.isContiguous, isNoticed)
       assert.equal((await streams.lastOwner(streamName))?.number, 3)
       for (const number of numbers) {

@@ -224,6 +224,10 @@ interface JetStreamStatus {
 
 interface StreamDetail {
   readonly name: string
-  readonly cluster?: { readonly leader?: string }
+  readonly cluster?: {
+    readonly leader?: string
+    /** Only the leader itself reports it. */
+    readonly leader_since?: string
+  }
   readonly state: { readonly messages: number; readonly bytes: number }
 }

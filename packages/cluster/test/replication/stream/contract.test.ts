@@ -18,6 +18,7 @@ test('the in-memory streams behave like NATS', (t) => {
         streams.damage(streamName, { numbers: new Set(records.keys()), isNoticed })
       else
         for (const number of records.keys()) streams.byName.get(streamName)!.records.delete(number)
+      return (await streams.list()).find((view) => view.streamName === streamName)!
     },
   })
 })
