@@ -40,6 +40,8 @@ export class Channel implements ConsumerChannel, LogOwner {
   /** The effective settings. */
   settings: ChannelValues = CHANNEL_DEFAULTS
   isPaused = false
+  /** Whether nsqd disconnected the latest consumer to leave, because it had stopped responding. */
+  hasDroppedSilentConsumer = false
   /** Whether the channel is scheduled for dispatch at the end of this turn. Only `Turn` sets it. */
   isDirty = false
   readonly #topic: ChannelTopic
@@ -125,6 +127,7 @@ export class Channel implements ConsumerChannel, LogOwner {
     const at = this.subscribers.indexOf(subscriber)
     if (at === -1) return
     this.subscribers.splice(at, 1)
+    this.hasDroppedSilentConsumer = subscriber.isSilent === true
     this.sources.unsubscribe(subscriber, totalInFlight(subscriber))
     this.deleteIfAbandoned()
   }

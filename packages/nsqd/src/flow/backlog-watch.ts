@@ -255,7 +255,9 @@ export class BacklogWatch {
   ): StallReason {
     // Between two crashes it may be absent or look busy.
     if (this.#keepsDisconnecting && (count === 0 || !this.#hasTimedOut)) return 'disconnecting'
-    if (count === 0) return 'no_consumer'
+    // A client whose handlers hang stops answering heartbeats. Unlike one that has left, it is still the cause.
+    if (count === 0)
+      return this.#hasTimedOut && channel.hasDroppedSilentConsumer ? 'unanswered' : 'no_consumer'
     if (this.#keepsTimingOut(channel, nowMs) && (isWorking || hasRoom)) return 'unanswered'
     if (isRateLimited) return 'rate'
     if (hasRoom && this.#last.heldCount > 0) return 'busy_key'

@@ -225,6 +225,19 @@ test('a consumer that fails and backs off on all nodes is one error, which count
   )
 })
 
+test('a consumer that hangs stays an error once nsqd has disconnected it, until another one works', () => {
+  const { broker, pass, status } = monitored()
+  const hung = broker.consume('c', { readyCount: 1, msgTimeoutMs: 60_000 })
+  broker.pub('1', '2')
+  pass(120)
+  broker.c.unsubscribe(Object.assign(hung, { isSilent: true }))
+  pass(300)
+  assert.match(status(), /^error DELIVERY_STALLED .*time out/)
+  const next = broker.consume()
+  pass(2, () => next.finishAll())
+  assert.equal(status(), '')
+})
+
 test('a consumer that hangs is an error until it is gone, and its successor starts afresh', () => {
   const { broker, pass, status } = monitored()
   const hung = broker.consume('c', { readyCount: 1, msgTimeoutMs: 60_000 })
