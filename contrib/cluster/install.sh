@@ -112,10 +112,10 @@ check_single_machine() {
   flags='--config=/etc/nsqd/nsqd.cfg --data-path=/var/lib/nsqd'
   echo "$unit" | grep -qF "nsqd $flags ;" && ! echo "$unit" | grep -q -e TSQ_ -e '^EnvironmentFiles=.' ||
     fail "nsqd.service must run nsqd with just $flags; nothing was changed. Move its data there, and its other flags and variables into that file"
-  # NATS gets a fifth of the disk, and has a topic twice while it is being partitioned.
+  # NATS gets a fifth of the disk. It has a topic twice while that is being partitioned, and keeps reserves.
   used=$(du -sk /var/lib/nsqd/ | cut -f1)
-  [ "${used:-0}" -le $((disk_kib / 10)) ] ||
-    fail "/var/lib/nsqd holds $((used / 1024)) MiB; nothing was changed. Repeat \"tsq cluster init\" with a --disk of ten times that"
+  [ "${used:-0}" -le $((disk_kib / 20)) ] ||
+    fail "/var/lib/nsqd holds $((used / 1024)) MiB; nothing was changed. Repeat \"tsq cluster init\" with a --disk of twenty times that"
   await_others 5 live "Install the other machines first; nothing was changed."
 }
 

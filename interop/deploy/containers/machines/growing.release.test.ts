@@ -42,7 +42,7 @@ const REFUSALS: readonly (readonly [message: RegExp, cause: string, repair: stri
     /must run nsqd with just/,
     ...override('ExecStart=\nExecStart=/usr/bin/env nsqd --data-path=/srv'),
   ],
-  [/a --disk of ten times/, 'fallocate -l 110M /var/lib/nsqd/large', 'rm /var/lib/nsqd/large'],
+  [/a --disk of twenty times/, 'fallocate -l 110M /var/lib/nsqd/large', 'rm /var/lib/nsqd/large'],
   [/Install the other machines first/, 'true', 'true'],
 ]
 

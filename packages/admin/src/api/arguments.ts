@@ -24,6 +24,10 @@ const COUNT: Rule = [
   'a positive integer',
   (value) => Number.isSafeInteger(value) && Number(value) > 0,
 ]
+const WHOLE: Rule = [
+  'an integer from 0',
+  (value) => Number.isSafeInteger(value) && Number(value) >= 0,
+]
 const NAME: Rule = [
   '1 to 64 letters, digits, ".", "_" or "-", optionally ending in #ephemeral',
   (value) => typeof value === 'string' && isValidName(value),
@@ -52,7 +56,7 @@ const RULES = {
   defaults: OBJECT,
   together: OBJECT,
   schedules: OBJECT,
-  version: ['an integer from 0', (value) => Number.isSafeInteger(value) && Number(value) >= 0],
+  version: WHOLE,
   holdForMs: ['a number from 0', (value) => Number.isFinite(value) && Number(value) >= 0],
   appliedOn: OBJECT,
   tls: OBJECT,
@@ -88,7 +92,7 @@ const RULES = {
   maxBytes: COUNT,
   timeLimitMs: COUNT,
   maxPauseMs: COUNT,
-  partitions: COUNT,
+  partitions: WHOLE,
   onProgress: ['a function', (value) => typeof value === 'function'],
   requestTimeoutMs: COUNT,
   authSecret: ['a string', (value) => typeof value === 'string'],

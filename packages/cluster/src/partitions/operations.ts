@@ -23,6 +23,7 @@ import { checkUnprotected } from './catalog/protection.ts'
 import { Converter } from './conversion/converter.ts'
 import { type Prepared, prepareFirstPartitions } from './conversion/first-partitions.ts'
 import { type Growth, growthOf } from './conversion/growth.ts'
+import { shareTopic } from './conversion/sharing.ts'
 import { Deadline } from './deadline.ts'
 import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
 import { featureFor } from './peers/setting-features.ts'
@@ -51,7 +52,7 @@ export interface ChangeOptions {
 }
 
 export interface GrowOptions extends Pick<ChangeOptions, 'maxPauseMs'> {
-  /** The partitions of a topic that has none yet. */
+  /** The partitions of a topic that has none yet. With 0 it gets none, and only its configuration is shared. */
   readonly count: number
   readonly isDryRun: boolean
 }
@@ -142,9 +143,10 @@ export class Operations {
   async grow(name: TopicName, options: GrowOptions): Promise<Growth> {
     const { count, isDryRun, maxPauseMs = PAUSE_MS.default } = options
     checkPartitionable(name)
+    if (count === 0) return shareTopic(this.#context, name, isDryRun)
     const values = { partitions: count }
     if (isDryRun || !this.#converter.has(name)) {
-      const growth = await growthOf(this.#context, name)
+      const growth = await growthOf(this.#context, name, count)
       if (isDryRun || growth.state === 'done' || growth.state === 'missing') return growth
       if (growth.problems.length > 0) throw new ResizeFailed(growth.problems.join('; '))
       if (growth.sources.length === 0 && growth.partitions === 0)
@@ -158,7 +160,7 @@ export class Operations {
       warn: ignore,
     }
     const hasEnded = await this.#converter.convert(name, request, PROGRESS_MS)
-    const after = await growthOf(this.#context, name)
+    const after = await growthOf(this.#context, name, count)
     return hasEnded && after.state !== 'needed'
       ? after
       : { ...after, state: 'copying', problems: [] }

@@ -67,9 +67,9 @@ export const grow = defineVerb({
   examples: ['--dry-run', '', '--partitions=6 mail'],
   notes: [
     'It moves topics from the nodes of a running, replicated cluster into partitions, with their messages, ids, history, dead letters, records, settings and pauses. See [the guide](../../guides/run/growing.md).',
-    'Without names it takes every queue, every topic with `order_by`, `dedupe_by`, `retain_for` or `keep_finished`, and the messages that a partitioned topic has outside its partitions.',
-    'It checks all topics first. If a node is down, the nodes disagree on a setting or room is short, it changes nothing and exits with 1, as does a dry run. It then moves one topic at a time, while clients run. If you interrupt it, nsqd still finishes the current topic; repeat it for the rest.',
-    'One partition behaves exactly as one node did. With more, priorities and `max_depth` count in each. A topic whose ordered backlog does not drain within `--max-pause` gets one partition.',
+    'Without names it takes every queue, every topic with `order_by`, `dedupe_by`, `retain_for` or `keep_finished`, and the messages that a partitioned topic has outside its partitions. The other topics keep their messages where they are, and all nodes get their channels, settings and pauses.',
+    'It checks all topics first. If a node is down, the nodes disagree on a setting or room is short, it changes nothing and exits with 1, as does a dry run. It then moves one topic at a time, while clients run. If you interrupt it, nsqd still finishes the current topic; repeat it for the rest. A topic that cannot have partitions, as when its channels differ in `order_by`, is left out, and the exit code is 1.',
+    'One partition behaves exactly as one node did. With more, priorities and `max_depth` count in each, and `max_per_key` on each node. A topic whose ordered backlog does not drain within `--max-pause` gets one partition.',
   ],
   async run(call) {
     const follower = call.args.topic.find(followsAnother)
@@ -88,7 +88,7 @@ async function planAndMove(admin: Admin, call: Call, names: readonly string[]): 
   const { partitions, maxPauseMs, dryRun, yes } = call.options
   const plan = await planGrowth(admin, names, { partitions, maxPauseMs })
   const result = {
-    ok: plan.problems.length === 0,
+    ok: plan.problems.length + plan.refusals.length === 0,
     nodes: [],
     failed: [],
     absent: [],
@@ -102,13 +102,14 @@ async function planAndMove(admin: Admin, call: Call, names: readonly string[]): 
         `${name} keeps its ${counted(count, 'partition')}; to change that, run "tsq topic set ${name} partitions=${partitions}"`,
       )
   }
-  for (const problem of plan.problems) call.warn(printable(problem))
+  for (const text of plan.cautions) call.warn(printable(`warning: ${text}`))
+  for (const problem of [...plan.refusals, ...plan.problems]) call.warn(printable(problem))
   const count = plan.topics.filter(({ isDone }) => !isDone).length
-  if (dryRun || !result.ok || count === 0) {
+  if (dryRun || plan.problems.length > 0 || count + plan.shared.length === 0) {
     report(call, `${dryRun ? 'dry run: ' : ''}nothing was changed`)
     return result
   }
-  if (!yes && isInteractive())
+  if (count > 0 && !yes && isInteractive())
     await confirm(
       `order_by, dedupe_by and dedupe_count cannot be changed afterwards. Partition ${counted(count, 'topic')}?`,
     )
@@ -124,6 +125,10 @@ async function move(
   const topics = [...plan.topics]
   const warnings = [...plan.warnings]
   const problems: string[] = []
+  const fail = (name: string, message: string): void => {
+    problems.push(`${name}: ${message}`)
+    call.warn(printable(`${name}: ${message}`))
+  }
   for (const [i, topic] of plan.topics.entries()) {
     if (topic.isDone) continue
     const { name } = topic
@@ -143,24 +148,29 @@ async function move(
       topics[i] = { ...topic, isDone: true, partitions, copiedBytes: topic.bytes }
       report(call, `${name}: OK, ${counted(partitions, 'partition')}`)
     }
-    for (const { message } of result.failed) {
-      problems.push(`${name}: ${message}`)
-      call.warn(printable(`${name}: ${message}`))
-    }
+    for (const { message } of result.failed) fail(name, message)
   }
   const left = topics.filter(({ isDone }) => !isDone).map(({ name }) => name)
+  for (const name of plan.shared) {
+    const { failed } = await admin.growTopic(name, { partitions: 0 })
+    for (const { message } of failed) fail(name, message)
+    if (failed.length > 0) left.push(name)
+  }
   if (left.length > 0) call.warn(`not finished: ${left.join(', ')}; repeat the command`)
-  return { ...plan, ok: left.length === 0, topics, warnings, problems }
+  return { ...plan, ok: left.length + plan.refusals.length === 0, topics, warnings, problems }
 }
 
-function planLines({ topics, skipped, problems }: GrowthPlan): string[] {
+function planLines({ topics, skipped, shared, refusals, problems }: GrowthPlan): string[] {
   const moving = topics.filter(({ isDone }) => !isDone)
   const done = topics.filter(({ isDone }) => isDone).map(({ name }) => name)
   const lines = moving.length === 0 ? [] : tableLines(columns, moving, plain)
-  if (topics.length + problems.length === 0) lines.push('no topic needs partitions')
+  if (topics.length + refusals.length + problems.length === 0)
+    lines.push('no topic needs partitions')
   if (done.length > 0) lines.push(`already in partitions: ${done.join(', ')}`)
   if (skipped.length > 0)
     lines.push(`left on their nodes, unless you name them: ${skipped.join(', ')}`)
+  if (shared.length > 0)
+    lines.push(`all nodes get the channels, settings and pauses of: ${shared.join(', ')}`)
   return lines
 }
 

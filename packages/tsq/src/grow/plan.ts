@@ -25,6 +25,12 @@ export interface GrowthPlan {
   readonly topics: readonly PlannedTopic[]
   /** The topics that need no partitions. */
   readonly skipped: readonly string[]
+  /** The topics that stay on their nodes, and whose channels, settings or pauses the other nodes get. */
+  readonly shared: readonly string[]
+  /** Why topics that need partitions cannot have them. That does not stop the others. */
+  readonly refusals: readonly string[]
+  /** What will differ from one node. */
+  readonly cautions: readonly string[]
   readonly problems: readonly string[]
   readonly warnings: readonly string[]
 }
@@ -50,8 +56,19 @@ export async function planGrowth(
       : await selectTopics(admin)
   const topics: PlannedTopic[] = []
   const problems: string[] = []
+  const refusals = new Map<string, string>()
+  const cautions: string[] = []
   for (const [name, reason] of reasons) {
-    const { nodes, failed } = await admin.growTopic(name, { ...options, dryRun: true })
+    const {
+      nodes,
+      failed,
+      warnings: notes,
+    } = await admin.growTopic(name, { ...options, dryRun: true })
+    if (names.length === 0 && failed[0]?.code === 'INVALID_SETTING') {
+      refusals.set(name, `${name} cannot move: ${failed[0].message}`)
+      continue
+    }
+    if (nodes[0]?.isDone === false) cautions.push(...notes)
     topics.push(...nodes.map((growth) => ({ name, reason, ...growth })))
     const texts = [...failed.map(({ message }) => message), ...nodes.flatMap((one) => one.problems)]
     problems.push(...texts.map((text) => `${name}: ${text}`))
@@ -64,7 +81,19 @@ export async function planGrowth(
       `the topics need ${formatSize(needed)} together, and NATS has ${formatSize(free)} free; give it more room, or name a few topics at a time`,
     )
   }
-  return { topics, skipped, problems, warnings }
+  const shared: string[] = []
+  for (const name of [...skipped, ...refusals.keys()]) {
+    const { nodes, failed } = await admin.growTopic(name, { partitions: 0, dryRun: true })
+    // The topic is not replicated, so it belongs to its nodes.
+    if (failed[0]?.code === 'INVALID_SETTING') continue
+    const causes = [
+      ...failed.map(({ message }) => message),
+      ...nodes.flatMap((one) => one.problems),
+    ]
+    cautions.push(...causes.map((cause) => `${name} is not the same on all nodes: ${cause}`))
+    if (causes.length === 0 && nodes[0]?.isDone === false) shared.push(name)
+  }
+  return { topics, skipped, shared, refusals: [...refusals.values()], cautions, problems, warnings }
 }
 
 async function selectTopics(admin: Admin): Promise<Selection> {

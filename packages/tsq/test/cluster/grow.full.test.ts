@@ -73,6 +73,38 @@ test('a problem of one topic, a mistyped name or a stopped node leaves all topic
   assert.deepEqual(await plan(), ['a history 0', 'b history 0'])
 })
 
+test('the other nodes get the configuration of the topics that stay', async (t) => {
+  const { world, grow } = await setUp(t, ['jobs'])
+  const local = (method: string, target: string, values?: object) =>
+    world.http(world.first, method, `${target}&cluster=false`, values && JSON.stringify(values))
+  await world.must('topic set jobs retain_for=1d fair_by=key max_per_key=1')
+  for (const topic of ['plain', 'two']) {
+    await world.http(world.first, 'POST', `/pub?topic=${topic}`, '{}')
+    for (const channel of ['a', 'b'])
+      await local('POST', `/channel/create?topic=${topic}&channel=${channel}`)
+  }
+  await local('PUT', '/topic/settings?topic=plain', { max_attempts: 3 })
+  await local('POST', '/channel/pause?topic=plain&channel=b')
+  for (const channel of ['a', 'b'])
+    await local('PUT', `/topic/settings?topic=two&channel=${channel}`, {
+      order_by: `json:/${channel}`,
+    })
+  const { broker } = world.nodes[1]!.process
+  assert.match(
+    (await grow('--dry-run --partitions=2')).text,
+    /jobs: max_per_key will count on each node/,
+  )
+  assert.equal(broker.find('plain'), undefined)
+
+  const { code, text } = await grow()
+  assert.equal(code, 1, text)
+  assert.match(text, /pauses of: plain, two\njobs: OK[^]*two cannot move: .*order_by/)
+  const { channels, settings } = broker.find('plain')!
+  const states = Array.from(channels.values(), ({ name, isPaused }) => `${name} ${isPaused}`)
+  assert.deepEqual([states, settings.view().own], [['a false', 'b true'], { max_attempts: 3 }])
+  assert.match((await grow()).text, /nothing was changed/)
+})
+
 test('a node without replication says what it lacks', async (t) => {
   const flag = `--nsqd-http-address=${(await startNsqd(t)).httpAddress}`
   await tsq('topic', 'set', 'a', 'order_by=key', flag)

@@ -15,7 +15,10 @@ const MAX_OUTAGE_MS = 60_000
 const TRANSIENT = new Set(['UNREACHABLE', 'NOT_REPLICATED'])
 
 export interface GrowOptions extends DryRunOptions {
-  /** For a topic that is not partitioned yet. The default is 1, which behaves exactly as one node. */
+  /**
+   * For a topic that is not partitioned yet. The default is 1, which behaves exactly as one node. With 0
+   * its messages stay on their nodes, and all nodes get its channels, settings and pauses.
+   */
   readonly partitions?: number | undefined
   /** How long publishes may wait for ordered channels to drain. The default is 5 s. */
   readonly maxPauseMs?: number | undefined
@@ -24,7 +27,7 @@ export interface GrowOptions extends DryRunOptions {
 }
 
 export interface Growth {
-  /** Whether the topic is partitioned, and has nothing outside its partitions. */
+  /** Whether the topic is partitioned, and has nothing outside its partitions. With `partitions: 0`, whether nothing is left to share. */
   readonly isDone: boolean
   /** The present count; 0 if it is not partitioned. */
   readonly partitions: number

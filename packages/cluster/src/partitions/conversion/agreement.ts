@@ -26,8 +26,15 @@ interface Opinion {
 export function agreementOf(members: readonly Member[], given: Settings): Agreement {
   const having = members.filter(({ report }) => report.topic !== undefined)
   const holders = having.filter(({ report }) => report.sources.length > 0)
-  const voters =
-    holders.length > 0 ? having.filter((one) => holders.includes(one) || hasSay(one)) : having
+  if (holders.length === 0) return { ...agreementAmong(having, given), differences: [] }
+  return agreementAmong(
+    having.filter((one) => holders.includes(one) || hasSay(one)),
+    given,
+  )
+}
+
+/** @param voters nodes that have the topic. */
+export function agreementAmong(voters: readonly Member[], given: Settings): Agreement {
   if (voters.length === 0) return { topic: undefined, differences: [] }
   const topics = voters.map(({ address, report }) => ({ address, scope: report.topic! }))
   const differences = differencesIn('the topic', topics, given)
@@ -39,10 +46,7 @@ export function agreementOf(members: readonly Member[], given: Settings): Agreem
     differences.push(...differencesIn(`channel ${name}`, opinions, {}))
     return { name, ...unionOf(opinions) }
   })
-  return {
-    topic: { ...unionOf(topics), channels },
-    differences: holders.length > 0 ? differences : [],
-  }
+  return { topic: { ...unionOf(topics), channels }, differences }
 }
 
 /** A node without messages counts only if it has had some, and has a setting or a pause to lose. */

@@ -10,7 +10,7 @@ import { emptyEntry, type TopicEntry } from '../catalog/entry.ts'
 import { Deadline } from '../deadline.ts'
 import { ChangeOutdated, ResizeFailed, StillCopying } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
-import { agreementOf, withOrderOnTopic } from './agreement.ts'
+import { agreementOf, withOrderOnTopic, withRatesForCluster } from './agreement.ts'
 import type { ConversionRequest } from './conversion.ts'
 import type { Converter } from './converter.ts'
 import type { Member } from './messages.ts'
@@ -66,7 +66,16 @@ export async function prepareFirstPartitions(
   }
   const agreed = agreementOf(found.members, request.values).topic ?? topics.describe(name)
   const local = 'order_by' in request.values ? agreed : withOrderOnTopic(agreed)
-  return { local, outside: outsideOf(found), ifVersion }
+  // As in a conversion, but only for `tsq cluster grow`, which promises one node's behaviour.
+  const isGrowing = request.isStrict && ifVersion === undefined
+  const spreads =
+    request.values['partitions'] !== 1 &&
+    found.members.filter(({ report }) => report.isUsed).length <= 1
+  return {
+    local: isGrowing && spreads ? withRatesForCluster(local) : local,
+    outside: outsideOf(found),
+    ifVersion,
+  }
 }
 
 /** @throws {ResizeFailed} if messages stay where they are. */

@@ -2,12 +2,15 @@
 
 import type { TopicName } from '@tsq/protocol'
 
+import type { LocalTopic } from '../catalog/changes.ts'
+import { SCHEDULES_SHARD } from '../catalog/entry.ts'
 import { Deadline } from '../deadline.ts'
 import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { agreementOf, askToAgree } from './agreement.ts'
 import { agreedTopic } from './conversion.ts'
-import { obstaclesTo, type Source, sourcesOf, survey } from './survey.ts'
+import type { Member } from './messages.ts'
+import { lackOfShards, obstaclesTo, type Source, sourcesOf, type Survey, survey } from './survey.ts'
 
 const SURVEY_MS = 8_000
 
@@ -21,19 +24,33 @@ export interface Growth {
   readonly freeBytes: number | undefined
   /** Why a conversion cannot start, or would be incomplete. */
   readonly problems: readonly string[]
+  /** What will differ from one node once the topic is partitioned. */
+  readonly warnings: readonly string[]
 }
 
-/** Changes nothing. @throws if NATS does not respond. */
-export async function growthOf(context: OperationsContext, topic: TopicName): Promise<Growth> {
-  const { catalog, clock, replicaStreams, signal } = context
-  const deadline = new Deadline(clock, SURVEY_MS, signal)
-  const { members, absent } = await deadline.retry(() => survey(context, topic))
-  await deadline.retry(() => catalog.refresh())
+/** Also reads the catalog. @throws if NATS does not respond. */
+export async function surveyNow(context: OperationsContext, topic: TopicName): Promise<Survey> {
+  const deadline = new Deadline(context.clock, SURVEY_MS, context.signal)
+  const found = await deadline.retry(() => survey(context, topic))
+  await deadline.retry(() => context.catalog.refresh())
+  return found
+}
+
+/** Changes nothing. @throws {ChangeRefused} if waiting will not help, or another error if NATS does not respond. */
+export async function growthOf(
+  context: OperationsContext,
+  topic: TopicName,
+  count: number,
+): Promise<Growth> {
+  const { catalog, replicaStreams } = context
+  const { members, absent } = await surveyNow(context, topic)
   const partitions = catalog.get(topic)?.layout?.partitions.length ?? 0
   const sources = sourcesOf(members)
-  const facts = { partitions, sources, freeBytes: replicaStreams.space?.freeBytes }
+  const facts = { partitions, sources, freeBytes: replicaStreams.space?.freeBytes, warnings: [] }
   if (members.some(({ report }) => report.conversion !== undefined))
     return { ...facts, state: 'copying', problems: [] }
+  const lack = lackOfShards(context, topic, members)
+  if (lack !== undefined) throw new ChangeRefused(`partitions: ${lack}`)
   const problems = [...absent, ...obstaclesTo(context, topic, members)]
   if (partitions > 0)
     return { ...facts, state: sources.length + absent.length === 0 ? 'done' : 'needed', problems }
@@ -41,10 +58,35 @@ export async function growthOf(context: OperationsContext, topic: TopicName): Pr
   if (found === undefined)
     return { ...facts, state: absent.length === 0 ? 'missing' : 'needed', problems }
   try {
-    agreedTopic(members, {}, true)
+    const agreed = agreedTopic(members, {}, true)
+    const warnings = [
+      ...scheduleWarning(agreed, members),
+      ...(count > 1 ? limitWarnings(agreed) : []),
+    ]
+    return { ...facts, state: 'needed', problems, warnings }
   } catch (error) {
-    if (!(error instanceof ChangeRefused || error instanceof ResizeFailed)) throw error
+    if (!(error instanceof ResizeFailed)) throw error
     problems.push(...(differences.length > 0 ? differences.map(askToAgree) : [error.message]))
   }
   return { ...facts, state: 'needed', problems }
+}
+
+/** The runs of an unpartitioned topic's schedules are in a log of their own, and logs are not merged. */
+function scheduleWarning({ settings }: LocalTopic, members: readonly Member[]): string[] {
+  const hasRuns = members
+    .flatMap(({ report }) => report.occupied)
+    .some(({ shard, hasPending }) => shard === SCHEDULES_SHARD && hasPending)
+  if (!hasRuns || (settings['order_by'] ?? 'off') === 'off') return []
+  return [
+    'its schedules have published since replication began. Those messages are delivered, but not in order with others of their key',
+  ]
+}
+
+function limitWarnings({ settings, channels }: LocalTopic): string[] {
+  const scopes = [settings, ...channels.map((one) => ({ ...settings, ...one.settings }))]
+  const isLimited = (name: string): boolean =>
+    scopes.some((one) => !['0', 'off'].includes(String(one[name] ?? 0)))
+  return Object.entries({ max_per_key: 'on each node', max_depth: 'in each partition' })
+    .filter(([name]) => isLimited(name))
+    .map(([name, where]) => `${name} will count ${where}; one partition would keep it exact`)
 }

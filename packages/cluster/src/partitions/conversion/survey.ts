@@ -154,19 +154,27 @@ export function obstaclesTo(
   const entry = context.catalog.get(topic)
   const sources = sourcesOf(members)
   if (sources.length === 0) return []
-  const free = freeShards(context, topic, members).length
   return [
     entry && unfinishedRestore(entry),
     entry?.layout?.resize && 'its partition count is changing',
-    sources.length > free
-      ? `${sources.length} logs need a shard each, and only ${free} have no log of the topic yet`
-      : undefined,
+    lackOfShards(context, topic, members),
     lackOfRoom('NATS', sources, context.replicaStreams.space?.freeBytes),
     ...members.flatMap(({ address, report }) => [
       lackOfRoom(`the disk of ${address}`, report.sources, report.freeDiskBytes),
       report.failure && `${address}: ${report.failure}`,
     ]),
   ].filter((text) => text !== undefined)
+}
+
+export function lackOfShards(
+  context: OperationsContext,
+  topic: TopicName,
+  members: readonly Member[],
+): string | undefined {
+  const needed = sourcesOf(members).length
+  const free = freeShards(context, topic, members).length
+  if (needed <= free) return undefined
+  return `${needed} logs need a shard each, and only ${free} have no log of the topic yet`
 }
 
 function lackOfRoom(

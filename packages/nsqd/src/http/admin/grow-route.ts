@@ -18,7 +18,7 @@ export function growRoute(nsqd: AdminHost): Route {
       const maxPauseMs = params.max_pause(request)
       const count = params.partitions(request)
       checkPartitionable(nsqd, topic)
-      const { state, partitions, sources, freeBytes, problems } = await nsqd
+      const { state, partitions, sources, freeBytes, problems, warnings } = await nsqd
         .replication!.coordinator!.operations.grow(topic, { count, maxPauseMs, isDryRun })
         .catch((error: Error) => Promise.reject(httpErrorOf(error)))
       if (state === 'missing') throw new HttpError(404, 'TOPIC_NOT_FOUND')
@@ -33,7 +33,10 @@ export function growRoute(nsqd: AdminHost): Route {
         })),
         ...(Number.isFinite(freeBytes) && { free_bytes: Math.max(Math.floor(freeBytes!), 0) }),
         problems: [...problems],
-        warnings: state === 'done' ? countWarning(topic, partitions, count) : [],
+        warnings:
+          state === 'done'
+            ? countWarning(topic, partitions, count)
+            : warnings.map((text) => `${topic}: ${text}`),
       }
     },
   }

@@ -141,23 +141,27 @@ export function goBoolean(schema: Schema, ifAbsent: boolean): Defaulted<boolean>
 
 export interface Range {
   readonly default: number
+  /** 1 unless given. */
+  readonly minimum?: number
   readonly maximum: number
 }
 
-/** A number from 1 to the maximum. Only a read takes an empty value for the default. */
+/** A number within a range. Only a read takes an empty value for the default. */
 export function count(
   description: string,
   range: Range,
   kind: 'integer' | 'size' = 'integer',
 ): Defaulted<number> {
   const parse = kind === 'size' ? parseSize : parseCount
+  const { minimum = 1, maximum } = range
   return {
     kind,
     schema: { ...integer(description).schema, minimum: 1, ...range },
     parse: (given, name, { method }) => {
       if (given === '' && method === 'GET') return range.default
-      const value = parse(given) ?? 0
-      if (value < 1 || value > range.maximum) throw invalidArg(name, `from 1 to ${range.maximum}`)
+      const value = parse(given) ?? -1
+      if (value < minimum || value > maximum)
+        throw invalidArg(name, `from ${minimum} to ${maximum}`)
       return value
     },
     absent: () => range.default,

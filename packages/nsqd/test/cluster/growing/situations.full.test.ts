@@ -168,6 +168,8 @@ test('a copy survives the purges that come due while it waits', async () => {
   await world.destroyFirst()
   assert.equal((await world.grow()).partitions, 1)
   assert.equal((await world.counts()).waiting, 59)
+  // The counts come from the checkpoint, so they include purged messages.
+  assert.equal(await world.find(1), 200)
 })
 
 test('calls that arrive while the source is frozen wait, and act on the copy', async () => {
@@ -258,4 +260,31 @@ test('after a stop, the emptied log disowns its ids in a way that 0.6.0 reads to
   assert.equal(world.first.replication.streamName, streamName)
   await world.destroyFirst()
   assert.equal((await world.counts()).waiting, 3)
+})
+
+test('the rate of an empty queue does not multiply with its partitions', async () => {
+  const world = await World.start({ rate: '2/h' })
+  await world.join()
+  await world.grow(3)
+  const { settings } = await world.must(world.b, `GET /topic/settings?${QUEUE}`)
+  assert.equal(settings['rate_scope'], 'cluster')
+})
+
+test('a plain topic on which the nodes disagree is not shared', async () => {
+  const world = await joinedWorld()
+  for (const machine of [world.a, world.b]) await world.must(machine, 'POST /pub?topic=plain')
+  await world.must(world.a, 'POST /topic/pause?topic=plain')
+  const { detail } = await world.send(world.c, 'POST /topic/grow?topic=plain&partitions=0')
+  assert.match(detail, /the nodes disagree: the topic is/)
+  assert.equal(world.process(2).broker.find('plain')!.isPaused, false)
+})
+
+test('a dry run says that the waiting runs of a schedule are outside the order', async () => {
+  const world = await joinedWorld({ order_by: 'key' })
+  const warnings = async (): Promise<string> =>
+    (await world.must(world.b, 'POST /topic/grow?topic=q&dry_run=true')).warnings.join()
+  assert.equal(await warnings(), '')
+  await world.must(world.b, 'PUT /schedule?name=s&topic=q', { every: '2s', key: 'k', body: 'x' })
+  await world.cluster.timeline.pass(15_000)
+  assert.match(await warnings(), /q: its schedules have published/)
 })

@@ -130,10 +130,14 @@ export const TOPICS = {
     permission: 'manage',
     required: { topic },
     optional: {
-      partitions: count('The partition count, unless the topic is partitioned already.', {
-        default: 1,
-        maximum: MAX_PARTITIONS,
-      }),
+      partitions: count(
+        'The partition count, unless the topic is partitioned already. With 0 its messages stay, and all nodes get its channels, settings and pauses.',
+        {
+          minimum: 0,
+          default: 1,
+          maximum: MAX_PARTITIONS,
+        },
+      ),
       max_pause: maxPause,
       dry_run: flag('Report what would move and what prevents it, and change nothing.'),
     },
