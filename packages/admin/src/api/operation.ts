@@ -192,6 +192,13 @@ export class Operation {
     this.#missed = []
   }
 
+  /** For a change that concerns no messages of absent nodes. */
+  excuseMissed(): void {
+    for (const { node } of this.#missed)
+      this.warnings.push(`skipped ${node}, which the change does not need`)
+    this.#missed = []
+  }
+
   /** Forgets the failures with this code, and returns their nodes. */
   takeFailed(code: string): string[] {
     const all = this.failed.splice(0)

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
+import { Admin } from '@tsq/admin/api'
+
 import type { GrowthPlan } from '../../src/grow/plan.ts'
 import { NatsWorld } from '../matrix/nats-world.ts'
 import { startNsqd, tsq } from '../support/tsq.ts'
@@ -103,6 +105,17 @@ test('the other nodes get the configuration of the topics that stay', async (t) 
   const states = Array.from(channels.values(), ({ name, isPaused }) => `${name} ${isPaused}`)
   assert.deepEqual([states, settings.view().own], [['a false', 'b true'], { max_attempts: 3 }])
   assert.match((await grow()).text, /nothing was changed/)
+})
+
+test('afterwards a declaration misses no messages of the first machine', async (t) => {
+  const { world, grow } = await setUp(t, ['a'])
+  await world.add()
+  await grow('a')
+  await world.stop(world.nodes[0]!)
+  const admin = new Admin({ nsqd: world.running.map(({ address }) => address), wholeCluster: true })
+  t.after(() => admin.close())
+  const { warnings } = await admin.declare('a', 'c', { settings: { max_attempts: 3 } })
+  assert.match(warnings.join(), /^skipped \S+, which the change does not need$/)
 })
 
 test('a node without replication says what it lacks', async (t) => {

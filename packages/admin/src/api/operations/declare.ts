@@ -65,6 +65,7 @@ export async function declare(
   })
   await divideRate(operation, { topic, channel }, nodes)
   if (nodes.length > 0 && nodes.every(isInCatalog)) excuseAbsent(operation)
+  if (nodes.some(({ settings }) => Number(settings['partitions']) > 0)) operation.excuseMissed()
   const lowest = (name: keyof Declared['limits']): number =>
     Math.min(...nodes.map(({ limits }) => limits[name]))
   return {

@@ -284,6 +284,7 @@ test('a dry run says that the waiting runs of a schedule are outside the order',
   const warnings = async (): Promise<string> =>
     (await world.must(world.b, 'POST /topic/grow?topic=q&dry_run=true')).warnings.join()
   assert.equal(await warnings(), '')
+  for (const node of world.cluster.listening) node.startSchedules()
   await world.must(world.b, 'PUT /schedule?name=s&topic=q', { every: '2s', key: 'k', body: 'x' })
   await world.cluster.timeline.pass(15_000)
   assert.match(await warnings(), /q: its schedules have published/)
