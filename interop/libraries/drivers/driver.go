@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"database/sql"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -126,7 +127,7 @@ func (c command) result(added tsq.Added) object {
 // statements stands for a transaction. The test runs them, so that the driver needs no dependency.
 type statements []object
 
-func (s *statements) Exec(_ context.Context, text string, values ...any) (any, error) {
+func (s *statements) ExecContext(_ context.Context, text string, values ...any) (sql.Result, error) {
 	*s = append(*s, object{"text": text, "values": values})
 	return nil, nil
 }
@@ -149,7 +150,7 @@ func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c c
 		return results, err
 	case "addInTransaction":
 		var tx statements
-		_, err := queue.AddTx(ctx, tsq.Pgx(&tx), c.Data, c.options())
+		_, err := queue.AddTx(ctx, &tx, c.Data, c.options())
 		return tx, err
 	case "cancel":
 		return queue.Cancel(ctx, c.ID)
