@@ -61,12 +61,15 @@ export function startOfChannel(
 /**
  * Whether a consumer asks for stored messages that its channel has never had, because something else
  * created the channel later than `from`. A consumer that only restarts with the same
- * option misses nothing. Where a channel began is known until it moves or its log is reopened.
+ * option misses nothing. Where a channel began is known until it moves.
  */
 export function hasMissedStart(topic: Topic, channel: ChannelName, from: Position): boolean {
   if (isEphemeralName(channel)) return false
   const late = topic.parts
-    .map((part) => ({ part, end: part.channels.get(channel)?.admin.history.createdAt ?? 0 }))
+    .map((part) => {
+      const { createdAt = 0, restoredStart = 0 } = part.channels.get(channel)?.admin.history ?? {}
+      return { part, end: createdAt || restoredStart }
+    })
     .filter(({ part, end }) => end > part.log.firstSequence)
   if (late.length === 0) return false
   try {

@@ -85,7 +85,7 @@ export function* countUnmatched(
   name: ChannelName,
   start: ResolvedPosition,
   clock: Clock,
- overrides?: SettingOverrides,
+  overrides?: SettingOverrides,
 ): Steps<Map<PartState, Unmatched>> {
   const { filter } = own.settings.forChannel(name, overrides)
   const result = new Map<PartState, Unmatched>()

@@ -44,6 +44,7 @@ export function restorePart(
   for (const prefix of folder.isStateLost ? log.readIdPrefixes() : state.idPrefixes) {
     if (prefix !== ownPrefix) idPrefixes.push(prefix)
   }
+  const starts = new Map(state.starts?.map(({ channel, sequence }) => [channel, sequence]))
   const restored: ChannelLog[] = []
   const checkpoints: SavedChannel[] = []
   let released = Math.max(state.releasedSequence, log.firstSequence)
@@ -57,6 +58,7 @@ export function restorePart(
     else channel.quota?.restore(usage ?? [])
     const replay = state.replays?.find((one) => one.channel === name)
     channel.admin.history.sequences.addSorted(replay?.history ?? [])
+    channel.admin.history.restoredStart = starts.get(name) ?? 0
     const filters = state.filters?.find((one) => one.channel === name)
     if (filters !== undefined) channel.restoreFilterHistory(filters)
     if (checkpoint === undefined) {

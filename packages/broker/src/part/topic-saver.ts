@@ -23,7 +23,7 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   readonly conversion: TopicState['conversion']
   readonly timesMoved: number
   readonly lastRetention: LastRetention | undefined
-  readonly retention: { readonly deletedUntilMs: number }
+  readonly retention: { readonly deletedUntilMs: number; readonly keepsHistory: boolean }
   readonly kept: { state(): Partial<TopicState> } | undefined
   hasDurableChannel(): boolean
   channelUnsaved(channel: CheckpointedChannel): void
@@ -437,9 +437,14 @@ export class TopicSaver {
     const quotas = []
     const replays = []
     const filters = []
+    const starts = []
     for (const { name, quota, storedUsage, admin, filterHistory } of channels.values()) {
- const former = filterHistory?.toStored(name, log.firstSequence)
- if (former !== undefined) filters.push(former)
+      const { createdAt, restoredStart } = admin.history
+      const sequence = restoredStart || (this.#topic.retention.keepsHistory ? createdAt : 0)
+      if (sequence > log.firstSequence && !isEphemeralName(name))
+        starts.push({ channel: name, sequence })
+      const former = filterHistory?.toStored(name, log.firstSequence)
+      if (former !== undefined) filters.push(former)
       const usage = quota?.usage ?? storedUsage
       if (usage !== undefined) quotas.push({ channel: name, usage })
       if (admin.history.sequences.isEmpty) continue
@@ -461,7 +466,8 @@ export class TopicSaver {
       ...(quotas.length > 0 && { quotas }),
       ...(deletedUntilMs > 0 && { deletedUntilMs }),
       ...(replays.length > 0 && { replays }),
-...(filters.length > 0 && { filters }),
+      ...(filters.length > 0 && { filters }),
+      ...(starts.length > 0 && { starts }),
       ...(removals && { removals }),
       ...this.#topic.kept?.state(),
       ...(conversion && { conversion }),

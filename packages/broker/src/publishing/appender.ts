@@ -69,7 +69,7 @@ export abstract class Appender {
   store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
     const isContinued = (flags & IS_CONTINUED) !== 0
     if (this.#topic.hasMaxDepth && !isContinued)
- this.refuseIf(this.fullFilters()?.refusalOf(source, start, end, (flags & HAS_HEADERS) !== 0))
+      this.refuseIf(this.fullFilters()?.refusalOf(source, start, end, (flags & HAS_HEADERS) !== 0))
     if (delayMs > 0 && !isContinued) this.#admitDeferred()
     this.open(isContinued ? 0 : 1, this.#host.refusal)
     this.takeSpace(1, end - start, isContinued)

@@ -33,7 +33,12 @@ export class FullFilters {
   }
 
   /** Likewise for any of `count` messages that follow each other, each as size(int32) message. */
-  refusalOfAny(source: Buffer, start: number, count: number, hasHeaders: boolean): string | undefined {
+  refusalOfAny(
+    source: Buffer,
+    start: number,
+    count: number,
+    hasHeaders: boolean,
+  ): string | undefined {
     let reason: string | undefined
     for (let i = 0, at = start; i < count && reason === undefined; i++) {
       const message = at + SIZE_BYTES

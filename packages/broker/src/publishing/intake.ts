@@ -448,7 +448,8 @@ export class Intake extends Appender {
     bodyBytes: number,
     isContinued = false,
   ): number {
-    if (!isContinued) this.refuseIf(this.fullFilters()?.refusalOfAny(source, start, count, false), count)
+    if (!isContinued)
+      this.refuseIf(this.fullFilters()?.refusalOfAny(source, start, count, false), count)
     const next = this.#topic.log.endSequence
     if (this.#duplicates === undefined || this.#topic.isExiting) {
       this.open(isContinued ? 0 : count, this.#host.refusal)

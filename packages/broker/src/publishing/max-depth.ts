@@ -33,7 +33,7 @@ export function checkRoomFrom(
   channel: ChannelName,
   start: ResolvedPosition,
   unmatched?: ReadonlyMap<PartState, Unmatched>,
- overrides?: SettingOverrides,
+  overrides?: SettingOverrides,
 ): void {
   const { own, parts } = all
   checkRoomIn(
@@ -41,7 +41,8 @@ export function checkRoomFrom(
     channel,
     start,
     unmatched,
- overrides)
+    overrides,
+  )
   for (const part of parts) {
     if (part.kind === 'partition')
       checkRoomIn({ own: part, parts: [part] }, channel, start, unmatched, overrides)
@@ -53,7 +54,7 @@ function checkRoomIn(
   channel: ChannelName,
   start: ResolvedPosition,
   unmatched: ReadonlyMap<PartState, Unmatched> | undefined,
- overrides: SettingOverrides | undefined,
+  overrides: SettingOverrides | undefined,
 ): void {
   const topic = all.own
   const { maxDepth } = topic.settings.forChannel(channel, overrides)

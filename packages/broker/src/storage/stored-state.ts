@@ -55,6 +55,8 @@ export interface TopicState {
   readonly deletedUntilMs?: number | undefined
   /** Optional: the history of each channel that has been moved. */
   readonly replays?: readonly StoredReplay[] | undefined
+  /** Optional: the first message of each channel that lacks some of the retained history. */
+  readonly starts?: readonly StoredStart[] | undefined
   /** Optional: the former filters of channels. Only lookups use them. */
   readonly filters?: readonly StoredFilters[] | undefined
   /** Optional: the messages that were cancelled or replaced, or have freed their id. */
@@ -83,6 +85,11 @@ export interface StoredFilters {
   readonly channel: string
   readonly former: readonly { readonly filter: string; readonly end: number }[]
   readonly removed: readonly (readonly [number, number])[]
+}
+
+interface StoredStart {
+  readonly channel: string
+  readonly sequence: number
 }
 
 interface StoredReplay {
@@ -146,6 +153,7 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(isCount(known?.deletedUntilMs) ? { deletedUntilMs: known.deletedUntilMs } : {}),
     ...(known?.replays && isListOf(known.replays, isReplay) ? { replays: known.replays } : {}),
     ...(known?.filters && isListOf(known.filters, isFilters) ? { filters: known.filters } : {}),
+    ...(known?.starts && isListOf(known.starts, isStart) ? { starts: known.starts } : {}),
     ...(isStoredRemovals(known?.removals) ? { removals: known.removals } : {}),
     ...(known?.outdated && isListOf(known.outdated, isRange) ? { outdated: known.outdated } : {}),
     ...(isCount(known?.keptForMs) ? { keptForMs: known.keptForMs } : {}),
@@ -172,6 +180,11 @@ function isQuota(value: unknown): boolean {
 function isReplay(value: unknown): boolean {
   const { channel, history } = (value ?? {}) as Partial<StoredReplay>
   return typeof channel === 'string' && history !== undefined && isListOf(history, isRange)
+}
+
+function isStart(value: unknown): boolean {
+  const { channel, sequence } = (value ?? {}) as Partial<StoredStart>
+  return typeof channel === 'string' && isCount(sequence)
 }
 
 function isFilters(value: unknown): boolean {

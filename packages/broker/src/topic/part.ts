@@ -597,7 +597,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     // Save the topic's state before the checkpoint, so that no crash leaves a replay without the
     // record of its history.
     const isReplay = history.sequences.nextFrom(channel.usage.floor) < Infinity
- if (isReplay || channel.filterHistory !== undefined) this.saver.saveState()
+    if (isReplay || channel.filterHistory !== undefined) this.saver.saveState()
   }
 
   /**

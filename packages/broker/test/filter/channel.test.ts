@@ -209,7 +209,10 @@ for (const max_depth of [3, '120B']) {
       assert.throws(() => broker.pub(event('a')), /t\/c is full/)
       assert.throws(() => broker.publish('t', event('a'), 0, { x: 'y' }), /is full/)
       assert.throws(() => broker.mpub([event('b'), event('a')]), /is full/)
-      assert.throws(() => broker.t.intake.publishFor(broker.c.name, Buffer.from('x'), false), /is full/)
+      assert.throws(
+        () => broker.t.intake.publishFor(broker.c.name, Buffer.from('x'), false),
+        /is full/,
+      )
       broker.pub(event('b'))
       broker.publish('t', event('b'), 0, { x: 'y' })
       assert.equal(broker.t.stats().messageCount, 10_005)
@@ -218,7 +221,10 @@ for (const max_depth of [3, '120B']) {
       broker.pub(event('a', 4))
       assert.throws(() => broker.pub(event('a')), /is full/)
       broker.t.setPaused(false)
-      assert.deepEqual(consumed(broker), [1, 3, 4].map((n) => event('a', n)))
+      assert.deepEqual(
+        consumed(broker),
+        [1, 3, 4].map((n) => event('a', n)),
+      )
     })
   }
 }
@@ -226,7 +232,9 @@ for (const max_depth of [3, '120B']) {
 test('a lookup goes by the filter that has judged the message, also after a crash', () => {
   let broker = withSettings({ retain_for: '1d' })
   const found = (): number[] =>
-    [1, 2, 3, 4, 5].filter((n) => locateMessage(broker.t, broker.t.intake.idOf(n), 0)!.channels.size > 0)
+    [1, 2, 3, 4, 5].filter(
+      (n) => locateMessage(broker.t, broker.t.intake.idOf(n), 0)!.channels.size > 0,
+    )
   broker.pub(event('b'))
   consumed(broker)
   broker.c.subscribers[0]!.close()

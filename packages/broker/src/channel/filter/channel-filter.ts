@@ -56,11 +56,7 @@ export class ChannelFilter implements MessageFilter {
   #unreleased: UnreleasedMatches | undefined
 
   /** @param onChanged called when the channel needs a new checkpoint. */
-  constructor(
-    state: ChannelState,
-    host: FilterHost,
-    onChanged: () => void,
-  ) {
+  constructor(state: ChannelState, host: FilterHost, onChanged: () => void) {
     this.#state = state
     this.#host = host
     this.#onChanged = onChanged
@@ -134,9 +130,7 @@ export class ChannelFilter implements MessageFilter {
   ): boolean {
     // A message with cells may be ahead of the cursor, or may have been in flight at the last check.
     const isChecked = sequence < this.#recheckAt && this.#state.window.held.has(sequence)
-    return (
-      !isChecked && !isAddressed(dueMs) && !this.matches(bytes, offset, hasHeaders)
-    )
+    return !isChecked && !isAddressed(dueMs) && !this.matches(bytes, offset, hasHeaders)
   }
 
   excludes(sequence: number): boolean {
@@ -253,8 +247,8 @@ export class ChannelFilter implements MessageFilter {
         left -= frameBytesAt(bytes, frames.offset)
         if (this.rejects(sequence, bytes, frames.offset, hasHeaders, chunk.dueMsOf(sequence))) {
           this.#remove(sequence)
- this.#hasRemoved = true
-}
+          this.#hasRemoved = true
+        }
       }
       this.#recheckAt = rest.next().value ?? Infinity
     }

@@ -16,6 +16,8 @@ const MAX_RANGES = 1_000
 export class ChannelHistory {
   /** Messages below were released before the channel was created. 0 after a move or a restart. */
   createdAt = 0
+  /** {@link createdAt} from before a restart. A crash can leave it outdated, so it serves only for warnings. */
+  restoredStart = 0
   readonly sequences = new Holes()
   readonly #state: ChannelState
 
@@ -61,7 +63,7 @@ export class ChannelHistory {
     const longest = [...settled.inside(log.firstSequence, Infinity)]
       .toSorted((a, b) => b[1] - b[0] - (a[1] - a[0]))
       .slice(0, MAX_RANGES)
-    this.createdAt = 0
+    this.createdAt = this.restoredStart = 0
     this.sequences.clear()
     this.sequences.addSorted(longest.toSorted((a, b) => a[0] - b[0]))
   }

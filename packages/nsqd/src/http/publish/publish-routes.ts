@@ -247,7 +247,10 @@ function* publishBatch(
 ): Steps<number> {
   const full = topic.intake.fullFilters?.()
   if (full !== undefined) {
-    const reason = extended === undefined ? full.refusalOfAny(source, start, count, false) : extended.refusalBy(full, start, count)
+    const reason =
+      extended === undefined
+        ? full.refusalOfAny(source, start, count, false)
+        : extended.refusalBy(full, start, count)
     orRefuse(nsqd, topic.name, () => topic.intake.refuseIf!(reason, count))
   }
   let lowest = Infinity

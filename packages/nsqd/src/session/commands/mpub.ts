@@ -59,7 +59,8 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
     const topic = session.publishTargets.topicFor(input, 1, some)
     const isContinued = walk.published > 0
     const full = isContinued ? undefined : topic.intake.fullFilters?.()
-    if (full !== undefined) topic.intake.refuseIf!(full.refusalOfAny(bytes, start, count, command === 'MPUB_EXT'), count)
+    if (full !== undefined)
+      topic.intake.refuseIf!(full.refusalOfAny(bytes, start, count, command === 'MPUB_EXT'), count)
     let from = Infinity
     if (command === 'MPUB') {
       from = topic.intake.publishMany(
