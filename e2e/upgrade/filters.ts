@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 
+import { Admin } from '@tsq/admin/api'
 import { Consumer } from '@tsq/client'
 import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
 
@@ -33,6 +34,18 @@ async function drain(nsqd: DaemonProcess, topic: string, channel: string): Promi
   return received
 }
 
+/** The older node would refuse a filter, so the newer one must not get it either. */
+async function declareBeside(older: DaemonProcess): Promise<void> {
+  using folder = new TempFolder('beside')
+  await using newer = await startNsqd(THIS_CHECKOUT, folder.path)
+  using admin = new Admin({ nsqd: [older.httpAddress, newer.httpAddress] })
+  for (const from of [undefined, '1h']) {
+    const declared = admin.declare('kept', 'new', { from, settings: { filter: 'name in a' } })
+    await assert.rejects(declared, { code: 'NOT_SUPPORTED' })
+  }
+  await assert.rejects(admin.channelSettings('kept', 'new'), { code: 'CHANNEL_NOT_FOUND' })
+}
+
 export async function goBackWithFilters(older: string): Promise<void> {
   using folder = new TempFolder('going-back')
   const before = events('paid', 0, 2_000)
@@ -54,6 +67,7 @@ export async function goBackWithFilters(older: string): Promise<void> {
     const delivered = await drain(nsqd, topic, 'billing')
     assert.deepEqual(delivered.toSorted(), [...before, ...paid, ...other].toSorted())
   }
+  await declareBeside(nsqd)
   // This rewrites the file that has the filter.
   await setSettings(nsqd, billingOf('kept'), { max_attempts: 3 })
   await nsqd.stop()

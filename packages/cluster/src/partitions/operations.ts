@@ -183,7 +183,9 @@ export class Operations {
   /** Whether the change moves a channel that has a `max_depth`. */
   #mayFill(name: TopicName, change: Change): boolean {
     if (seekIn(change) === undefined) return false
-    const { maxDepth } = this.#context.broker.settingsOf(name).forChannel(change.channel, initialIn(change))
+    const { maxDepth } = this.#context.broker
+      .settingsOf(name)
+      .forChannel(change.channel, initialIn(change))
     return Math.min(maxDepth.messages, maxDepth.bytes) < Infinity
   }
 

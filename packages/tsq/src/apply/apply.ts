@@ -28,6 +28,10 @@ export async function prepare(cluster: RunningCluster, file: Topology): Promise<
   // With its partitions, so that a laptop refuses what a cluster would.
   await checkPlan(cluster, file, plan)
   notes.push(...(await pauseNotes(cluster, plan)))
+  for (const topic of plan.toCopy)
+    notes.push(
+      `topic ${topic}: not every node has it yet; applying to the whole cluster gives them its settings`,
+    )
   await warnOfLateStarts(cluster, topology, plan)
   return { ...plan, topology, notes, losses: await lossesOf(cluster, plan) }
 }
@@ -38,6 +42,7 @@ export async function carryOut(
   plan: CheckedPlan,
   maxPauseMs?: number,
 ): Promise<void> {
+  for (const topic of plan.toCopy) await cluster.complete(cluster.admin.setTopicSettings(topic, {}))
   if (plan.changes.length === 0) return
   await makeChanges(cluster, plan.topology, plan, maxPauseMs)
   let rest = await makePlan(cluster, plan.topology)

@@ -36,13 +36,15 @@ export interface Plan {
   /** In the order in which they are made. */
   readonly changes: Change[]
   readonly extras: Extra[]
+  /** Topics with settings that some nodes have not had yet. A node that requires credentials cannot fetch those itself. */
+  readonly toCopy: string[]
   /** The topics that the cluster has. */
   readonly running: ReadonlyMap<string, TopicSummary>
 }
 
 export async function makePlan(cluster: RunningCluster, topology: Topology): Promise<Plan> {
   const running = new Map((await cluster.topics()).map((one) => [one.name, one]))
-  const plan: Plan = { changes: [], extras: [], running }
+  const plan: Plan = { changes: [], extras: [], toCopy: [], running }
   for (const topic of topology.topics) await planTopic(cluster, topic, plan)
   for (const { name: topic, channels } of running.values()) {
     const wanted = topology.topics.find(({ name }) => name === topic)
@@ -64,6 +66,11 @@ async function planTopic(cluster: RunningCluster, wanted: WantedTopic, plan: Pla
   const topic = wanted.name
   const running = plan.running.get(topic)
   const nodes = running === undefined ? [] : (await cluster.settings(topic)).nodes
+  const hasSettings = [wanted, ...wanted.channels].some(
+    ({ settings }) => Object.keys(settings).length > 0,
+  )
+  if (hasSettings && running && !running.partitions && nodes.length < cluster.nodes.length)
+    plan.toCopy.push(topic)
   const values = differences(wanted.settings, nodes)
   if (running === undefined || values.length > 0)
     plan.changes.push({ kind: 'topic', topic, action: running ? 'update' : 'create', values })

@@ -12,7 +12,7 @@ const TRANSIENT = new Set(['hold_until', 'rate_nodes'])
 
 /** Calls Admin, collects its warnings, and takes no partial answer for a whole one. */
 export class RunningCluster {
-  readonly admin: Admin
+  admin: Admin
   readonly warnings = new Set<string>()
   /** The nsqds that have listed their topics. */
   nodes: readonly string[] = []

@@ -1,6 +1,6 @@
 // `tsq apply` and `tsq export`
 
-import type { AdminResult } from '@tsq/admin/api'
+import { Admin, type AdminResult } from '@tsq/admin/api'
 import { boolean, duration } from '@tsq/daemon'
 import { argument, defineVerb, print, UsageError } from '@tsq/daemon/command'
 
@@ -11,6 +11,7 @@ import { allWarnings, carryOut, type CheckedPlan, prepare, REQUEST_TIMEOUT_MS } 
 import { repartitions } from './changes.ts'
 import { exportTopology } from './export.ts'
 import { lossLine } from './losses.ts'
+import { settingsOf } from './plan.ts'
 import { RunningCluster } from './running.ts'
 import { changeLines, extraLine } from './text.ts'
 import { readTopology, type Topology, TopologyError } from './topology.ts'
@@ -53,7 +54,7 @@ export const apply = defineVerb({
     const topology = readArgument(call.args.file)
     return onCluster(
       call,
-      async (admin) => {
+      async (admin, options) => {
         const cluster = new RunningCluster(admin)
         const plan = await prepare(cluster, topology)
         const { changes, extras, notes } = plan
@@ -61,6 +62,9 @@ export const apply = defineVerb({
         if (!json) for (const line of planLines(plan)) print(printable(line))
         checkUnprotected(plan)
         if (!dryRun && !yes) await approve(plan)
+        // Only partitioning may take long. Otherwise a node that hangs must be reported soon.
+        using patient = new Admin({ ...options, requestTimeoutMs: maxPauseMs + REQUEST_TIMEOUT_MS })
+        if (plan.changes.some((one) => 'partitions' in settingsOf(one))) cluster.admin = patient
         if (!dryRun) await carryOut(cluster, plan, maxPauseMs || undefined)
         const hasDrift = changes.length > 0 || extras.some(({ setting }) => setting !== undefined)
         const ok = cluster.isWhole && !(dryRun && hasDrift) && !(strict && extras.length > 0)
@@ -72,9 +76,6 @@ export const apply = defineVerb({
         const lacking = extras.length === 0 ? '' : `; ${extras.length} not in the file`
         return [(changes.length === 0 ? 'no changes' : done) + lacking]
       },
-      topology.topics.some(({ settings }) => 'partitions' in settings)
-        ? maxPauseMs + REQUEST_TIMEOUT_MS
-        : undefined,
     )
   },
 })

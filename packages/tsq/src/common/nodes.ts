@@ -1,7 +1,13 @@
 // Shared by the verbs that act on a cluster: connection flags, confirmation and the report of each node.
 
 import { nsqdSecretOption, readNsqdSecret } from '@tsq/admin'
-import { Admin, AdminError, type AdminResult, type DiscardResult } from '@tsq/admin/api'
+import {
+  Admin,
+  AdminError,
+  type AdminOptions,
+  type AdminResult,
+  type DiscardResult,
+} from '@tsq/admin/api'
 import {
   addressList,
   boolean,
@@ -56,27 +62,16 @@ export type ClusterCall = Invocation<typeof clusterOptions>
 /** Runs an operation and prints its result, as lines or as JSON. Returns whether every node succeeded. */
 export async function onCluster<R extends AdminResult>(
   { options, warn, ignore }: ClusterCall,
-  operation: (admin: Admin) => Promise<R>,
+  operation: (admin: Admin, options: AdminOptions) => Promise<R>,
   describe: (result: R) => readonly string[] = (result) => perNode(result, () => 'OK'),
   requestTimeoutMs?: number,
 ): Promise<boolean> {
-  const lookupd = options.lookupds.length > 0 ? options.lookupds : undefined
-  if (lookupd) ignore(['nsqds'], 'with --lookupd-http-address')
-  const nsqd = !lookupd && options.nsqds.length > 0 ? options.nsqds : undefined
-  const wholeCluster = options.wholeCluster || nsqd === undefined
+  if (options.lookupds.length > 0) ignore(['nsqds'], 'with --lookupd-http-address')
   let admin: Admin | undefined
   try {
-    const authSecret = readNsqdSecret(options.nsqdSecretFile)
-    admin = new Admin({
-      lookupd,
-      nsqd,
-      authSecret,
-      ...nsqdTlsOf(options.nsqdCaFile),
-      allowPartial: true,
-      wholeCluster,
-      requestTimeoutMs,
-    })
-    const result = await operation(admin)
+    const adminOptions = adminOptionsOf(options)
+    admin = new Admin({ ...adminOptions, requestTimeoutMs })
+    const result = await operation(admin, adminOptions)
     if (options.json) print(stringifyJson(result, 2))
     else if (result.nodes.length > 0) print(...describe(result).map(printable))
     problemsOf(result).forEach(warn)
@@ -90,6 +85,19 @@ export async function onCluster<R extends AdminResult>(
     )(error)
   } finally {
     admin?.close()
+  }
+}
+
+function adminOptionsOf(options: ClusterCall['options']): AdminOptions {
+  const lookupd = options.lookupds.length > 0 ? options.lookupds : undefined
+  const nsqd = !lookupd && options.nsqds.length > 0 ? options.nsqds : undefined
+  return {
+    lookupd,
+    nsqd,
+    authSecret: readNsqdSecret(options.nsqdSecretFile),
+    ...nsqdTlsOf(options.nsqdCaFile),
+    allowPartial: true,
+    wholeCluster: options.wholeCluster || nsqd === undefined,
   }
 }
 

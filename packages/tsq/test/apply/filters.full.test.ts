@@ -3,6 +3,7 @@ import { test } from 'node:test'
 
 import { Admin } from '@tsq/admin/api'
 import { Producer } from '@tsq/client'
+import { hashPassword } from '@tsq/daemon'
 
 import { carryOut, prepare } from '../../src/apply/apply.ts'
 import { RunningCluster } from '../../src/apply/running.ts'
@@ -46,6 +47,10 @@ for (const mode of MODES) {
     assert.deepEqual(await depths(world), { none: 0, applied: 1, declared: 1 })
 
     await world.must('channel create shop early')
+    for (const node of mode === 'without NATS' ? world.nodes.slice() : []) {
+      await world.stop(node)
+      await world.restart(node)
+    }
     const late = `apply ${fileWith(t, channel('early', 'a', 'from = "1h"'))}`
     assert.match(await world.must(late), /no effect.*seek --keep-unread shop early 1h/)
     await world.must('channel seek --keep-unread shop early 1h')
@@ -139,4 +144,43 @@ test('a filter is not widened while a node without replication is away', async (
   await declare(`${ONLY_A},b`)
   await publish(world)
   assert.deepEqual(await depths(world), { c: 4 })
+})
+
+test('creating channels with settings needs the permissions for both', async (t) => {
+  const password_hash = await hashPassword('a long password')
+  const own = { topic: 'shop', channels: ['own.*'], permissions: ['subscribe'] }
+  const users = [
+    { name: 'reader', password_hash, authorizations: [own] },
+    {
+      name: 'app',
+      password_hash,
+      authorizations: [own, { topic: 'shop', permissions: ['declare'] }],
+    },
+  ]
+  const { httpAddress } = await startNsqd(t, undefined, { users, httpAuth: true })
+  using app = new Admin({ nsqd: httpAddress, authSecret: 'app:a long password' })
+  using reader = new Admin({ nsqd: httpAddress, authSecret: 'reader:a long password' })
+  const settings = { filter: ONLY_A }
+  await app.createChannel('shop', 'own1', { settings })
+  await assert.rejects(
+    app.createChannel('shop', 'own2', { together: { other: {} } }),
+    /subscribe_only/,
+  )
+  await assert.rejects(reader.createChannel('shop', 'own3', { settings }), /declare/)
+  assert.deepEqual(
+    (await app.listTopics()).topics[0]!.channels.map(({ name }) => name),
+    ['own1'],
+  )
+})
+
+test('a repeated apply gives its filters to a node that has joined', async (t) => {
+  const world = await PlainWorld.start(t)
+  const apply = `apply ${fileWith(t, channel('c', 'a'))}`
+  await world.must(apply)
+  await world.add()
+  assert.match(await world.must(apply), /not every node has it/)
+  assert.deepEqual(world.nodes[2]!.nsqd.broker.find('shop')!.settings.view().channels, {
+    c: { filter: ONLY_A },
+  })
+  assert.doesNotMatch(await world.must(apply), /not every node/)
 })

@@ -9,7 +9,7 @@ import type { AdminResult, TotalResult } from '../types.ts'
 import { excuseAbsent } from './absent-nodes.ts'
 import { refusePartialWidening } from './filters.ts'
 import { createChannel } from './positions.ts'
-import { takeRefusals } from './refusals.ts'
+import { requireOnAll, takeRefusals } from './refusals.ts'
 import { nodesForSchedules } from './schedules.ts'
 import { portableSettings } from './settings.ts'
 
@@ -30,7 +30,11 @@ export async function declare(
     (await nodesForSchedules(operation, topic, Object.keys(schedules), Boolean(given.version)))
   const able = await operation.supporting(await operation.allNodes(), 'jobs', 'declarations')
   // A repetition must reach a node that has returned, even while another is away.
-  if ('filter' in (values.settings ?? {}) && Object.keys(appliedOn).length === 0) {
+  if (
+    'filter' in { ...values.defaults, ...values.settings } &&
+    Object.keys(appliedOn).length === 0
+  ) {
+    await requireOnAll(operation, able, 'filter', 'filter')
     const change = {
       path: '/channel/declare',
       params: { topic, channel },
@@ -101,6 +105,8 @@ export async function startDeclared(
 
   const trial = operation.nextStep()
   const features = await trial.features(await trial.discover(topic))
+  if ('filter' in { ...defaults, ...settings })
+    await requireOnAll(trial, [...features.keys()], 'filter', 'filter')
   const able = [...features.keys()].filter((node) =>
     features.get(node)!.includes('declare_dry_run'),
   )

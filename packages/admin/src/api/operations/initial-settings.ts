@@ -2,8 +2,7 @@
 
 import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
-import { AdminError } from '../error.ts'
-import { Operation } from '../operation.ts'
+import type { Operation } from '../operation.ts'
 import type { Params } from '../transport.ts'
 import type { CreateChannelOptions } from '../types.ts'
 import { portableSettings } from './settings.ts'
@@ -23,20 +22,6 @@ export function initialOf(
   const all = Object.entries({ ...together, [channel]: settings ?? {} })
   const portable = all.map(([name, values]) => [name, portableSettings(values)])
   return { kind: 'settings', body: JSON.stringify(Object.fromEntries(portable)) }
-}
-
-/** An older node would create the channel and ignore its settings. @throws {AdminError} `NOT_SUPPORTED` */
-export async function checkSupported(
-  { transport, isWholeCluster }: Operation,
-  nodes: readonly string[],
-): Promise<void> {
-  const features = await new Operation(transport, isWholeCluster).features(nodes)
-  const older = nodes.filter((node) => features.get(node)?.includes('create_with') === false)
-  if (older.length > 0)
-    throw new AdminError(
-      'NOT_SUPPORTED',
-      `${older.join(', ')} cannot create a channel with settings`,
-    )
 }
 
 export function postCreate(

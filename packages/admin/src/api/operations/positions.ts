@@ -18,9 +18,10 @@ import type {
 } from '../types.ts'
 import { excuseAbsent, excuseIfInCatalog, usesCatalog } from './absent-nodes.ts'
 import { copySettings, settingsToCopy, splitAtMove, undoSettings } from './copy-settings.ts'
-import { checkSupported, type Initial, initialOf, postCreate } from './initial-settings.ts'
+import { type Initial, initialOf, postCreate } from './initial-settings.ts'
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
+import { requireOnAll } from './refusals.ts'
 import { findMessage, refuseAmbiguous } from './one-message.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
@@ -59,7 +60,7 @@ async function createAt(
   const position = await positionOf(operation, topic, from)
   const features = await operation.features(await operation.topicNodes(topic))
   const addresses = [...features.keys()]
-  if (initial !== undefined) await checkSupported(operation, addresses)
+  if (initial !== undefined) await requireOnAll(operation, addresses, 'create_with', 'settings')
   const able = addresses.filter((node) => features.get(node)?.includes('replay'))
   operation.expectSome(able, 'NOT_SUPPORTED', 'no nsqd with this topic supports replay')
   const states = await readStates(operation, addresses, topic)
@@ -114,7 +115,7 @@ async function ensureChannel(
   // If no node is listed for the topic, all must be, or consumers would not find the channel.
   const isEverywhere = operation.areUnlisted(having)
   const addresses = isEverywhere ? await operation.allNodes() : having
-  if (initial !== undefined) await checkSupported(operation, addresses)
+  if (initial !== undefined) await requireOnAll(operation, addresses, 'create_with', 'settings')
   const nodes = await operation.each(addresses, async (node) => {
     const request = { method: 'GET', path: '/stats', params: statsParams(topic) } as const
     const stats = await operation.transport.request(node, request)

@@ -1,7 +1,8 @@
 // Nodes share no transaction. So that a change which one refuses is not made on the others, all of
 // them are first asked with a dry run. See ADR 86.
 
-import type { Operation } from '../operation.ts'
+import { AdminError } from '../error.ts'
+import { Operation } from '../operation.ts'
 import type { NodeFailure } from '../types.ts'
 
 const REFUSALS = new Set([
@@ -22,4 +23,20 @@ export function takeRefusals(operation: Operation, dryRun: Operation): boolean {
   const refusals = dryRun.failed.filter(isRefusal)
   operation.failed.push(...refusals)
   return refusals.length > 0
+}
+
+/** For a change that an older node would refuse or misread, and has no dry run for. @throws {AdminError} `NOT_SUPPORTED` */
+export async function requireOnAll(
+  { transport, isWholeCluster }: Operation,
+  nodes: readonly string[],
+  feature: string,
+  description: string,
+): Promise<void> {
+  const features = await new Operation(transport, isWholeCluster).features(nodes)
+  const older = nodes.filter((node) => features.get(node)?.includes(feature) === false)
+  if (older.length === 0) return
+  throw new AdminError(
+    'NOT_SUPPORTED',
+    `${description}: upgrade every nsqd first; too old: ${older.join(', ')}`,
+  )
 }

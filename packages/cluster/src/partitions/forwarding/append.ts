@@ -97,9 +97,14 @@ export async function appendBatch(
  * The senders of which a full channel would refuse a message after an earlier one has been stored, with
  * the reason. Both may belong to one MPUB, whose every retry would store the earlier one again.
  */
-function refusedByFilters(batch: Buffer, targets: readonly FoundTarget[]): Map<number, string> | undefined {
+function refusedByFilters(
+  batch: Buffer,
+  targets: readonly FoundTarget[],
+): Map<number, string> | undefined {
   if (targets.every(({ part }) => part?.intake.fullFilters() === undefined)) return undefined
-  const full = targets.map(({ target, part }) => target.channel === undefined ? part?.intake.fullFilters() : undefined)
+  const full = targets.map(({ target, part }) =>
+    target.channel === undefined ? part?.intake.fullFilters() : undefined,
+  )
   const reasons = new Map<number, string>()
   const accepted = new Set<number>()
   let index = -1

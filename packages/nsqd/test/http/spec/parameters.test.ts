@@ -18,6 +18,7 @@ const VALUES: Record<string, string> = {
   name: 's',
   node: 'n',
   id: ID,
+  with: 'settings',
   after: ID,
   except: `${ID}-${ID}`,
   key: 'k',
