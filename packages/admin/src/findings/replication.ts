@@ -19,6 +19,7 @@ import { suspicionsOf } from './gossip.ts'
 import { catchUpFindings } from './nats.ts'
 import type { NodeReport } from './report.ts'
 import { natsSpaceAdvice } from './space.ts'
+import { isCutOff } from './witnesses.ts'
 
 /** Reaching NATS may take a moment after the start. */
 const STARTING_MS = 20_000
@@ -36,9 +37,11 @@ export function replicationFindings(
   nodes: readonly NodeReport[],
   running: Pick<ReadonlySet<string>, 'has'> = new Set(),
 ): Finding[] {
-  const reports = nodes.flatMap(({ address, upMs, replication }): Replicating[] =>
-    replication === undefined ? [] : [{ ...replication, address, upMs }],
-  )
+  const reports = nodes.flatMap((node): Replicating[] => {
+    const { address, upMs, replication } = node
+    if (replication === undefined) return []
+    return [{ ...replication, address, upMs, ...(isCutOff(node, nodes) && { silent: [] }) }]
+  })
   if (reports.length === 0) return []
   const nameOf = shortNames([
     ...nodes.map(({ address }) => address),

@@ -6,6 +6,7 @@ import { finding, type Finding, limited, groupBy, listed, topicLink, waitText } 
 import { Expectations } from './flow/expectations.ts'
 import { recreatedFinding } from './recreated.ts'
 import type { NodeReport, TopicReport } from './report.ts'
+import { isCutOff } from './witnesses.ts'
 
 /** Nodes learn of a new leader within moments. */
 const LEADER_UNSEEN_MS = 5_000
@@ -235,7 +236,9 @@ function deletedEarlyFinding(nodes: readonly NodeReport[], topic: string): Findi
 }
 
 export function scheduleFindings(nodes: readonly NodeReport[]): Finding[] {
-  const failing = nodes.flatMap((node) => node.failing_schedules ?? [])
+  const failing = nodes
+    .filter((node) => !isCutOff(node, nodes))
+    .flatMap((node) => node.failing_schedules ?? [])
   return limited(
     Array.from(
       groupBy(failing, ({ name }) => name),

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 
 import { replicationFindings } from '../../src/findings/replication.ts'
 import type { NodeReport } from '../../src/findings/report.ts'
+import { scheduleFindings } from '../../src/findings/topics.ts'
 import type { AdoptedStream } from '../../src/responses/stats/index.ts'
 import { report } from './support.ts'
 
@@ -45,6 +46,18 @@ describe('findings about replication', () => {
       /^error: Nothing can be published to replicated topics on b1 and b2: .* for 41 s\./,
     )
     assert.match(only!, /The last error: insufficient storage$/)
+  })
+
+  it('do not repeat what a node that is cut off says about the others', () => {
+    const silent = [{ home: '18_b2', from: 'b2:4151', bytes: MIB, why: 'quiet', due_ms: 3_000 }]
+    const cut = {
+      ...node('b1:4151', { state: 'no quorum', silent }),
+      failing_schedules: [{ name: 'tick', topic: 't', error: 'shard 6 has no leader' }],
+    }
+    const codesOf = (...nodes: NodeReport[]) =>
+      [...replicationFindings(nodes), ...scheduleFindings(nodes)].map(({ code }) => code)
+    assert.deepEqual(codesOf(cut, node('b2:4151')), ['NO_QUORUM'])
+    assert.deepEqual(codesOf(cut), ['NO_QUORUM', 'NODE_ABSENT', 'SCHEDULE_FAILING'])
   })
 
   it('report a node that has not reached NATS since its start', () => {

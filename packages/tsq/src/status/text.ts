@@ -140,6 +140,9 @@ function clockText(ms: number): string {
 }
 
 function natsLine({ availableServers, unavailableServers, isWritable }: NatsStatus): string {
+  // A node takes a few seconds to notice that its writes have stopped.
+  if (isWritable && availableServers === null && unavailableServers.length === 0)
+    return 'NATS: writable a moment ago, but it has not said which servers are available'
   const writable = (availableServers ?? 3) < 2 ? 'not writable for every stream' : 'writable'
   const parts = [
     isWritable ? writable : 'not writable for every node',
