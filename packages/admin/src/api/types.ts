@@ -232,6 +232,8 @@ export interface CopyOptions extends DryRunOptions {
 
 /** A channel after a seek, a copy or its creation. */
 export interface ChannelStart {
+  /** Present if an ordered channel starts before its partition count was set: that time. Order holds only from there. */
+  readonly orderedSince?: string
   /** The channel's backlog at its new position. */
   readonly messages: number
   /** Unfinished messages that the channel loses. `null` if an nsqd is too old to report it. */

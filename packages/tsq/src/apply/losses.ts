@@ -1,4 +1,4 @@
-// Finds out which stored messages a plan would discard, so that the user can be asked.
+// Finds out which stored messages a plan would discard or reorder, so that the user can be asked.
 
 import { describeFilterPreview } from '@tsq/admin/api'
 import {
@@ -182,21 +182,22 @@ async function startLosses(
   if (from === undefined || from.startsWith(COPY_OF)) return []
   const settings = (await cluster.createsWithSettings(topic)) ? settingsOf(change) : undefined
   // This also fails if the channel would be too full.
-  const { skipped } = await cluster.complete(
+  const { skipped, orderedSince } = await cluster.complete(
     cluster.admin.createChannel(topic, channel, { from, settings, dryRun: true }),
     'CHANNEL_EXISTS',
     'CHANNEL_STARTED_LATER',
   )
+  const losses: Loss[] = []
+  if (orderedSince !== undefined) {
+    const text = `from=${from} delivers the messages from before a change of partitions out of order, unlike from=${orderedSince}`
+    losses.push({ change, keys: ['from'], text })
+  }
   const first = plan.changes.find((one) => one.kind === 'channel' && one.topic === topic)
-  return plan.running.get(topic)!.channels.length === 0 && first === change && skipped
-    ? [
-        {
-          change,
-          keys: ['from'],
-          text: `from=${from} skips ${counted(skipped, 'message')} that no channel has received`,
-        },
-      ]
-    : []
+  if (plan.running.get(topic)!.channels.length === 0 && first === change && skipped) {
+    const text = `from=${from} skips ${counted(skipped, 'message')} that no channel has received`
+    losses.push({ change, keys: ['from'], text })
+  }
+  return losses
 }
 
 /** A topic keeps its messages for its first channels. If they all have filters, the rest is gone. */

@@ -213,6 +213,7 @@ test('publishes are not paused for a change of partitions that cannot succeed', 
   assert.doesNotMatch((await world.run(late)).text, /overtake/)
   await world.must(`apply ${file}`)
   await expectFailure(world, late, /may overtake earlier ones/)
+  await expectFailure(world, late.replace('--dry-run ', ''), /out of order, unlike from=.*--yes/)
 })
 
 test('a lower keep_finished needs consent if there are records', async (t) => {

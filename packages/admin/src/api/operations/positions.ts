@@ -303,8 +303,14 @@ function sourceOf(position: string): string | undefined {
 }
 
 function startIn(json: Json): ChannelStart {
-  const { messages, skipped, from, time } = readAs(POSITION, json)
-  return { messages, skipped, from: from || null, time: time || null }
+  const { messages, skipped, from, time, ordered_since: orderedSince } = readAs(POSITION, json)
+  return {
+    messages,
+    skipped,
+    from: from || null,
+    time: time || null,
+    ...(orderedSince && { orderedSince }),
+  }
 }
 
 function total(operation: Operation, nodes: readonly OnNode<ChannelStart>[]): Started {
@@ -314,6 +320,13 @@ function total(operation: Operation, nodes: readonly OnNode<ChannelStart>[]): St
     if (node.time !== null && (first.time === null || node.time < first.time)) first = node
     skipped = skipped === null || node.skipped === null ? null : skipped + node.skipped
   }
-  const { from, time } = first
-  return { ...operation.result(nodes), messages: sum(nodes, 'messages'), skipped, from, time }
+  const { from, time, orderedSince } = first
+  return {
+    ...operation.result(nodes),
+    messages: sum(nodes, 'messages'),
+    skipped,
+    from,
+    time,
+    ...(orderedSince && { orderedSince }),
+  }
 }
