@@ -171,6 +171,7 @@ export class Coordinator implements RouterHost {
       peers,
       requests,
       shards: this.shards,
+      shardStreams: transport.shards,
       random,
       signal,
     }

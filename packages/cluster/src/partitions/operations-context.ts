@@ -9,7 +9,7 @@ import type { Shards } from './shards/shards.ts'
 
 /** What cluster-wide operations need of the node. */
 export interface OperationsContext {
-  readonly broker: Pick<Broker, 'topicRules' | 'settingsOf'>
+  readonly broker: Pick<Broker, 'nodeId' | 'topicRules' | 'settingsOf'>
   readonly clock: Clock
   readonly random: () => number
   readonly logger: Logger
@@ -22,4 +22,5 @@ export interface OperationsContext {
   readonly shards: Shards
   /** The nodes' own replica streams. */
   readonly replicaStreams: ReplicaStreams
+  readonly shardStreams: ReplicaStreams
 }

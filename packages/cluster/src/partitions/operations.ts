@@ -31,6 +31,7 @@ import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
 import { NO_LOG, SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
 import { Resizer } from './resizer.ts'
+import { withStreams } from './shard-streams.ts'
 
 /** For a topic without partitions. Long enough for a NATS election, and shorter than the commands' request timeout. */
 const WRITE_MS = 8_000
@@ -244,7 +245,9 @@ export class Operations {
     const requiredShard = (await this.#mayHaveScheduleLog(name)) ? SCHEDULES_SHARD : undefined
     const placed = await placement(this.#context)
     for (const { settings } of [local, ...local.channels]) this.#checkSupported(settings)
-    return { ...placed, requiredShard, values, local, outside }
+    const count = Number(values['partitions'])
+    const prepared = await withStreams(this.#context, { ...placed, requiredShard }, count)
+    return { ...prepared, values, local, outside }
   }
 
   /**

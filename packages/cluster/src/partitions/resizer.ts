@@ -31,6 +31,7 @@ import { ChangeRefused, ResizeFailed } from './errors.ts'
 import { liveOwners, placement } from './owners.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
+import { withStreams } from './shard-streams.ts'
 import { NotDelivered } from '../replication/transport.ts'
 
 /** After its limit, a pause is left this long to the node that began it. */
@@ -105,7 +106,7 @@ export class Resizer {
     const count = Number(partitions)
     checkFixed(catalog.get(name)!, others)
     if (await this.#cancel(name, count, requestId)) return
-    const plan = await this.#retry(() => this.#plan()).catch((cause: unknown) => {
+    const plan = await this.#retry(() => this.#plan(name, count)).catch((cause: unknown) => {
       if (cause instanceof ChangeRefused) throw cause
       throw new ResizeFailed((cause as Error).message, { cause })
     })
@@ -157,8 +158,8 @@ export class Resizer {
   }
 
   /** An older node would not look for duplicates in the former partitions. */
-  async #plan(): Promise<Placement> {
-    const { peers } = this.#context
+  async #plan(name: TopicName, count: number): Promise<Placement> {
+    const { catalog, peers } = this.#context
     const old = peers.all.filter(({ features }) => features?.includes('resize') !== true)
     if (old.length > 0) {
       const nodes = old.map(({ address }) => address).join(', ')
@@ -166,7 +167,11 @@ export class Resizer {
     }
     const announced = new Set(peers.all.map(({ address }) => address))
     const silent = (await liveOwners(this.#context)).filter(({ http }) => !announced.has(http))
-    if (silent.length === 0) return placement(this.#context)
+    if (silent.length === 0) {
+      const placed = await placement(this.#context)
+      const kept = allPartitions(catalog.get(name)!.layout).slice(0, count)
+      return withStreams(this.#context, placed, count, kept)
+    }
     throw new Error(
       `waiting for ${silent.map(({ node }) => node).join(', ')} to respond or be adopted`,
     )

@@ -33,12 +33,14 @@ test('a backup tells a new partition that has no stream yet from an old one that
   const cluster = await clusterWith({ partitions: 1 })
   const { nats, timeline } = cluster
   const { catalog, operations } = cluster.listening[0]!.coordinator
-  nats.shards.create = () => Promise.reject(new Error('no room'))
   const change = { kind: 'set', values: { partitions: 2 } } as const
   operations.change(TOPIC as TopicName, change).catch(() => undefined)
   const count = () => catalog.get(TOPIC)!.layout!.partitions.length
-  assert.ok(await timeline.until(() => count() === 2, 10_000))
+  assert.ok(await timeline.until(() => count() === 2, 10_000, 1))
   for (const node of cluster.nodes) node.kill()
+  await timeline.pass(100)
+  // Releases up to 0.6.0 create the stream only after they have changed the count.
+  nats.shards.byName.delete('1')
 
   assert.deepEqual((await backUp(cluster)).report.problems, [])
   nats.shards.byName.delete('0')

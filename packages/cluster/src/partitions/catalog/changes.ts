@@ -185,6 +185,8 @@ export interface Placement {
   readonly usedShards: readonly number[]
   /** A shard that gets a partition however many it has. */
   readonly requiredShard?: number | undefined
+  /** Set while NATS creates no streams: the shards that have one. They go before all others. */
+  readonly createdShards?: readonly number[] | undefined
 }
 
 export interface Partitioning extends Placement {
@@ -242,15 +244,26 @@ function atLeast(
   placement: Placement,
   existing: readonly Partition[] = allPartitions(entry.layout),
 ): Partition[] {
-  const { spareNodeId, usedShards, requiredShard } = placement
+  const added = furtherShards(placement, count, existing).map((shard) => ({
+    shard,
+    idPrefix: partitionIdPrefix(placement.spareNodeId, entry.partitionCount++),
+  }))
+  return [...existing, ...added]
+}
+
+/** The shards that a topic needs besides its existing ones, in order to have `count` partitions. */
+export function furtherShards(
+  { usedShards, requiredShard, createdShards = [] }: Placement,
+  count: number,
+  existing: readonly Pick<Partition, 'shard'>[],
+): number[] {
+  const isCreated = (shard: number): number => Number(createdShards.includes(shard))
   const load = (shard: number): number =>
     shard === requiredShard ? -1 : usedShards.filter((used) => used === shard).length
-  const added = Array.from({ length: MAX_PARTITIONS }, (_, shard) => shard)
+  return Array.from({ length: MAX_PARTITIONS }, (_, shard) => shard)
     .filter((shard) => !existing.some((one) => one.shard === shard))
-    .toSorted((a, b) => load(a) - load(b))
+    .toSorted((a, b) => isCreated(b) - isCreated(a) || load(a) - load(b))
     .slice(0, Math.max(0, count - existing.length))
-    .map((shard) => ({ shard, idPrefix: partitionIdPrefix(spareNodeId, entry.partitionCount++) }))
-  return [...existing, ...added]
 }
 
 /** Pauses publishes for a change of the partition count, or resumes them with the old count. */

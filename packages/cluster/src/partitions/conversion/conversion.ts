@@ -33,6 +33,7 @@ import { Deadline } from '../deadline.ts'
 import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { placement } from '../owners.ts'
+import { withStreams } from '../shard-streams.ts'
 import { agreementOf, askToAgree, withOrderOnTopic, withRatesForCluster } from './agreement.ts'
 import { type Commit, commitConversion } from './entry-changes.ts'
 import type { Destination, Member, Step, StepRequest } from './messages.ts'
@@ -151,11 +152,12 @@ export class Conversion {
     if (obstacles.length > 0) throw new Error(obstacles.join('; '))
     if (!isPartitioned) agreedTopic(this.#members, this.#request.values, this.#request.isStrict)
     this.#chooseShards(placed)
+    const prepared = await this.#createStreams(placed)
     await this.#reach('copy')
     // The small logs have grown while the largest was copied, which must not lengthen the pause.
     await this.#reach('catch up')
     await this.#reach('pause')
-    const partitioning = isPartitioned ? undefined : await this.#plan(placed)
+    const partitioning = isPartitioned ? undefined : await this.#plan(prepared)
     const version = Math.min(...sourcesOf(this.#members).map(({ member }) => member.report.version))
     const commit = { id: this.#id, partitioning, version, ...this.#partitions(placed) }
     const settings = partitioning && { ...partitioning.local.settings, ...partitioning.values }
@@ -197,6 +199,15 @@ export class Conversion {
       const idPrefix = this.#idPrefix(placed, i)
       this.#destinations.push({ node: member.id, source, shard: free.shift()!, idPrefix })
     }
+  }
+
+  #createStreams(placed: Placement): Promise<Placement> {
+    const { clock, quorumTimeoutMs, signal } = this.#context
+    const count = this.#before.layout === undefined ? Number(this.#request.values['partitions']) : 0
+    return new Deadline(clock, quorumTimeoutMs, signal).retry(
+      () => withStreams(this.#context, placed, count, this.#destinations),
+      (error) => error instanceof ResizeFailed,
+    )
   }
 
   #idPrefix({ spareNodeId }: Placement, index: number): number {

@@ -15,6 +15,7 @@ import {
   type StoredRecord,
   type RecordStream,
   StreamNotPlaced,
+  StreamRefused,
 } from '../stream/replica-streams.ts'
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
 import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api.ts'
@@ -218,8 +219,11 @@ export class JetStreamReplicas implements ReplicaStreams {
           cause: error,
         })
       }
-      if (code !== ERROR.tooFewServers && code !== ERROR.notClustered) throw error
-      throw new StreamNotPlaced((error as Error).message, { cause: error })
+      const { message } = error as Error
+      if (code === ERROR.tooFewServers || code === ERROR.notClustered)
+        throw new StreamNotPlaced(message, { cause: error })
+      const isAtLimit = code === ERROR.tooManyStreams || message.includes('insufficient storage')
+      throw isAtLimit ? new StreamRefused(message, { cause: error }) : error
     }
   }
 

@@ -6,11 +6,16 @@ export class StreamGone extends Error {
   override readonly name = 'StreamGone'
 }
 
+/** NATS has answered that it cannot create a stream. */
+export class StreamRefused extends Error {
+  override readonly name: string = 'StreamRefused'
+}
+
 /**
  * NATS has found no three servers for a new stream, although it may have a quorum. It counts a server that is down only if its
  * meta leader has heard from that server since the leader's own start.
  */
-export class StreamNotPlaced extends Error {
+export class StreamNotPlaced extends StreamRefused {
   override readonly name = 'StreamNotPlaced'
 
   /** @param reason in NATS's words. */
@@ -114,7 +119,7 @@ export interface ReplicaStreams {
   list(): Promise<StreamView[]>
   /** One stream, without waiting for the elections of others. @throws {StreamGone}, or while it has no leader. */
   describe(streamName: string): Promise<StreamView>
-  /** Creates an empty stream. Succeeds if it exists with the same key. @throws {StreamNotPlaced} */
+  /** Creates an empty stream. Succeeds if it exists with the same key. @throws {StreamRefused} */
   create(streamName: string, nodeId: number, key: string): Promise<void>
   /** Does nothing if the stream does not exist. */
   delete(streamName: string): Promise<void>
