@@ -73,7 +73,7 @@ function NoticeList({ warnings }: { readonly warnings: readonly Warning[] }) {
   ))
 }
 
-/** Shows the server's warning, if any, such as that the data of an unreachable node is missing. */
+/** Shows the server's warning, if any, such as that a node is unreachable. */
 export function Warnings({ message }: { readonly message: string | undefined }) {
   if (!message) return undefined
   const text = explain(message)
@@ -81,7 +81,7 @@ export function Warnings({ message }: { readonly message: string | undefined }) 
   return (
     <Notice tone="warn">
       {text}
-      {isPartial ? ' Its data is missing from this page.' : ''}
+      {isPartial ? ' This page shows its data only where another server has it.' : ''}
     </Notice>
   )
 }
