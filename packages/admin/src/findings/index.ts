@@ -3,6 +3,7 @@ import { type Verdict, verdictOf } from './faults/verdict.ts'
 import { bySeverity, type Finding, withCommonAdvice } from './finding.ts'
 import { flowFindings } from './flow/index.ts'
 import { gossipFindings } from './gossip.ts'
+import { lossFindings } from './losses.ts'
 import { natsFindings } from './nats.ts'
 import { clockFindings, nodeFindings, type Unreachable, unreachableFinding } from './nodes.ts'
 import type { Queue } from './queues.ts'
@@ -37,6 +38,7 @@ export function clusterFindings(
     ...replicationFindings(nodes, verdict.witnesses),
     ...natsFindings(nodes),
     ...gossipFindings(nodes, verdict.witnesses),
+    ...lossFindings(nodes),
     ...nodes.flatMap(nodeFindings),
     ...resourceFindings(nodes),
     ...clockFindings(nodes),

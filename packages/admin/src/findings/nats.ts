@@ -96,9 +96,22 @@ export function natsFindings(nodes: readonly NodeReport[]): Finding[] {
   )
   return [
     ...found,
+    ...neededServerFindings(nodes),
     ...certificateFindings('The NATS certificate', certificates, 'nats'),
     ...uncheckedFindings(nodes, servers),
   ]
+}
+
+/** The nodes do without one server whose disk other data has filled, but only while the two others run. */
+function neededServerFindings(nodes: Nodes): Finding[] {
+  if (nodes.some(({ replication }) => replication?.state === 'full')) return []
+  const needed = nodes
+    .flatMap(({ replication }) => replication?.nats?.servers ?? [])
+    .filter((server) => server.refusal_if_stopped !== undefined)
+  if (needed.length === 0) return []
+  const names = [...new Set(needed.map(({ name }) => name))].toSorted().join(' or ')
+  const cause = `Publishes will be refused if ${names} stops: ${needed[0]!.refusal_if_stopped}.`
+  return [finding('NATS_ALMOST_FULL', { level: 'warning', cause, advice: 'room' })]
 }
 
 function namesOf(servers: readonly NatsServerSnapshot[]): string {

@@ -22,8 +22,6 @@ import type { FindingCode } from './table.ts'
 const MAX_CLOCK_DIFFERENCE_MS = 2_000
 /** A disk that is merely busy answers sooner. */
 const MAX_STALL_MS = 30_000
-/** A loss is an error for this long, and then a notice until the node restarts. */
-const RECENT_LOSS_MS = 3_600_000
 
 export interface Unreachable {
   readonly node: string
@@ -151,17 +149,6 @@ export function nodeFindings(report: NodeReport): Finding[] {
       advice: 'restore',
       folder: node.unfinished_restore,
     })
-  }
-  for (const { what, age_ms: ageMs, recovered, catalog } of replication?.losses ?? []) {
-    const cause = `${what}, as ${address} noticed ${waitText(ageMs)} ago.`
-    const level = ageMs < RECENT_LOSS_MS ? 'error' : 'notice'
-    if (recovered) {
-      add('COPIES_LOST', { cause, advice: 'explain' })
-    } else if (catalog === true) {
-      add('CHANGES_LOST', { cause, level, advice: 'settings' })
-    } else {
-      add('MESSAGES_LOST', { cause, level, advice: 'nats' })
-    }
   }
   for (const folder of replication?.stranded_copies ?? []) {
     add('STRANDED_COPY', {

@@ -597,7 +597,7 @@ export const FINDINGS = {
     advice: NATS_SPACE_ADVICE,
   },
   NATS_ALMOST_FULL: {
-    levels: ['notice'],
+    levels: ['notice', 'warning'],
     entry: 'nats-is-full',
     alerts: ['NsqdNatsAlmostFull'],
     advice: NATS_SPACE_ADVICE,

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { failureOf } from '../../src/api/transport.ts'
+import { lossFindings } from '../../src/findings/losses.ts'
 import { clockFindings, nodeFindings, unreachableFinding } from '../../src/findings/nodes.ts'
 import { Api } from '../../src/http/api.ts'
 import { SourceError } from '../../src/http/upstream-error.ts'
@@ -34,10 +35,26 @@ test('a loss is an error for an hour, unless the messages were still on the node
     { what: 'old', age_ms: 3_600_000 },
     { what: 'copies', age_ms: 0, recovered: true },
   ]
-  const findings = nodeFindings(report('a:1', { replication: { losses } }))
+  const findings = lossFindings([report('a:1', { replication: { losses } })])
   assert.deepEqual(
     findings.map(({ code, level }) => `${level} ${code}`),
     ['error MESSAGES_LOST', 'notice MESSAGES_LOST', 'notice COPIES_LOST'],
+  )
+})
+
+test('a delivered copy ends the earlier errors about its stream on all nodes, and no others', () => {
+  const losses = [
+    { what: 'earlier', age_ms: 9_000, stream: '1' },
+    { what: 'later', age_ms: 1_000, stream: '1' },
+    { what: 'another', age_ms: 9_000, stream: '2' },
+  ]
+  const findings = lossFindings([
+    report('a:1', { replication: { losses } }),
+    report('b:1', { replication: { delivered_copies: [{ stream: '1', age_ms: 5_000 }] } }),
+  ])
+  assert.deepEqual(
+    findings.map(({ cause, level }) => `${level} ${cause.split(',')[0]}`),
+    ['notice earlier', 'error later', 'error another'],
   )
 })
 

@@ -24,6 +24,8 @@ export interface Loss {
   readonly isRecovered?: boolean
   /** Whether it is of changes to topics or schedules, and not of messages. */
   readonly isOfCatalog?: boolean
+  /** The shard or replica stream, if a stranded copy of it could have the messages. */
+  readonly stream?: string
   /** How many records, if that is known. */
   readonly records?: number
 }
@@ -41,6 +43,7 @@ export class ReplicationMetrics implements ReplicationTotals {
   /** Those for which that cannot be ruled out. */
   readonly unverifiedFolders = new Set<string>()
   readonly #now: () => number
+  #delivered: { readonly stream: string; readonly atMs: number }[] = []
   #losses: (Loss & { readonly atMs: number })[] = []
 
   /** @param now a monotonic clock. */
@@ -51,6 +54,15 @@ export class ReplicationMetrics implements ReplicationTotals {
   /** The latest ones, oldest first. */
   get losses(): (Loss & { readonly ageMs: number })[] {
     return this.#losses.map(({ atMs, ...loss }) => ({ ...loss, ageMs: this.#now() - atMs }))
+  }
+
+  /** The streams whose last owner's copy this node has delivered lately. */
+  get deliveredCopies(): { readonly stream: string; readonly ageMs: number }[] {
+    return this.#delivered.map(({ stream, atMs }) => ({ stream, ageMs: this.#now() - atMs }))
+  }
+
+  addDeliveredCopy(stream: string): void {
+    this.#delivered = [...this.#delivered, { stream, atMs: this.#now() }].slice(-MAX_LOSSES)
   }
 
   /** Every loss must be reported here, since an alert watches {@link lostRecords}. */

@@ -59,6 +59,10 @@ export interface ClusterView {
   readonly shards: NonNullable<ReplicationSnapshot['shards']>
   /** Why it could not restore a shard that has no leader. */
   readonly shardError: string | undefined
+  /** Undefined if the system does not report it. */
+  readonly adoptionRoomBytes: number | undefined
+  readonly unfollowedShardBytes: readonly number[]
+  readonly deliveredCopies: ReplicationMetrics['deliveredCopies']
   readonly losses: ReplicationMetrics['losses']
   readonly strandedFolders: readonly string[]
   readonly unverifiedFolders: readonly string[]
@@ -152,18 +156,28 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
 
 function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
   const { address, peers, isStandingDown, shardError, losses, strandedFolders } = view
+  const { adoptionRoomBytes: roomBytes = Infinity, unfollowedShardBytes, deliveredCopies } = view
   return {
     address,
     peers: peers.map((peer) => ({ address: peer.address, home: peer.streamName })),
     shards: view.shards,
+    ...(Number.isFinite(roomBytes) && { adoption_room_bytes: Math.max(Math.floor(roomBytes), 0) }),
+    ...(unfollowedShardBytes.length > 0 && { unfollowed_shard_bytes: unfollowedShardBytes }),
+    ...(deliveredCopies.length > 0 && {
+      delivered_copies: deliveredCopies.map(({ stream, ageMs }) => ({
+        stream,
+        age_ms: Math.round(ageMs),
+      })),
+    }),
     ...(isStandingDown && { standing_down: true }),
     ...(view.neverAdopts && { never_adopts: true }),
     ...(shardError !== undefined && { shard_error: shardError }),
     ...(losses.length > 0 && {
-      losses: losses.map(({ what, ageMs, isRecovered = false, isOfCatalog }) => ({
+      losses: losses.map(({ what, ageMs, isRecovered = false, isOfCatalog, stream }) => ({
         what,
         age_ms: Math.round(ageMs),
         recovered: isRecovered,
+        ...(stream !== undefined && { stream }),
         ...(isOfCatalog === true && { catalog: true }),
       })),
     }),

@@ -12,6 +12,8 @@ import type { ReplicaStreams } from '../../src/replication/stream/replica-stream
 import type { Cluster } from '../../src/replication/transport.ts'
 import { MemoryStreams } from '../replication/stream/memory-streams.ts'
 import type { Machines } from './machines/machines.ts'
+import type { SpaceWatch } from '../../src/replication/nats/space/space-watch.ts'
+import { type ServerDisk, watchDisks } from './server-disks.ts'
 import type { SimulatedNetwork } from './simulated-network.ts'
 
 /** Small, so that records and forwarded batches are split. */
@@ -45,6 +47,8 @@ export class SimulatedNats {
   readonly schedules = new MemoryCatalog()
   /** What the nodes are told about the free space. It limits nothing. */
   space: ReplicaStreams['space']
+  /** By node id. If set before the nodes start, they refuse publishes as these fill. */
+  readonly serverDisks = new Map<number, ServerDisk>()
   readonly links = new Set<Link>()
   /** The processes that accept direct connections, by address. */
   readonly networks = new Map<string, SimulatedNetwork>()
@@ -89,6 +93,7 @@ export class Link implements Bus {
   readDelayMs = 0
   /** Of the records that it has been sent. */
   readBytes = 0
+  #spaceWatch: SpaceWatch | undefined
   readonly #id: string
   readonly #nats: SimulatedNats
   readonly #clock: ProcessClock
@@ -110,13 +115,23 @@ export class Link implements Bus {
       firstFrom: (revision) => this.#call(async () => nats[name].firstFrom(revision)),
       put: (...args) => this.#call(async () => nats[name].put(...args)),
     })) as [CatalogStore, CatalogStore]
+    const servers = () =>
+      Array.from(nats.serverDisks.values(), ({ name }) => {
+        const refusal = this.#spaceWatch?.refusalWithout(name)
+        return { name, synced: true, ...(refusal && { refusal_if_stopped: refusal }) }
+      })
     return {
       replicaStreams: this.#streams(nats.nodes),
       transport: { shards: this.#streams(nats.shards), catalog, schedules, bus: this },
       maxRecordBytes: PAYLOAD_BYTES,
       isSynced: true,
+      enableReserve: (clock, nodeId) => {
+        this.#spaceWatch = watchDisks(nats.serverDisks, nodeId, this, clock)
+      },
       health: {
-        snapshot: { servers: [], monitor_errors: [], streams: [], streams_age_ms: 0 },
+        get snapshot() {
+          return { servers: servers(), monitor_errors: [], streams: [], streams_age_ms: 0 }
+        },
         start: () => undefined,
       },
       error: '',
@@ -138,6 +153,7 @@ export class Link implements Bus {
       get space() {
         return space()
       },
+      fullBecause: () => this.#spaceWatch?.refusal,
       presence: {
         id: this.#id,
         // A node asks about its predecessor on the same disk, which has always ended.

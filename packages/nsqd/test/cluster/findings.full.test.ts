@@ -16,6 +16,7 @@ import { backUp } from '../cluster-backup/support.ts'
 import { send } from './operator.ts'
 import { TOPIC } from './simulation/clients.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'
+import { adminOf } from './simulation/rollback/tools.ts'
 import { clusterWith, leaderOf, publishTo } from './support.ts'
 
 const FILTER = { topic: undefined, channel: undefined, includeClients: false, includeMemory: false }
@@ -61,6 +62,21 @@ test('a lost shard is counted and reported, and so is its local copy until that 
   assert.ok(lostRecords(cluster) > 0)
   leader.files.removeFolder(leader.replication.cluster.strandedFolders[0]!)
   assert.deepEqual(codes(cluster), ['MESSAGES_LOST'])
+})
+
+test('no error remains once the copies of all lost shards have been delivered', async () => {
+  const cluster = await clusterWith({ partitions: 3 }, { replicateStandby: true })
+  const { timeline, listening, nats } = cluster
+  for (let id = 0; id < 9; id++) assert.ok(await publishTo(cluster, listening[0]!, { id, key: id }))
+  await timeline.pass(5_000)
+  nats.shards.byName.clear()
+  await timeline.pass(20_000)
+  assert.ok(codes(cluster).includes('MESSAGES_LOST'))
+  await timeline.wait(adminOf(cluster).deliverStrandedCopies({}))
+  assert.deepEqual(
+    findings(cluster).filter(({ level }) => level === 'error'),
+    [],
+  )
 })
 
 test('a shard that is lost together with its leader is reported by the next one', async () => {

@@ -16,3 +16,5 @@ export {
   type ConversionStep,
   hasReached,
 } from '../cluster/simulation/growing/steps.ts'
+export { idsOf, publishTo, subscribe } from '../cluster/support.ts'
+export { statsOf } from './status.ts'

@@ -49,6 +49,7 @@ const UNLESS_NOTICE: Reasons = {
   NATS_SERVER_DOWN: 'a NATS server is unavailable',
   NATS_SERVER_MISSING: 'a NATS server is unavailable',
   NATS_SERVER_SLOW: 'a NATS server is unavailable',
+  NATS_ALMOST_FULL: 'the disk of a NATS server is nearly full',
   STREAM_DAMAGED: 'NATS has lost messages',
   STRANDED_COPY: 'NATS has lost messages',
   ADOPTION: 'a backlog is not adopted yet',

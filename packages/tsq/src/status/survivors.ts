@@ -12,9 +12,10 @@ export function survivorReasons(all: readonly NodeReport[]): string[] {
   const tooLarge = nodes.filter((node) => {
     const adopters = adoptersOf(node, nodes)
     const hasRoom = (other: NodeReport): boolean =>
-      (other.node?.disk_free_bytes ?? Infinity) >= node.replication!.bytes
+      (other.replication!.adoption_room_bytes ?? freeBytesOf(other)) >= largestStreamOf(node)
     return adopters.length > 0 && !adopters.some(hasRoom)
   })
+  const irreplaceable = nodes.filter((node) => !canMoveShards(node, nodes))
   return [
     ...about(dependent, (names) => `--replicate-to names only one NATS server on ${names}`),
     ...about(
@@ -23,7 +24,34 @@ export function survivorReasons(all: readonly NodeReport[]): string[] {
         `no other node sees the replica stream of ${names} yet (if that lasts, compare --replicate-to and --cluster-name)`,
     ),
     ...about(tooLarge, (names) => `no other node has room for the backlog of ${names}`),
+    ...about(
+      irreplaceable,
+      (names) => `the other nodes are tombstoned or lack the room for the partitions of ${names}`,
+    ),
   ]
+}
+
+function freeBytesOf({ node }: NodeReport): number {
+  return node?.disk_free_bytes ?? Infinity
+}
+
+/** The streams that a node has adopted need a new adopter too. */
+function largestStreamOf({ replication }: NodeReport): number {
+  const adopted = replication!.adopted.filter(({ state }) => state !== 'settled')
+  return Math.max(replication!.bytes, ...adopted.map(({ bytes }) => bytes))
+}
+
+/** Successors are chosen by their load and not by their room, so each must fit its share of the largest shards. */
+function canMoveShards(node: NodeReport, nodes: readonly NodeReport[]): boolean {
+  const sizes = node.replication!.unfollowed_shard_bytes ?? []
+  if (sizes.length === 0) return true
+  const successors = nodes.filter((one) => one !== node && one.replication!.standing_down !== true)
+  if (successors.length === 0) return false
+  const shareBytes = sizes
+    .toSorted((a, b) => b - a)
+    .slice(0, Math.ceil(sizes.length / successors.length))
+    .reduce((sum, bytes) => sum + bytes)
+  return successors.every((one) => freeBytesOf(one) >= shareBytes)
 }
 
 /** What the operator has chosen to do without. */

@@ -54,6 +54,9 @@ export const LOSS = object(
     recovered: boolean("True if all the lost messages were still on this node's disk."),
   },
   {
+    stream: text(
+      'The number of the shard or the name of the replica stream, if a stranded copy of it could have the lost messages.',
+    ),
     catalog: boolean(
       'True if NATS lost changes to topics or schedules. `recovered` then means that a node has written those changes again.',
     ),
@@ -73,6 +76,7 @@ export const NATS_SERVER = object(
     storage_free_bytes: integer(
       "The unused part of `storage_limit_bytes`. The server's disk may have less free space.",
     ),
+    refusal_if_stopped: text('Why this node would refuse publishes while the server is stopped.'),
     certificate_expires_in_ms: integer(
       "The time until the server's certificate expires. Negative once it has expired.",
     ),
@@ -150,6 +154,19 @@ export const REPLICATION = object(
     shards: list(
       object({ shard: integer(), term: integer() }),
       "The cluster's shards, each with its number `shard`, and the `term` in which this node serves it, or 0.",
+      MAX_ITEMS,
+    ),
+    adoption_room_bytes: integer(
+      'The size of the largest replica stream that this node has room to adopt.',
+    ),
+    unfollowed_shard_bytes: list(
+      integer(),
+      'The size of each shard that this node leads and that a successor would have to restore, because no standby has caught up.',
+      MAX_ITEMS,
+    ),
+    delivered_copies: list(
+      object({ stream: text(), age_ms: integer() }),
+      'The stranded copies that this node has delivered completely, except those of standbys. Each has its `stream` as in `losses`, and the time since then in `age_ms`.',
       MAX_ITEMS,
     ),
     shard_error: text('Why this node could not restore a shard that has no leader.'),

@@ -332,7 +332,7 @@ export class ShardLeader implements Leadership {
     this.#context.logger.error(`${what}: its messages are lost, and it starts empty`, {
       about: 'loss',
     })
-    this.#context.metrics.addLoss({ what })
+    this.#context.metrics.addLoss({ what, stream: String(this.shard) })
   }
 
   /** Gives an unpartitioned topic a log in this shard, unless it has one. @throws {NotDelivered}, or file system errors. */

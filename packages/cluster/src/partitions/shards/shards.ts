@@ -166,6 +166,14 @@ export class Shards implements VacanciesHost {
     return this.#standbys.stateOf(led)
   }
 
+  /** The size of each led shard of which no other node has a copy. */
+  get unfollowedBytes(): number[] {
+    const copies = this.#peers.others.flatMap(({ standbys }) => standbys ?? [])
+    return [...this.led.values()]
+      .filter((led) => !copies.some(({ shard, hasCaughtUp }) => shard === led.shard && hasCaughtUp))
+      .map(({ streamBytes }) => streamBytes)
+  }
+
   /** Deletes the copies that this node keeps as a standby, if that frees this much disk space. */
   dropStandbys(wantedBytes: number): void {
     this.#readAhead.giveWay(wantedBytes)

@@ -144,6 +144,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       servers: this.#checks,
       nodes: this.replicaStreams.health,
       shards: this.transport.shards.health,
+      refusalWithout: (server) => this.replicaStreams.space?.refusalWithout(server),
     })
     setMaxListeners(0, this.#closing.signal)
   }

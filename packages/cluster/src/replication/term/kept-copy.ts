@@ -37,6 +37,14 @@ export function writeMark(files: LogFiles, folder: string, kept: KeptCopy): void
   files.replace(path.join(folder, FILE), json.toBytes(KEPT_COPY, kept), true)
 }
 
+/** The number of the shard or the name of the replica stream that a kept folder is a copy of. */
+export function streamOfCopy(folder: string): string {
+  return path
+    .basename(folder)
+    .replace(/^adopted-/, '')
+    .split('-')[0]!
+}
+
 /** @param what NATS has lost, as a sentence without its full stop. */
 export function reportStranded(
   { metrics, logger }: { metrics: ReplicationMetrics; logger: Logger },
@@ -44,7 +52,7 @@ export function reportStranded(
   what: string,
   logged = what,
 ): void {
-  metrics.addLoss({ what })
+  metrics.addLoss({ what, stream: streamOfCopy(folder) })
   metrics.strandedFolders.add(folder)
   logger.error(
     `${logged}. Its messages remain in ${folder}: to deliver them, run "tsq stranded deliver"`,

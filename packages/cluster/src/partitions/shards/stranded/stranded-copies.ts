@@ -5,7 +5,7 @@ import { withTimeout } from '@tsq/daemon'
 
 import { POLL_MS } from '../../../detection/times.ts'
 import { StreamGone, type StreamView } from '../../../replication/stream/replica-streams.ts'
-import { readMark, writeMark } from '../../../replication/term/kept-copy.ts'
+import { readMark, streamOfCopy, writeMark } from '../../../replication/term/kept-copy.ts'
 import { type Position, readPosition } from '../../../replication/term/position-file.ts'
 import type { ShardContext } from '../context.ts'
 import { compareCopy, startsOf } from './comparison.ts'
@@ -89,8 +89,8 @@ export class StrandedCopies {
     return { ...running.delivery }
   }
 
-  async #run({ name, folder, isLost }: StrandedCopy, delivery: Delivery): Promise<void> {
-    const { broker, clock, files, logger } = this.#context
+  async #run({ name, folder, isLost, position }: StrandedCopy, delivery: Delivery): Promise<void> {
+    const { broker, clock, files, logger, metrics } = this.#context
     const { isDryRun, ends, problems } = delivery
     if (!files.list(folder).includes('topics')) throw new Error('it is not a complete copy')
     const view = await this.#viewOf(name)
@@ -114,7 +114,11 @@ export class StrandedCopies {
       for (const file of log.damaged) problems.push(`${file} is damaged`)
       if (log.epoch !== undefined) ends.set(log.epoch, log.damaged.size > 0 ? start : one.start)
     }
-    if (!isDryRun) logger.info(`published ${delivery.messages} messages from ${folder}`)
+    if (isDryRun) return
+    logger.info(`published ${delivery.messages} messages from ${folder}`)
+    // A standby lacks the last second, so its copy alone does not make up for the loss.
+    if (problems.length === 0 && position?.isStandby !== true)
+      metrics.addDeliveredCopy(streamOfCopy(folder))
   }
 
   async #viewOf(name: string): Promise<StreamView | undefined> {

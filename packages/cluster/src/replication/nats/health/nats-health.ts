@@ -17,6 +17,8 @@ export interface NatsHealthContext {
   /** Failure detection lists these streams anyway. */
   readonly nodes: ReplicaHealth
   readonly shards: ReplicaHealth
+  /** Why publishes would be refused while a server is stopped. */
+  refusalWithout(server: string): string | undefined
 }
 
 /** Keeps checking that NATS protects what it acknowledges. */
@@ -76,7 +78,12 @@ export class NatsHealth {
       ...catalogs.all,
     ]
     return {
-      servers: servers.snapshots([nodes, shards, catalogs].flatMap((one) => one.servers)),
+      servers: servers
+        .snapshots([nodes, shards, catalogs].flatMap((one) => one.servers))
+        .map((server) => {
+          const refusal = this.#context.refusalWithout(server.name)
+          return refusal === undefined ? server : { ...server, refusal_if_stopped: refusal }
+        }),
       monitor_errors: servers.errors,
       streams: streams.map(([name, { available, unavailable }]) => ({
         name,

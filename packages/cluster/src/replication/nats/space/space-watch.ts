@@ -112,6 +112,20 @@ export class SpaceWatch {
     this.#context.bus.publish(MEASURE_SUBJECT, EMPTY)
   }
 
+  /** Why publishes would be refused while this server is stopped. The cluster does without only one. */
+  refusalWithout(server: string): string | undefined {
+    const unavailable = new Set([...this.#context.unavailableServers(), server])
+    const full = this.#spacesToProtect(unavailable).find((space) => roomOf(space) < 0)
+    return full && refusalFor(full)
+  }
+
+  #spacesToProtect(unavailable: ReadonlySet<string>): readonly ServerSpace[] {
+    return spacesToProtect(
+      Array.from(this.#reports.values(), ({ space }) => space),
+      unavailable,
+    )
+  }
+
   #poll(): void {
     this.#cancel = this.#context.clock.after(POLL_MS, () => this.#poll())
     for (const [key, report] of this.#reports) {
@@ -149,8 +163,7 @@ export class SpaceWatch {
       const key = space.isDisk ? `${space.server} ${report.node}` : space.server
       this.#reports.set(key, { space, polls: 0 })
     }
-    const all = Array.from(this.#reports.values(), ({ space }) => space)
-    const spaces = spacesToProtect(all, context.unavailableServers())
+    const spaces = this.#spacesToProtect(context.unavailableServers())
     const below = (share: number): ServerSpace | undefined =>
       spaces.find(({ freeBytes, reserveBytes }) => freeBytes < reserveBytes * share)
     this.freeBytes = Math.min(...spaces.map(({ freeBytes }) => freeBytes))
