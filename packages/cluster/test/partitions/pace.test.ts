@@ -8,7 +8,7 @@ import { isOutpaced, Pace } from '../../src/partitions/peers/pace.ts'
 import type { Status } from '../../src/partitions/peers/peers.ts'
 
 const node = (id: string, slowNodes: string[] | undefined, isAvailable = true): Status =>
-  ({ id, slowNodes, isAvailable }) as unknown as Status
+  ({ id, slowNodes, isAvailable, shards: [] }) as unknown as Status
 
 for (const [situation, others, expected] of [
   ['both others name it', [node('b', ['a']), node('c', ['a'])], true],
@@ -182,4 +182,21 @@ test('a node whose announcements keep expiring is named, although it gets few pi
     await pass(2)
   }
   assert.deepEqual(await pass(0), ['b'])
+})
+
+test('late responses do not count while a node restores, unless it was named before', async () => {
+  const { state, pace, pass } = pinging()
+  const [b, c] = state.others as [Status, Status]
+  const restoring = [{ ...b, shards: [{ shard: 0, term: 2, isServing: false }] }, c]
+  const dropouts: string[] = []
+  pace.onDropout = (id) => void dropouts.push(id)
+  Object.assign(state, { delayMs: 2_500, others: restoring })
+  assert.deepEqual(await pass(61), [])
+  // The last late response follows the announcement that the restore has ended.
+  Object.assign(state, { delayMs: 1, others: [b, c] })
+  assert.deepEqual([await pass(5), dropouts], [[], []])
+  state.delayMs = 2_500
+  assert.deepEqual(await pass(15), ['b'])
+  state.others = restoring
+  assert.deepEqual(await pass(60), ['b'])
 })

@@ -3,6 +3,9 @@
 // A slow network and a disk that blocks the process look alike from outside, while the node itself
 // finds everybody else slow. So each node pings the others on the path that messages take, and
 // announces which of them answer late. A node is slow when all the others name it.
+//
+// A node that restores a shard answers late too, and announces why. Holding that against it would
+// move its shards to a node that is then late for the same reason.
 
 import type { Clock, Logger } from '@tsq/broker'
 
@@ -64,6 +67,10 @@ interface Pinged {
   lateMs: number
   /** Whether a response has come late since the last tick. */
   wasLate: boolean
+  /** Whether its last announcement had a shard that it owns and does not serve, which it is restoring or closing. */
+  isRestoring: boolean
+  /** Whether it has been restoring at any time since the latest ping was sent. */
+  wasRestoring: boolean
   /** The consecutive ticks at which all others found it slow. */
   slowTicks: number
 }
@@ -140,6 +147,12 @@ export class Pace {
   /** Call when a node has announced itself. A process that stutters may not run until its next tick. */
   statusChanged(): void {
     const { clock, logger, peers } = this.#context
+    for (const { id, shards } of peers.others) {
+      const pinged = this.#pinged.get(id)
+      if (pinged === undefined) continue
+      pinged.isRestoring = shards.some(({ term, isServing }) => term > 0 && !isServing)
+      pinged.wasRestoring ||= pinged.isRestoring
+    }
     if (!isOutpaced(peers.self.id, peers.others, this.isSlow)) return
     if (!this.isSlow) {
       this.#slowSinceMs = clock.now()
@@ -161,7 +174,8 @@ export class Pace {
     const { clock, peers } = this.#context
     // A node whose announcements are late gets no pings, which must not clear its score.
     const isUnheard = !peers.others.some((other) => other.id === id)
-    const isLate = isUnheard || pinged.wasLate || clock.now() - pinged.sentMs >= pinged.lateMs
+    const isAwaited = isUnheard || clock.now() - pinged.sentMs >= pinged.lateMs
+    const isLate = pinged.wasLate || (isAwaited && !isExcused(pinged))
     pinged.heardMs = Math.max(pinged.heardMs, peers.heardMs(id))
     const step = isLate && clock.now() - pinged.heardMs < PAUSED_MS ? SLOW_SCORE.late : -1
     pinged.wasLate = false
@@ -182,6 +196,7 @@ export class Pace {
     pinged.isPinging = true
     while (!signal.aborted && this.#targets.includes(id)) {
       pinged.sentMs = clock.now()
+      pinged.wasRestoring = pinged.isRestoring
       const timelyBefore = this.#timelyResponses
       const response = await requests
         .send(id, 'ping', 0, EMPTY, PING_TIMEOUT_MS)
@@ -189,10 +204,11 @@ export class Pace {
       const tookMs = clock.now() - pinged.sentMs
       const haveOthersAnswered = this.#timelyResponses - timelyBefore >= OTHER_RESPONSES
       // A dropout may have begun while the previous response was on its way.
-      if (tookMs >= DROPOUT_MS - PING_MS - RESENT_PING_MS && haveOthersAnswered) {
+      const isDropout = tookMs >= DROPOUT_MS - PING_MS - RESENT_PING_MS && haveOthersAnswered
+      if (isDropout && !isExcused(pinged)) {
         this.onDropout(id, { sinceMs: pinged.sentMs, wasAnswered: response !== undefined })
       }
-      if (tookMs >= pinged.lateMs) pinged.wasLate = true
+      if (tookMs >= pinged.lateMs && !isExcused(pinged)) pinged.wasLate = true
       if (response !== undefined && tookMs < LATE_PING_MS) {
         this.#timelyResponses += 1
         pinged.lateMs = Math.min(pinged.lateMs, tookMs + RESENT_PING_MS)
@@ -204,6 +220,11 @@ export class Pace {
   }
 }
 
+/** A restore does not excuse a node that was slow before. */
+function isExcused({ wasRestoring, isNamed }: Pinged): boolean {
+  return wasRestoring && !isNamed
+}
+
 function unmeasured(): Pinged {
   return {
     score: 0,
@@ -213,6 +234,8 @@ function unmeasured(): Pinged {
     sentMs: Infinity,
     lateMs: LATE_PING_MS,
     wasLate: false,
+    isRestoring: false,
+    wasRestoring: false,
     slowTicks: 0,
   }
 }
