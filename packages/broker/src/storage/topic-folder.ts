@@ -77,6 +77,8 @@ export class TopicFolder {
    * when nsqd shuts down with thousands of idle topics. At run time most saves do change the file.
    */
   skipsUnchanged = false
+  /** Whether it is the local copy of a partition. Every term rebuilds that, so nothing is synced. */
+  isRebuilt = false
   readonly #files: LogFiles
   readonly #sync: boolean
   /** Shared with the views that {@link open} returns. */
@@ -122,7 +124,8 @@ export class TopicFolder {
     const folder = new TopicFolder(files, this.path, this.name, this.epoch, this.state, this.#sync)
     folder.#saved = this.#saved
     folder.replica = this.replica
-    if (shared.options.isRebuilt !== true) {
+    folder.isRebuilt = shared.options.isRebuilt === true
+    if (!folder.isRebuilt) {
       const replaced = new ReplacedFiles(files, shared.fileSyncs)
       files.onRevoked = (): void => replaced.stop()
       folder.#replaced = replaced
@@ -221,8 +224,9 @@ export class TopicFolder {
     const content = this.encode(state)
     const { deletions } = this.#saved
     if (deletions !== undefined) deletions.canAppend = false
+    const isUpgrade = state.version > this.#saved.state.version && !this.isRebuilt
     // The file of deleted channels may go only once the new list is durable.
-    const sync = this.#sync || state.version > this.#saved.state.version || deletions !== undefined
+    const sync = this.#sync || isUpgrade || deletions !== undefined
     const stateFile = path.join(this.path, STATE_FILE)
     const isWritten = this.#firstState?.equals(content) === true
     this.#firstState = undefined
@@ -249,8 +253,8 @@ export class TopicFolder {
   }
 
   writeSettings(content: Buffer): void {
-    // Always synced. Otherwise a power cut soon after a small change could lose all settings.
-    this.#files.replace(path.join(this.path, SETTINGS_FILE), content, true)
+    // Synced at every level. Otherwise a power cut soon after a small change could lose all settings.
+    this.#files.replace(path.join(this.path, SETTINGS_FILE), content, !this.isRebuilt)
     this.replica?.takeSettings(content)
   }
 

@@ -134,7 +134,7 @@ export class LocalTopics implements CatalogHooks {
   unlistedChannels(entry: TopicEntry): LocalChannel[] {
     const topic = entry.layout && this.#broker.find(entry.name)
     if (topic === undefined) return []
-    return durableChannels(topic).filter(({ name }) => channelIn(entry, name) === undefined)
+    return durableChannels(topic, (name) => channelIn(entry, name) === undefined)
   }
 
   /** A topic's settings from every source, its channels and its pauses. Does not create it. */
@@ -152,8 +152,11 @@ export class LocalTopics implements CatalogHooks {
   }
 }
 
-function durableChannels({ channels, settings }: Topic): LocalChannel[] {
+function durableChannels(
+  { channels, settings }: Topic,
+  isWanted: (name: string) => boolean = () => true,
+): LocalChannel[] {
   return [...channels.values()]
-    .filter(({ isEphemeral }) => !isEphemeral)
+    .filter(({ name, isEphemeral }) => !isEphemeral && isWanted(name))
     .map(({ name, isPaused }) => ({ name, isPaused, settings: settings.view(name).own }))
 }

@@ -23,7 +23,7 @@ export async function makeTopics(
   root: string,
   { topics }: Contents,
   restored: RestoredTopics,
-  files: LogFiles,
+  { files, role }: { readonly files: LogFiles; readonly role?: 'shard' },
   slicer: TimeSlicer,
 ): Promise<void> {
   files.makeFolder(root)
@@ -33,6 +33,7 @@ export async function makeTopics(
     await log.join(slicer)
     log.discard()
     const folder = new TopicFolder(files, log.folder, name, epoch, state!, false)
+    folder.isRebuilt = role === 'shard'
     folder.writeState(state!)
     if (settings !== undefined) folder.writeSettings(settings)
     for (const [channel, checkpoint] of checkpointFiles(topics.get(epoch))) {

@@ -138,7 +138,7 @@ export class StreamReader {
     const { files } = this.#context
     await this.#read(path.dirname(folder), 1, end, async (contents, topics, slicer, scratch) => {
       const whole = path.join(scratch, DRAFT_FOLDER)
-      await makeTopics(path.join(whole, 'topics'), contents, topics, files, slicer)
+      await makeTopics(path.join(whole, 'topics'), contents, topics, this.#context, slicer)
       if (files.list(folder).length > 0) files.rename(folder, path.join(scratch, 'old'))
       files.rename(whole, folder)
     })

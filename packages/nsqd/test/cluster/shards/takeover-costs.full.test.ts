@@ -1,0 +1,56 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { SEED } from '@tsq/testing'
+
+import { startMachines } from '../simulation/limping/scenario.ts'
+import { clusterWith, leaderOf } from '../support.ts'
+
+test('neither a takeover nor a new partition syncs a file of the local copy', async (t) => {
+  const cluster = await clusterWith({ partitions: 1 })
+  const spies = cluster.nodes.map(({ disk }) => t.mock.method(disk, 'replaceInSteps'))
+  await cluster.change({ kind: 'set', values: { partitions: 2 } })
+  leaderOf(cluster)!.kill()
+  assert.ok(await cluster.timeline.until(() => leaderOf(cluster) !== undefined, 10_000))
+  const writes = spies
+    .flatMap(({ mock }) => mock.calls.map((call) => call.arguments))
+    .filter(([file]) => file.includes('/shards/'))
+  assert.ok(writes.some(([file]) => file.endsWith('settings.json')))
+  assert.deepEqual(
+    writes.filter(([, , sync]) => sync).map(([file]) => file),
+    [],
+  )
+})
+
+test('a node that is short of CPU time while it restores a shard keeps its shards', async () => {
+  const [cluster] = await startMachines(SEED)
+  const { timeline, nodes, nats } = cluster
+  await timeline.pass(15_000)
+  const { shards } = nats
+  const read = shards.read.bind(shards)
+  const endMs = timeline.now + 30_000
+  shards.read = async (...args) => {
+    await new Promise<void>((resolve) =>
+      timeline.after(Math.min(2_000, Math.max(endMs - timeline.now, 0)), resolve),
+    )
+    return (await read(...args)).slice(0, timeline.now < endMs ? 1 : undefined)
+  }
+  nodes[0]!.kill()
+  cluster.restart(nodes[0]!)
+  let busySeconds = 0
+  while (timeline.now < endMs + 10_000) {
+    for (const { coordinator, clock } of cluster.listening) {
+      assert.equal(coordinator.pace!.isSlow, false)
+      if (![...coordinator.shards.led.values()].some(({ state }) => state === 'restoring')) continue
+      clock.pauseFor(900)
+      busySeconds += 1
+    }
+    await timeline.pass(1_000)
+  }
+  assert.ok(busySeconds > 15, `it was busy for ${busySeconds} s`)
+  const terms = cluster.listening.flatMap(({ coordinator }) => coordinator.shards.status)
+  assert.deepEqual(
+    terms.map(({ term }) => term).toSorted((a, b) => a - b),
+    [1, 1, 2],
+  )
+})
