@@ -162,7 +162,7 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
   ),
   slow(
     'waits for a slow leader to release its shard',
-    `${PARTITIONS}/coordinator.js`,
+    `${PARTITIONS}/coordinator/coordinator.js`,
     'this.pace?.isOverdue(id) === true',
     'false',
   ),
@@ -174,7 +174,7 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
   ),
   slow(
     'keeps its shards on a slow machine',
-    `${PARTITIONS}/coordinator.js`,
+    `${PARTITIONS}/coordinator/coordinator.js`,
     'this.pace?.leavesShards === true',
     'false',
   ),

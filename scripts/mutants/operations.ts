@@ -41,8 +41,8 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
   ),
   resized(
     'stays paused after an abandoned resize',
-    `${CLUSTER}/coordinator.js`,
-    'this.operations.resizer.resumeAbandoned();',
+    `${CLUSTER}/coordinator/ticker.js`,
+    'operations.resizer.resumeAbandoned();',
     '',
   ),
   resized(
@@ -125,7 +125,7 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
   ),
   skewed(
     'discards what was published without replication',
-    `${CLUSTER}/coordinator.js`,
+    `${CLUSTER}/coordinator/coordinator.js`,
     '<= own.followedEnd(part.name)',
     '<= Infinity',
   ),

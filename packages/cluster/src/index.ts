@@ -24,7 +24,7 @@ export {
   unfinishedRestore,
 } from './partitions/catalog/entry.ts'
 export { seekOf } from './partitions/catalog/seek.ts'
-export type { Coordinator } from './partitions/coordinator.ts'
+export type { Coordinator } from './partitions/coordinator/coordinator.ts'
 export type { Departure } from './partitions/departure.ts'
 export { NODE_IDENTITY } from './partitions/direct/greeting.ts'
 export {

@@ -31,7 +31,7 @@ export function partitionSnapshots(
     const address = leader?.isServing === true ? leader.node.address : null
     const led = shards.led.get(shard)
     const stall =
-      address === null ? undefined : (led?.stall ?? coordinator.forwarderOf(shard).stall)
+      address === null ? undefined : (led?.stall ?? coordinator.routing.forwarderOf(shard).stall)
     const snapshot = {
       partition,
       shard,

@@ -24,7 +24,10 @@ test('a slow machine leaves its shard and its consumers to the others, and still
     nodes.map(({ replication }) => replication.whyNotDelivering),
     ['much slower than the other nodes', undefined, undefined],
   )
-  assert.deepEqual([loads(cluster)[0], closed, node.coordinator.refusal()], [0, 1, undefined])
+  assert.deepEqual(
+    [loads(cluster)[0], closed, node.coordinator.routing.refusal()],
+    [0, 1, undefined],
+  )
   await timeline.pass(40_000)
   assert.deepEqual([loads(cluster)[0], node.replication.whyNotDelivering], [0, undefined])
   await timeline.pass(60_000)

@@ -19,7 +19,8 @@ test('a publish that failed with the former leader is not blamed on the new one'
   )
   for (let second = 0; second < 15; second++) {
     await cluster.timeline.pass(1_000)
-    for (const { coordinator } of others) assert.equal(coordinator.forwarderOf(0).stall, undefined)
+    for (const { coordinator } of others)
+      assert.equal(coordinator.routing.forwarderOf(0).stall, undefined)
   }
   assert.deepEqual(responses, [['closed'], ['closed']])
 })

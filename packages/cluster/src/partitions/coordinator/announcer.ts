@@ -1,0 +1,104 @@
+import { systemMsOf } from '@tsq/broker'
+
+import { PROBATION } from '../../detection/times.ts'
+import { NO_INHERITED_STATE } from '../../replication/term/owner-record.ts'
+import { ClockDifferences } from '../peers/clock-differences.ts'
+import { FEATURES, type Status } from '../peers/peers.ts'
+import type { CatalogFollower } from './catalog-follower.ts'
+import type { Components, CoordinatorContext } from './context.ts'
+import type { Routing } from './routing.ts'
+import type { Ticker } from './ticker.ts'
+
+/** A node is certainly older than this one if it announces this much more uptime. */
+const OLDER_MS = 1_000
+
+/** Composes this node's announcement, and passes on those that it hears. */
+export class Announcer {
+  /** The addresses of the nodes up to 0.6.0 that last announced messages outside the partitions. */
+  readonly withEarlierLogs = new Set<string>()
+  readonly #context: CoordinatorContext
+  readonly #components: Components
+  readonly #id: string
+  readonly #routing: Routing
+  readonly #follower: CatalogFollower
+  readonly #ticker: Ticker
+  readonly #clocks: ClockDifferences
+  readonly #startMs: number
+  /** Orders the nodes by how long they have run. */
+  #startedAt: number
+
+  constructor(
+    context: CoordinatorContext,
+    components: Components,
+    id: string,
+    routing: Routing,
+    follower: CatalogFollower,
+    ticker: Ticker,
+  ) {
+    this.#context = context
+    this.#components = components
+    this.#id = id
+    this.#routing = routing
+    this.#follower = follower
+    this.#ticker = ticker
+    const { clock } = context.broker
+    this.#clocks = new ClockDifferences(clock, context.streams.logger)
+    this.#startMs = clock.now()
+    this.#startedAt = clock.wallMs()
+  }
+
+  get #upMs(): number {
+    return this.#context.broker.clock.now() - this.#startMs
+  }
+
+  status(): Status {
+    const { catalog, pace, remote, shards, trust } = this.#components
+    const { network, own } = this.#context
+    const { http, tcp } = own.ownerRecord(NO_INHERITED_STATE)
+    const earlierLogs = remote.earlierLogs.announced
+    return {
+      id: this.#id,
+      address: http,
+      upMs: this.#upMs,
+      intervalMs: this.#ticker.intervalMs,
+      catalog: catalog.position,
+      isAvailable: shards.isAvailable,
+      isMoving: shards.isMoving,
+      shards: shards.status,
+      standbys: shards.standbys,
+      earlierLogs,
+      slowNodes: pace?.slowNodes,
+      isFailing: shards.isFailing || undefined,
+      isNew: (own.hasNewDataPath && this.#upMs < PROBATION.firstMs) || undefined,
+      probations: trust.probations,
+      startedAt: this.#startedAt,
+      wallMs: Math.round(systemMsOf(this.#context.broker.clock)),
+      features: FEATURES,
+      direct: network && { key: network.key, address: tcp.endsWith(':0') ? undefined : tcp },
+    }
+  }
+
+  /** Call with every announcement, also this node's own. */
+  heard(status: Status): void {
+    const { catalog, direct, idRequests, pace, reachWatch, remote, shards, trust } =
+      this.#components
+    const { upMs, startedAt = 0 } = status
+    this.#clocks.observe(status)
+    if (status.id !== this.#id) {
+      const isOld = status.features?.includes('conversions') !== true
+      if (isOld && status.earlierLogs !== undefined) this.withEarlierLogs.add(status.address)
+      else this.withEarlierLogs.delete(status.address)
+      reachWatch.heard(status)
+      trust.heard(status)
+    }
+    // The other node's clock may be ahead, so its start time yields to the uptimes.
+    if (upMs > this.#upMs + OLDER_MS) this.#startedAt = Math.max(this.#startedAt, startedAt + 1)
+    if (status.catalog > catalog.position) void this.#follower.refresh()
+    pace?.statusChanged()
+    shards.statusChanged()
+    idRequests.statusChanged()
+    direct?.statusChanged()
+    remote.statusChanged(status)
+    this.#routing.statusChanged()
+  }
+}

@@ -1,0 +1,129 @@
+import { retryForever } from '../../replication/retry.ts'
+import { addLocalChannel, beginChange } from '../catalog/changes.ts'
+import type { TopicEntry } from '../catalog/entry.ts'
+import { shareQueues } from '../catalog/joining.ts'
+import type { Components, CoordinatorContext } from './context.ts'
+import type { Routing } from './routing.ts'
+
+/** Reads the catalog, and applies its changes to this node. */
+export class CatalogFollower {
+  /** Whether any topic was ever partitioned, or was about to be. */
+  hasHadPartitions = false
+  readonly #context: CoordinatorContext
+  readonly #components: Components
+  readonly #routing: Routing
+  readonly #onNewLayout: () => void
+  /** Whether the own replica stream has yet to record a change to a partitioned topic. */
+  #isUnrecorded = false
+  #isFollowingUp = false
+
+  constructor(
+    context: CoordinatorContext,
+    components: Components,
+    routing: Routing,
+    onNewLayout: () => void,
+  ) {
+    this.#context = context
+    this.#components = components
+    this.#routing = routing
+    this.#onNewLayout = onNewLayout
+  }
+
+  /** Must finish before the replicated topics are opened. @throws the abort reason. */
+  async read(signal: AbortSignal): Promise<void> {
+    const { catalog, restored, topics } = this.#components
+    const { broker, streams, own } = this.#context
+    await retryForever(
+      broker.clock,
+      signal,
+      () => catalog.refresh().then(() => shareQueues(broker, catalog)),
+      (error) =>
+        streams.logger.warn(`cannot read the catalog yet - ${error.message}`, { about: 'cluster' }),
+    )
+    restored.load(catalog)
+    broker.catalog = topics
+    own.catalogRevision = 0
+  }
+
+  /** Applies what has been read, and from then on every change. */
+  start(): void {
+    const { catalog } = this.#components
+    catalog.onChange = (entry) => this.#entryChanged(entry, true)
+    for (const entry of catalog.entries) this.#entryChanged(entry, false)
+  }
+
+  /** Other nodes' announcements trigger this, and a poll covers lost ones. */
+  async refresh(): Promise<void> {
+    const { catalog, topics } = this.#components
+    const { clock } = this.#context.broker
+    const start = { wallMs: clock.wallMs(), nowMs: clock.now() }
+    try {
+      await catalog.refresh()
+      topics.isFollowing = true
+      topics.followed = start
+    } catch {
+      topics.isFollowing = false
+    }
+  }
+
+  /** @param isNew false for what the catalog had when this node started. */
+  #entryChanged(entry: TopicEntry, isNew: boolean): void {
+    const { backlogs, conversions, departure, operations, peers, shards, signal, topics } =
+      this.#components
+    const { clock } = this.#context.broker
+    departure.entryChanged(entry, isNew)
+    operations.resizer.entryChanged(entry)
+    const isNewLayout =
+      entry.layout?.generation !== this.#routing.routers.get(entry.name)?.generation
+    this.hasHadPartitions ||=
+      entry.partitionCount > 0 || (entry.restore ?? entry.conversions) !== undefined
+    this.#isUnrecorded ||= entry.layout !== undefined
+    if (entry.layout === undefined) backlogs.forget(entry.name)
+    try {
+      this.#routing.routerOf(entry)
+      const hasSwitched = conversions.entryChanged(entry)
+      topics.entryChanged(entry)
+      // The copies of dead letters and records have no entry of their own.
+      if (hasSwitched) for (const led of shards.led.values()) led.updateAll()
+    } catch (error) {
+      this.#context.broker.onDefect(error)
+    }
+    // By then the catalog's position includes the entry.
+    clock.soon(() => {
+      if (signal.aborted) return
+      peers.announce()
+      if (isNewLayout && peers.others.length > 0) this.#onNewLayout()
+      else void this.followUp()
+    })
+  }
+
+  /** Adds this node's older channels to partitioned topics, then records in its replica stream how far it has applied the catalog. */
+  async followUp(): Promise<void> {
+    const { catalog, topics } = this.#components
+    if (this.#isFollowingUp) return
+    this.#isFollowingUp = true
+    const { broker, own } = this.#context
+    try {
+      do {
+        const { position, entries } = catalog
+        const isUnrecorded = this.#isUnrecorded
+        this.#isUnrecorded = false
+        for (const { name } of entries.filter((one) => topics.unlistedChannels(one).length)) {
+          await catalog.update(name, (entry) => {
+            const channels = topics.unlistedChannels(entry)
+            beginChange(entry, broker.clock.wallMs())
+            for (const channel of channels) addLocalChannel(entry, channel)
+            return channels.length > 0
+          })
+        }
+        own.catalogRevision = position
+        if (isUnrecorded) own.term?.writer.writeOwnerRecord()
+      } while (this.#isUnrecorded)
+    } catch {
+      // Tried again in a second.
+      this.#isUnrecorded = true
+    } finally {
+      this.#isFollowingUp = false
+    }
+  }
+}

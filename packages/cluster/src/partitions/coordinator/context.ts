@@ -1,0 +1,71 @@
+import type { Broker } from '@tsq/broker'
+
+import type { StreamContext } from '../../replication/term/stream-term.ts'
+import type { PrimaryStream } from '../../replication/primary/primary-stream.ts'
+import type { RouteAnswer, RouteCall } from '../calls/route-calls.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import type { LocalTopics } from '../catalog/local-topics.ts'
+import type { RestoredNode } from '../catalog/restored-node.ts'
+import type { Departure } from '../departure.ts'
+import type { DirectLinks } from '../direct/direct-links.ts'
+import type { Network } from '../direct/network.ts'
+import type { IdLocks } from '../ids/id-locks.ts'
+import type { IdRequests } from '../ids/id-requests.ts'
+import type { Operations } from '../operations.ts'
+import type { Backlogs } from '../peers/backlogs.ts'
+import type { NodeTrust } from '../peers/node-trust.ts'
+import type { Pace } from '../peers/pace.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Requests } from '../peers/requests.ts'
+import type { AskNode, ReachWatch } from '../reach.ts'
+import type { RemoteDelivery } from '../remote/remote-delivery.ts'
+import type { Shards } from '../shards/shards.ts'
+import type { ClusterTransport } from '../../replication/transport.ts'
+import type { Participant } from '../conversion/participant.ts'
+
+export interface CoordinatorContext {
+  readonly broker: Broker
+  readonly transport: ClusterTransport
+  /** Undefined without direct forwarding. */
+  readonly network: Network | undefined
+  /** Without it, the node never turns clients away. */
+  readonly askNode: AskNode | undefined
+  /** The context of the nodes' own replica streams. */
+  readonly streams: StreamContext
+  readonly own: PrimaryStream
+  readonly dataPath: string
+  /** `--replicate-standby` */
+  readonly isStandby: boolean
+  readonly adoptAfterMs: number
+  /** Undefined if the system does not report it. */
+  readonly freeDiskBytes: () => number | undefined
+  /** Whether the own and the adopted streams have, in time, stored everything done so far. */
+  readonly written: () => Promise<boolean>
+  /** The replica streams whose logs are open here. */
+  readonly servedStreams: () => readonly string[]
+  /** Runs an HTTP route for another node. Returns undefined while this one starts or stops. */
+  readonly answerRoute: (call: RouteCall) => Promise<RouteAnswer> | undefined
+}
+
+/** What `Coordinator` has wired together, for the classes beside it. */
+export interface Components {
+  readonly backlogs: Backlogs
+  readonly catalog: Catalog
+  readonly conversions: Participant
+  readonly departure: Departure
+  readonly direct: DirectLinks | undefined
+  readonly idLocks: IdLocks
+  readonly idRequests: IdRequests
+  readonly operations: Operations
+  readonly pace: Pace | undefined
+  readonly peers: Peers
+  readonly reachWatch: ReachWatch
+  readonly remote: RemoteDelivery
+  readonly requests: Requests
+  readonly restored: RestoredNode
+  readonly shards: Shards
+  /** Aborted at the end of a shutdown. */
+  readonly signal: AbortSignal
+  readonly topics: LocalTopics
+  readonly trust: NodeTrust
+}
