@@ -272,6 +272,62 @@ test('replication does not import partitions, and neither imports backups', () =
   assertImportOrder(folder, order)
 })
 
+/** The folders and files within two folders of `cluster/src`. Each may import only those before it. */
+const CLUSTER_ORDERS = {
+  replication: [
+    'retry.ts',
+    'metrics.ts',
+    'options.ts',
+    'record',
+    'spill',
+    'stream',
+    'compaction',
+    'reading',
+    'term',
+    'stats.ts',
+    'primary',
+    'adoption',
+    'transport.ts',
+    'nats',
+    'cluster.ts',
+    'connecting.ts',
+  ],
+  partitions: [
+    'deadline.ts',
+    'errors.ts',
+    'missing-partitions.ts',
+    'plain-delete.ts',
+    'stored-tombstones.ts',
+    'catalog',
+    'owners.ts',
+    'peers',
+    'reach.ts',
+    'reach-probe.ts',
+    'direct',
+    'calls',
+    'ids',
+    'forwarding',
+    'shards',
+    'exchange',
+    'leases',
+    'remote',
+    'operations-context.ts',
+    'shard-streams.ts',
+    'resizer.ts',
+    'departure.ts',
+    'conversion',
+    'operations.ts',
+    'coordinator',
+  ],
+}
+
+for (const [name, order] of Object.entries(CLUSTER_ORDERS)) {
+  test(`the folders of ${name} import each other in one direction, types included`, () => {
+    const outside = /^\.\.\//
+    assertImportOrder(at(`cluster/src/${name}`), order, outside)
+  })
+}
+
 /** Each folder or file may import only those before it, and the `leaves`. */
 function assertImportOrder(folder: string, order: readonly string[], leaves?: RegExp): void {
   const rank = (file: string): number => {

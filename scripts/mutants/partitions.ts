@@ -33,7 +33,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     'this.#host.tracksIds(this.name)',
     'false',
   ),
-  acrossKeys('locks no ids', `${CLUSTER}/ids/id-locks.js`, 'a.request !== b.request', 'false'),
+  acrossKeys('locks no ids', `${CLUSTER}/shards/id-locks.js`, 'a.request !== b.request', 'false'),
   acrossKeys(
     'does not complete a replacement at its retry',
     `${CLUSTER}/ids/plan.js`,

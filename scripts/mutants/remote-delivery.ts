@@ -157,7 +157,7 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   ),
   faults(
     'lets every fetch on a slow link expire',
-    `${REMOTE}/record-queue.js`,
+    'cluster/dist/src/partitions/exchange/record-queue.js',
     'ROUND_TRIPS_PER_FETCH = 4',
     'ROUND_TRIPS_PER_FETCH = 0',
   ),

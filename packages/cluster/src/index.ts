@@ -36,7 +36,7 @@ export {
   StillCopying,
 } from './partitions/errors.ts'
 export { responseOf } from './partitions/leases/response.ts'
-export type { LeaseAction } from './partitions/leases/formats.ts'
+export type { LeaseAction } from './partitions/exchange/lease-formats.ts'
 export { missingPartitions, warnOfMissingPartitions } from './partitions/missing-partitions.ts'
 export type { KnownBacklog } from './partitions/peers/backlogs.ts'
 export { featureFor } from './partitions/peers/setting-features.ts'

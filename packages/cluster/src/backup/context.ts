@@ -2,7 +2,8 @@ import type { Clock } from '@tsq/broker'
 
 import { Deadline } from '../partitions/deadline.ts'
 import type { StreamView } from '../replication/stream/replica-streams.ts'
-import type { Cluster, ClusterTransport } from '../replication/transport.ts'
+import type { Cluster } from '../replication/cluster.ts'
+import type { ClusterTransport } from '../replication/transport.ts'
 import { BackupError } from './envelope.ts'
 
 /** A backup or restore fails if NATS lets it make no progress for this long. */

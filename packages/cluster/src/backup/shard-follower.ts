@@ -1,6 +1,6 @@
 import { within } from '../partitions/deadline.ts'
 import { type FetchedRecord, RecordFetcher } from '../replication/reading/record-fetcher.ts'
-import { FORMAT } from '../replication/term/owner-record.ts'
+import { FORMAT } from '../replication/record/owner-record.ts'
 import { lastOwnerOf } from '../replication/term/owners.ts'
 import { type ClusterContext, persistently, STALL_MS, viewOfShard } from './context.ts'
 import { BackupError } from './envelope.ts'

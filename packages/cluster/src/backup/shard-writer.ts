@@ -19,12 +19,12 @@ import {
   FORMAT,
   NO_INHERITED_STATE,
   type OwnerRecord,
-} from '../replication/term/owner-record.ts'
+} from '../replication/record/owner-record.ts'
 import { lastOwnerOf } from '../replication/term/owners.ts'
 import { type ClusterContext, NEVER_ABORTED, persistently, STALL_MS } from './context.ts'
 import { BackupError } from './envelope.ts'
 import type { RunningNodes } from './running-nodes.ts'
-import { type History, historyAfter } from '../replication/term/history.ts'
+import { type History, historyAfter } from '../replication/record/history.ts'
 
 /** Nodes claim a shard after six seconds without a record. */
 const HEARTBEAT_MS = 1_000

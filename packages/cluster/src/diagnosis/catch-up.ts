@@ -10,7 +10,7 @@ import type { CatchUp } from '@tsq/admin/stats'
 
 import { replicasIn } from '../replication/nats/health/replicas.ts'
 import { REPLICAS } from '../replication/stream/replica-streams.ts'
-import type { NatsAccess } from '../replication/transport.ts'
+import type { NatsAccess } from '../replication/nats/access.ts'
 
 /** How long a follower gets to store the records that were the newest at the first listing. */
 const PAUSE_MS = 1_000

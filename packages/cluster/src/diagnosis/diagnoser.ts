@@ -11,7 +11,7 @@ import {
 } from '@tsq/admin/stats'
 
 import type { Probations } from '../detection/trust.ts'
-import type { NatsAccess } from '../replication/transport.ts'
+import type { NatsAccess } from '../replication/nats/access.ts'
 import { testCatchUp } from './catch-up.ts'
 import { DiskTest, type OwnStream, testReplicas } from './disks.ts'
 import { type OtherNode, testNodes } from './nodes.ts'

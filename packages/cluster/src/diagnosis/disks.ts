@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { type Diagnosis, STUCK_DISK_MS } from '@tsq/admin/stats'
 
-import type { NatsAccess } from '../replication/transport.ts'
+import type { NatsAccess } from '../replication/nats/access.ts'
 
 const POLL_MS = 50
 const FILE = 'diagnosis.tmp'

@@ -13,7 +13,7 @@ import { type Diagnosis, type LinkOutcome, MAX_TESTED, type ServerLink } from '@
 import { hostPort } from '@tsq/daemon'
 
 import type { NatsAddress } from '../replication/nats/nats-server.ts'
-import type { NatsAccess } from '../replication/transport.ts'
+import type { NatsAccess } from '../replication/nats/access.ts'
 import { LARGE_BYTES } from './nodes.ts'
 import { PORT_MS, testName, testPort } from './port.ts'
 

@@ -2,7 +2,7 @@
 
 import { NODE_ID_LIMIT } from '@tsq/protocol'
 
-import type { OwnerRecord } from '../replication/term/owner-record.ts'
+import type { OwnerRecord } from '../replication/record/owner-record.ts'
 import { allOwners } from '../replication/term/owners.ts'
 import type { ReplicaStreams } from '../replication/stream/replica-streams.ts'
 import type { Catalog } from './catalog/catalog.ts'

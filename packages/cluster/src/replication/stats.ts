@@ -3,7 +3,6 @@
 import type { TopicPart } from '@tsq/broker'
 import type { Diagnosis, NatsSnapshot, ReplicationSnapshot } from '@tsq/admin/stats'
 
-import type { KnownOwner } from './adoption/known-owners.ts'
 import type { ReplicationMetrics, ReplicationTotals } from './metrics.ts'
 import { REPLICAS, type Replicas } from './stream/replica-streams.ts'
 
@@ -48,6 +47,12 @@ export interface ReplicationView {
   readonly totals: ReplicationTotals
   readonly cluster?: ClusterView
   isReplicated(topic: string): boolean
+}
+
+export interface KnownOwner {
+  readonly streamName: string
+  /** The HTTP address of the node that last owned the stream. */
+  readonly address: string
 }
 
 /** This node's place in the cluster, and what it has seen NATS lose. */

@@ -1,50 +1,12 @@
 // What replication and partitioned topics need of NATS. Tests substitute a simulated cluster.
 
-import type { StreamInfo } from '@nats-io/jetstream'
-import type { NatsConnection } from '@nats-io/transport-node'
-import type { Clock } from '@tsq/broker'
-import type { NatsSnapshot } from '@tsq/admin/stats'
-
-import type { Probations } from '../detection/trust.ts'
-import type { NatsAddress } from './nats/nats-server.ts'
-import type { Volume } from './nats/space/server-space.ts'
 import type { ReplicaStreams } from './stream/replica-streams.ts'
-import type { StreamList } from './nats/stream-list.ts'
 
-/** A connection to the servers that keep the streams. */
-export interface Cluster {
-  readonly replicaStreams: ReplicaStreams
-  /** For the catalog and partitioned topics. */
-  readonly transport?: ClusterTransport
-  readonly maxRecordBytes: number
-  /** Whether every server syncs before it acknowledges; undefined if that could not be checked. */
-  readonly isSynced: boolean | undefined
-  /** NATS's reason for the last failed request; empty if the last request succeeded. */
-  readonly error: string
-  /** Turns on `ReplicaStreams.reserveStorage` and `ReplicaStreams.fullBecause`, until `close`. */
-  enableReserve?(clock: Clock, nodeId: number, disks?: LocalDisks, makeRoom?: () => void): void
-  /** Checks the servers from `start` until `close`. */
-  readonly health?: { readonly snapshot: NatsSnapshot; start(clock: Clock): void }
-  readonly access?: NatsAccess
-  close(): Promise<void>
-}
-
-/** The servers themselves, for testing each of them. */
-export interface NatsAccess {
-  readonly servers: readonly NatsAddress[]
-  /** Opens a further connection, which the caller must close. */
-  dial(address: NatsAddress, signal: AbortSignal): Promise<NatsConnection>
-  /** A subject that nodes may use. */
-  subjectOf(name: string): string
-  infoOf(streamName: string): Promise<StreamInfo>
-  /** All streams of this cluster, in one list for each kind. */
-  listStreams(): Promise<readonly StreamList[]>
-  /** The monitored servers that do not say that they are current. */
-  unreadyServers(): Promise<readonly string[]>
-  /** The server that led a stream of this node when that was last listed with a leader. */
-  lastLeaderOf(streamName: string): string | undefined
-  /** The servers that this node does not trust again yet. */
-  probations(): Probations
+export interface Volume {
+  readonly freeBytes: number
+  readonly totalBytes: number
+  /** Whether it also holds nsqd's data path. */
+  readonly isShared: boolean
 }
 
 /** This machine's disks, which a NATS server may use too. */

@@ -15,7 +15,7 @@ import {
 } from '../../src/partitions/peers/messages.ts'
 import { STATUS } from '../../src/partitions/peers/peers.ts'
 import * as json from '../../src/json-codec.ts'
-import { encodeOwnerRecord, decodeOwnerRecord } from '../../src/replication/term/owner-record.ts'
+import { encodeOwnerRecord, decodeOwnerRecord } from '../../src/replication/record/owner-record.ts'
 import {
   decodeStateFile,
   encodeStateFile,

@@ -9,7 +9,7 @@ import {
   type StoredValue,
 } from '../../src/replication/transport.ts'
 import type { ReplicaStreams } from '../../src/replication/stream/replica-streams.ts'
-import type { Cluster } from '../../src/replication/transport.ts'
+import type { Cluster } from '../../src/replication/cluster.ts'
 import { MemoryStreams } from '../replication/stream/memory-streams.ts'
 import type { Machines } from './machines/machines.ts'
 import type { SpaceWatch } from '../../src/replication/nats/space/space-watch.ts'

@@ -1,7 +1,7 @@
 // Decides whether the answers of some nodes cover every log of a topic. Announcements only say whom
 // to ask. What counts is what each node served while it worked on the request. See ADR 77.
 
-import type { KnownOwner } from '../../replication/adoption/known-owners.ts'
+import type { KnownOwner } from '../../replication/stats.ts'
 
 /** What a node serves of a topic, and where it knows the rest to be. */
 export interface Holdings {

@@ -9,7 +9,7 @@ import type { Clock } from '@tsq/broker'
 import { LRUCache } from 'lru-cache'
 
 import * as json from '../../json-codec.ts'
-import type { KnownOwner } from '../../replication/adoption/known-owners.ts'
+import type { KnownOwner } from '../../replication/stats.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'

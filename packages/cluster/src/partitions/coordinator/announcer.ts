@@ -1,7 +1,7 @@
 import { systemMsOf } from '@tsq/broker'
 
 import { PROBATION } from '../../detection/times.ts'
-import { NO_INHERITED_STATE } from '../../replication/term/owner-record.ts'
+import { NO_INHERITED_STATE } from '../../replication/record/owner-record.ts'
 import { ClockDifferences } from '../peers/clock-differences.ts'
 import { FEATURES, type Status } from '../peers/peers.ts'
 import type { CatalogFollower } from './catalog-follower.ts'

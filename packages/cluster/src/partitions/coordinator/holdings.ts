@@ -1,7 +1,6 @@
 import { isKeptTopic } from '@tsq/broker'
 
-import type { KnownOwner } from '../../replication/adoption/known-owners.ts'
-import type { ReplicationView } from '../../replication/stats.ts'
+import type { KnownOwner, ReplicationView } from '../../replication/stats.ts'
 import { allPartitions } from '../catalog/entry.ts'
 import type { Holdings } from '../calls/coverage.ts'
 import type { Coordinator } from './coordinator.ts'

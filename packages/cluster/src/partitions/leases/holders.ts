@@ -3,10 +3,10 @@
 import type { Channel, ChannelLog, HoldingSender, Subscriber, Topic, TopicPart } from '@tsq/broker'
 import { SEQUENCE_MODULUS } from '@tsq/protocol'
 
-import type { RemoteContext } from '../remote/context.ts'
-import type { QueueOf } from '../remote/record-queue.ts'
+import type { RemoteContext } from '../exchange/context.ts'
+import type { QueueOf } from '../exchange/record-queue.ts'
 import { formatLease, type HolderContext } from './context.ts'
-import type { Moved } from './formats.ts'
+import type { Moved } from '../exchange/lease-formats.ts'
 import { LeaseCalls } from './lease-calls.ts'
 import { MovedMessages } from './moved-messages.ts'
 import { RemoteLeases } from './remote-leases.ts'

@@ -8,9 +8,9 @@ import { backoffMs } from '@tsq/daemon'
 
 import { allPartitions } from '../catalog/entry.ts'
 import { knowsLeases } from '../peers/peers.ts'
-import type { RemoteContext } from '../remote/context.ts'
-import type { QueueOf } from '../remote/record-queue.ts'
-import { type LeaseCall, OUTCOMES } from './formats.ts'
+import type { RemoteContext } from '../exchange/context.ts'
+import type { QueueOf } from '../exchange/record-queue.ts'
+import { type LeaseCall, OUTCOMES } from '../exchange/lease-formats.ts'
 import { serveCall } from './serve-call.ts'
 
 /** A call counts as lost after this many times the limit of a fetch, which suits the link. */

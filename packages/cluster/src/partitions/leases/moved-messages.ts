@@ -2,7 +2,7 @@ import type { AlarmTarget, RemoteSource, RequeueKind, Subscriber } from '@tsq/br
 import { readSequence } from '@tsq/protocol'
 
 import { formatLease, type HolderContext } from './context.ts'
-import type { LeaseAction, Moved } from './formats.ts'
+import type { LeaseAction, Moved } from '../exchange/lease-formats.ts'
 import type { Verdicts } from './lease-calls.ts'
 
 /**

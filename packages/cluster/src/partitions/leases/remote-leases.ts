@@ -12,7 +12,7 @@ import {
 import { MAX_RENEWED_LEASES } from '@tsq/protocol'
 
 import type { HolderContext } from './context.ts'
-import type { LeaseAction } from './formats.ts'
+import type { LeaseAction } from '../exchange/lease-formats.ts'
 import { prefixOf, type Verdicts } from './lease-calls.ts'
 
 /** How long a call is repeated. It is then left to the holder, which may reach another node. */

@@ -2,7 +2,7 @@
 
 import { FINISH_LEASE, type LeaseResponse } from '@tsq/broker'
 
-import type { LeaseAction } from './formats.ts'
+import type { LeaseAction } from '../exchange/lease-formats.ts'
 
 /** What an action means for each lease of its call. A disconnect only asks whether they are valid. */
 export function responseOf({ finish, requeue, renew }: LeaseAction): LeaseResponse {

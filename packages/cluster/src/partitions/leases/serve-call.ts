@@ -3,7 +3,7 @@
 import type { Broker } from '@tsq/broker'
 import { LEASE_BYTES } from '@tsq/protocol'
 
-import { type LeaseCall, OUTCOMES } from './formats.ts'
+import { type LeaseCall, OUTCOMES } from '../exchange/lease-formats.ts'
 import { responseOf } from './response.ts'
 
 /**

@@ -3,7 +3,7 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
-import { HISTORY, type History } from '../../replication/term/history.ts'
+import { HISTORY, type History } from '../../replication/record/history.ts'
 import type { Settings } from '../catalog/changes.ts'
 import { OPERATION } from '../catalog/entry-format.ts'
 import type { Operation } from '../catalog/entry.ts'

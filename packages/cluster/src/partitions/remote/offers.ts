@@ -2,7 +2,7 @@
 
 import type { ChannelLog, ConsumerSummary, RemoteConsumers, Subscriber } from '@tsq/broker'
 
-import { NO_OFFER, type Offer } from './records.ts'
+import { NO_OFFER, type Offer } from '../exchange/records.ts'
 
 /**
  * Subscribers no longer count as ready once they have been full, or have left messages waiting, at

@@ -11,12 +11,12 @@ import {
   type Topic,
 } from '@tsq/broker'
 
-import type { Moved } from '../leases/formats.ts'
+import type { Moved } from '../exchange/lease-formats.ts'
 import type { Holders } from '../leases/holders.ts'
 import type { RemoteLeases } from '../leases/remote-leases.ts'
-import type { RemoteContext } from './context.ts'
-import { type Messages, type Offer, REFRESH_MS, type Source } from './records.ts'
-import type { QueueOf, RecordQueue } from './record-queue.ts'
+import type { RemoteContext } from '../exchange/context.ts'
+import { type Messages, type Offer, REFRESH_MS, type Source } from '../exchange/records.ts'
+import type { QueueOf, RecordQueue } from '../exchange/record-queue.ts'
 import { Subscription, type SubscriptionHost } from './subscription.ts'
 
 export interface RelayContext extends RemoteContext {

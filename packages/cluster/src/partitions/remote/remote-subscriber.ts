@@ -3,7 +3,7 @@
 import type { ChannelLog, LeaseHolder, Lender, Subscriber } from '@tsq/broker'
 import { frameBytesAt, MESSAGE_ID_OFFSET } from '@tsq/protocol'
 
-import { type Fetch, FETCH_MS } from './records.ts'
+import { type Fetch, FETCH_MS } from '../exchange/records.ts'
 
 /** A fetch gets no further run of messages once it has this many bytes. */
 const FETCH_BYTES = 256 * 1024

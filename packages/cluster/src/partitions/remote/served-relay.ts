@@ -1,5 +1,5 @@
 import { ADOPT_AFTER_MS, POLL_MS } from '../../detection/times.ts'
-import { type Fetch, FETCH_MS, type WatchRecord } from './records.ts'
+import { type Fetch, FETCH_MS, type WatchRecord } from '../exchange/records.ts'
 import { ServedWatch, type WatchContext } from './served-watch.ts'
 
 /** A fetch that has waited for this long is declined, since its messages would probably arrive too late. */

@@ -13,8 +13,8 @@ import {
 } from '@tsq/broker'
 import { isEphemeralName, MESSAGE_ID_BYTES, readSequence } from '@tsq/protocol'
 
-import { FormerDeliveries } from '../leases/former-deliveries.ts'
-import type { Moved } from '../leases/formats.ts'
+import { FormerDeliveries } from './former-deliveries.ts'
+import type { Moved } from '../exchange/lease-formats.ts'
 import { MovedMessages } from '../leases/moved-messages.ts'
 import { knowsLeases } from '../peers/peers.ts'
 import type { EarlierLogs } from './earlier-logs.ts'
@@ -28,7 +28,7 @@ import {
   REFRESH_MS,
   SLOW_FETCH_MS,
   type Watch,
-} from './records.ts'
+} from '../exchange/records.ts'
 import type { RelayContext } from './remote-partition.ts'
 import { RemoteSubscriber } from './remote-subscriber.ts'
 

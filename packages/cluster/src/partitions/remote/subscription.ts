@@ -15,11 +15,11 @@ import {
   TOKEN_LIMIT,
 } from '@tsq/protocol'
 
-import type { Moved } from '../leases/formats.ts'
+import type { Moved } from '../exchange/lease-formats.ts'
 import type { RemoteLeases } from '../leases/remote-leases.ts'
 import { InFlightIds } from './in-flight-ids.ts'
-import { FETCH_MS, type Messages } from './records.ts'
-import type { RecordQueue } from './record-queue.ts'
+import { FETCH_MS, type Messages } from '../exchange/records.ts'
+import type { RecordQueue } from '../exchange/record-queue.ts'
 
 /** The initial room for the ids of a `finish` record. It doubles when a turn finishes more. */
 const FINISHED_BYTES = 16 * MESSAGE_ID_BYTES

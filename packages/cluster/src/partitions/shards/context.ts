@@ -1,7 +1,7 @@
 import type { Broker, TopicPart } from '@tsq/broker'
 
 import type { StreamContext } from '../../replication/term/stream-term.ts'
-import type { OwnerRecord } from '../../replication/term/owner-record.ts'
+import type { OwnerRecord } from '../../replication/record/owner-record.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { ShardDisk } from './shard-disk.ts'
 import type { StreamInstance } from './stream-instances.ts'

@@ -3,7 +3,7 @@ import path from 'node:path'
 import { TimeSlicer } from '@tsq/broker'
 
 import { LIMITS } from '../../replication/compaction/due.ts'
-import type { StreamIndex } from '../../replication/compaction/stream-index.ts'
+import type { StreamIndex } from '../../replication/stream/stream-index.ts'
 import type { ReadLog } from '../../replication/reading/reader.ts'
 import { StreamRestore } from '../../replication/term/stream-restore.ts'
 import type { ShardContext } from './context.ts'

@@ -20,7 +20,7 @@ import type { ShardContext } from './context.ts'
 import { type ShardState, ShardTable } from './roles.ts'
 import { observeInstance } from './stream-instances.ts'
 import { BACKOFF_MS, CLOSED_POLLS, FORMER_COPIES_MS, RELEASE_GRACE_MS } from './times.ts'
-import { historyAfter } from '../../replication/term/history.ts'
+import { historyAfter } from '../../replication/record/history.ts'
 import { within } from '../deadline.ts'
 import { StrandedCopies } from './stranded/stranded-copies.ts'
 

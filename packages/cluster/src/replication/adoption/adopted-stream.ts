@@ -4,7 +4,7 @@ import { AdoptedTopics, type Broker, type LogFiles } from '@tsq/broker'
 
 import type { Claim } from '../term/claim.ts'
 import { BrokerSource } from '../compaction/broker-source.ts'
-import type { StreamIndex } from '../compaction/stream-index.ts'
+import type { StreamIndex } from '../stream/stream-index.ts'
 import type { PrimaryStream } from '../primary/primary-stream.ts'
 import { type StreamContext, StreamTerm } from '../term/stream-term.ts'
 import {
@@ -12,7 +12,7 @@ import {
   type OwnerRecord,
   decodeOwnerRecord,
   withAdoption,
-} from '../term/owner-record.ts'
+} from '../record/owner-record.ts'
 import { retryForever } from '../retry.ts'
 import { StreamRestore } from '../term/stream-restore.ts'
 import { type AdoptedStream as AdoptedView, messagesLeft } from '../stats.ts'

@@ -1,12 +1,7 @@
+import type { KnownOwner } from '../stats.ts'
 import type { ReplicaStreams, StreamView } from '../stream/replica-streams.ts'
-import type { OwnerRecord } from '../term/owner-record.ts'
+import type { OwnerRecord } from '../record/owner-record.ts'
 import { lastOwnerOf } from '../term/owners.ts'
-
-export interface KnownOwner {
-  readonly streamName: string
-  /** The HTTP address of the node that last owned the stream. */
-  readonly address: string
-}
 
 /** Which nodes may have messages, whether they run or not. Commands use this to report those that they did not reach. */
 export class KnownOwners {

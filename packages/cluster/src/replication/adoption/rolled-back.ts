@@ -2,7 +2,7 @@ import path from 'node:path'
 
 import type { StreamView } from '../stream/replica-streams.ts'
 import { COPIES_FOLDER, reportStranded, writeMark } from '../term/kept-copy.ts'
-import { wasAdoptedBefore } from '../term/owner-record.ts'
+import { wasAdoptedBefore } from '../record/owner-record.ts'
 import { allOwners } from '../term/owners.ts'
 import type { StreamContext } from '../term/stream-term.ts'
 import { ownerIn } from './adopted-stream.ts'

@@ -1,5 +1,5 @@
 import type { StreamView } from '../stream/replica-streams.ts'
-import type { OwnerRecord } from '../term/owner-record.ts'
+import type { OwnerRecord } from '../record/owner-record.ts'
 import { allOwners } from '../term/owners.ts'
 import type { StreamContext } from '../term/stream-term.ts'
 

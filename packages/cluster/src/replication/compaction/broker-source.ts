@@ -1,7 +1,7 @@
 import { batchesBetween, encodeForReplica, type Steps, type TopicPart } from '@tsq/broker'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
-import type { ReplicationSource, SourceTopic } from './source.ts'
+import type { ReplicationSource, SourceTopic } from '../stream/source.ts'
 
 /** Presents a broker's replicated topics as a {@link ReplicationSource}. */
 export class BrokerSource implements ReplicationSource {

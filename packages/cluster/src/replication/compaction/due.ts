@@ -1,8 +1,8 @@
 import type { Steps } from '@tsq/broker'
 
 import { pendingBytes } from './pending-bytes.ts'
-import type { ReplicationSource, SourceTopic } from './source.ts'
-import { type StreamIndex, type Messages, PurgeRange } from './stream-index.ts'
+import type { ReplicationSource, SourceTopic } from '../stream/source.ts'
+import { type StreamIndex, type Messages, PurgeRange } from '../stream/stream-index.ts'
 
 export interface Limits {
   /** A purge must free more than this. */

@@ -3,8 +3,8 @@ import { doAll, type TimeSlicer } from '@tsq/broker'
 import { Changes } from '../stream/changes.ts'
 import { channelHead } from '../record/entries.ts'
 import { ENTRY } from '../record/record.ts'
-import type { ReplicationSource, EntrySink } from './source.ts'
-import type { StreamIndex, Messages } from './stream-index.ts'
+import type { ReplicationSource, EntrySink } from '../stream/source.ts'
+import type { StreamIndex, Messages } from '../stream/stream-index.ts'
 import { PendingMessages } from './pending-messages.ts'
 
 /**

@@ -10,8 +10,8 @@ import { frameBytesAt } from '@tsq/protocol'
 
 import { ENTRY_HEADER_BYTES } from '../record/record.ts'
 import { firstPending, pendingRuns } from './pending-runs.ts'
-import type { SourceTopic } from './source.ts'
-import type { Messages } from './stream-index.ts'
+import type { SourceTopic } from '../stream/source.ts'
+import type { Messages } from '../stream/stream-index.ts'
 
 const SAMPLE_SIZE = 32
 /** About how much is read in one step. */

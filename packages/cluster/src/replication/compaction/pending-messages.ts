@@ -9,8 +9,8 @@ import {
 
 import { LIMITS } from './due.ts'
 import { firstPending, type PendingRun, pendingRuns } from './pending-runs.ts'
-import type { ReplicationSource, SourceTopic, EntrySink } from './source.ts'
-import type { Messages } from './stream-index.ts'
+import type { ReplicationSource, SourceTopic, EntrySink } from '../stream/source.ts'
+import type { Messages } from '../stream/stream-index.ts'
 import { ENTRY } from '../record/record.ts'
 
 /** Copies pending messages from the local log to the stream. */

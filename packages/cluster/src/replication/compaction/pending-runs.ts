@@ -3,7 +3,7 @@
 import { BATCH_HEADER_BYTES, emptyBatchHeader, readBatchHeader } from '@tsq/broker'
 import { frameBytesAt } from '@tsq/protocol'
 
-import type { SourceTopic } from './source.ts'
+import type { SourceTopic } from '../stream/source.ts'
 
 /** Consecutive pending messages of a batch: their sequence numbers, and where their frames are. Both ends are exclusive. */
 export interface PendingRun {

@@ -9,7 +9,8 @@ import {
   RequestError,
 } from '@nats-io/transport-node'
 
-import type { ClusterTransport, LocalDisks, NatsAccess } from '../transport.ts'
+import type { NatsAccess } from './access.ts'
+import type { ClusterTransport, LocalDisks } from '../transport.ts'
 import { type DirectQuery, type NatsResponse, type NatsRequests, reasonOf } from './api.ts'
 import { NatsBus } from './bus.ts'
 import { CatalogBucket } from './catalog-bucket.ts'

@@ -1,7 +1,7 @@
 import type { ClosedTopic } from '@tsq/broker'
 
 import type { SavedState } from '../stream/state-file.ts'
-import type { TopicIndex } from '../compaction/stream-index.ts'
+import type { TopicIndex } from '../stream/stream-index.ts'
 import type { Contents, TopicContents } from '../reading/contents.ts'
 import type { FetchedRecord } from '../reading/record-fetcher.ts'
 import { channelEpochIn } from '../record/entries.ts'

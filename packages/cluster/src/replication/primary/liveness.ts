@@ -6,7 +6,7 @@ import { StartupError } from '@tsq/daemon'
 import type { ReplicaStreams } from '../stream/replica-streams.ts'
 import { FailureDetector } from '../term/failure-detector.ts'
 import { lastOwnerOf } from '../term/owners.ts'
-import type { OwnerRecord } from '../term/owner-record.ts'
+import type { OwnerRecord } from '../record/owner-record.ts'
 import { pause } from '../retry.ts'
 
 /** A running owner writes at least every three seconds. */

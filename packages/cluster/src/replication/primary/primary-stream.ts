@@ -17,7 +17,7 @@ import { Epochs } from './epochs.ts'
 import { readStateFile, type SavedState } from '../stream/state-file.ts'
 import { StreamNotPlaced, type StreamView } from '../stream/replica-streams.ts'
 import { BrokerSource } from '../compaction/broker-source.ts'
-import { StreamIndex } from '../compaction/stream-index.ts'
+import { StreamIndex } from '../stream/stream-index.ts'
 import { type StreamContext, StreamTerm } from '../term/stream-term.ts'
 import {
   FORMAT,
@@ -27,12 +27,12 @@ import {
   NO_INHERITED_STATE,
   type OwnerRecord,
   wasAdoptedBefore,
-} from '../term/owner-record.ts'
+} from '../record/owner-record.ts'
 import { allOwners, type LastOwner, lastOwnerOf } from '../term/owners.ts'
 import { listOf, topicFilter } from '../options.ts'
 import { retryForever } from '../retry.ts'
 import { StreamReader, type ReadingWatcher } from '../reading/reader.ts'
-import { type Coverage, discardCovered } from './coverage.ts'
+import { type Coverage, discardCovered } from '../stream/coverage.ts'
 import { Diverged, DivergenceCheck } from './divergence.ts'
 import { followedEnds } from './followed-ends.ts'
 import { checkNodeId, isOwnerRunning } from './liveness.ts'

@@ -1,7 +1,7 @@
 import type { Steps } from '@tsq/broker'
 
 import { channelHead } from '../record/entries.ts'
-import type { ReplicationSource, EntrySink } from '../compaction/source.ts'
+import type { ReplicationSource, EntrySink } from './source.ts'
 import { ENTRY } from '../record/record.ts'
 
 /** The topics and channels that must be rewritten. Holds only their names, and reads their state when it writes them. */

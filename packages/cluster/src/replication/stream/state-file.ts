@@ -4,9 +4,9 @@
 import { type Clock, doAll, type LogFiles, type Steps, TimeSlicer } from '@tsq/broker'
 import { isFull } from '@tsq/protocol/system-errors'
 
-import { StreamIndex, PurgeRange } from '../compaction/stream-index.ts'
-import type { ReplicationSource } from '../compaction/source.ts'
-import { type Coverage, isCovered, type TopicCoverage, topicCoverage } from '../primary/coverage.ts'
+import { StreamIndex, PurgeRange } from './stream-index.ts'
+import type { ReplicationSource } from './source.ts'
+import { type Coverage, isCovered, type TopicCoverage, topicCoverage } from './coverage.ts'
 import {
   decodeStateFile,
   encodeStateFile,

@@ -6,7 +6,7 @@
 
 import { crc32c } from '@node-rs/crc32'
 
-import type { Messages, RecordLocation } from '../compaction/stream-index.ts'
+import type { Messages, RecordLocation } from './stream-index.ts'
 import * as json from '../../json-codec.ts'
 
 export const STATE_VERSION = 1

@@ -7,7 +7,7 @@ import { FencedAppender, StreamLost } from '../stream/fenced-appender.ts'
 import { OwnerCheck } from '../stream/owner-check.ts'
 import type { Term } from '../stream/writer.ts'
 import type { ReplicaStreams } from '../stream/replica-streams.ts'
-import { encodeOwnerRecord, type OwnerRecord } from './owner-record.ts'
+import { encodeOwnerRecord, type OwnerRecord } from '../record/owner-record.ts'
 import { ENTRY, RecordBuffer, WRITER_BYTES } from '../record/record.ts'
 
 const OWNER_RECORD_BYTES = 64 * 1024

@@ -1,5 +1,5 @@
 import { type ReplicaStreams, type StoredRecord, StreamGone } from '../stream/replica-streams.ts'
-import { type OwnerRecord, decodeOwnerRecord } from './owner-record.ts'
+import { type OwnerRecord, decodeOwnerRecord } from '../record/owner-record.ts'
 import { readRecord } from '../record/record.ts'
 
 const MAX_POLLS = 10

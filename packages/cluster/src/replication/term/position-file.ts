@@ -7,7 +7,7 @@ import path from 'node:path'
 import type { LogFiles, Logger } from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
-import { HISTORY, type History } from './history.ts'
+import { HISTORY, type History } from '../record/history.ts'
 
 const FILE = '.acknowledged'
 /** The file is written anew after this many records. */

@@ -1,6 +1,6 @@
 import type { PreparedIds } from '@tsq/broker'
 
-import { StreamIndex } from '../compaction/stream-index.ts'
+import { StreamIndex } from '../stream/stream-index.ts'
 import { type ReadingWatcher, type ReadLog, StreamReader } from '../reading/reader.ts'
 import type { Claim } from './claim.ts'
 import type { StreamContext } from './stream-term.ts'

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { judge, type Verdict } from '../../../src/partitions/shards/stranded/verdict.ts'
-import type { History } from '../../../src/replication/term/history.ts'
+import type { History } from '../../../src/replication/record/history.ts'
 
 const BEFORE: History = [
   ['', 0],

@@ -7,8 +7,8 @@ import type {
   ReplicationSource,
   SourceTopic,
   EntrySink,
-} from '../../../src/replication/compaction/source.ts'
-import { StreamIndex } from '../../../src/replication/compaction/stream-index.ts'
+} from '../../../src/replication/stream/source.ts'
+import { StreamIndex } from '../../../src/replication/stream/stream-index.ts'
 import { InitialSync } from '../../../src/replication/compaction/initial-sync.ts'
 import { batchOf } from '../reading/entry-builders.ts'
 

@@ -2,7 +2,7 @@ import { type BatchHeader, decodeCheckpoint, type MemoryFiles } from '@tsq/broke
 
 import { Contents } from '../../../src/replication/reading/contents.ts'
 import { readStateFile } from '../../../src/replication/stream/state-file.ts'
-import { StreamIndex } from '../../../src/replication/compaction/stream-index.ts'
+import { StreamIndex } from '../../../src/replication/stream/stream-index.ts'
 import { readRecord } from '../../../src/replication/record/record.ts'
 import { emptyDisk, HARSHEST_CUT } from '../disks.ts'
 import { FILE, Owner, type Setting, PURGE_RANGE_BYTES, SYNC_TIMEOUT_MS } from './owner.ts'

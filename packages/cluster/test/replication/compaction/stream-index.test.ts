@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { StreamIndex } from '../../../src/replication/compaction/stream-index.ts'
+import { StreamIndex } from '../../../src/replication/stream/stream-index.ts'
 import { ENTRY } from '../../../src/replication/record/record.ts'
 import { batchOf, recordBytes } from '../reading/entry-builders.ts'
 

@@ -14,7 +14,7 @@ import {
 import { frameBytesAt, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
 
 import type { BatchSink } from '../../../src/replication/reading/contents.ts'
-import type { ReplicationSource, SourceTopic } from '../../../src/replication/compaction/source.ts'
+import type { ReplicationSource, SourceTopic } from '../../../src/replication/stream/source.ts'
 import { batchOf } from '../reading/entry-builders.ts'
 
 /** Messages per segment. */

@@ -9,7 +9,7 @@ import {
   type KnownStream,
   readStateFile,
 } from '../../../src/replication/stream/state-file.ts'
-import { StreamIndex, PurgeRange } from '../../../src/replication/compaction/stream-index.ts'
+import { StreamIndex, PurgeRange } from '../../../src/replication/stream/stream-index.ts'
 import { ModelTopics } from '../compaction/topics.ts'
 
 const FILE = '/data/topics/.home'

@@ -5,7 +5,7 @@ import { ManualClock, MemoryFiles, Turn } from '@tsq/broker'
 
 import { ReplicationMetrics } from '../../../src/replication/metrics.ts'
 import { StreamTerm } from '../../../src/replication/term/stream-term.ts'
-import { StreamIndex } from '../../../src/replication/compaction/stream-index.ts'
+import { StreamIndex } from '../../../src/replication/stream/stream-index.ts'
 import { claimStream } from '../../../src/replication/term/claim.ts'
 import { OWNER_RECORD } from '../compaction/owner.ts'
 import { ModelTopics } from '../compaction/topics.ts'

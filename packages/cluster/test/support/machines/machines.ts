@@ -2,7 +2,7 @@ import type { Logger } from '@tsq/broker'
 import type { ProcessClock } from '@tsq/testing/simulation'
 
 import type { Reach } from '../../../src/partitions/reach.ts'
-import type { Cluster } from '../../../src/replication/transport.ts'
+import type { Cluster } from '../../../src/replication/cluster.ts'
 import type { SimulatedNats } from '../simulated-nats.ts'
 import { JetStream } from './jetstream.ts'
 import { NatsServer } from './nats-server.ts'

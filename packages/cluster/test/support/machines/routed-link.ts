@@ -14,9 +14,9 @@ import {
   type Bus,
   type BusHandler,
   type CatalogStore,
-  type Cluster,
   NotDelivered,
 } from '../../../src/replication/transport.ts'
+import type { Cluster } from '../../../src/replication/cluster.ts'
 import { PAYLOAD_BYTES } from '../simulated-nats.ts'
 import { ClientConnection } from './client-connection.ts'
 import { META, type Respond } from './jetstream.ts'

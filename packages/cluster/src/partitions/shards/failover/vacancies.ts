@@ -1,6 +1,6 @@
 import { PROBE_MS, STALE_MS, STANDBY_AWAY_MS, STEADY_MS } from '../../../detection/times.ts'
 import type { StreamView } from '../../../replication/stream/replica-streams.ts'
-import { FORMAT } from '../../../replication/term/owner-record.ts'
+import { FORMAT } from '../../../replication/record/owner-record.ts'
 import { lastOwnerOf } from '../../../replication/term/owners.ts'
 import { readReplicaEnd } from '../../../replication/term/replica-end.ts'
 import type { Take } from '../../peers/messages.ts'

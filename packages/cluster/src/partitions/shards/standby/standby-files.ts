@@ -22,8 +22,8 @@ import {
 } from '../../../replication/reading/reader.ts'
 import type { FetchedRecord } from '../../../replication/reading/record-fetcher.ts'
 import { ENTRY } from '../../../replication/record/record.ts'
-import type { History } from '../../../replication/term/history.ts'
-import { decodeOwnerRecord } from '../../../replication/term/owner-record.ts'
+import type { History } from '../../../replication/record/history.ts'
+import { decodeOwnerRecord } from '../../../replication/record/owner-record.ts'
 import { PositionFile } from '../../../replication/term/position-file.ts'
 import type { ShardContext } from '../context.ts'
 

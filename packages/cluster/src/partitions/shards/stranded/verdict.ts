@@ -1,7 +1,7 @@
 // Whether a stream has had the last record of a local copy. Its length proves nothing: a server that lags reports too little,
 // and after a rollback a new leader reuses the lost record numbers.
 
-import type { History } from '../../../replication/term/history.ts'
+import type { History } from '../../../replication/record/history.ts'
 import type { Position } from '../../../replication/term/position-file.ts'
 
 export interface StreamFacts {

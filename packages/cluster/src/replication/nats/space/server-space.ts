@@ -1,18 +1,12 @@
 // How much a NATS server can still store. NATS reports its own limit, but not the free space of its disk.
 
+import type { Volume } from '../../transport.ts'
 import type { Monitored } from '../health/monitor.ts'
 
 const MIB = 1024 * 1024
 /** Besides checkpoints and dead letters, it must hold Raft logs, which grow to 8 MiB for each stream, and a rewritten block. */
 const DISK_RESERVE = { share: 1 / 8, minBytes: 32 * MIB, maxBytes: 512 * MIB, maxShare: 1 / 4 }
 const LIMIT_RESERVE = { share: 1 / 16, maxBytes: 128 * MIB }
-
-export interface Volume {
-  readonly freeBytes: number
-  readonly totalBytes: number
-  /** Whether it also holds nsqd's data path. */
-  readonly isShared: boolean
-}
 
 /** The space under one limit of one server. */
 export interface ServerSpace {

@@ -6,7 +6,7 @@ import * as json from '../../json-codec.ts'
 import type { Target } from '../peers/messages.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
-import type { Shards } from '../shards/shards.ts'
+import type { Shards } from './shards.ts'
 import {
   type FoundId,
   LOCK_REQUEST,
@@ -16,7 +16,7 @@ import {
   REMOVE_REQUEST,
   type RemoveRequest,
   UNLOCK_REQUEST,
-} from './formats.ts'
+} from '../ids/formats.ts'
 
 /** A partition that moves have stopped for this long delivers again before it takes further ones. */
 const OVERLAP_MS = 20

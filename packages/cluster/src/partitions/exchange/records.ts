@@ -14,7 +14,7 @@ import {
   MOVED,
   type Moved,
   REQUEUE_KIND,
-} from '../leases/formats.ts'
+} from './lease-formats.ts'
 
 /** A relay delivers the messages of a fetch within this time of sending it, or not at all. */
 export const FETCH_MS = 1_000

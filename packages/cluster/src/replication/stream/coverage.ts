@@ -2,8 +2,8 @@
 
 import type { ClosedTopic } from '@tsq/broker'
 
-import type { ReplicationSource, SourceTopic } from '../compaction/source.ts'
-import type { StreamIndex, TopicIndex } from '../compaction/stream-index.ts'
+import type { ReplicationSource, SourceTopic } from './source.ts'
+import type { StreamIndex, TopicIndex } from './stream-index.ts'
 
 /** The stream held every pending message of a topic below `end`, for these channels. */
 export interface TopicCoverage {

@@ -11,9 +11,9 @@
 import type { Subscriber } from '@tsq/broker'
 import { MESSAGE_ID_BYTES } from '@tsq/protocol'
 
-import type { ConsumerRecord } from '../remote/records.ts'
-import type { RemoteSubscriber } from '../remote/remote-subscriber.ts'
-import type { MovedMessages } from './moved-messages.ts'
+import type { ConsumerRecord } from '../exchange/records.ts'
+import type { RemoteSubscriber } from './remote-subscriber.ts'
+import type { MovedMessages } from '../leases/moved-messages.ts'
 
 interface Delivered {
   readonly consumer: number
