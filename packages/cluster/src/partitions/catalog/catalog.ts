@@ -1,3 +1,5 @@
+import assert from 'node:assert/strict'
+
 import type { Clock, Logger } from '@tsq/broker'
 import { parseTopicName, type TopicName } from '@tsq/protocol'
 
@@ -215,7 +217,10 @@ export class Catalog<E extends Entry = TopicEntry> {
       const stored = tried.size > 0 ? this.get(name) : undefined
       if (stored !== undefined && tried.has(json.stringify(codec, stored))) return
       const entry = structuredClone(this.get(name)) ?? this.#kind.empty(name)
+      const { version } = entry
       if (!edit(entry)) return
+      // Every node would ignore an older version, and write the former entry back.
+      assert(entry.version >= version, `the entry of ${name} cannot go back to an older version`)
       // Concurrent calls can arrive at the same value. Only the first of them can have stored it.
       const text = json.stringify(codec, entry)
       const isFirst = !this.#writing.has(text)

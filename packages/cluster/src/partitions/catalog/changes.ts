@@ -1,5 +1,7 @@
 // The changes that can be made to a catalog entry. They only edit the entry.
 
+import assert from 'node:assert/strict'
+
 import { MAX_PARTITIONS, partitionIdPrefix, type RawValue, SETTINGS } from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
 
@@ -248,7 +250,10 @@ function atLeast(
     shard,
     idPrefix: partitionIdPrefix(placement.spareNodeId, entry.partitionCount++),
   }))
-  return [...existing, ...added]
+  const all = [...existing, ...added]
+  const shards = new Set(all.map(({ shard }) => shard))
+  assert(shards.size === all.length, `two partitions of ${entry.name} would share a shard`)
+  return all
 }
 
 /** The shards that a topic needs besides its existing ones, in order to have `count` partitions. */
@@ -274,7 +279,8 @@ export function setResize(entry: TopicEntry, layout: Layout, resize: Resize | un
 /** Resumes publishes with the new count. */
 export function finishResize(entry: TopicEntry, layout: Layout, placement: Placement): void {
   const { version } = entry
-  const { count } = layout.resize!
+  assert(layout.resize !== undefined, `publishes to ${entry.name} are not paused`)
+  const { count } = layout.resize
   const all = atLeast(entry, count, placement)
   entry.settings['partitions'] = { value: count, version }
   entry.layout = {

@@ -142,6 +142,7 @@ export class ShardState {
   }
 
   beginTerm(leader: ShardLeader): void {
+    assert(leader.shard === this.shard, `shard ${this.shard} got the leader of ${leader.shard}`)
     this.#enter('leader')
     this.#led.set(this.shard, leader)
   }

@@ -1,3 +1,5 @@
+import assert from 'node:assert/strict'
+
 import {
   type AwaitedLeases,
   finishHandlers,
@@ -204,6 +206,7 @@ export class ShardLeader implements Leadership {
 
   /** Call only while {@link isServing}. */
   reserve(): ShardAccess {
+    assert(this.isServing, `shard ${this.shard} is not served`)
     this.#term.incomingCopies += 1
     return {
       context: this.#context,
@@ -219,6 +222,7 @@ export class ShardLeader implements Leadership {
   /** Rebuilds the logs from the stream and serves them. Returns why that failed, if it did, which ends the term. */
   async restore(): Promise<string | undefined> {
     const { broker, clock, logger } = this.#context
+    assert(this.#topics === undefined, `shard ${this.shard} has been restored already`)
     const startMs = clock.now()
     try {
       const streamIndex = await this.localCopy.complete(this.#claim)

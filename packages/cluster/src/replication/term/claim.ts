@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 
@@ -48,6 +49,7 @@ export async function claimStream(
   signal: AbortSignal,
 ): Promise<Claim | undefined> {
   signal.throwIfAborted()
+  assert(term >= 1 && last >= 0, `stream ${streamName} cannot begin term ${term} after ${last}`)
   const writer = randomBytes(WRITER_BYTES)
   const buffer = new RecordBuffer(OWNER_RECORD_BYTES)
   buffer.add(ENTRY.owner, 0, [encodeOwnerRecord(ownerRecord)], false)

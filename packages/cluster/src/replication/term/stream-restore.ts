@@ -1,3 +1,5 @@
+import assert from 'node:assert/strict'
+
 import type { PreparedIds } from '@tsq/broker'
 
 import { StreamIndex } from '../stream/stream-index.ts'
@@ -94,7 +96,8 @@ export class StreamRestore {
   }
 
   /** Reads the remaining records before the claim, and reports lost ones. @throws what the file system reports, or the abort reason. */
-  async complete({ number, record }: Claim): Promise<StreamIndex> {
+  async complete({ streamName, number, record }: Claim): Promise<StreamIndex> {
+    assert(streamName === this.#streamName, `stream ${this.#streamName} has not been claimed`)
     await this.#checkReadAhead()
     await this.#reader.readInto(this.folder, number)
     this.#reader.reportLost(this.#context.metrics)

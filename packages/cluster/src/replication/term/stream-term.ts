@@ -1,3 +1,5 @@
+import assert from 'node:assert/strict'
+
 import {
   type Clock,
   type ReplicaEvents,
@@ -176,6 +178,7 @@ export class StreamTerm {
     const { term, last: record } = this.writer
     const { history = [] } = this.#ownerRecord()
     const start = { stream, term, writer: this.#writerId, history, isStandby: false, record }
+    assert(this.#positionFile === undefined, `stream ${this.name} has a position file already`)
     this.#positionFile = new PositionFile(this.#context, folder, start)
   }
 
@@ -297,6 +300,7 @@ export class StreamTerm {
    */
   begin(streamIndex: StreamIndex, source: ReplicationSource, options?: StateFileOptions): void {
     const { replicaStreams, clock, limits, role } = this.#context
+    assert(this.#source === undefined, `the term of stream ${this.name} has begun already`)
     for (const [number, record] of this.#early) streamIndex.add(number, record)
     this.#early = []
     streamIndex.dropOriginals()

@@ -9,7 +9,7 @@ import { type Copy, ShardTable } from '../../../src/partitions/shards/roles.ts'
 import type { ShardLeader } from '../../../src/partitions/shards/shard-leader.ts'
 
 const FOLLOWED = { follows: {} } as Copy
-const LEADER = {} as ShardLeader
+const LEADER = { shard: 0 } as ShardLeader
 
 test('a standby whose claim fails is a standby again', () => {
   const state = new ShardTable().of(0)
