@@ -293,12 +293,25 @@ export class TopicSettings {
 
   /** Replaces all overrides with validated ones. Returns whether anything changed. */
   replace(topic: SettingOverrides, channels: Readonly<Record<string, SettingOverrides>>): boolean {
+    // A takeover applies the catalog to every partition, and nearly all of them are up to date.
+    if (this.#hasExactly(topic, channels)) return false
     const other = new TopicSettings(
       this.#name,
       this.#rules,
       encodeChecked({ version: FORMAT, topic, channels }),
     )
     return this.takeFrom(other)
+  }
+
+  #hasExactly(
+    topic: SettingOverrides,
+    channels: Readonly<Record<string, SettingOverrides>>,
+  ): boolean {
+    const unrecognized = this.#unrecognized
+    if (this.isDamaged || Object.keys(unrecognized.topic).length + unrecognized.channels.size > 0)
+      return false
+    const given = Object.entries(channels).filter(([, values]) => Object.keys(values).length > 0)
+    return JSON.stringify([topic, given]) === JSON.stringify([this.#topic, [...this.#channels]])
   }
 
   /** Replaces all overrides with another node's. Those that are invalid here are preserved, and listed in {@link ignored}. */

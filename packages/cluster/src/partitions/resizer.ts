@@ -74,6 +74,11 @@ export class Resizer {
     else this.#seenMs.set(name, new Map(versions.map((one) => [one, before?.get(one) ?? nowMs])))
   }
 
+  /** Whether the topic has a former count, a moved log or a change in progress. */
+  hasRecentChanges(name: TopicName): boolean {
+    return this.#seenMs.has(name)
+  }
+
   #ageOf(name: TopicName, version: number): number {
     const nowMs = this.#context.clock.now()
     return nowMs - (this.#seenMs.get(name)?.get(version) ?? nowMs)

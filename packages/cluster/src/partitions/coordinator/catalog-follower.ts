@@ -16,6 +16,8 @@ export class CatalogFollower {
   /** Whether the own replica stream has yet to record a change to a partitioned topic. */
   #isUnrecorded = false
   #isFollowingUp = false
+  #isAnnouncementDue = false
+  #hasNewLayout = false
 
   constructor(
     context: CoordinatorContext,
@@ -68,9 +70,7 @@ export class CatalogFollower {
 
   /** @param isNew false for what the catalog had when this node started. */
   #entryChanged(entry: TopicEntry, isNew: boolean): void {
-    const { backlogs, conversions, departure, operations, peers, shards, signal, topics } =
-      this.#components
-    const { clock } = this.#context.broker
+    const { backlogs, conversions, departure, operations, shards, topics } = this.#components
     departure.entryChanged(entry, isNew)
     operations.resizer.entryChanged(entry)
     const isNewLayout =
@@ -88,11 +88,24 @@ export class CatalogFollower {
     } catch (error) {
       this.#context.broker.onDefect(error)
     }
-    // By then the catalog's position includes the entry.
-    clock.soon(() => {
+    this.#hasNewLayout ||= isNewLayout
+    this.#announceSoon()
+  }
+
+  /**
+   * Waits until the catalog's position includes the entry. An announcement looks at every topic, so the
+   * entries of one turn share it.
+   */
+  #announceSoon(): void {
+    if (this.#isAnnouncementDue) return
+    this.#isAnnouncementDue = true
+    const { peers, signal } = this.#components
+    this.#context.broker.clock.soon(() => {
+      const hasNewLayout = this.#hasNewLayout
+      this.#isAnnouncementDue = this.#hasNewLayout = false
       if (signal.aborted) return
       peers.announce()
-      if (isNewLayout && peers.others.length > 0) this.#onNewLayout()
+      if (hasNewLayout && peers.others.length > 0) this.#onNewLayout()
       else void this.followUp()
     })
   }

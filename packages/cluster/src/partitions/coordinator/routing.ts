@@ -128,11 +128,15 @@ export class Routing implements RouterHost {
   /** Stops asking former partitions whose ids have expired. Call once a second. */
   expireProbes(): void {
     const { broker } = this.#context
+    const { resizer } = this.#components.operations
     for (const [name, router] of this.#routers) {
+      if (!resizer.hasRecentChanges(name)) {
+        router.probeOnly([], [])
+        continue
+      }
       const values = broker.find(name)?.settings.forTopic()
       // A delayed message may keep its id in a former partition for any time.
       const windowMs = values?.trackIds === false ? values.dedupeForMs : Infinity
-      const { resizer } = this.#components.operations
       router.probeOnly(resizer.recentCounts(name, windowMs), resizer.recentlyMoved(name, windowMs))
     }
   }

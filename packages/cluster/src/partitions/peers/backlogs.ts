@@ -80,11 +80,11 @@ export class Backlogs {
 
   #record(node: string, backlogs: readonly Backlog[]): void {
     const atMs = this.#clock.now()
-    for (const backlog of backlogs) {
-      const { topic, shard } = backlog
+    for (const { topic, shard, depth, channels } of backlogs) {
       if (this.#catalog.get(topic)?.layout === undefined) continue
       const byShard = this.#known.get(topic) ?? new Map<number, KnownBacklog>()
-      this.#known.set(topic, byShard.set(shard, { ...backlog, node, atMs }))
+      // A spread would give each of these objects a hidden class of its own.
+      this.#known.set(topic, byShard.set(shard, { topic, shard, depth, channels, node, atMs }))
     }
   }
 }

@@ -54,3 +54,15 @@ test('a node that is short of CPU time while it restores a shard keeps its shard
     [1, 1, 2],
   )
 })
+
+test('a node that starts does not announce itself once for each topic', async (t) => {
+  const cluster = await clusterWith({ partitions: 1 })
+  for (let i = 0; i < 20; i++) await cluster.change({ kind: 'create' }, `other-${i}`)
+  cluster.nodes[0]!.kill()
+  const node = cluster.restart(cluster.nodes[0]!)
+  const { mock } = t.mock.method(node.link, 'publish')
+  assert.ok(await cluster.timeline.until(() => node.isListening, 10_000))
+  await cluster.timeline.pass(100)
+  const count = mock.calls.filter((call) => call.arguments[0] === 'status').length
+  assert.ok(count > 0 && count < 10, `${count} announcements`)
+})
