@@ -198,7 +198,7 @@ export const replace = defineVerb({
   examples: ['10.0.0.12', '10.0.0.12 10.0.0.15'],
   notes: [
     'The old machine must stay off, because the new one takes its place in NATS. At a new address, the new one joins, and the old one is shut out, once the others are installed again. Keep the others running until `tsq ok-to-stop --wait=1h` succeeds, which means that the new one has copied everything.',
-    'Two NATS servers that start on empty disks can erase the third. If [two disks are lost](../../guides/run/replication.md#two-disks-are-lost), stop the remaining machine, and copy its `/var/lib/tsq-nats` to both new ones before you install them.',
+    'Two NATS servers that start on empty disks can erase the newest streams of the third. If [two disks are lost](../../guides/run/replication.md#two-disks-are-lost), stop the remaining machine, and copy its `/var/lib/tsq-nats` to both new ones before you install them.',
     "Nothing is revoked. If the old machine's keys were stolen, create a new cluster and restore a backup.",
   ],
   async run({ options, args: { old, new: successor = old }, warn }) {
