@@ -146,6 +146,8 @@ export interface TopicSettingsOptions {
 
 export interface PartitionSummary {
   readonly partition: number
+  /** Set if it takes no new messages, and only delivers those that it has. */
+  readonly retired?: true
   /** The HTTP address of the nsqd that serves it; `null` while none does. */
   readonly leader: string | null
   /** Messages that wait, counted once per channel; `null` unless the leader was reached. */

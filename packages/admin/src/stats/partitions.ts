@@ -12,6 +12,7 @@ export function partitionSummaries({
     return {
       ...(depth !== undefined && { lastKnown: { depth, ageMs } }),
       partition: one.partition,
+      ...(one.retired === true && { retired: true }),
       leader: one.leader || null,
       depth: one.depth ?? null,
       oldestMs: one.oldest_ms ?? null,

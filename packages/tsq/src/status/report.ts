@@ -76,6 +76,7 @@ export interface NatsServerStatus {
 export interface PartitionStatus {
   readonly topic: string
   readonly partition: number
+  readonly retired?: true
   readonly leader: string | null
   readonly depth: number | null
 }
@@ -140,7 +141,13 @@ export function reportOf(
     ],
     nats,
     partitions: topics.flatMap(({ name: topic, partitions = [] }) =>
-      partitions.map(({ partition, leader, depth }) => ({ topic, partition, leader, depth })),
+      partitions.map(({ partition, leader, depth, retired }) => ({
+        topic,
+        partition,
+        leader,
+        depth,
+        ...(retired && { retired }),
+      })),
     ),
     findings: bySeverity(findings).map(reported),
   }

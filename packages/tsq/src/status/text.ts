@@ -212,5 +212,7 @@ function leaderRow(name: string, some: readonly PartitionStatus[]): string[] {
   const counts = [...new Set(leaders)]
     .toSorted()
     .map((leader) => `${leader} (${leaders.filter((one) => one === leader).length})`)
-  return [name, String(some.length), counts.join(', ')]
+  const retired = some.filter((one) => one.retired).length
+  const count = `${some.length - retired}${retired > 0 ? ` + ${retired} retired` : ''}`
+  return [name, count, counts.join(', ')]
 }

@@ -118,6 +118,14 @@ test('afterwards a declaration misses no messages of the first machine', async (
   assert.match(warnings.join(), /^skipped \S+, which the change does not need$/)
 })
 
+test('status counts the log of a second node apart from the one partition', async (t) => {
+  const { world, grow } = await setUp(t, ['a'])
+  await world.http(world.nodes[1]!, 'POST', '/pub?topic=a', 'x')
+  assert.match((await grow('a')).text, /a: OK, 1 partition/)
+  const { out } = await tsq('status', `--nsqd-http-address=${world.nodes[0]!.address}`)
+  assert.match(out, /^a +1 \+ 1 retired /m)
+})
+
 test('a node without replication says what it lacks', async (t) => {
   const flag = `--nsqd-http-address=${(await startNsqd(t)).httpAddress}`
   await tsq('topic', 'set', 'a', 'order_by=key', flag)
