@@ -240,13 +240,46 @@ export class Declaration {
     return name !== DECLARED && !isForTopic(name)
   }
 
+  /** A default must not partition a queue that is in use. */
+  get #mayPartition(): boolean {
+    const { topic } = this
+    return (
+      this.#isReplicated &&
+      (this.#statesPartitions || topic.settings.isPartitioned || !isDeclaredQueue(topic))
+    )
+  }
+
+  /** Whether a declaration wants the order of a partitioned topic, from which its channel is exempt. */
+  #lacksOrder(wanted: Wanted): boolean {
+    const { settings } = this.topic
+    const isWanted = (wanted.settings['order_by'] ?? 'off') !== 'off'
+    return (
+      isWanted && settings.isPartitioned && settings.view(this.#channel).own['order_by'] === 'off'
+    )
+  }
+
+  /**
+   * The channel's overrides, as far as an operator or a declaration has chosen them. When partitioning
+   * moves one channel's declared order to the topic, it gives the others `order_by=off` by itself.
+   */
+  get #chosenOverrides(): Values {
+    const { settings } = this.topic
+    const { own } = settings.view(this.#channel)
+    const { order_by: order, ...others } = own
+    if (order !== 'off' || !settings.isPartitioned || 'order_by' in this.#declared) return own
+    const records = Object.values(settings.view().channels).map((one) =>
+      decodeDeclared(one[DECLARED]),
+    )
+    return records.some((one) => 'order_by' in one) ? others : own
+  }
+
   #planChannel(wanted: Wanted): Plan {
     const { settings } = this.topic
     const ofTopic = settings.view().own
     const { own } = settings.view(this.#channel)
     const [allowed, warnings] = this.#withoutNarrowing(wanted)
     const plan = this.#merge(allowed, {
-      own,
+      own: this.#chosenOverrides,
       inherited: (name) => ofTopic[name] ?? settings.configured(name),
       fixed: () => undefined,
     })
@@ -265,12 +298,8 @@ export class Declaration {
     this.#wasTopicDeclared = DECLARED in this.topic.settings.view().own
     if (!this.#isReplicated && given.settings['partitions'])
       this.warnings.push('partitions is not applied: the topic is not replicated')
-    // A default must not partition a queue that is in use.
-    const { isDeclared, isPartitioned } = this.topic.settings
-    const mayPartition =
-      this.#isReplicated &&
-      (!isDeclaredQueue(this.topic) || isPartitioned || 'partitions' in given.settings)
-    const wanted = select(given, (name) => name !== 'partitions' || mayPartition)
+    const { isDeclared } = this.topic.settings
+    const wanted = select(given, (name) => name !== 'partitions' || this.#mayPartition)
     const wantsPartitions = Boolean(wanted.settings['partitions'] ?? wanted.defaults['partitions'])
     const isForChannel = (name: string): boolean => this.#isForChannel(name, wantsPartitions)
     const planTopic = ({ settings }: Topic): Plan => {
@@ -289,7 +318,13 @@ export class Declaration {
         },
       )
     }
-    const planChannel = (): Plan => this.#planChannel(select(wanted, isForChannel))
+    const planChannel = (): Plan =>
+      this.#planChannel(
+        select(
+          wanted,
+          (name) => isForChannel(name) || (name === 'order_by' && this.#lacksOrder(wanted)),
+        ),
+      )
     // A refusal must come before the first write. It would otherwise leave a channel that nobody
     // consumes, or a version that keeps the running code from declaring.
     const values = { ...planChannel().change, ...planTopic(this.topic).change }
@@ -311,7 +346,12 @@ export class Declaration {
         warnings: [],
       }))
     try {
-      await this.#write(undefined, planTopic)
+      await this.#write(undefined, (topic) => {
+        // The catalog may have brought the queue since, from a node that has just joined.
+        if (wantsPartitions && !this.#mayPartition)
+          throw new ResizeFailed('the queue exists already')
+        return planTopic(topic)
+      })
     } catch (error) {
       // An application must start even if its messages cannot move into partitions, or not yet.
       if (!(error instanceof ResizeFailed || error instanceof StillCopying) || !wantsPartitions)

@@ -97,6 +97,17 @@ function orderWarning({ member, messages }: Source): string {
   return `${messages} earlier messages of ${member.address} are delivered, but not in order with new ones`
 }
 
+export function laterRunsWarning({ member }: Source): string {
+  return `the delayed, dead and recorded messages of ${member.address} may run beside newer ones of their key`
+}
+
+/** The first one takes the new messages if there is only one partition. */
+export function inPartitionOrder(sources: readonly Source[]): Source[] {
+  const rank = ({ unsettled, mayRunLater }: Source): number =>
+    unsettled === undefined ? Number(mayRunLater) : 2
+  return sources.toSorted((a, b) => rank(b) - rank(a) || b.bytes - a.bytes)
+}
+
 /** One attempt, on the node that runs it. */
 export class Conversion {
   readonly #context: OperationsContext
@@ -257,8 +268,8 @@ export class Conversion {
 
   /**
    * A key's new messages must follow its unfinished ones. So if one log keeps an ordered backlog, it
-   * becomes the only partition that takes publishes. If several do, no partition is right. A request
-   * that is not strict gets its count in either case.
+   * becomes the only partition that takes publishes. If several do, no partition is right. Messages that
+   * run later need their keys to stay too. A request that is not strict gets its count in any case.
    */
   async #plan(placed: Placement): Promise<Partitioning> {
     const values = { ...this.#currentValues() }
@@ -267,8 +278,12 @@ export class Conversion {
       const allowed = values['partitions'] === 1 ? 1 : 0
       const left = await this.#drain(allowed)
       if (isStrict && hasOrderToKeep(this.#members)) checkBacklogs(left)
-      if (isStrict && left.length === 1) values['partitions'] = 1
+      const later = sourcesOf(this.#members).filter(
+        ({ mayRunLater }) => mayRunLater && hasOrderToKeep(this.#members),
+      )
+      if (isStrict && (left.length === 1 || later.length > 0)) values['partitions'] = 1
       else if (left.length > allowed) this.#warnings.push(...left.map(orderWarning))
+      else if (later.length > allowed) this.#warnings.push(...later.map(laterRunsWarning))
     }
     const local = agreedTopic(this.#members, values, isStrict)
     for (const difference of agreementOf(this.#members, values).differences)
@@ -300,8 +315,7 @@ export class Conversion {
   /** The log of the topic's schedules is in a shard already, and becomes a partition where it is. */
   #partitions(placed: Placement): Pick<Commit, 'moved' | 'others'> {
     const { peers, shards } = this.#context
-    const moved = sourcesOf(this.#members)
-      .toSorted((a, b) => hasBacklog(b) - hasBacklog(a) || b.bytes - a.bytes)
+    const moved = inPartitionOrder(sourcesOf(this.#members))
       .map((source) => this.#destinationOf(source))
       .map(({ shard, idPrefix }): Partition => ({ shard, idPrefix }))
     if (moved.length < this.#destinations.length) throw new PlanOutdated()
@@ -334,5 +348,4 @@ export class Conversion {
   }
 }
 
-const hasBacklog = ({ unsettled }: Source): number => Number(unsettled !== undefined)
 const isOfSchedules = ({ shard }: { shard: number }): boolean => shard === SCHEDULES_SHARD

@@ -54,7 +54,10 @@ export async function prepareFirstPartitions(
     if (before.version > (ifVersion ?? Infinity)) throw new ChangeOutdated()
     const isInUse =
       broker.settingsOf(name).isDeclared || found.members.some(({ report }) => report.isUsed)
-    const isStrict = request.isStrict && isInUse && hasOrderOrIds(found.members)
+    // Not even a declaration's default may cost pending messages their order or their ids.
+    const guardsBacklog =
+      ifVersion !== undefined && sourcesOf(found.members).some(({ messages }) => messages > 0)
+    const isStrict = (request.isStrict || guardsBacklog) && isInUse && hasOrderOrIds(found.members)
     try {
       await moveMessages(converter, name, found, { ...request, isStrict })
     } catch (error) {

@@ -8,7 +8,7 @@ import { Deadline } from '../deadline.ts'
 import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { agreementOf, askToAgree } from './agreement.ts'
-import { agreedTopic } from './conversion.ts'
+import { agreedTopic, inPartitionOrder, laterRunsWarning } from './conversion.ts'
 import type { Member } from './messages.ts'
 import { lackOfShards, obstaclesTo, type Source, sourcesOf, type Survey, survey } from './survey.ts'
 
@@ -60,7 +60,7 @@ export async function growthOf(
   try {
     const agreed = agreedTopic(members, {}, true)
     const warnings = [
-      ...scheduleWarning(agreed, members),
+      ...((agreed.settings['order_by'] ?? 'off') === 'off' ? [] : orderWarnings(members)),
       ...(count > 1 ? limitWarnings(agreed) : []),
     ]
     return { ...facts, state: 'needed', problems, warnings }
@@ -71,13 +71,17 @@ export async function growthOf(
   return { ...facts, state: 'needed', problems }
 }
 
-/** The runs of an unpartitioned topic's schedules are in a log of their own, and logs are not merged. */
-function scheduleWarning({ settings }: LocalTopic, members: readonly Member[]): string[] {
+/** Logs are not merged, so only one of them keeps its order with new messages. */
+function orderWarnings(members: readonly Member[]): string[] {
+  const [, ...others] = inPartitionOrder(sourcesOf(members))
+  const warnings = others.filter(({ mayRunLater }) => mayRunLater).map(laterRunsWarning)
+  // The runs of an unpartitioned topic's schedules are in a log of their own.
   const hasRuns = members
     .flatMap(({ report }) => report.occupied)
     .some(({ shard, hasPending }) => shard === SCHEDULES_SHARD && hasPending)
-  if (!hasRuns || (settings['order_by'] ?? 'off') === 'off') return []
+  if (!hasRuns) return warnings
   return [
+    ...warnings,
     'its schedules have published since replication began. Those messages are delivered, but not in order with others of their key',
   ]
 }

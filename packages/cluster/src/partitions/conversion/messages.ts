@@ -40,6 +40,8 @@ export interface SourceReport {
   readonly unsettled?: string | undefined
   /** Whether consumers are working on all of those. */
   readonly isDraining: boolean
+  /** Whether it has delayed messages, dead letters or records, which run in this log whenever they run. */
+  readonly mayRunLater: boolean
 }
 
 /** A shard that already has a log of the topic, or of its dead letters or records. */
@@ -102,6 +104,7 @@ const SOURCE = json.object<SourceReport>({
   copiedBytes: ['copiedBytes', json.number],
   unsettled: ['unsettled', json.optional(json.string)],
   isDraining: ['isDraining', json.boolean],
+  mayRunLater: ['mayRunLater', json.boolean],
 })
 
 const OCCUPIED = json.object<OccupiedShard>({

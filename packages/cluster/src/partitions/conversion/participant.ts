@@ -8,7 +8,7 @@ import { pendingIn } from '../remote/earlier-logs.ts'
 import type { ParticipantContext } from './context.ts'
 import { REPORT, type Report, STEP_REQUEST, type StepRequest } from './messages.ts'
 import { OutsideLogs } from './outside-logs.ts'
-import { NO_SHARDS, Participation } from './participation.ts'
+import { Participation, whyNoShard } from './participation.ts'
 import { describeSource, hasHadMessages, mustMove, relatedTo } from './sources.ts'
 
 /** A request is answered after this long even if its step is still running. */
@@ -105,7 +105,7 @@ export class Participant {
   /** Why this node cannot copy its logs of a topic. */
   #obstacle(topic: TopicName, own: Participation | undefined): string | undefined {
     const { broker, shards } = this.#context
-    if (own === undefined && !shards.isAvailable) return NO_SHARDS
+    if (own === undefined && !shards.isAvailable) return whyNoShard(shards)
     return broker.find(topic)?.settings.damageReport
   }
 

@@ -21,8 +21,13 @@ const MAX_WAIT_MS = 20_000
 /** How long a switchover waits for the requests that were reading or changing the topic's messages. */
 const RUNNING_REQUESTS_MS = 10_000
 
-export const NO_SHARDS =
-  'it cannot take a shard, because it is leaving, slow, or has a disk problem'
+/** For a node that takes on no shards. */
+export function whyNoShard({ isLeaving, isFailing }: ParticipantContext['shards']): string {
+  if (!isLeaving) return 'it cannot take a shard because of a fault: see "tsq status"'
+  return isFailing
+    ? 'it cannot take a shard while it is much slower than the other nodes: reduce its load, for example by stopping the applications, and try again a minute later'
+    : 'it cannot take a shard while it is stopping, draining or tombstoned'
+}
 
 /** One node's share of one conversion. */
 export class Participation {
@@ -104,7 +109,7 @@ export class Participation {
     this.#context.useShard(shard)
     for (let endMs = clock.now() + SHARD_MS; clock.now() < endMs;) {
       signal.throwIfAborted()
-      if (!shards.isAvailable) throw new Error(NO_SHARDS)
+      if (!shards.isAvailable) throw new Error(whyNoShard(shards))
       const access = shards.reserve(shard)
       if (access !== undefined) return onLeading(access)
       const leader = peers.leaderOf(shard)?.node

@@ -61,8 +61,13 @@ export function describeSource(
 ): Omit<SourceReport, 'source' | 'copiedBytes'> {
   const main = parts.find(({ name }) => name === topic)
   const bytes = parts.reduce((sum, { log }) => sum + log.diskBytes, 0)
-  if (main === undefined) return { messages: 0, bytes, isDraining: true }
-  return { messages: pendingIn(main), bytes, ...backlogOf(main) }
+  if (main === undefined) return { messages: 0, bytes, isDraining: true, mayRunLater: false }
+  const mayRunLater =
+    parts.some((part) => part !== main && hasMessages(part)) ||
+    [...main.channels.values()].some(
+      (log) => log.order !== undefined && log.depth.stats().deferredCount > 0,
+    )
+  return { messages: pendingIn(main), bytes, mayRunLater, ...backlogOf(main) }
 }
 
 /**

@@ -61,7 +61,7 @@ export class NatsBus implements Bus {
       return Buffer.from(data.buffer, data.byteOffset, data.length)
     } catch (cause) {
       if ((cause as Partial<RequestError>).isNoResponders?.() !== true) throw cause
-      throw new NotDelivered('its leader is not connected to NATS', { cause })
+      throw new NotDelivered('the receiving nsqd is down, or not connected to NATS', { cause })
     }
   }
 }

@@ -19,6 +19,6 @@ export function checkPartitionable({ replication }: AdminHost, name: string): vo
 export function countWarning(topic: TopicName, count: number, wanted: number): string[] {
   if (count >= wanted) return []
   return [
-    `${topic} keeps partitions=${count}. To raise that, run "tsq topic set ${topic} partitions=${wanted}" when no ordered channel has a backlog`,
+    `${topic} keeps partitions=${count}. To raise that, run "tsq topic set ${topic} partitions=${wanted}" when no ordered channel has waiting or delayed messages, or dead or finished ones that you may run again`,
   ]
 }
