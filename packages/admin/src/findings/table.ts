@@ -803,6 +803,11 @@ export const FINDINGS = {
     alerts: ['NsqdRestoreUnfinished'],
     advice: { repeat: 'If "tsq restore" is no longer running, run the same command again.' },
   },
+  NOT_PARTITIONED: {
+    levels: ['notice'],
+    entry: DIFFERENCES,
+    advice: { grow: 'Run "tsq cluster grow", which keeps the jobs and their ids.' },
+  },
   PARTITIONS_MISSING: {
     levels: ['error'],
     entry: NATS_LOSS,

@@ -47,11 +47,34 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
     partitioned.flatMap((topic) => handoverFindings(nodes, topic)),
     standbyFindings(nodes),
     resizeFindings(reports),
+    nodes.length > 1 ? unpartitionedFindings(reports, partitioned) : [],
     restoring.map(restoreFinding),
     namesWith('missing_partitions').map((topic) => missingFinding(nodes, topic)),
     namesWith('former_settings').map((topic) => recreatedFinding(nodes, topic)),
     namesWith('deleted_early').map((topic) => deletedEarlyFinding(nodes, topic)),
   ].flatMap((findings) => limited(findings))
+}
+
+/** Names the queues that a replicated cluster has taken over from a single node, until they are grown. */
+function unpartitionedFindings(
+  reports: readonly TopicReport[],
+  partitioned: readonly string[],
+): Finding[] {
+  const isQueue = ({ channels, setting_hashes: hashes = [] }: TopicReport): boolean =>
+    channels.some(({ isDeclared }) => isDeclared) &&
+    hashes.some((one) => one.startsWith('track_ids='))
+  const queues = reports.filter(
+    (one) => one.replicated === true && !one.missing_partitions && isQueue(one),
+  )
+  const names = new Set(queues.map((one) => one.topic_name))
+  for (const name of partitioned) names.delete(name)
+  return Array.from(names, (topic) =>
+    finding('NOT_PARTITIONED', {
+      cause: `queue ${topic} is not partitioned, so its ids and order hold on each node only`,
+      advice: 'grow',
+      link: topicLink(topic),
+    }),
+  )
 }
 
 /** Names the partitions without a leader, and those whose backlog no consumer can reach while others have consumers. */
