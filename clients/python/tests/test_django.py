@@ -116,6 +116,18 @@ def test_a_removed_setting_is_named_until_it_is_reset(site):
         assert re.findall("not given in TASKS: (.*)", command.output) == ["rate=7"] * is_named
 
 
+def test_the_partitions_of_a_queue_are_no_removed_setting(start, listener_url):
+    output = Site(start, listener_url, "unused").run("""
+        from unittest.mock import AsyncMock
+        from tsq.django.management.commands import tsq_worker
+        queue = backend.queue()
+        queue._channel.other_settings = AsyncMock(return_value={"partitions": 1, "rate": 7})
+        tsq_worker._set_up_log(1)
+        tsq_worker._log_other_settings(queue)
+    """)
+    assert re.findall("not given in TASKS: (.*)", output) == ["rate=7"]
+
+
 def test_the_worker_declares_schedules(site, url, topic):
     site.options["schedules"] = {
         "often": {"task": "shop.tasks.echo", "every": 1, "args": ["again"]},

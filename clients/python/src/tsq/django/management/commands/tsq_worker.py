@@ -37,7 +37,6 @@ _AUTOMATIC_SETTINGS = (
     "max_reported_attempts=5",
     "max_run_time=1d",
     "message_retries=yes",
-    "partitions=6",
     "priorities=yes",
     "retry=10s..1h",
     "retry_jitter=0.25",
@@ -113,6 +112,7 @@ def _log_other_settings(queue: Queue) -> None:
     """A setting that is removed from TASKS stays, since another program may have given it too."""
     with suppress(TsqError):  # The worker meets the same error, and reports it.
         others = run(queue._channel.other_settings(Waiter()))
+        others.pop("partitions", None)  # The cluster chooses it, and it cannot be reset.
         pairs = [f"{name}={value}" for name, value in others.items()]
         if text := " ".join(pair for pair in pairs if pair not in _AUTOMATIC_SETTINGS):
             log.info("%s: in force, but not given in TASKS: %s", queue.name, printable(text))
