@@ -168,13 +168,26 @@ def test_a_dropped_database_connection_fails_no_task(site, postgres, reuse):
             db.execute("select pg_terminate_backend(%s::int, 10000)", [pid])
 
 
-def test_an_interrupted_query_is_cancelled_and_its_connection_stays_usable(site, postgres):
+@pytest.mark.parametrize(("flags", "processes"), [([], 2), (["--threads"], 1)])
+def test_the_coroutines_of_a_failed_task_end_before_its_retry(site, flags, processes):
+    added = site.queue.add({}, name="shop.tasks.fan_out", attempts=2, retry=0.01)
+    worker = site.worker("--queues=default", "--concurrency=1", *flags)
+    assert reaches(site.queue, added.id, "dead").error == "ValueError: refused"
+    assert re.findall("> (hanging|cleaned up)", worker.output) == ["hanging", "cleaned up"] * 2
+    assert len(set(worker.printed(r"fanning out in (\d+)", 2))) == processes
+
+
+@pytest.mark.parametrize("name", ["slow_query", "slow_async_query"])
+def test_an_interrupted_query_is_cancelled_and_its_connection_stays_usable(site, postgres, name):
     site.use_postgres(postgres)
-    site.queue.add({}, name="shop.tasks.slow_query")
+    site.database["OPTIONS"]["application_name"] = name
+    site.queue.add({}, name=f"shop.tasks.{name}")
     worker = site.worker("--queues=default", "--shutdown-timeout=0")
     with psycopg.connect(postgres, autocommit=True) as db:
         sleeping = "select pid from pg_stat_activity where wait_event = 'PgSleep'"
-        (pid,) = until(lambda: db.execute(sleeping).fetchone())
+        (pid,) = until(
+            lambda: db.execute(f"{sleeping} and application_name = %s", [name]).fetchone()
+        )
     worker.stop()
     worker.printed(f"session {pid}")
 
@@ -182,7 +195,7 @@ def test_an_interrupted_query_is_cancelled_and_its_connection_stays_usable(site,
 def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox_table):
     site.use_postgres(postgres)
     site.options["outbox_table"] = outbox_table
-    site.queue.declare()
+    site.queue.add({}, id="published")
     site.run("""
         import asyncio
         from django.db import transaction
@@ -195,6 +208,11 @@ def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox
             assert backend.queue().find("undone").state == "outbox"
             assert backend.queue().cancel("undone") == "outbox"
         assert backend.queue().cancel("unknown") is False
+        with transaction.atomic():
+            assert backend.queue().cancel("published") == "outbox"
+            backend.queue().add({}, id="undone")
+            transaction.set_rollback(True)
+        assert backend.queue().cancel("published") is True
         asyncio.run(job_options(echo, id="async").aenqueue(1))
     """)
     reaches(site.queue, "async", "waiting")

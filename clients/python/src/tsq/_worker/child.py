@@ -32,6 +32,9 @@ _REAP_TIMEOUT = 5.0
 on_interrupt: ContextVar[Callable[[], object]] = ContextVar("tsq_on_interrupt")
 """Is called on the main thread shortly before a child is killed. Only a job's context has it."""
 
+is_spent = False
+"""A job sets this if it may have left its child process unfit for another."""
+
 
 class Interrupted(KeyboardInterrupt):
     """Raised in a handler whose process is about to be killed, so that `finally` blocks run.
@@ -216,7 +219,7 @@ class _Child:
             _flush()
             self._is_busy = False
             with suppress(OSError):
-                self._link.send(result)
+                self._link.send((result, is_spent))
 
     def _start(self, received: Json, notices: Notices) -> Response | Remainder:
         def interrupt() -> None:

@@ -8,6 +8,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Literal
 
 from .._runtime import log, start_thread
 from .child import Link, fork, serve_forks
@@ -15,6 +16,7 @@ from .handlers import Handlers
 from .lease import GIVE_BACK, INTERRUPTED, Lease, Response
 from .worker import Worker
 
+_ChildState = Literal["usable", "spent", "killed"]
 _EXIT_TIMEOUT = 3.0
 
 
@@ -101,36 +103,38 @@ class ProcessRunner:
 
     def _serve(self) -> None:
         child: tuple[int, Link] | None = None
-        jobs = 0
+        jobs, is_spent = 0, False
         while (lease := self._inbox.get()) is not None:
             response = GIVE_BACK
             try:
-                if child is not None and (jobs == self._max_jobs or child[1].has_ended()):
+                if child is not None and (is_spent or child[1].has_ended()):
                     self._kill(*child)
                     child = None
                 if child is None:
                     child, jobs = self._server.start_child(), 0
-                response, is_alive = self._run(lease, *child)
+                response, state = self._run(lease, *child)
                 jobs += 1
-                if not is_alive:
+                is_spent = state == "spent" or jobs == self._max_jobs
+                if state == "killed":
                     child = None
             except (OSError, EOFError) as error:
                 self._on_failure(RuntimeError(f"cannot manage child processes: {error!r}"))
                 child = None
             self._worker.handled(lease, response)
-            if child is not None and jobs == self._max_jobs:
+            if child is not None and is_spent:
                 child[1].close_and_wait(_EXIT_TIMEOUT)
         if child is not None:
             child[1].close_and_wait(_EXIT_TIMEOUT)
 
-    def _run(self, lease: Lease, pid: int, link: Link) -> tuple[Response, bool]:
-        """Returns the response, and whether the child can take another job."""
+    def _run(self, lease: Lease, pid: int, link: Link) -> tuple[Response, _ChildState]:
+        """Returns the response, and what has become of the child."""
 
         def on_notice() -> None:
             with suppress(OSError):
                 link.send(lease.notices)
 
         response: Response | None = None
+        is_spent = False
         self._links[lease] = link
         if self._worker.begin(lease):
             with suppress(OSError, EOFError):
@@ -138,20 +142,20 @@ class ProcessRunner:
                 lease.on_notice = on_notice
                 if lease.notices.is_lost or lease.notices.is_stopping:
                     on_notice()
-                response = link.receive()
+                response, is_spent = link.receive()
         else:
             response = GIVE_BACK
         is_abandoned = self._links.pop(lease, None) is None
         # An interrupted handler may have left subprocesses or broken state behind.
         if response is not None and not is_abandoned and not lease.notices.must_end:
-            return response, True
+            return response, "spent" if is_spent else "usable"
         lease.on_notice = None
         ending = self._kill(pid, link)
         if is_abandoned or lease.notices.must_end:
             log.warning("%s: the process of %s is killed", self._topic, lease.label)
-            return response or INTERRUPTED, False
+            return response or INTERRUPTED, "killed"
         log.error("%s: %s has failed: its process %s", self._topic, lease.label, ending)
-        return ("/requeue", {"error": f"its process {ending}"}), False
+        return ("/requeue", {"error": f"its process {ending}"}), "killed"
 
     def _kill(self, pid: int, link: Link) -> str:
         try:

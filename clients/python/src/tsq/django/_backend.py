@@ -9,7 +9,7 @@ from django.conf import settings
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import setting_changed
-from django.db import DEFAULT_DB_ALIAS, connections
+from django.db import DEFAULT_DB_ALIAS
 from django.utils import timezone
 
 from .._models import Job, Json, Schedule
@@ -65,8 +65,6 @@ class Backend(BaseTaskBackend):
 
     def enqueue(self, task: Any, args: object, kwargs: object) -> Any:
         result, data, options = self._prepare(task, args, kwargs)
-        if self.options.get("outbox_table"):
-            options["transaction"] = connections[self._database]
         added = self.queue(task.queue_name).add(data, **options)
         return self._enqueued(result, added.id)
 

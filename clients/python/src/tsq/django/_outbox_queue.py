@@ -1,26 +1,41 @@
 """The queue of a backend that enqueues through the outbox."""
 
+from collections.abc import Iterable
 from typing import Any
 
 from django.db import connections
 
-from .._models import FoundJob
+from .._models import Added, Duration, FoundJob, NewJob
 from .._queue import Queue
 
 
 class OutboxQueue(Queue):
-    """Also finds and cancels the tasks that the relay has not published yet."""
+    """Its calls go through Django's connection, and so are part of its transaction."""
 
     def __init__(self, database: str, **arguments: Any) -> None:
         super().__init__(**arguments)
         self._database = database
 
+    def add_bulk(
+        self, jobs: Iterable[NewJob], *, transaction: object = None, timeout: Duration | None = None
+    ) -> list[Added]:
+        return super().add_bulk(jobs, transaction=self._or_default(transaction), timeout=timeout)
+
     def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
-        if transaction is None:
-            transaction = connections[self._database]
-        return super().find(id, transaction=transaction)
+        return super().find(id, transaction=self._or_default(transaction))
 
     def cancel(self, id: str, *, transaction: object = None, key: str | None = None) -> Any:
-        if transaction is None and (job := self.find(id)) and job.state == "outbox":
-            transaction, key = connections[self._database], job.key
-        return super().cancel(id, transaction=transaction, key=key)
+        if transaction is None and not self._is_in_transaction():
+            job = self.find(id)
+            if job is None or job.state != "outbox":
+                return super().cancel(id)  # nsqd can tell at once whether it was in time.
+            key = job.key
+        return super().cancel(id, transaction=self._or_default(transaction), key=key)
+
+    def _or_default(self, transaction: object) -> object:
+        return connections[self._database] if transaction is None else transaction
+
+    def _is_in_transaction(self) -> bool:
+        db = connections[self._database]
+        # `get_autocommit` would connect, which a test without a database may not.
+        return not (db.settings_dict["AUTOCOMMIT"] if db.connection is None else db.autocommit)

@@ -10,17 +10,20 @@ from datetime import datetime
 from importlib import import_module
 from typing import Any
 
+from django.db import connections
 from django.utils import timezone
 
 from .._errors import Postpone
 from .._models import Job
-from .._runtime import printable
+from .._runtime import log, printable, start_thread
 from .._worker.child import on_interrupt
 from .._worker.handlers import Unhandled, complete, refuse_generator, unwrap
-from ._event_loop import run_on_shared_loop
+from ._event_loop import run_on_shared_loop, without_leftovers
 from ._tasks import Task, base, new_result, signals, update
 
 _CHECK_INTERVAL = 0.05
+_QUERY_IN_PROGRESS = 1
+"""libpq's `PQTRANS_ACTIVE`."""
 _job: ContextVar[Job] = ContextVar("tsq_job")
 
 
@@ -108,15 +111,23 @@ def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) ->
     if not inspect.isawaitable(result):
         return result
 
+    # Those of this thread, on which the coroutine's queries run.
+    databases = [one for one in connections.all() if one.vendor == "postgresql"]
+
     async def cancel_when_lost(running: Any) -> None:
         while not job.lease_lost:
             await asyncio.sleep(_CHECK_INTERVAL)
         running.cancel()
+        # A query would run on, and those of the task's `finally` blocks would wait behind it.
+        for database in databases:
+            driver = database.connection
+            if driver is not None and driver.info.transaction_status == _QUERY_IN_PROGRESS:
+                start_thread("cancel", _cancel_query, driver)
 
     async def run() -> object:
         watching = asyncio.create_task(cancel_when_lost(asyncio.current_task()))
         try:
-            return await complete(result)
+            return await without_leftovers(complete(result))
         finally:
             watching.cancel()
 
@@ -126,3 +137,10 @@ def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) ->
         return run_on_shared_loop(run)
     finally:
         on_interrupt.reset(token)
+
+
+def _cancel_query(driver: Any) -> None:
+    try:
+        getattr(driver, "cancel_safe", driver.cancel)()  # The former came with psycopg 3.2.
+    except Exception as error:
+        log.warning("cannot cancel the query of an interrupted task: %s", str(error))

@@ -111,6 +111,23 @@ def slow_query():
 
 
 @task
+async def slow_async_query():
+    try:
+        await sync_to_async(lambda: connection.cursor().execute("select pg_sleep(600)"))()
+    finally:
+        await query.acall()
+
+
+@task
+async def fan_out():
+    async def refuse():
+        raise ValueError("refused")
+
+    say(f"fanning out in {os.getpid()}")
+    await asyncio.gather(hang.acall(), refuse())
+
+
+@task
 def query():
     with connection.cursor() as cursor:
         cursor.execute("select pg_backend_pid()")
