@@ -164,6 +164,43 @@ func (c *Client) probe(n *node) {
 	_, _ = n.send(ctx, "GET", "/delivering", nil, nil) // the node records the outcome
 }
 
+// headStart is how long the first address has for its first response, before the others are asked too.
+const headStart = 500 * time.Millisecond
+
+// greet waits for the first address, unless it is silent while another node of a cluster responds.
+// Nodes without replication have their own ids, so none is passed over for being slow.
+func (c *Client) greet(ctx context.Context, timeout time.Duration) {
+	first := c.nodes[0]
+	if len(c.nodes) == 1 || first.failing.Load() || first.info.Load() != nil {
+		return
+	}
+	ended := make(chan *node, len(c.nodes))
+	ask := func(n *node) {
+		// The node records the outcome, also after this call has ended.
+		_ = n.try(context.WithoutCancel(ctx), timeout, func(context.Context, *node) error { return nil })
+		ended <- n
+	}
+	go ask(first)
+	for late := time.After(headStart); ; {
+		select {
+		case <-late:
+			for _, n := range c.nodes[1:] {
+				go ask(n)
+			}
+		case n := <-ended:
+			if n == first {
+				return
+			}
+			if !n.failing.Load() && n.info.Load() != nil && n.isReplicated() {
+				first.failing.Store(true)
+				return
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // isDown reports whether no nsqd seems to be running that could end a lease from this address.
 func (c *Client) isDown(origin *node) bool {
 	if origin.isReplicated() {
@@ -189,6 +226,9 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 	case c.calls <- struct{}{}:
 		defer func() { <-c.calls }()
 	case <-limited.Done():
+	}
+	if only == nil && limited.Err() == nil {
+		c.greet(limited, timeout)
 	}
 	var err error = &Error{Code: CodeTimeout, Detail: "the request was not sent", temporary: true}
 	for failures := 0; limited.Err() == nil; failures++ {

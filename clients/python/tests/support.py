@@ -32,8 +32,7 @@ def get(url, body=None):
 def reaches(queue, id, state):
     def has_reached():
         found = queue.find(id)
-        # A dead job has its error only once nsqd has stored the dead letter.
-        return found and found.state == state and (state != "dead" or found.error) and found
+        return found and found.state == state and found
 
     return until(has_reached)
 

@@ -152,3 +152,20 @@ def test_many_coroutines_share_few_connections_across_loops(url, topic):
         assert asyncio.run(add_many()) <= before + MAX_CALLS + 3  # The loop has three.
     asyncio.run(queue.close())
     assert len(os.listdir("/dev/fd")) <= before
+
+
+@pytest.mark.parametrize(("info", "is_passed_over"), [({"peers": []}, True), ({}, False)])
+def test_only_a_cluster_passes_over_a_silent_first_address(
+    listener_url, caplog, info, is_passed_over
+):
+    transport = Queue(
+        "q", [listener_url, f"{listener_url}/other"], lease=50 if is_passed_over else 5
+    )._transport
+    other = transport.nodes[1]
+    other.known_info = {"features": ["queues"], **info}
+
+    async def chosen(node, _):
+        return node
+
+    assert run(transport.call(Waiter(), chosen)) is other
+    assert (f"TIMEOUT: no response from {listener_url}/" not in caplog.text) == is_passed_over

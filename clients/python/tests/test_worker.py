@@ -220,3 +220,19 @@ def test_a_handler_continues_for_a_whole_minute_while_nsqd_is_down(listener_url,
         {}, transport.nodes[0], renewed_at, renewed_at, failed_at=outage, node_down_at=outage
     )
     assert leases.is_in_doubt(lease, outage) == is_told
+
+
+@pytest.mark.parametrize("processes", [False, True])
+def test_a_hangup_lets_the_running_job_end(queue, script, processes):
+    added = queue.add(1)
+    worker = script(f"""
+        def handle(job):
+            say("running in", os.getpid())
+            while not job.stopping:
+                time.sleep(0.01)
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)
+        queue.work(handle, processes={processes})
+    """)
+    for pid in int(worker.printed(r"running in (\d+)\n")[0]), worker.pid:
+        os.kill(pid, signal.SIGHUP)
+    assert (worker.wait(), queue.find(added.id).completed) == (0, True)

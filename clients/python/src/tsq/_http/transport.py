@@ -19,6 +19,8 @@ T = TypeVar("T")
 Attempt = Callable[[Node, Waiter], Awaitable[T]]
 
 DEFAULT_LEASE = 15.0
+_HEAD_START = 0.5
+"""How long the first address has for its first response, before the others are asked too."""
 
 
 def timeout_of(timeout: Duration | None) -> float | None:
@@ -94,6 +96,34 @@ class Transport:
         with suppress(TsqError):
             run(node.send("GET", "/delivering", Waiter(self.request_timeout)))
 
+    async def _greet(self, waiter: Waiter, timeout: float, deadline: float) -> None:
+        """Wait for the first address, unless it is silent while another node of a cluster responds.
+
+        Nodes without replication have their own ids, so none is passed over for being slow.
+        """
+        first, *others = self.nodes
+        ended: list[Node] = []
+
+        def ask(node: Node) -> None:
+            try:
+                with suppress(TsqError):  # The node records it.
+                    run(node.info(Waiter(timeout)))
+            finally:
+                ended.append(node)
+
+        start_thread("greeting", ask, first)
+        late_at = time.monotonic() + _HEAD_START
+        while (now := time.monotonic()) < deadline:
+            if first in ended:
+                return
+            if any(node.is_healthy and "peers" in node.known_info for node in ended):
+                first.is_healthy = bool(first.known_info)
+                return
+            while others and now >= late_at:
+                start_thread("greeting", ask, others.pop())
+            await waiter.sleep(0.005)
+        raise UnavailableError("TIMEOUT", f"no response from {first.url}")
+
     def pauses(self) -> Iterator[float]:
         """The pauses between the attempts of a request."""
         pause = self.interval / 32
@@ -130,6 +160,9 @@ class Transport:
             timeout = patience * self.request_timeout
             if only is None and len(self.nodes) > 1:
                 timeout = min(timeout, seconds / 3)  # Leaves time for another address.
+                if self.nodes[0].is_healthy and not self.nodes[0].known_info:
+                    with suppress(RuntimeError):  # Python starts no threads while it exits.
+                        await self._greet(waiter, timeout, deadline)
             pauses = self.pauses()
             left = deadline - time.monotonic()
             while left > 0:

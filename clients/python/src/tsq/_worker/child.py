@@ -95,7 +95,7 @@ def _ignore_signal(*_: object) -> None:
 def _after_fork() -> None:
     for link in list(_links):
         link.close()
-    for number in signal.SIGTERM, signal.SIGINT:
+    for number in signal.SIGTERM, signal.SIGINT, signal.SIGHUP:
         if signal.getsignal(number) is _ignore_signal:
             signal.signal(number, signal.SIG_DFL)
 
@@ -107,6 +107,8 @@ if hasattr(os, "register_at_fork"):
 def fork(main: Callable[[], None]) -> int:
     """Run a function in a new process, which leaves it to the worker to handle a shutdown."""
     stops = {signal.SIGTERM, signal.SIGINT}
+    if signal.getsignal(signal.SIGHUP) in (signal.SIG_DFL, _ignore_signal):
+        stops.add(signal.SIGHUP)
     _flush()
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, stops)
     try:

@@ -1,4 +1,4 @@
-"""Stops workers at SIGTERM or SIGINT."""
+"""Stops workers at SIGTERM, SIGINT or SIGHUP."""
 
 import os
 import signal
@@ -15,6 +15,7 @@ class Stop(Protocol):
     def is_set(self) -> bool: ...
 
 
+_HANGUP: int | None = getattr(signal, "SIGHUP", None)
 _workers: dict[threading.Event, threading.Thread] = {}
 _previous: dict[int, Any] = {}
 
@@ -33,6 +34,9 @@ def stop_on_signals() -> Iterator[Stop]:
     if is_main and not _previous:
         for number in signal.SIGTERM, signal.SIGINT:
             _previous[number] = signal.signal(number, _on_signal)
+        # `nohup` ignores it, and an application may use it for a reload.
+        if _HANGUP is not None and signal.getsignal(_HANGUP) == signal.SIG_DFL:
+            _previous[_HANGUP] = signal.signal(_HANGUP, _on_signal)
     try:
         yield event
     finally:
@@ -56,7 +60,7 @@ def _on_signal(number: int, frame: FrameType | None) -> None:
     previous = _previous.get(number)
     if callable(previous) and previous is not signal.default_int_handler:
         previous(number, frame)  # Such as that of a web server, which is to stop too.
-    elif is_second:
+    elif is_second and number != _HANGUP:  # A closing terminal may send that twice.
         signal.signal(number, signal.SIG_DFL)
         signal.raise_signal(number)
 
