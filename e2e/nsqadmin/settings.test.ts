@@ -70,7 +70,7 @@ describe('settings and replay in a browser', () => {
     await view.open('/topics/shop/mail?view=settings')
     await page.getByLabel('New value of filter').fill('json:/type in a')
     await view.button('Save 1 change').click()
-    await page.getByText(`skips ${count} of ${2 * count} waiting messages`).waitFor()
+    await page.getByText(`skips ${count} of ${2 * count} unfinished messages`).waitFor()
     assert.equal(await depth('mail'), 2 * count)
     await view.button('Set the filter').click()
     await until('the others are skipped', async () => (await depth('mail')) === count)

@@ -160,7 +160,12 @@ export class Admin implements Disposable {
   }
 
   /** Every topic that exists on at least one nsqd, sorted by name. */
-  listTopics(): Promise<TotalResult<{ readonly topics: readonly TopicSummary[] }>> {
+  listTopics(): Promise<
+    TotalResult<{ readonly topics: readonly TopicSummary[] }> & {
+      /** Present if a node has `--replicate-to`. */
+      readonly replicates?: true
+    }
+  > {
     return this.stats()
   }
 

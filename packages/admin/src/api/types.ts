@@ -375,7 +375,7 @@ export interface MessageStatus {
   readonly channels: readonly MessageInChannel[]
 }
 
-/** What a new filter would do to a channel's waiting and deferred messages. */
+/** What a new filter would do to a channel's unfinished messages. One in flight would lose its retries. */
 export interface FilterPreview {
   readonly waiting: number
   /** How many of them do not match. */

@@ -11,7 +11,7 @@ const widensFilter = boolean(
 
 const preview = object(
   {
-    waiting: integer('How many messages are waiting or deferred.'),
+    waiting: integer('How many messages are waiting, deferred or in flight.'),
     skipped: integer('How many of them the filter would skip.'),
     unchecked: integer('How many of them could not be read within 2 s. Those may be skipped too.'),
   },

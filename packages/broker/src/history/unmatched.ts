@@ -22,7 +22,7 @@ const STEP = 4_096
 /** A message that is further ahead than this is looked up in the segment's index. */
 const MAX_SCANNED_GAP = 1_024
 
-/** What a new filter would do to a channel's waiting and deferred messages. */
+/** What a new filter would do to a channel's unfinished messages. One in flight would lose its retries. */
 export interface FilterPreview {
   waiting: number
   skipped: number
@@ -45,16 +45,14 @@ export function* previewFilter(
     if (channel === undefined) continue
     const { log, releasedSequence } = part
     const end = log.committedSequence
-    let left =
-      channel.pendingCount - channel.inFlightCount + log.countBetween(releasedSequence, end)
+    let left = channel.pendingCount + log.countBetween(releasedSequence, end)
     if (coversFilter(filter, channel.settings.filter)) {
       preview.waiting += left
       continue
     }
     const current = new Matcher(channel.settings.filter)
     const { admin } = channel
-    const isWaiting = (at: number): boolean =>
-      admin.isPending(at) && !admin.isRunning(at) && !part.removals.isOmitted(at)
+    const isWaiting = (at: number): boolean => admin.isPending(at) && !part.removals.isOmitted(at)
     const isComplete = yield* readEach(log, pendingIn(channel, end), isWaiting, isLate, (frame) => {
       left -= 1
       if (skips(current, frame)) return

@@ -94,7 +94,7 @@ test('a narrower filter removes the waiting messages that its preview counts', (
   consumer.requeue(requeued!, 0)
   consumer.requeue(deferred!, 1_000)
   const preview = doAll(previewFilter(broker.t, broker.c.name, parseFilter(ONLY_A), broker.clock))
-  assert.deepEqual(preview, { waiting: 5, skipped: 4, unchecked: 0 })
+  assert.deepEqual(preview, { waiting: 6, skipped: 5, unchecked: 0 })
   assert.equal(pagesOf(filtered(broker), { state: 'pending' })[0]!.messages.length, 2)
   broker.run()
   assert.deepEqual([broker.c.own.pendingCount, broker.c.stats().filteredCount], [2, 4])

@@ -3,7 +3,7 @@
 import { Admin, type AdminOptions } from '@tsq/admin/api'
 
 import { makeChanges, repartitions } from './changes.ts'
-import { checkPlan, fitToCluster } from './checks.ts'
+import { checkPlan, fitToCluster, isReadOnly } from './checks.ts'
 import { type Loss, lossesOf, lossLine, withoutLoss } from './losses.ts'
 import { pauseNotes, warnOfLateStarts } from './notes.ts'
 import { makePlan, type Plan } from './plan.ts'
@@ -22,9 +22,19 @@ export interface CheckedPlan extends Plan {
 }
 
 /** Changes nothing. @throws if the cluster cannot be read, or would refuse a change. */
-export async function prepare(cluster: RunningCluster, file: Topology): Promise<CheckedPlan> {
+export async function prepare(
+  cluster: RunningCluster,
+  file: Topology,
+  isDryRun = false,
+): Promise<CheckedPlan> {
   const { topology, notes } = await fitToCluster(cluster, file)
   const plan = await makePlan(cluster, topology)
+  if (isDryRun && (await isReadOnly(cluster, plan))) {
+    notes.push(
+      'the changes were not checked for refusals or losses, which needs the permission "declare"',
+    )
+    return { ...plan, topology, notes, losses: [] }
+  }
   // With its partitions, so that a laptop refuses what a cluster would.
   await checkPlan(cluster, file, plan)
   notes.push(...(await pauseNotes(cluster, plan)))
@@ -33,7 +43,8 @@ export async function prepare(cluster: RunningCluster, file: Topology): Promise<
       `topic ${topic}: not every node has it yet; applying to the whole cluster gives them its settings`,
     )
   await warnOfLateStarts(cluster, topology, plan)
-  return { ...plan, topology, notes, losses: await lossesOf(cluster, plan) }
+  const losses = await lossesOf(cluster, plan)
+  return { ...plan, topology, notes: [...notes, ...cluster.notes], losses }
 }
 
 /** Makes the changes, and then compares again. @throws at the first that fails, or if a difference remains. */

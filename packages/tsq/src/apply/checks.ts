@@ -8,22 +8,15 @@ import type { RunningCluster } from './running.ts'
 import { definitionOf } from './schedules.ts'
 import { COPY_OF, type Topology, TopologyError, type WantedTopic } from './topology.ts'
 
-const NOT_REPLICATED = 'partitions: requires nsqd with --replicate-to'
-
 /** Leaves out `partitions` where no node replicates, so that one file serves a laptop and a cluster. */
 export async function fitToCluster(
-  { admin }: RunningCluster,
+  cluster: RunningCluster,
   topology: Topology,
 ): Promise<{ topology: Topology; notes: string[] }> {
   const partitioned = topology.topics.filter(({ settings }) => Number(settings['partitions']) > 0)
   if (partitioned.length === 0) return { topology, notes: [] }
-  const { nodes, failed } = await admin.setTopicSettings(
-    partitioned[0]!.name,
-    { partitions: 1 },
-    { dryRun: true },
-  )
-  if (nodes.length > 0 || !failed.some(({ message }) => message.includes(NOT_REPLICATED)))
-    return { topology, notes: [] }
+  const { replicates } = await cluster.complete(cluster.admin.listTopics())
+  if (replicates) return { topology, notes: [] }
   const topics = topology.topics.map((topic) => {
     const { partitions: _, ...settings } = topic.settings
     return partitioned.includes(topic) ? { ...topic, settings } : topic
@@ -50,7 +43,7 @@ export async function checkPlan(
     const refusals =
       change.kind === 'schedule'
         ? await scheduleRefusals(cluster, topology, change)
-        : await refusalsOf(cluster, change)
+        : [...(await refusalsOf(cluster, change)), ...(await creationDenials(cluster, change))]
     problems.push(...refusals.map((text) => `${labelOf(change)}: ${text}`))
   }
   for (const [name, { topic }] of topology.schedules) {
@@ -102,6 +95,30 @@ async function refusalsOf(
     ...failed.map(({ node, message }) => `${node}: ${message}`),
     ...older.map(({ node }) => `${node} does not support filters; upgrade it first`),
   ]
+}
+
+async function creationDenials(
+  cluster: RunningCluster,
+  change: ChangeOf<'topic' | 'channel'>,
+): Promise<string[]> {
+  if (change.kind !== 'channel' || change.action !== 'create') return []
+  if (!(await cluster.createsWithSettings(change.topic))) return []
+  const { failed } = await cluster.admin.createChannel(change.topic, change.channel, {
+    settings: {},
+    dryRun: true,
+  })
+  return failed.filter(({ isDenied }) => isDenied).map(({ node, message }) => `${node}: ${message}`)
+}
+
+/** Whether the user may compare a topic that differs, but not change it. */
+export async function isReadOnly({ admin }: RunningCluster, { changes }: Plan): Promise<boolean> {
+  for (const topic of new Set(
+    changes.flatMap((one) => (one.kind === 'schedule' ? [] : one.topic)),
+  )) {
+    const { failed } = await admin.setTopicSettings(topic, {}, { dryRun: true })
+    if (failed.some(({ isDenied }) => isDenied)) return true
+  }
+  return false
 }
 
 /** Copies are created last, in the order of the file. */

@@ -182,11 +182,16 @@ async function startLosses(
   if (from === undefined || from.startsWith(COPY_OF)) return []
   const settings = (await cluster.createsWithSettings(topic)) ? settingsOf(change) : undefined
   // This also fails if the channel would be too full.
-  const { skipped, orderedSince } = await cluster.complete(
+  const { skipped, orderedSince, time } = await cluster.complete(
     cluster.admin.createChannel(topic, channel, { from, settings, dryRun: true }),
     'CHANNEL_EXISTS',
     'CHANNEL_STARTED_LATER',
   )
+  // Retention or a full disk may have left less than the position asks for.
+  if (from !== 'end')
+    cluster.notes.add(
+      `${labelOf(change)}: ${time === null ? 'no history is stored for it' : `its history begins at ${time}`}`,
+    )
   const losses: Loss[] = []
   if (orderedSince !== undefined) {
     const text = `from=${from} delivers the messages from before a change of partitions out of order, unlike from=${orderedSince}`

@@ -9,6 +9,7 @@ export type NodeSettings = EffectiveSettings & { readonly node: string }
 
 /** Applications and operators change these while they run, so they are not part of a topology. */
 const TRANSIENT = new Set(['hold_until', 'rate_nodes'])
+const UNKNOWN_CA = /SELF_SIGNED_CERT|UNABLE_TO_VERIFY_LEAF|UNABLE_TO_GET_ISSUER/
 
 /** Calls Admin, collects its warnings, and takes no partial answer for a whole one. */
 export class RunningCluster {
@@ -18,6 +19,9 @@ export class RunningCluster {
   nodes: readonly string[] = []
   /** False if a node that keeps its own topology has stopped. The warnings name it. */
   isWhole = true
+  /** What the checks have found out for the reader of the plan. */
+  readonly notes = new Set<string>()
+  #createsWithSettings: boolean | undefined
 
   /** @param admin with `allowPartial`. */
   constructor(admin: Admin) {
@@ -36,6 +40,10 @@ export class RunningCluster {
       ([message, group]) =>
         `${group.map(({ kind, node }) => `${kind} ${node}`).join(', ')} failed: ${message}`,
     )
+    if (failed.some(({ code }) => code === 'AUTH_FIRST'))
+      reasons.push('give a login with --nsqd-secret-file')
+    if (failed.some(({ message }) => UNKNOWN_CA.test(message)))
+      reasons.push("give nsqd's CA with --nsqd-tls-root-ca-file")
     throw new Error(reasons.join('; '))
   }
 
@@ -61,8 +69,10 @@ export class RunningCluster {
 
   /** False while a node runs 0.6.0 or earlier. Dry runs of settings came with the same release. */
   async createsWithSettings(topic: string): Promise<boolean> {
+    if (this.#createsWithSettings !== undefined) return this.#createsWithSettings
     const { absent } = await this.admin.setTopicSettings(topic, {}, { dryRun: true })
-    return absent.every(({ code }) => code !== 'NOT_SUPPORTED')
+    this.#createsWithSettings = absent.every(({ code }) => code !== 'NOT_SUPPORTED')
+    return this.#createsWithSettings
   }
 
   async schedules(): Promise<readonly Schedule[]> {

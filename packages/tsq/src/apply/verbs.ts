@@ -56,7 +56,7 @@ export const apply = defineVerb({
       call,
       async (admin, options) => {
         const cluster = new RunningCluster(admin)
-        const plan = await prepare(cluster, topology)
+        const plan = await prepare(cluster, topology, dryRun)
         const { changes, extras, notes } = plan
         const losses = plan.losses.map(lossLine)
         if (!json) for (const line of planLines(plan)) print(printable(line))

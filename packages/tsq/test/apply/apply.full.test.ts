@@ -153,7 +153,7 @@ test('a filter needs consent to skip waiting messages, except on a new channel',
   await publish(world)
   const filtering = (channel: string) =>
     `apply ${fileWith(t, `[topics.shop.channels.${channel}]\nfilter = "json:/type = a"\nfrom = "7d"`)}`
-  await expectFailure(world, filtering('mail'), /skips 3 of 4 waiting messages.*--yes/)
+  await expectFailure(world, filtering('mail'), /skips 3 of 4 unfinished messages.*--yes/)
   await world.must(`${filtering('mail')} --yes`)
   await world.must('topic set shop protected=yes')
   await expectFailure(world, `${filtering('billing')} --yes`, /is protected; nothing was changed/)

@@ -10,7 +10,7 @@ import { RunningCluster } from '../../src/apply/running.ts'
 import { readTopology } from '../../src/apply/topology.ts'
 import { PlainWorld } from '../matrix/plain-world.ts'
 import { MODES } from '../matrix/world.ts'
-import { startNsqd } from '../support/tsq.ts'
+import { startNsqd, tsq } from '../support/tsq.ts'
 import { depths, expectFailure, fileWith, publish, start } from './support.ts'
 
 const ONLY_A = 'json:/type in a'
@@ -29,7 +29,7 @@ for (const mode of MODES) {
     await publish(world)
     // The whole history exceeds max_depth.
     const apply = `apply ${fileWith(t, channel('applied', 'a', 'from = "1h"'))}`
-    await world.must(apply)
+    assert.match(await world.must(apply), /history begins at \d{4}-/)
     assert.doesNotMatch(await world.must(apply), /no effect/)
     await expectFailure(
       world,
@@ -150,7 +150,11 @@ test('creating channels with settings needs the permissions for both', async (t)
   const password_hash = await hashPassword('a long password')
   const own = { topic: 'shop', channels: ['own.*'], permissions: ['subscribe'] }
   const users = [
-    { name: 'reader', password_hash, authorizations: [own] },
+    {
+      name: 'reader',
+      password_hash,
+      authorizations: [own, { topic: 'shop', permissions: ['publish_only'] }],
+    },
     {
       name: 'app',
       password_hash,
@@ -170,6 +174,24 @@ test('creating channels with settings needs the permissions for both', async (t)
   assert.deepEqual(
     (await app.listTopics()).topics[0]!.channels.map(({ name }) => name),
     ['own1'],
+  )
+
+  const apply = (user: string, text: string, ...flags: string[]) =>
+    tsq(
+      'apply',
+      fileWith(t, `[topics.shop]\npartitions = 2\n${text}`),
+      `--nsqd-http-address=${httpAddress}`,
+      `--nsqd-secret-file=${fileWith(t, `${user}:a long password`)}`,
+      ...flags,
+    )
+  assert.equal((await apply('reader', channel('own1', 'a'), '--dry-run')).code, 0)
+  assert.match(
+    (await apply('reader', channel('own1', 'b'), '--dry-run')).out,
+    /in a -> [^]*not checked/,
+  )
+  assert.match(
+    (await apply('app', channel('other', 'a'))).err,
+    /nothing was changed[^]*subscribe_only/,
   )
 })
 

@@ -31,7 +31,7 @@ test('a filter that would skip waiting messages needs consent', async (t) => {
   const { set, waiting, admin } = await shop(t, 'a', 'b', 'b')
   assert.equal((await set('filter=json:/type in a,b')).code, 0)
   const refused = await set('filter=json:/type in a')
-  assert.match(refused.err, /skips 2 of 3 waiting messages.*--yes/)
+  assert.match(refused.err, /skips 2 of 3 unfinished messages.*--yes/)
   assert.deepEqual([refused.code, await waiting()], [1, 3])
   assert.equal((await set('filter=json:/type in a', '--yes')).code, 0)
   assert.equal(await waiting(), 1)

@@ -71,5 +71,5 @@ export async function refusePartialWidening(
 /** One sentence for the user who is about to set the filter. */
 export function describeFilterPreview({ waiting, skipped, unchecked }: FilterPreview): string {
   const more = unchecked === 0 ? '' : `, and perhaps some of the ${unchecked} that were not checked`
-  return `the filter skips ${skipped} of ${waiting} waiting messages${more}`
+  return `the filter skips ${skipped} of ${waiting} unfinished messages${more}`
 }

@@ -1,6 +1,7 @@
 // Creating, seeking and copying channels.
 
 import { type Params, statsParams } from '../transport.ts'
+import { SourceError } from '../../http/upstream-error.ts'
 import { readAs } from '../../responses/fields.ts'
 import { MESSAGE_ID, POSITION } from '../../responses/messages.ts'
 import { statsIn } from '../../responses/stats/index.ts'
@@ -121,7 +122,14 @@ async function ensureChannel(
     const stats = await operation.transport.request(node, request)
     const [before] = topicsIn(stats)
     const mustList = isEverywhere && statsIn(stats).topics?.[0]?.unlisted === true
-    if (!dryRun) {
+    if (dryRun && initial !== undefined) {
+      // nsqd checks the permissions even if it lacks the topic.
+      await postCreate(operation, node, { topic, channel, dry_run: 'true' }, initial).catch(
+        (error: unknown) => {
+          if (!(error instanceof SourceError) || error.status !== 404) throw error
+        },
+      )
+    } else if (!dryRun) {
       if (before === undefined || mustList) await operation.post(node, '/topic/create', { topic })
       await postCreate(operation, node, { topic, channel, ...operation.scope('create') }, initial)
     }

@@ -11,7 +11,7 @@ export async function stats(
   operation: Operation,
   topic?: string,
   channel?: string,
-): Promise<TotalResult<{ topics: TopicSummary[] }>> {
+): Promise<TotalResult<{ topics: TopicSummary[] }> & { replicates?: true }> {
   const addresses = await (topic === undefined ? operation.discover() : operation.topicNodes(topic))
   const params = { ...statsParams(topic), ...(channel === undefined ? {} : { channel }) }
   const read = await operation.read(addresses, '/stats', params, (json) => ({
@@ -24,8 +24,13 @@ export async function stats(
     ...topics.flatMap(({ name, partitions = [] }) => partitionFindings(name, partitions)),
     ...resizeFindings(read.flatMap(({ snapshots }) => snapshots)),
   ]
+  const replicates = operation.hasReplication || operation.transport.scope === 'cluster'
   operation.warnings.push(...findings.map(sentenceOf))
-  return { ...operation.result(nodes), topics }
+  return {
+    ...operation.result(nodes),
+    topics,
+    ...(topic === undefined && replicates && { replicates }),
+  }
 }
 
 /** Parses `/stats`. @throws {ShapeError} */
