@@ -11,7 +11,7 @@ import django
 import psycopg
 import pytest
 from psycopg.conninfo import conninfo_to_dict
-from support import TESTS, get, reaches, until
+from support import TESTS, get, reaches, until, working
 
 from tsq import Queue
 
@@ -195,6 +195,8 @@ def test_an_interrupted_query_is_cancelled_and_its_connection_stays_usable(site,
 def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox_table):
     site.use_postgres(postgres)
     site.options["outbox_table"] = outbox_table
+    with working(site.queue, lambda _: None):
+        reaches(site.queue, site.queue.add({}, id="ran").id, "finished")
     site.queue.add({}, id="published")
     site.run("""
         import asyncio
@@ -207,6 +209,7 @@ def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox
             job_options(echo, id="undone").enqueue(1)
             assert backend.queue().find("undone").state == "outbox"
             assert backend.queue().cancel("undone") == "outbox"
+            assert backend.queue().cancel("ran") is False
         assert backend.queue().cancel("unknown") is False
         with transaction.atomic():
             assert backend.queue().cancel("published") == "outbox"
@@ -216,6 +219,7 @@ def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox
         asyncio.run(job_options(echo, id="async").aenqueue(1))
     """)
     reaches(site.queue, "async", "waiting")
+    assert site.queue.add({}, id="ran").duplicate
     assert (reaches(site.queue, "done", "waiting").name, site.queue.find("undone")) == (
         "shop.tasks.echo",
         None,

@@ -5,6 +5,7 @@ from typing import Any
 
 from django.db import connections
 
+from .._errors import UnavailableError
 from .._models import Added, Duration, FoundJob, NewJob
 from .._queue import Queue
 
@@ -25,12 +26,21 @@ class OutboxQueue(Queue):
         return super().find(id, transaction=self._or_default(transaction))
 
     def cancel(self, id: str, *, transaction: object = None, key: str | None = None) -> Any:
-        if transaction is None and not self._is_in_transaction():
+        if transaction is not None:
+            return super().cancel(id, transaction=transaction, key=key)
+        try:
             job = self.find(id)
-            if job is None or job.state != "outbox":
+        except UnavailableError:
+            if not self._is_in_transaction():
+                raise
+        else:
+            # A row would free the id of a job that has run, so that a repeated enqueue ran again.
+            if job is None or job.state not in ("outbox", "waiting", "delayed"):
+                return False
+            if job.state != "outbox" and not self._is_in_transaction():
                 return super().cancel(id)  # nsqd can tell at once whether it was in time.
             key = job.key
-        return super().cancel(id, transaction=self._or_default(transaction), key=key)
+        return super().cancel(id, transaction=connections[self._database], key=key)
 
     def _or_default(self, transaction: object) -> object:
         return connections[self._database] if transaction is None else transaction
