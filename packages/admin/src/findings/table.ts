@@ -366,7 +366,7 @@ export const FINDINGS = {
     advice: {
       tls: USE_TLS,
       handshake:
-        "Check that the client trusts nsqd's certificate, and sends its own if nsqd requires one.",
+        "If it has timed out, check the network and the load of both machines. Otherwise check that the client trusts nsqd's certificate, and sends its own if nsqd requires one.",
       no_users: 'That node has no users. Add them, or let the client send no secret.',
       subscription:
         "nsqd could not serve the subscription. Resolve that node's other findings, and check --max-channel-consumers and --auto-create-topics. nsqd's log has the reason.",

@@ -58,5 +58,18 @@ test('a failed TLS handshake is a finding', async (t) => {
     await client.identify({ tls_v1: true })
     client.raw.write('not a handshake\n')
   })
-  assert.match(status, /^CLIENTS_DENIED .*: TLS handshake failed .*trusts nsqd's certificate/m)
+  assert.match(
+    status,
+    /^CLIENTS_DENIED .*: TLS handshake failed .*timed out.*trusts nsqd's certificate/m,
+  )
+})
+
+test('a queue that is told to declare itself again is not blamed', async (t) => {
+  const nsqd = await runNsqd(t)
+  const response = await fetch(`http://${nsqd.httpAddress}/pub?topic=t&declared=true`, {
+    method: 'POST',
+    body: 'm',
+  })
+  assert.match(await response.text(), /IDS_NOT_TRACKED/)
+  assert.deepEqual(nsqd.flow.refusals.topics, [])
 })

@@ -120,6 +120,8 @@ export function refusalRecorder(nsqd: HttpHost): NonNullable<Route['onError']> {
   return (request, status, message) => {
     // `refusal` records the failures of nsqd, with their causes.
     if (status >= 500) return
+    // The client has asked for this check, and responds by declaring its queue again.
+    if (message === 'IDS_NOT_TRACKED') return
     const reason = status === 401 || status === 403 ? 'unauthorized' : 'invalid'
     nsqd.flow.refusals.rejected(requestedTopic(request), reason, message)
   }
