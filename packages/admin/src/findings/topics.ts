@@ -55,14 +55,18 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
   ].flatMap((findings) => limited(findings))
 }
 
+function isQueue({ channels, setting_hashes: hashes = [] }: TopicReport): boolean {
+  return (
+    channels.some(({ isDeclared }) => isDeclared) &&
+    hashes.some((one) => one.startsWith('track_ids='))
+  )
+}
+
 /** Names the queues that a replicated cluster has taken over from a single node, until they are grown. */
 function unpartitionedFindings(
   reports: readonly TopicReport[],
   partitioned: readonly string[],
 ): Finding[] {
-  const isQueue = ({ channels, setting_hashes: hashes = [] }: TopicReport): boolean =>
-    channels.some(({ isDeclared }) => isDeclared) &&
-    hashes.some((one) => one.startsWith('track_ids='))
   const queues = reports.filter(
     (one) => one.replicated === true && !one.missing_partitions && isQueue(one),
   )

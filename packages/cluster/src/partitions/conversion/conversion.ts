@@ -101,10 +101,12 @@ export function laterRunsWarning({ member }: Source): string {
   return `the delayed, dead and recorded messages of ${member.address} may run beside newer ones of their key`
 }
 
+function rank({ unsettled, mayRunLater }: Source): number {
+  return unsettled === undefined ? Number(mayRunLater) : 2
+}
+
 /** The first one takes the new messages if there is only one partition. */
 export function inPartitionOrder(sources: readonly Source[]): Source[] {
-  const rank = ({ unsettled, mayRunLater }: Source): number =>
-    unsettled === undefined ? Number(mayRunLater) : 2
   return sources.toSorted((a, b) => rank(b) - rank(a) || b.bytes - a.bytes)
 }
 
@@ -285,6 +287,10 @@ export class Conversion {
       else if (left.length > allowed) this.#warnings.push(...left.map(orderWarning))
       else if (later.length > allowed) this.#warnings.push(...later.map(laterRunsWarning))
     }
+    if (values['partitions'] !== this.#request.values['partitions'])
+      this.#warnings.push(
+        'the topic gets one partition, because more would break the order of its messages',
+      )
     const local = agreedTopic(this.#members, values, isStrict)
     for (const difference of agreementOf(this.#members, values).differences)
       this.#warnings.push(`${difference}. The partitions have one value for all: check it`)

@@ -81,7 +81,11 @@ test("a default keeps the order of a topic's backlog", async () => {
   const world = await joinedWorld()
   await world.set({ order_by: 'key' }, 'plain')
   await world.must(world.a, 'POST /pub?topic=plain&key=k')
-  await world.must(world.b, 'PUT /channel/declare?topic=plain&channel=c&queue=true')
+  const { warnings } = await world.must(
+    world.b,
+    'PUT /channel/declare?topic=plain&channel=c&queue=true',
+  )
+  assert.match(warnings.join(), /gets one partition/)
   await world.cluster.timeline.pass(10_000)
   const { settings } = await world.must(world.b, 'GET /topic/settings?topic=plain')
   assert.equal(settings['partitions'], 1)
