@@ -427,7 +427,7 @@ export class Admin implements Disposable {
     return this.#runOnAll(
       'provision',
       { topic, settings, options },
-      ['maxPauseMs', 'dryRun'],
+      options?.dryRun ? ['maxPauseMs', 'dryRun'] : ['maxPauseMs', 'dryRun', 'channels'],
       (op) =>
         options.dryRun
           ? trySettings(op, settings, topic)

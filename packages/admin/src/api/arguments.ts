@@ -54,6 +54,7 @@ const RULES = {
   options: OBJECT,
   settings: OBJECT,
   defaults: OBJECT,
+  channels: OBJECT,
   together: OBJECT,
   schedules: OBJECT,
   version: WHOLE,

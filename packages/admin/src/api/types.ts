@@ -138,6 +138,8 @@ export interface ChannelSummary {
 }
 
 export interface TopicSettingsOptions {
+  /** Creates those that are missing, with their settings, in the same step. No client then finds a new topic without them. Not with `dryRun`. */
+  readonly channels?: Readonly<Record<string, SettingsChange>> | undefined
   /** Only check that every nsqd accepts the values. Those that cannot check, up to 0.6.0, are in `absent`. */
   readonly dryRun?: boolean | undefined
   /** How long a change of `partitions` may pause publishes: 1 s to 1 h, 5 s by default. `requestTimeoutMs` must be longer. */

@@ -90,7 +90,7 @@ export class Operations {
     const { catalog, clock, quorumTimeoutMs, signal } = this.#context
     const values = change.kind === 'set' ? change.values : {}
     this.#checkSupported(values)
-    if (change.kind === 'create') change.initial?.forEach((one) => this.#checkSupported(one))
+    if ('initial' in change) change.initial?.forEach((one) => this.#checkSupported(one))
     let before = catalog.get(name)?.layout
     let prepared: Prepared | undefined
     if (before === undefined && values['partitions']) {
@@ -121,6 +121,7 @@ export class Operations {
         checkUnprotected(entry, change)
         if (plan !== undefined && entry.layout === undefined) partition(entry, plan)
         else applyChange(entry, change)
+        if (change.kind === 'set') applyChange(entry, { kind: 'create', initial: change.initial })
         return true
       })
     }

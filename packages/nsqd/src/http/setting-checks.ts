@@ -4,6 +4,7 @@ import {
   checkFilterable,
   checkProtectable,
   checkSettings,
+  parseSettingsJson,
   effectWarnings,
   isDeadLetterTopic,
   KEPT,
@@ -15,6 +16,7 @@ import {
 import { featureFor } from '@tsq/cluster'
 import { HttpError, nearest } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
+import { typographyHint } from '@tsq/protocol/values'
 
 import type { AdminHost } from './params.ts'
 
@@ -99,4 +101,17 @@ export function warningsAfter(
       ),
     ),
   ]
+}
+
+export function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {
+  try {
+    const given = parseSettingsJson(body.toString())
+    if (typeof given === 'object' && given !== null && !Array.isArray(given)) return { ...given }
+  } catch {
+    // Refused below.
+  }
+  throw new HttpError(
+    400,
+    `INVALID_SETTING the body must be a JSON object${typographyHint(body.toString())}`,
+  )
 }

@@ -74,7 +74,18 @@ async function changeTopic(cluster: RunningCluster, topic: string, plan: Plan): 
     channels.filter(({ action }) => action === 'update'),
     (change) => setExemptions(cluster, change, ofTopic[0]),
   )
-  await inTurn(ofTopic, (change) => {
+  await inTurn(ofTopic, async (change) => {
+    // Publishers and consumers may be waiting for a new topic, and must find it with its channels.
+    if (
+      change.action === 'create' &&
+      channels.length > 0 &&
+      (await cluster.createsWithSettings(topic))
+    ) {
+      const byName = Object.fromEntries(channels.map((one) => [one.channel, settingsOf(one)]))
+      return cluster.complete(
+        admin.setTopicSettings(topic, settingsOf(change), { channels: byName }),
+      )
+    }
     const values = change.values.filter(
       ({ name }) => change.action === 'create' || name !== 'partitions',
     )

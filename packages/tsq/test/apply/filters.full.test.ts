@@ -84,6 +84,26 @@ for (const mode of MODES) {
     await expectFailure(world, 'channel empty shop a', /protected/)
   })
 
+  test(`${mode}: a new topic has its channels and filters at once`, async (t) => {
+    const world = await start(t, mode)
+    const file = fileWith(
+      t,
+      `[topics.shop]\n${partitions}\n${channel('a', 'a')}${channel('b', 'b')}`,
+    )
+    using admin = new Admin({
+      nsqd: world.nodes.map(({ address }) => address),
+      wholeCluster: true,
+      allowPartial: true,
+    })
+    const cluster = new RunningCluster(admin)
+    const plan = await prepare(cluster, readTopology(file))
+    admin.createChannel = () => Promise.reject(new Error('interrupted'))
+    await assert.rejects(carryOut(cluster, plan), /interrupted/)
+    await publish(world)
+    assert.deepEqual(await depths(world), { a: 1, b: 3 })
+    assert.doesNotMatch(await world.must('status --all'), /differ|keeping the settings/)
+  })
+
   test(`${mode}: a full channel refuses a whole batch, if it wants one of its messages`, async (t) => {
     const world = await start(t, mode)
     await world.must(`topic set shop retain_for=1d${partitions}`)

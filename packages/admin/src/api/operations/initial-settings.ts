@@ -5,7 +5,7 @@ import { invalid } from '../arguments.ts'
 import type { Operation } from '../operation.ts'
 import type { Params } from '../transport.ts'
 import type { CreateChannelOptions } from '../types.ts'
-import { portableSettings } from './settings.ts'
+import { portableByChannel } from './settings.ts'
 
 /** The parameter `with` of `/channel/create`, and the body that it announces. */
 export interface Initial {
@@ -19,9 +19,8 @@ export function initialOf(
 ): Initial | undefined {
   if (settings === undefined && together === undefined) return undefined
   if (from !== undefined && together !== undefined) invalid('together cannot be combined with from')
-  const all = Object.entries({ ...together, [channel]: settings ?? {} })
-  const portable = all.map(([name, values]) => [name, portableSettings(values)])
-  return { kind: 'settings', body: JSON.stringify(Object.fromEntries(portable)) }
+  const all = portableByChannel({ ...together, [channel]: settings ?? {} })
+  return { kind: 'settings', body: JSON.stringify(all) }
 }
 
 export function postCreate(

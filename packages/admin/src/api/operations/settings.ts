@@ -16,7 +16,7 @@ import type {
 } from '../types.ts'
 import { excuseIfInCatalog } from './absent-nodes.ts'
 import { refusePartialWidening } from './filters.ts'
-import { isRefusal, takeRefusals } from './refusals.ts'
+import { isRefusal, requireOnAll, takeRefusals } from './refusals.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
 
 const PATH = '/topic/settings'
@@ -40,9 +40,12 @@ export async function changeSettings(
   change: SettingsChange,
   topic: string,
   channel?: string,
-  { maxPauseMs }: TopicSettingsOptions = {},
+  { maxPauseMs, channels }: TopicSettingsOptions = {},
 ): Promise<SettingsResult> {
-  const body = JSON.stringify(portableSettings(change))
+  const body = JSON.stringify({
+    ...portableSettings(change),
+    ...(channels && { channels: portableByChannel(channels) }),
+  })
   const having = await operation.discover(topic)
   // A producer may publish to any node, so a new topic is created on all of them.
   const isNew = having.length === 0 && channel === undefined
@@ -50,7 +53,13 @@ export async function changeSettings(
   operation.expectTarget(addresses, topic)
   const able = await operation.supporting(addresses, 'settings', 'settings')
   const pause = maxPauseMs === undefined ? {} : { max_pause: `${maxPauseMs}ms` }
-  const params = { ...targetParams(topic, channel), ...operation.scope('settings'), ...pause }
+  const params = {
+    ...targetParams(topic, channel),
+    ...operation.scope('settings'),
+    ...pause,
+    ...(channels && { with_channels: 'true' }),
+  }
+  if (channels !== undefined) await requireOnAll(operation, able, 'create_with', 'channels')
   if ('filter' in change) await refusePartialWidening(operation, able, { path: PATH, params, body })
   const nodes = await putUnlessRefused(operation, able, params, body)
   if (nodes.length === 0 && operation.failed.some(isRefusal)) return operation.result([])
@@ -134,6 +143,12 @@ export function portableSettings<Values extends SettingsChange>(values: Values):
     return [name, isTime ? withLocalZone(value) : value]
   })
   return Object.fromEntries(entries) as Values
+}
+
+export function portableByChannel(all: Readonly<Record<string, SettingsChange>>): typeof all {
+  return Object.fromEntries(
+    Object.entries(all).map(([name, values]) => [name, portableSettings(values)]),
+  )
 }
 
 /** Also passes the node's warnings on. */

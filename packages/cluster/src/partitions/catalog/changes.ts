@@ -34,7 +34,13 @@ export type Change =
   | Operation
   | { readonly kind: 'delete'; readonly channel?: ChannelName | undefined }
   | { readonly kind: 'pause'; readonly channel?: ChannelName | undefined; readonly paused: boolean }
-  | { readonly kind: 'set'; readonly channel?: ChannelName | undefined; readonly values: Settings }
+  | {
+      readonly kind: 'set'
+      readonly channel?: ChannelName | undefined
+      readonly values: Settings
+      /** Channels to create together with the topic's settings, as for `create`. */
+      readonly initial?: ReadonlyMap<ChannelName, Settings> | undefined
+    }
   | {
       readonly kind: 'create'
       readonly channel?: ChannelName | undefined

@@ -3,7 +3,7 @@ import { compareCopies, settingsCopyIn, type Topic } from '@tsq/broker'
 import { HttpError, type Route } from '@tsq/daemon'
 import { isEphemeralName } from '@tsq/protocol'
 
-import { settingsIn } from './settings-routes.ts'
+import { settingsIn } from '../setting-checks.ts'
 import { type AdminHost, openTopic, paramsOf, topicOf } from '../params.ts'
 
 const MAX_BODY_BYTES = 1024 * 1024

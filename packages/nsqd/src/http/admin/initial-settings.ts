@@ -1,18 +1,24 @@
-// The settings with which `/channel/create` creates channels.
+// The settings with which `/channel/create` and `/topic/settings` create channels.
 
 import type { ResolvedPosition, Topic } from '@tsq/broker'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
-import { type ChannelName, isEphemeralName, isObject, parseChannelName } from '@tsq/protocol'
+import {
+  type ChannelName,
+  isEphemeralName,
+  isObject,
+  parseChannelName,
+  type TopicName,
+} from '@tsq/protocol'
 
 import type { Values } from '../../declare/merge.ts'
 import { initialValuesIn } from '../jobs/declare-route.ts'
 import { grantOf } from '../middleware/require-auth.ts'
 import { type AdminHost, paramsOf } from '../params.ts'
-import { checkChange } from '../setting-checks.ts'
-import { settingsIn } from './settings-routes.ts'
+import { checkChange, settingsIn } from '../setting-checks.ts'
 
 const params = paramsOf('POST /channel/create')
 
+type GivenChannels = [ChannelName, Record<string, unknown>][]
 export type InitialSettings = ReadonlyMap<ChannelName, Values>
 
 /** Undefined without the parameter `with`. @throws {HttpError} 400, 403, 409 */
@@ -29,12 +35,22 @@ export function initialSettingsIn(
     const name = params.channel(request)
     return new Map([[name, topic.channels.has(name) ? {} : initialValuesIn(nsqd, request)]])
   }
+  return checkInitial(nsqd, topic.name, channelsIn(request))
+}
+
+/** @throws {HttpError} 400 */
+export function checkInitial(
+  nsqd: AdminHost,
+  topicName: TopicName,
+  channels: GivenChannels,
+): InitialSettings {
+  const topic = nsqd.broker.find(topicName)
   const initial = new Map<ChannelName, Values>()
-  for (const [channel, given] of channelsIn(request)) {
-    const target = { topic: topic.name, channel, of: 'channel' } as const
+  for (const [channel, given] of channels) {
+    const target = { topic: topicName, channel, of: 'channel' } as const
     const values = Object.entries(checkChange(given, target, nsqd.broker.topicRules.limits))
     // A channel of this node may be new to the catalog, which then gets only the values that it has.
-    const own = topic.channels.has(channel) ? settings.view(channel).own : undefined
+    const own = topic?.channels.has(channel) ? topic.settings.view(channel).own : undefined
     const kept = values.filter(
       ([name, value]) => value !== null && (own === undefined || own[name] === value),
     )
@@ -44,10 +60,19 @@ export function initialSettingsIn(
 }
 
 /** The channels that the body names, with their unchecked settings. @throws {HttpError} 400, 403 */
-export function channelsIn(request: HttpRequest): [ChannelName, Record<string, unknown>][] {
+export function channelsIn(request: HttpRequest): GivenChannels {
   if (params.with(request) !== 'settings') return []
-  const named = params.channel(request)
-  return Object.entries(settingsIn(request.body)).map(([text, given]) => {
+  return permittedChannels(request, settingsIn(request.body), params.channel(request))
+}
+
+/** @param named the channel that the request itself names. @throws {HttpError} 400, 403 */
+export function permittedChannels(
+  request: HttpRequest,
+  byName: unknown,
+  named = '',
+): GivenChannels {
+  if (!isObject(byName)) throw new HttpError(400, 'INVALID_SETTING channels: must be an object')
+  return Object.entries(byName).map(([text, given]) => {
     const channel = parseChannelName(text)
     if (channel === undefined || !isObject(given))
       throw new HttpError(
@@ -73,7 +98,7 @@ export function channelsIn(request: HttpRequest): [ChannelName, Record<string, u
 /** Creates those of the channels that this node lacks. They begin with the same message. */
 export function createChannels(
   topic: Topic,
-  name: ChannelName,
+  name: ChannelName | undefined,
   initial: InitialSettings | undefined,
   start?: ResolvedPosition,
 ): void {
@@ -81,7 +106,8 @@ export function createChannels(
     if (!topic.channels.has(channel) && Object.keys(values).length > 0)
       topic.changeSettings(values, channel)
   }
-  const names = new Set([name, ...(initial?.keys() ?? [])])
+  const names = new Set(initial?.keys())
+  if (name !== undefined) names.add(name)
   const suspends = names.size > 1 && !topic.own.fanout.isSuspended
   if (suspends) topic.suspendFanout()
   try {

@@ -3,7 +3,6 @@ import {
   DECLARED,
   decodeDeclared,
   HOLD_UNTIL,
-  parseSettingsJson,
   SettingsError,
   type Topic,
   warningsOf,
@@ -12,18 +11,19 @@ import {
 import { channelIn, missingPartitions, settingsOf } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName, TopicName } from '@tsq/protocol'
-import { parseTime, typographyHint } from '@tsq/protocol/values'
+import { parseTime } from '@tsq/protocol/values'
 
 import { catalogWarnings, changeTopic } from './cluster-changes.ts'
 import { widensFilter } from '../../declare/widening.ts'
 import { checkFilterChange, previewOf } from './filter-changes.ts'
+import { checkInitial, createChannels, permittedChannels } from './initial-settings.ts'
 import { invalidArg } from '../spec/parameter.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
-import { checkChange, warningsAfter } from '../setting-checks.ts'
+import { checkChange, settingsIn, warningsAfter } from '../setting-checks.ts'
 import { outsideWarning } from '../../declare/outside-warning.ts'
 import { checkPartitionable } from './partitioning.ts'
 
-const MAX_BODY_BYTES = 64 * 1024
+const MAX_BODY_BYTES = 1024 * 1024
 const NOT_IN_CATALOG =
   'the change is not in the catalog, so other and future nodes lack it (tsq: --whole-cluster)'
 
@@ -53,9 +53,15 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       path,
       maxBodyBytes: MAX_BODY_BYTES,
       handle: async (request) => {
-        const given = settingsIn(request.body)
+        const given = { ...settingsIn(request.body) }
         const channel = changing.channel(request)
         const name = changing.topic(request)
+        const initial = changing.with_channels(request)
+          ? checkInitial(nsqd, name, permittedChannels(request, given['channels']))
+          : undefined
+        if (initial !== undefined && channel !== undefined)
+          throw invalidArg('with_channels', 'false with channel')
+        if (initial !== undefined) delete given['channels']
         const of = channel === undefined ? 'topic' : 'channel'
         const values = checkChange(given, { topic: name, channel, of }, broker.topicRules.limits)
         if (values['partitions']) checkPartitionable(nsqd, name)
@@ -68,19 +74,19 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         if (channel !== undefined && values['filter'])
           await checkFilterChange(nsqd, name, channel, values)
         if (changing.dry_run(request)) return dryRun(name, channel, values)
+        // Clients could use a new topic without its channels while it asks other nodes.
+        const mustNotWait = initial !== undefined && broker.find(name) === undefined
         // After validation, so that a refused change does not create the topic.
         const opened = isCreatedByCatalog(request, values) ? undefined : open(request)
         const pending = opened && nsqd.lookupds?.pendingSettings?.(opened)
-        if (pending !== undefined) await pending
+        if (pending !== undefined && !mustNotWait) await pending
         if (opened?.isExiting === true) throw new HttpError(404, 'TOPIC_NOT_FOUND')
         if (channel !== undefined) channelOf(opened!, channel)
-        await changeTopic(nsqd, request, { kind: 'set', channel, values }, () =>
-          change(
-            opened ?? openTopic(nsqd, name),
-            withCatalogValues(request, values, channel),
-            channel,
-          ),
-        )
+        await changeTopic(nsqd, request, { kind: 'set', channel, values, initial }, () => {
+          const target = opened ?? openTopic(nsqd, name)
+          change(target, withCatalogValues(request, values, channel), channel)
+          createChannels(target, undefined, initial)
+        })
         const topic = opened ?? openTopic(nsqd, name)
         if (channel === undefined && values[HOLD_UNTIL]) await endDeclaredHolds(request, topic)
         const warnings = [...warningsOf(given), ...warningsAfter(nsqd, topic, channel, values)]
@@ -119,7 +125,8 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
   function isCreatedByCatalog(request: HttpRequest, values: Values): boolean {
     const { replication } = nsqd
     const name = changing.topic(request)
-    if (broker.autoCreatesTopics || broker.find(name) !== undefined) return false
+    if (broker.autoCreatesTopics && !changing.with_channels(request)) return false
+    if (broker.find(name) !== undefined) return false
     if (changing.channel(request) !== undefined) return false
     if (replication?.coordinator === undefined || !replication.isReplicated(name)) return false
     return Boolean(values['partitions']) || changing.cluster(request) === true
@@ -200,19 +207,6 @@ function settingsView(topic: Topic, channel: ChannelName | undefined): ResponseB
 function shown(overrides: Values): Values {
   const { [DECLARED]: _, ...others } = overrides
   return others
-}
-
-export function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {
-  try {
-    const given = parseSettingsJson(body.toString())
-    if (typeof given === 'object' && given !== null && !Array.isArray(given)) return { ...given }
-  } catch {
-    // Refused below.
-  }
-  throw new HttpError(
-    400,
-    `INVALID_SETTING the body must be a JSON object${typographyHint(body.toString())}`,
-  )
 }
 
 function pastHoldWarning({ hold_until: until }: Values, nowMs: number): string[] {

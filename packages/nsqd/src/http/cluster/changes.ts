@@ -9,7 +9,7 @@ import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import { isDeclaredQueue } from '../../declare/declaration.ts'
 import { channelsIn } from '../admin/initial-settings.ts'
-import { settingsIn } from '../admin/settings-routes.ts'
+import { settingsIn } from '../setting-checks.ts'
 import type { HttpHost } from '../host.ts'
 import { declarationIn } from '../jobs/declare-route.ts'
 import { readersOf } from '../spec/parameter.ts'

@@ -27,10 +27,9 @@ import type { WantedSchedules } from '../../declare/schedules.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import { checkSaved } from '../admin/save-timeout.ts'
 import { httpErrorOf } from '../admin/schedule-routes.ts'
-import { settingsIn } from '../admin/settings-routes.ts'
 import { grantOf } from '../middleware/require-auth.ts'
 import { type AdminHost, paramsOf, topicOf } from '../params.ts'
-import { checkChange, warningsAfter } from '../setting-checks.ts'
+import { checkChange, settingsIn, warningsAfter } from '../setting-checks.ts'
 
 const MAX_BODY_BYTES = 1024 * 1024
 const FIELDS = ['settings', 'defaults', 'schedules', 'version']

@@ -19,6 +19,7 @@ const VALUES: Record<string, string> = {
   node: 'n',
   id: ID,
   with: 'settings',
+  with_channels: 'false',
   after: ID,
   except: `${ID}-${ID}`,
   key: 'k',

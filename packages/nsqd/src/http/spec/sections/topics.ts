@@ -108,6 +108,9 @@ export const TOPICS = {
         'Check that this node accepts the values, and return the unchanged settings. The catalog may still refuse them. Needs the feature `settings_dry_run`.',
       ),
       ...filterPreview,
+      with_channels: flag(
+        'Without `channel`: the body also has `channels`, with the settings of each by its name. The missing ones are created in the same step, so no client finds a new topic without them. Needs `subscribe_only` for them, and the feature `create_with`.',
+      ),
       unlisted: flag(
         "If the request creates the topic, do not send consumers to this node until it gets the topic's first message.",
       ),
