@@ -104,6 +104,8 @@ function settingsFindings(
     name.includes('/') && expectations.isExempt(topic, name.split('/')[0]!)
   if (names.length > 0 && names.every(isOfExempt)) return []
   const found = finding('SETTINGS_DIFFER', {
+    // One of the nodes then skips wanted messages, or delivers unwanted ones.
+    level: names.some((name) => name.endsWith('/filter')) ? 'warning' : 'notice',
     cause: names.length === 0 ? cause : `${cause}: ${listed(names)}`,
     advice: names.length === 0 ? 'unnamed' : 'named',
     topic,

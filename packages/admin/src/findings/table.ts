@@ -538,7 +538,7 @@ export const FINDINGS = {
     },
   },
   SETTINGS_DIFFER: {
-    levels: ['notice'],
+    levels: ['warning', 'notice'],
     entry: DIFFERENCES,
     advice: {
       named:

@@ -56,6 +56,9 @@ export function beginRestore(entry: TopicEntry, topic: SavedTopic, context: Entr
   entry.settings = {}
   for (const channel of entry.channels) delete channel.settings['order_by']
   copyScopes(entry, saved, true)
+  // Its version tells a replay since when the keys have been in their partitions.
+  const count = saved.settings['partitions']
+  if (count !== undefined) entry.settings['partitions'] = count
   // These prefixes are for the empty logs that leaders create until the restored ones replace them.
   const renew = (one: Partition): Partition => ({ ...one, idPrefix: newIdPrefix() })
   const { partitions, retired, formerCounts } = saved.layout

@@ -226,3 +226,20 @@ test('a repeated apply gives its filters to a node that has joined', async (t) =
   })
   assert.doesNotMatch(await world.must(apply), /not every node/)
 })
+
+test('status warns of a filter that differs between nodes', async (t) => {
+  const world = await PlainWorld.start(t)
+  await world.must(`apply ${fileWith(t, channel('c', 'a'))}`)
+  await world.http(world.first, 'PUT', '/topic/settings?topic=shop&channel=c', '{"filter":"off"}')
+  assert.match((await world.run('status')).text, /warning: topic shop has different settings/)
+})
+
+test('a restore is not taken for a change of partitions', async (t) => {
+  const world = await start(t, 'partitioned')
+  await world.must('topic set shop partitions=2 order_by=json:/order retain_for=1d')
+  await world.must('channel create shop all')
+  await publish(world)
+  await world.backUpAndRestore()
+  await world.must(`apply ${fileWith(t, channel('c', 'b', 'from = "1d"'))}`)
+  assert.deepEqual(await depths(world), { all: 4, c: 3 })
+})

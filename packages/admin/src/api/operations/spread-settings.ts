@@ -71,7 +71,7 @@ export async function spreadSettings(
   const hasLookupd = operation.transport.lookupds.length > 0
   if (creates && hasLookupd && !source.asksPeers) {
     operation.warnings.push(
-      'a node that joins later will not get these settings, because the nodes require credentials: repeat the command then, or use the configuration file',
+      "a node that joins later will not get these settings, because the nodes require credentials: repeat the command before it takes publishes, or use the configuration file for a topic's own settings",
     )
   }
   const current = [...unlisted.filter(isCurrent), ...written].map(({ node }) => node).toSorted()
