@@ -20,6 +20,7 @@ import {
   StillCopying,
   channelIn,
   FIXED_SETTINGS,
+  joinedEpochs,
   type Replication,
 } from '@tsq/cluster'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
@@ -95,6 +96,15 @@ export class Declaration {
     if (!this.#isReplicated) return `node.${this.topic.own.epoch}`
     const entry = this.#host.replication!.coordinator?.catalog.get(this.#name)
     return `catalog.${channelIn(entry, this.#channel)?.created ?? 0}`
+  }
+
+  /** Whether the topic is still the one that had this incarnation. It stays so when its node joins a cluster. */
+  continues(incarnation: string | undefined): boolean {
+    if (incarnation === this.incarnation) return true
+    const entry = this.#host.replication?.coordinator?.catalog.get(this.#name)
+    return (
+      entry !== undefined && joinedEpochs(entry).some((epoch) => incarnation === `node.${epoch}`)
+    )
   }
 
   /** Whether an earlier declaration of the channel is in effect. */

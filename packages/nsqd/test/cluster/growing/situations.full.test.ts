@@ -289,3 +289,13 @@ test('a dry run says that the waiting runs of a schedule are outside the order',
   await world.cluster.timeline.pass(15_000)
   assert.match(await warnings(), /q: its schedules have published/)
 })
+
+test('an older instance that reconnects after the join does not undo a newer declaration', async () => {
+  const world = await World.start()
+  const { incarnation } = await world.declare(world.a, { max_attempts: 2 })
+  await world.declare(world.a, { max_attempts: 1 })
+  await world.join()
+  const line = `PUT /channel/declare?${QUEUE}&queue=true&repeat=${incarnation}`
+  const { settings } = await world.must(world.b, line, { settings: { max_attempts: 2 } })
+  assert.equal(settings['max_attempts'], 1)
+})

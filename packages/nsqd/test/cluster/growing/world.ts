@@ -14,6 +14,7 @@ export interface Reply {
   readonly state: string
   readonly partitions: number
   readonly detail: string
+  readonly incarnation: string
   readonly problems: string[]
   readonly warnings: string[]
   readonly messages: { readonly token: string }[]
