@@ -3,6 +3,7 @@
 import type { TopicSummary } from '@tsq/admin/api'
 import { asError } from '@tsq/protocol'
 
+import { wideningFirst } from './filter-order.ts'
 import { type Change, type ChangeOf, labelOf, type Plan, settingsOf } from './plan.ts'
 import type { RunningCluster } from './running.ts'
 import { definitionOf } from './schedules.ts'
@@ -74,10 +75,13 @@ async function changeTopic(cluster: RunningCluster, topic: string, plan: Plan): 
     channels.filter(({ action }) => action === 'update'),
     (change) => setExemptions(cluster, change, ofTopic[0]),
   )
+  const isLate =
+    ofTopic[0]?.action === 'create' && channels.length > 0 && (await hasAppeared(cluster, topic))
   await inTurn(ofTopic, async (change) => {
     // Publishers and consumers may be waiting for a new topic, and must find it with its channels.
     if (
       change.action === 'create' &&
+      !isLate &&
       channels.length > 0 &&
       (await cluster.createsWithSettings(topic))
     ) {
@@ -95,17 +99,28 @@ async function changeTopic(cluster: RunningCluster, topic: string, plan: Plan): 
         : admin.setTopicSettings(topic, settingsOf({ ...change, values })),
     )
   })
-  const missing = channels.filter(({ action }) => action === 'create')
+  const missing = channels
+    .filter(({ action }) => action === 'create')
+    .map((one) => (isLate ? { ...one, from: 'beginning' } : one))
   if (missing.length > 0) {
     const create = (await cluster.createsWithSettings(topic)) ? createChannels : createOnOlderNodes
     await create(cluster, missing, plan.running.get(topic))
   }
   // Also for new channels, since some nodes may have had them already.
-  await inTurn(
-    channels.filter(({ values }) => values.length > 0),
-    (change) =>
-      cluster.complete(admin.setChannelSettings(topic, change.channel, settingsOf(change))),
+  await inTurn(wideningFirst(channels.filter(({ values }) => values.length > 0)), (change) =>
+    cluster.complete(admin.setChannelSettings(topic, change.channel, settingsOf(change))),
   )
+}
+
+/** Whether consumers have begun to use a topic that the plan takes for new. That causes a warning. */
+async function hasAppeared(cluster: RunningCluster, topic: string): Promise<boolean> {
+  const channels = (await cluster.topics()).find(({ name }) => name === topic)?.channels ?? []
+  if (channels.length === 0) return false
+  const names = channels.map(({ name }) => name).join(', ')
+  cluster.warnings.add(
+    `topic ${topic} was created meanwhile, and ${names} may have run without the file's settings or missed messages. Its other channels begin with the oldest stored message`,
+  )
+  return true
 }
 
 /** If a topic gets `ttl=1h` and one of its channels `ttl=off`, the channel must have its value first. */

@@ -9,6 +9,8 @@ export type NodeSettings = EffectiveSettings & { readonly node: string }
 
 /** Applications and operators change these while they run, so they are not part of a topology. */
 const TRANSIENT = new Set(['hold_until', 'rate_nodes'])
+/** In nsqd's warning about settings that a crash would undo. */
+const UNSAVED = 'in effect but not saved'
 const UNKNOWN_CA = /SELF_SIGNED_CERT|UNABLE_TO_VERIFY_LEAF|UNABLE_TO_GET_ISSUER/
 
 /** Calls Admin, collects its warnings, and takes no partial answer for a whole one. */
@@ -17,7 +19,7 @@ export class RunningCluster {
   readonly warnings = new Set<string>()
   /** The nsqds that have listed their topics. */
   nodes: readonly string[] = []
-  /** False if a node that keeps its own topology has stopped. The warnings name it. */
+  /** False if a node that keeps its own topology has stopped, or cannot save it. The warnings name it. */
   isWhole = true
   /** What the checks have found out for the reader of the plan. */
   readonly notes = new Set<string>()
@@ -32,7 +34,8 @@ export class RunningCluster {
   async complete<R extends AdminResult>(call: Promise<R>, ...harmless: string[]): Promise<R> {
     const result = await call
     for (const text of result.warnings) this.warnings.add(text)
-    if (result.departed !== undefined) this.isWhole = false
+    const isUnsaved = result.warnings.some((text) => text.includes(UNSAVED))
+    if (result.departed !== undefined || isUnsaved) this.isWhole = false
     const failed = result.failed.filter(({ code }) => !harmless.includes(code))
     if (failed.length === 0) return result
     const reasons = Array.from(

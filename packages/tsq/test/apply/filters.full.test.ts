@@ -243,3 +243,47 @@ test('a restore is not taken for a change of partitions', async (t) => {
   await world.must(`apply ${fileWith(t, channel('c', 'b', 'from = "1d"'))}`)
   assert.deepEqual(await depths(world), { all: 4, c: 3 })
 })
+
+test('a type that moves between channels reaches one of them at every step', async (t) => {
+  const world = await PlainWorld.start(t)
+  const fileOf = (...types: string[]) =>
+    fileWith(t, types.map((one, i) => channel(`c${i}`, one)).join(''))
+  await world.must(`apply ${fileOf('a,b', 'c', 'd', 'e')}`)
+  using admin = new Admin({ nsqd: world.first.address, allowPartial: true })
+  const set = admin.setChannelSettings.bind(admin)
+  admin.setChannelSettings = async (...call) => {
+    const result = await set(...call)
+    const { channels } = (await admin.topicSettings('shop')).nodes[0]!
+    const types = Object.values(channels).flatMap((one) =>
+      one['filter']!.split(' in ')[1]!.split(','),
+    )
+    assert.equal(new Set(types).size, 5)
+    return result
+  }
+  const cluster = new RunningCluster(admin)
+  await carryOut(cluster, await prepare(cluster, readTopology(fileOf('a', 'd', 'c', 'e,b'))))
+})
+
+test('channels get the messages of a topic that appears after the plan', async (t) => {
+  const world = await PlainWorld.start(t)
+  using admin = new Admin({ lookupd: world.lookupds[0]!.httpAddress, allowPartial: true })
+  const cluster = new RunningCluster(admin)
+  const file = fileWith(
+    t,
+    `[topics.shop]\nretain_for = "1d"\n${channel('a', 'a')}${channel('b', 'b')}`,
+  )
+  const plan = await prepare(cluster, readTopology(file))
+  await world.must('channel create shop a')
+  await publish(world)
+  await carryOut(cluster, plan)
+  assert.deepEqual(await depths(world), { a: 1, b: 3 })
+  assert.match([...cluster.warnings].join(), /created meanwhile/)
+})
+
+test('apply fails while a node cannot save its settings', async (t) => {
+  const world = await PlainWorld.start(t)
+  const apply = `apply ${fileWith(t, channel('c', 'a'))}`
+  await world.must(apply)
+  world.first.nsqd.broker.find('shop')!.own.saver.settingsError = new Error('ENOSPC')
+  await expectFailure(world, apply, /not saved/)
+})
