@@ -119,9 +119,13 @@ function reasonFor(topic: string, nodes: readonly EffectiveSettings[]): string |
   return Object.entries(REASONS).find(([setting]) => isOn(setting))?.[1]
 }
 
+/** One discovery address is enough, as after the loss of a machine: nsqd checks itself that no node with messages is missing. */
 function complete<R extends AdminResult>(result: R): R {
-  if (!result.ok) throw cannotTell(result.failed.map(({ node, message }) => `${node}: ${message}`))
-  return result
+  const { nodes, failed, warnings } = result
+  const causes = failed.map(({ node, message }) => `${node}: ${message}`)
+  const isSpare = failed.every(({ kind, code }) => kind === 'nsqlookupd' && code === 'UNREACHABLE')
+  if (!result.ok && (!isSpare || nodes.length === 0)) throw cannotTell(causes)
+  return { ...result, warnings: [...warnings, ...causes.map((cause) => `skipped ${cause}`)] }
 }
 
 function cannotTell(causes: readonly string[]): Error {

@@ -44,7 +44,7 @@ const setTopicOptions = defineOptions({
 /** On top of the pause: nsqd waits for NATS and the other nodes before and after it. */
 const PARTITIONING_MS = 60_000
 const FIXED =
-  'order_by, dedupe_by and dedupe_count are fixed until a partitioned topic is deleted, and changing its partition count pauses publishes'
+  'order_by, dedupe_by and dedupe_count are fixed until a partitioned topic is deleted, and changing its partition count pauses publishes. Earlier messages that are delayed, returned or rerun then have no order with new ones'
 const NOT_COVERED = 'not covered: any node that has the topic and is down now'
 
 const partitionColumns: readonly Column<PartitionSummary>[] = [

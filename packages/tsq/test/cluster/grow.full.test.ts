@@ -1,6 +1,9 @@
 // `tsq cluster grow` on simulated nodes. interop/partitions/growing follows its guide.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { test, type TestContext } from 'node:test'
 
 import { Admin } from '@tsq/admin/api'
@@ -124,6 +127,36 @@ test('status counts the log of a second node apart from the one partition', asyn
   assert.match((await grow('a')).text, /a: OK, 1 partition/)
   const { out } = await tsq('status', `--nsqd-http-address=${world.nodes[0]!.address}`)
   assert.match(out, /^a +1 \+ 1 retired /m)
+})
+
+test('a discovery address that is down does not stop it', async (t) => {
+  const { world } = await setUp(t, ['a'])
+  await world.must('topic set a retain_for=1d')
+  const producers = world.nodes.map(({ address }) => {
+    const port = Number(address.split(':')[1])
+    return {
+      broadcast_address: '127.0.0.1',
+      http_port: port,
+      tcp_port: port,
+      topics: ['a'],
+      tombstones: [false],
+    }
+  })
+  const body = JSON.stringify({ producers, topics: ['a'], channels: ['c'] })
+  const servers = [
+    createServer((_, response) => response.end(body)),
+    createServer(({ socket }) => socket.destroy()),
+  ]
+  const flags: string[] = []
+  for (const server of servers) {
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    t.after(() => server.close().closeAllConnections())
+    flags.push(`--lookupd-http-address=127.0.0.1:${(server.address() as AddressInfo).port}`)
+  }
+  assert.match((await tsq('cluster', 'grow', flags[1]!)).err, /failed to query any/)
+  const { code, out, err } = await tsq('cluster', 'grow', ...flags)
+  assert.equal(code, 0, err)
+  assert.match(out, /a: OK/)
 })
 
 test('a node without replication says what it lacks', async (t) => {
