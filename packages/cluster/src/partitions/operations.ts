@@ -111,17 +111,24 @@ export class Operations {
     const deadline = new Deadline(clock, limitMs, signal)
     if (before !== undefined && this.#mayFill(name, change))
       await this.#checkRoom(name, change, requestId, deadline)
+    // They have a request id of their own, since a conversion has committed under that of the change.
+    const addChannels = (entry: TopicEntry): boolean => {
+      if (change.kind !== 'set' || change.initial === undefined) return false
+      if (!beginChange(entry, clock.wallMs(), `${requestId}/channels`)) return false
+      applyChange(entry, { kind: 'create', initial: change.initial })
+      return true
+    }
     const write = async (): Promise<void> => {
       const plan = isPartitioning ? await this.#plan(name, values, prepared!) : undefined
       await catalog.update(name, (entry) => {
         const isOutdated = entry.version > ((prepared ?? options).ifVersion ?? Infinity)
-        if (!beginChange(entry, clock.wallMs(), requestId)) return false
+        if (!beginChange(entry, clock.wallMs(), requestId)) return addChannels(entry)
         if (isOutdated) throw new ChangeOutdated()
         checkCount(entry, values)
         checkUnprotected(entry, change)
         if (plan !== undefined && entry.layout === undefined) partition(entry, plan)
         else applyChange(entry, change)
-        if (change.kind === 'set') applyChange(entry, { kind: 'create', initial: change.initial })
+        addChannels(entry)
         return true
       })
     }

@@ -287,3 +287,15 @@ test('apply fails while a node cannot save its settings', async (t) => {
   world.first.nsqd.broker.find('shop')!.own.saver.settingsError = new Error('ENOSPC')
   await expectFailure(world, apply, /not saved/)
 })
+
+test('a topic whose messages move into partitions gets its channels too', async (t) => {
+  const world = await start(t, 'replicated')
+  await publish(world)
+  using admin = new Admin({ nsqd: world.nodes.map(({ address }) => address), wholeCluster: true })
+  await admin.setTopicSettings(
+    'shop',
+    { partitions: 2 },
+    { channels: { a: { filter: ONLY_A }, all: {} } },
+  )
+  assert.deepEqual(await depths(world), { a: 1, all: 4 })
+})
