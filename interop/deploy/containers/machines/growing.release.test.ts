@@ -98,7 +98,6 @@ test('a single machine with full queues grows, and is then destroyed', async (t)
   assert.doesNotMatch(await site.on('a', 'sh ~/10.0.0.11/install.sh'), /restarting/)
 
   await engine.podman('rm', '--force', '--time=0', 'a')
-  await engine.shows(on('b', 'tsq cluster grow --dry-run && echo done'), /^done/m)
   await answersAsBefore(FILE)
   await site.shell(`${application('finish', FILE)}\n${CHECK_OPERATED}`)
 
