@@ -262,6 +262,11 @@ export class TopicSettings {
     return { settings, own, from, channels }
   }
 
+  /** Whether the topic itself has a value for a setting. Unlike {@link view}, it suits each publish. */
+  hasOwn(setting: string): boolean {
+    return Object.hasOwn(this.#topic, setting)
+  }
+
   // ---- Changes --------------------------------------------------------------------------------------------------
 
   /**

@@ -41,5 +41,7 @@ export async function withStreams(
   if (!(cause instanceof StreamRefused)) throw cause
   const restricted = { ...placement, createdShards }
   if (!shardsFor(restricted).some(isMissing)) return restricted
-  throw new ResizeFailed(`cannot create the streams of the new partitions - ${cause.message}`, { cause })
+  throw new ResizeFailed(`cannot create the streams of the new partitions - ${cause.message}`, {
+    cause,
+  })
 }

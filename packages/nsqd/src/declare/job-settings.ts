@@ -1,7 +1,6 @@
 // Turns on the settings that a job from the outbox needs. A queue does that itself before it adds a
 // job, but the program that writes a row may never reach nsqd, and a relay may only publish.
 
-import type { Topic } from '@tsq/broker'
 import { HeaderFinder, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
 import type { SessionHost } from '../session/session.ts'
@@ -29,7 +28,10 @@ export function jobSettingsOn(host: DeclarationHost): NonNullable<SessionHost['p
       for (const channel of topic.channels.values()) {
         if (channel.settings[property]) continue
         // Only a topic that an application has declared gets defaults.
-        if (topic.settings.declaredFor(channel.name) !== undefined && !hasValue(topic, setting))
+        if (
+          topic.settings.declaredFor(channel.name) !== undefined &&
+          !topic.settings.hasOwn(setting)
+        )
           return turnOn(new Declaration(host, topic.name, channel.name), setting)
       }
     }
@@ -40,9 +42,6 @@ export function jobSettingsOn(host: DeclarationHost): NonNullable<SessionHost['p
 async function turnOn(declaration: Declaration, setting: string): Promise<void> {
   await declaration.applySettings({ settings: {}, defaults: { [setting]: 'yes' } })
   // The publish would otherwise ask again at once, without end.
-  if (!hasValue(declaration.topic, setting)) throw new Error(`${setting} is not in effect yet`)
-}
-
-function hasValue({ settings }: Topic, setting: string): boolean {
-  return setting in settings.view().own
+  if (!declaration.topic.settings.hasOwn(setting))
+    throw new Error(`${setting} is not in effect yet`)
 }
