@@ -27,6 +27,10 @@ function warningsFor(
   )
 }
 
+function codesOf(...nodes: NodeReport[]): string[] {
+  return [...replicationFindings(nodes), ...scheduleFindings(nodes)].map(({ code }) => code)
+}
+
 describe('findings about replication', () => {
   it('are absent while healthy, or without replication', () => {
     assert.deepEqual(warningsFor(node('b1:4151'), node('b2:4151')), [])
@@ -54,8 +58,6 @@ describe('findings about replication', () => {
       ...node('b1:4151', { state: 'no quorum', silent }),
       failing_schedules: [{ name: 'tick', topic: 't', error: 'shard 6 has no leader' }],
     }
-    const codesOf = (...nodes: NodeReport[]) =>
-      [...replicationFindings(nodes), ...scheduleFindings(nodes)].map(({ code }) => code)
     assert.deepEqual(codesOf(cut, node('b2:4151')), ['NO_QUORUM'])
     assert.deepEqual(codesOf(cut), ['NO_QUORUM', 'NODE_ABSENT', 'SCHEDULE_FAILING'])
   })

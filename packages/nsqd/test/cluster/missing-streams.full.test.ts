@@ -12,7 +12,7 @@ import { clusterWith, publishTo } from './support.ts'
 const REFUSED = { name: 'ResizeFailed', message: /cannot create the streams.*three NATS servers/ }
 
 const setCount = (cluster: SimulatedCluster, partitions: number, topic: string = TOPIC) =>
-  cluster.change({ kind: 'set', values: { partitions } }, topic as typeof TOPIC)
+  cluster.change({ kind: 'set', values: { partitions } }, topic)
 
 const shardsOf = ({ listening }: SimulatedCluster, topic: string = TOPIC) =>
   listening[0]!.coordinator.catalog.get(topic)?.layout?.partitions.map(({ shard }) => shard)
