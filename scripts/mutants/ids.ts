@@ -24,7 +24,7 @@ export const ID_MUTANTS: readonly Mutant[] = [
   {
     name: 'track_ids: forgets in a restart that a replacement waits for a lease',
     file: 'broker/dist/src/dedupe/pending-ids.js',
-    text: 'this.deliverAfter(runs, successor);',
+    text: 'this.deliverAfter(runs, successor, dueMs);',
     replacement: ';',
     caughtBy: 'packages/broker/test/dedupe/after-run.test.ts',
   },

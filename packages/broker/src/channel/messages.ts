@@ -72,7 +72,7 @@ export interface MessageFilter {
 
 /** Postpones the replacements of messages that were replaced while in flight. */
 export interface RunWatcher {
-  add(run: number, successor: number): void
+  add(run: number, successor: number, storedDueMs?: number): void
   postpones(sequence: number): boolean
   leftFlight(sequence: number): void
   endRuns(): void

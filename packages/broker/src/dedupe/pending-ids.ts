@@ -72,7 +72,7 @@ export class PendingIds {
    */
   readonly #dropped = new Map<number, number>()
   /** While a step of the log is being read: its replacements that were stored to wait for runs. */
-  readonly #waiting = new Map<number, readonly number[]>()
+  readonly #waiting = new Map<number, { runs: readonly number[]; dueMs: number }>()
 
   constructor(part: TrackedPart, dedupeBy: string, seed: number, dedupeWithin?: string) {
     this.part = part
@@ -240,9 +240,9 @@ export class PendingIds {
   }
 
   /** Makes each channel postpone a committed replacement while it has one of `runs` in flight. */
-  deliverAfter(runs: readonly number[], successor: number): void {
+  deliverAfter(runs: readonly number[], successor: number, storedDueMs?: number): void {
     for (const channel of this.part.channels.values())
-      for (const run of runs) channel.admin.deliverAfter(run, successor)
+      for (const run of runs) channel.admin.deliverAfter(run, successor, storedDueMs)
   }
 
   // ---- Opening --------------------------------------------------------------------------------------------------
@@ -338,7 +338,7 @@ export class PendingIds {
         const earlier = this.#dropped.get(named) ?? named
         if (earlier > 0 && this.#isPending(earlier)) superseded.push(earlier)
         if (dueMs === CANCELLATION_MARKER && !MOVED.findInFrame(frames, at)) cancelled.add(earlier)
-        if (earlier > 0 && this.#waiting.get(sequence)?.includes(earlier) !== true)
+        if (earlier > 0 && this.#waiting.get(sequence)?.runs.includes(earlier) !== true)
           this.#endLeases(earlier, sequence)
       }
       next = Math.max(next, firstSequence + count)
@@ -346,8 +346,8 @@ export class PendingIds {
     }
     // Only now, since it reads the log too.
     this.#scanBelow(next)
-    for (const [successor, runs] of this.#waiting) {
-      this.deliverAfter(runs, successor)
+    for (const [successor, { runs, dueMs }] of this.#waiting) {
+      this.deliverAfter(runs, successor, dueMs)
       superseded.push(...runs)
     }
     this.#waiting.clear()
@@ -426,7 +426,7 @@ export class PendingIds {
     const runs = readAwaitedRuns(frames, headers, body, this.part.idPrefixes, sequence)
     if (runs.length > 0) {
       this.replacedRuns.set(this.table.hash, runs)
-      this.#waiting.set(sequence, runs)
+      this.#waiting.set(sequence, { runs, dueMs })
     }
     if (superseded === undefined && this.#isReplayed(holder)) return 0
     // Release 0.4.0 did not record it. The latest message with the id is then taken for it, unless

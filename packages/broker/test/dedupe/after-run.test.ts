@@ -102,6 +102,26 @@ describe('##after', () => {
     assert.deepEqual(worker.takeRuns(), ['new#1'])
   })
 
+  test('knows after a restart whether the delay of the replacement is over', async () => {
+    for (const [delayMs, isPromoted, expected] of [
+      [0, false, ['new#1']],
+      [HOUR_MS, true, ['new#1']],
+      [HOUR_MS, false, []],
+      [9_000, false, []],
+    ] as const) {
+      const { broker: first, run } = running()
+      replace(first, 'a', 'new', delayMs, AFTER)
+      if (isPromoted) await promote(first, 'a')
+      first.pass(6_000)
+      const broker = await first.reopen()
+      const worker = new Worker(broker.c, holderOf(1, 2))
+      assert.deepEqual(worker.renew(run), ['done'])
+      worker.req(run)
+      broker.pass(1)
+      assert.deepEqual(worker.takeRuns(), expected, `a delay of ${delayMs} ms`)
+    }
+  })
+
   test('gives the id back to the run if the replacement is cancelled', async () => {
     const { broker } = running()
     replace(broker, 'a', 'new', 0, AFTER)

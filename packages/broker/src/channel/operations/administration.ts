@@ -176,13 +176,13 @@ export class Administration {
    * If `run` is in flight, postpones its deferred replacement until it no longer is, and then
    * cancels `run` unless that has finished.
    */
-  deliverAfter(run: number, successor: number): void {
+  deliverAfter(run: number, successor: number, storedDueMs?: number): void {
     const { window, messages } = this.#state
     if (window.stateOf(run) !== IN_FLIGHT) return
     messages.replacedRuns ??= new ReplacedRuns(this.#state, this.#context.clock, (ended) =>
       this.cancel([ended], 'replaced'),
     )
-    messages.replacedRuns.add(run, successor)
+    messages.replacedRuns.add(run, successor, storedDueMs)
   }
 
   /**

@@ -30,15 +30,36 @@ export class ReplacedRuns {
     this.#cancel = cancel
   }
 
-  /** @param run is in flight. @param successor is deferred, or has come due before a restart. */
-  add(run: number, successor: number): void {
+  /**
+   * @param run is in flight.
+   * @param successor is deferred, or has come due before a restart.
+   * @param storedDueMs when a log is opened: the due time that the successor was published with.
+   */
+  add(run: number, successor: number, storedDueMs?: number): void {
     const { window, redelivery } = this.#state
     this.#isDue.delete(this.#successorOf.get(run) ?? 0)
     this.#successorOf.set(run, successor)
-    this.#isDue.set(successor, false)
+    this.#isDue.set(
+      successor,
+      storedDueMs !== undefined && this.#wasPostponed(successor, storedDueMs),
+    )
     if (window.stateOf(successor) !== WAITING) return
     this.postpones(successor)
     redelivery.drop()
+  }
+
+  /**
+   * Whether the deadline from a checkpoint is a postponement rather than the message's own delay.
+   * That delay is then over, or lies well beyond the deadline because the message was promoted.
+   */
+  #wasPostponed(successor: number, storedDueMs: number): boolean {
+    const { window, dueTimes } = this.#state
+    if (window.stateOf(successor) !== DEFERRED) return false
+    const now = this.#clock.now()
+    const deadline = window.deadlineOf(successor)
+    if (deadline > now + POSTPONE_MS) return false
+    const ownDeadline = storedDueMs - dueTimes.offsetMs()
+    return ownDeadline <= now || ownDeadline > deadline + POSTPONE_MS
   }
 
   /** Called when a message comes due. Defers it again and returns true if it waits for a run. */
