@@ -40,7 +40,11 @@ export function replicationFindings(
   const reports = nodes.flatMap((node): Replicating[] => {
     const { address, upMs, replication } = node
     if (replication === undefined) return []
-    return [{ ...replication, address, upMs, ...(isCutOff(node, nodes) && { silent: [] }) }]
+    // A node that stops says so in its stream, so that is no conclusion from its silence.
+    const silent = replication.silent.filter(
+      ({ why }) => why === 'stopped' || !isCutOff(node, nodes),
+    )
+    return [{ ...replication, address, upMs, silent }]
   })
   if (reports.length === 0) return []
   const nameOf = shortNames([
