@@ -20,10 +20,10 @@ export {
   hasApplied,
   PAUSE_MS,
   SCHEDULES_SHARD,
+  joinedEpochs,
   settingsOf,
   unfinishedRestore,
 } from './partitions/catalog/entry.ts'
-export { joinedEpochs } from './partitions/catalog/joining.ts'
 export { seekOf } from './partitions/catalog/seek.ts'
 export type { Coordinator } from './partitions/coordinator/coordinator.ts'
 export type { Departure } from './partitions/departure.ts'

@@ -160,6 +160,13 @@ export function hasHadLog(entry: TopicEntry, shard: number): boolean {
   return Object.hasOwn(restore.idPrefixes, shard)
 }
 
+/** The epochs of the nodes' own topics that this entry continues, as far as it still records their joins. */
+export function joinedEpochs({ deleted, requests }: TopicEntry): string[] {
+  return deleted === undefined
+    ? requests.flatMap((id) => /^join-\d+-(\d+)$/.exec(id)?.[1] ?? [])
+    : []
+}
+
 /** The partitions that take publishes, or are asked about their ids whatever the count. */
 export function partitionsInUse(layout: Layout | undefined): Partition[] {
   const moved = layout?.retired?.filter(({ movedAt }) => movedAt !== undefined) ?? []

@@ -28,13 +28,6 @@ export async function shareQueues(broker: Broker, catalog: Catalog): Promise<voi
   }
 }
 
-/** The epochs of the nodes' own topics that this entry continues, as far as it still records their joins. */
-export function joinedEpochs({ deleted, requests }: TopicEntry): string[] {
-  return deleted === undefined
-    ? requests.flatMap((id) => /^join-\d+-(\d+)$/.exec(id)?.[1] ?? [])
-    : []
-}
-
 /** Undefined unless an application has declared the topic. */
 function queueIn({ topicRules }: Broker, closed: ClosedTopic): LocalTopic | undefined {
   const { folder } = closed
