@@ -16,6 +16,7 @@ export type { Change } from './partitions/catalog/changes.ts'
 export {
   allPartitions,
   channelIn,
+  countSince,
   FIXED_SETTINGS,
   hasApplied,
   PAUSE_MS,

@@ -4,6 +4,7 @@ import { restoredIdPrefix } from '@tsq/broker'
 
 import { addRequests, applyChange, beginChange } from '../partitions/catalog/changes.ts'
 import {
+  countSince,
   channelIn,
   type Partition,
   type Restore,
@@ -56,9 +57,7 @@ export function beginRestore(entry: TopicEntry, topic: SavedTopic, context: Entr
   entry.settings = {}
   for (const channel of entry.channels) delete channel.settings['order_by']
   copyScopes(entry, saved, true)
-  // Its version tells a replay since when the keys have been in their partitions.
-  const count = saved.settings['partitions']
-  if (count !== undefined) entry.settings['partitions'] = count
+  entry.restore = { ...entry.restore, countSince: countSince(saved) }
   // These prefixes are for the empty logs that leaders create until the restored ones replace them.
   const renew = (one: Partition): Partition => ({ ...one, idPrefix: newIdPrefix() })
   const { partitions, retired, formerCounts } = saved.layout

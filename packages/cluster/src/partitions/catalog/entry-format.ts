@@ -136,7 +136,12 @@ const ENTRY = object<TopicEntry>({
   ],
   restore: [
     'restore',
-    object<Restore>({ backup: 'backup', version: 'version', idPrefixes: 'idPrefixes' }),
+    object<Restore>({
+      backup: 'backup',
+      version: 'version',
+      idPrefixes: 'idPrefixes',
+      countSince: 'countSince',
+    }),
   ],
 })
 

@@ -90,6 +90,8 @@ export interface Restore {
   readonly version: number
   /** By shard, the id prefix of the restored log. */
   readonly idPrefixes: Readonly<Record<string, number>>
+  /** The {@link countSince} of the backup, since a restore gives the count a new version. */
+  readonly countSince?: number | undefined
 }
 
 /** The ids of the latest conversions, by their outcome. They outlast a deletion of the topic. */
@@ -158,6 +160,14 @@ export function hasHadLog(entry: TopicEntry, shard: number): boolean {
   if (allPartitions(layout).some(isMoved)) return true
   if (restore?.version !== partitioned || layout?.isRestoring === true) return false
   return Object.hasOwn(restore.idPrefixes, shard)
+}
+
+/** A version, and so a time in Unix ms, after which a partitioned topic's count has not changed. */
+export function countSince({ layout, settings, restore }: TopicEntry): number {
+  const setAt = settings['partitions']?.version ?? 0
+  if (restore?.version === setAt && restore.countSince !== undefined) return restore.countSince
+  // Each of the two versions also rises for other reasons.
+  return Math.min(layout!.generation, setAt)
 }
 
 /** The epochs of the nodes' own topics that this entry continues, as far as it still records their joins. */

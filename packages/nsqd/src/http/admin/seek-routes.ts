@@ -10,7 +10,7 @@ import {
   TopicFull,
   previewSeek,
 } from '@tsq/broker'
-import { seekOf } from '@tsq/cluster'
+import { countSince, seekOf } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
@@ -149,11 +149,11 @@ function orderedSince(
   topic: Topic,
   start: string | null,
 ): { ordered_since: string } | undefined {
-  const { layout, settings } = replication?.coordinator?.catalog.get(topic.name) ?? {}
-  if (layout === undefined || start === null) return undefined
+  const entry = replication?.coordinator?.catalog.get(topic.name)
+  if (entry?.layout === undefined || start === null) return undefined
+  const { layout } = entry
   if (layout.partitions.length === 1 && !layout.retired?.length) return undefined
-  // Each of the two versions also rises for other reasons.
-  const sinceMs = Math.min(layout.generation, settings!['partitions']?.version ?? 0)
+  const sinceMs = countSince(entry)
   return Date.parse(start) < sinceMs
     ? { ordered_since: new Date(sinceMs).toISOString() }
     : undefined
