@@ -1,5 +1,6 @@
 // A sample of the scripts of packages/tsq/test/contract, on real processes and in three languages.
 
+import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
 import { SEED, until } from '@tsq/testing'
@@ -51,11 +52,14 @@ test('a cluster behind one address answers as the oracle does', { skip }, async 
   const natsServer = await prepareOrSkip(t, buildNatsServer)
   if (natsServer === undefined) return
   const site = await startSite(t, natsServer)
+  const servers = { nsqd: site.httpAddress, wholeCluster: true, authSecret: site.secrets.admin }
+  using admin = new Admin({ ...servers, allowPartial: true })
+  // The scripts compare answers in a running cluster. While several first topics create the shards'
+  // streams at once, a call can run out of time, as docs/limitations.md says.
+  assert.deepEqual((await admin.setTopicSettings('all_shards', { partitions: 12 })).failed, [])
   await t.test('with all nodes', (inner) => playSample(inner, site))
 
   await site.nodes[0]!.end('SIGKILL')
-  const servers = { nsqd: site.httpAddress, wholeCluster: true, authSecret: site.secrets.admin }
-  using admin = new Admin({ ...servers, allowPartial: true })
   const running = new Set<string | null>(site.nodes.slice(1).map((node) => node.httpAddress))
   const hasFailedOver = async (): Promise<boolean> => {
     const leaders = (await admin.stats()).topics.flatMap(({ partitions = [] }) => partitions)
