@@ -12,6 +12,7 @@ import type { TopicName } from '@tsq/protocol'
 import { checkName, hasSameTiming, parseDefinition } from './definition.ts'
 import { doubtsOf } from './doubts.ts'
 import { MAX_SCHEDULES } from './limits.ts'
+import { ManualRun } from './manual-run.ts'
 import { ScheduleError } from './error.ts'
 import { type FieldFeature, HEADER_FIELDS } from './headers.ts'
 import { clockProblem, isAhead } from './plan.ts'
@@ -19,11 +20,13 @@ import { type RunContext, shardOf } from './run.ts'
 import { Runner } from './runner.ts'
 import { nextTimes, type ScheduleView, viewOf } from './view.ts'
 
-const MAX_REQUESTS = 100
 /** How long a request for a manual run waits for its message. */
 const RUN_WAIT_MS = 5_000
-/** How long `set` is repeated in a cluster. The first one creates the store, which then has to elect a leader. */
-const SET_WAIT_MS = 6_000
+/** How long a read or a change is repeated in a cluster. */
+const STORE_WAIT_MS = 6_000
+
+/** Changes a copy of an entry, and returns whether to store it. */
+type Edit = (entry: ScheduleEntry, nowMs: number) => boolean
 
 export interface SchedulesContext extends RunContext {
   /** Whether the schedules belong to a cluster, and not to this node. */
@@ -87,7 +90,7 @@ export class Schedules {
 
   /** The current schedules, sorted by name. Each view is made on demand, since that takes up to a millisecond. */
   async list(name?: string): Promise<(() => ScheduleView)[]> {
-    await this.#context.catalog.refresh()
+    await this.#refresh()
     return this.#entries
       .filter((entry) => name === undefined || entry.name === name)
       .toSorted((a, b) => (a.name < b.name ? -1 : 1))
@@ -95,7 +98,7 @@ export class Schedules {
   }
 
   async get(selector: Selector): Promise<ScheduleView> {
-    await this.#context.catalog.refresh()
+    await this.#refresh()
     return this.#view(selector)
   }
 
@@ -137,12 +140,12 @@ export class Schedules {
 
   /** The current definitions, by name. */
   async definitions(): Promise<Map<string, Definition>> {
-    await this.#context.catalog.refresh()
+    await this.#refresh()
     return new Map(this.#entries.map(({ name, definition }) => [name, definition!]))
   }
 
   async definitionOf(name: string): Promise<Definition | undefined> {
-    await this.#context.catalog.refresh()
+    await this.#refresh()
     return this.#context.catalog.get(name)?.definition
   }
 
@@ -151,18 +154,12 @@ export class Schedules {
     selector: Selector,
     given: Readonly<Record<string, unknown>>,
   ): Promise<ScheduleView & { readonly changed: boolean }> {
-    const { configured, clock, signal } = this.#context
+    const { configured } = this.#context
     const { name } = selector
     const definition = this.parse(name, given)
     const isConfigured = configured.has(name)
     if (isConfigured && !isDeepStrictEqual(definition, configured.get(name))) throw inFile(name)
-    const define = (): Promise<boolean> => this.define(selector, definition, isConfigured)
-    const isChanged = await (this.isShared
-      ? new Deadline(clock, SET_WAIT_MS, signal).retry(
-          define,
-          (error) => error instanceof ScheduleError,
-        )
-      : define())
+    const isChanged = await this.define(selector, definition, isConfigured)
     return { ...this.#view({ name }), changed: isChanged }
   }
 
@@ -226,16 +223,12 @@ export class Schedules {
   /** Asks the owner to publish one more message, and waits a few seconds for that. */
   async run(selector: Selector): Promise<ScheduleView> {
     const { catalog, clock } = this.#context
-    let dueMs = 0
-    await this.#update(selector.name, (entry, nowMs) => {
+    const request = new ManualRun()
+    const add: Edit = (entry, nowMs) => {
       checkFound(entry, selector)
-      if (entry.requests.length >= MAX_REQUESTS) {
-        throw new ScheduleError('SCHEDULE_CONFLICT', `${MAX_REQUESTS} runs are waiting already`)
-      }
-      dueMs = Math.max(Math.floor(nowMs), (entry.requests.at(-1) ?? 0) + 1)
-      entry.requests = [...entry.requests, dueMs]
-      return true
-    })
+      return request.addTo(entry, nowMs)
+    }
+    await this.#update(selector.name, add, () => request.failed())
     await new Promise<void>((resolve) => {
       const end = (): void => {
         this.#waiters.delete(check)
@@ -243,7 +236,7 @@ export class Schedules {
         resolve()
       }
       const check = (): void => {
-        if (!catalog.get(selector.name)!.requests.includes(dueMs)) end()
+        if (!catalog.get(selector.name)!.requests.includes(request.dueMs)) end()
       }
       const cancel = clock.after(RUN_WAIT_MS, end)
       this.#waiters.add(check)
@@ -254,9 +247,13 @@ export class Schedules {
 
   async delete(selector: Selector): Promise<void> {
     const { name } = selector
-    await this.#update(name, (entry) => {
+    let hasTried = false
+    let mayBeStored = false
+    const remove: Edit = (entry) => {
+      if (mayBeStored && entry.definition === undefined) return false
       checkFound(entry, selector)
       if (this.#context.configured.has(name)) throw inFile(name)
+      hasTried = true
       // A claimed run may still be stored, and must not be repeated by a new schedule of this name.
       const afterMs = Math.max(entry.afterMs, entry.run?.dueMs ?? 0)
       Object.assign(entry, SCHEDULES.empty(entry.name as TopicName), {
@@ -264,14 +261,36 @@ export class Schedules {
         afterMs,
       })
       return true
+    }
+    await this.#update(name, remove, () => (mayBeStored = hasTried))
+  }
+
+  #refresh(): Promise<void> {
+    return this.#repeat(() => this.#context.catalog.refresh())
+  }
+
+  /** @param onFailure is called after an attempt whose edit may have been stored without a response. */
+  #update(name: string, edit: Edit, onFailure?: () => void): Promise<void> {
+    const { catalog, clock } = this.#context
+    return this.#repeat(async () => {
+      try {
+        await catalog.update(name as TopicName, (entry) => {
+          const nowMs = clock.wallMs()
+          return edit(entry, nowMs) && changed(entry, nowMs)
+        })
+      } catch (error) {
+        onFailure?.()
+        throw error
+      }
     })
   }
 
-  #update(name: string, edit: (entry: ScheduleEntry, nowMs: number) => boolean): Promise<void> {
-    return this.#context.catalog.update(name as TopicName, (entry) => {
-      const nowMs = this.#context.clock.wallMs()
-      return edit(entry, nowMs) && changed(entry, nowMs)
-    })
+  /** NATS drops the requests for a stream that is electing a leader, as the store does when the first schedule creates it. */
+  #repeat(attempt: () => Promise<void>): Promise<void> {
+    if (!this.isShared) return attempt()
+    const { clock, signal } = this.#context
+    const deadline = new Deadline(clock, STORE_WAIT_MS, signal)
+    return deadline.retry(attempt, (error) => error instanceof ScheduleError)
   }
 
   #view(selector: Selector): ScheduleView {

@@ -79,6 +79,42 @@ test('every instance can set the first schedule while its store is still being c
   assert.equal(results.filter(({ changed }) => changed).length, 1)
 })
 
+for (const lost of ['read', 'write', 'response'] as const) {
+  test(`every call succeeds, and takes effect once, although NATS loses a ${lost}`, async (t) => {
+    const cluster = await startWithSchedules(SEED)
+    const { timeline, nats } = cluster
+    const ids = collect(cluster, 'ticks')
+    const schedules = schedulesOf(cluster.nodes[0]!)
+    const store = cluster.nodes[0]!.coordinator.transport.schedules
+    const method = lost === 'read' ? 'firstFrom' : 'put'
+    const despiteLoss = async <T>(call: () => Promise<T>): Promise<T> => {
+      const lose = (...args: Parameters<typeof store.put>): Promise<never> => {
+        if (lost === 'response') nats.schedules.put(...args)
+        return new Promise(() => undefined)
+      }
+      const { mock } = t.mock.method(store, method, lose, { times: 1 })
+      const result = await timeline.wait(call())
+      assert.equal(mock.callCount(), 1)
+      await timeline.pass(6_000)
+      return result
+    }
+    await despiteLoss(() => schedules.set(JOB, { ...GIVEN, every: '1000h' }))
+    if (lost === 'read') {
+      assert.equal((await despiteLoss(() => schedules.list())).length, 1)
+      assert.equal((await despiteLoss(() => schedules.get(JOB))).name, 'job')
+      assert.equal((await despiteLoss(() => schedules.definitions())).size, 1)
+    }
+    assert.ok((await despiteLoss(() => schedules.setPaused(JOB, true))).paused)
+    // The owner polls every 3 s, so it runs some of these before the repetition and some after it.
+    for (let runs = 1; runs <= 4; runs++) {
+      await despiteLoss(() => schedules.run(JOB))
+      assert.equal(ids.size, runs)
+    }
+    await despiteLoss(() => schedules.delete(JOB))
+    await assert.rejects(timeline.wait(schedules.delete(JOB)), { code: 'SCHEDULE_NOT_FOUND' })
+  })
+}
+
 test('any node pauses, runs and deletes it', async () => {
   const cluster = await startWithSchedules(SEED)
   const { timeline } = cluster

@@ -186,9 +186,10 @@ export class Conversion {
       if (joined.at(-1)!.report.conversion !== this.#id) throw new PlanOutdated()
     }
     this.#members = joined
-    await this.#context.catalog.refresh()
+    const { catalog, clock, quorumTimeoutMs, signal } = this.#context
+    await new Deadline(clock, quorumTimeoutMs, signal).retry(() => catalog.refresh())
     if (sourcesOf(joined).length === 0) throw new PlanOutdated()
-    this.#checkLayout(this.#context.catalog.get(this.#topic) ?? this.#before)
+    this.#checkLayout(catalog.get(this.#topic) ?? this.#before)
   }
 
   #checkLayout({ layout, deleted, partitionCount }: TopicEntry): void {

@@ -5,7 +5,8 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import { applyChange, beginChange, type Change, type LocalScope } from '../catalog/changes.ts'
 import { channelIn, type TopicEntry } from '../catalog/entry.ts'
-import { ResizeFailed } from '../errors.ts'
+import { Deadline } from '../deadline.ts'
+import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { agreementAmong, askToAgree } from './agreement.ts'
 import { type Growth, surveyNow } from './growth.ts'
@@ -17,7 +18,7 @@ export async function shareTopic(
   name: TopicName,
   isDryRun: boolean,
 ): Promise<Growth> {
-  const { catalog, clock } = context
+  const { catalog, clock, quorumTimeoutMs, signal } = context
   const { members, absent } = await surveyNow(context, name)
   const partitions = catalog.get(name)?.layout?.partitions.length ?? 0
   const facts = { partitions, sources: [], freeBytes: undefined, problems: [], warnings: [] }
@@ -32,12 +33,16 @@ export async function shareTopic(
   const problems = [...absent, ...differences.map(askToAgree)]
   if (isDryRun) return { ...facts, state: 'needed', problems }
   if (problems.length > 0) throw new ResizeFailed(problems.join('; '))
-  await catalog.update(name, (entry) => {
+  const share = (entry: TopicEntry): boolean => {
     const changes = changesTo(entry)
     beginChange(entry, clock.wallMs())
     for (const change of changes) applyChange(entry, change)
     return changes.length > 0
-  })
+  }
+  await new Deadline(clock, quorumTimeoutMs, signal).retry(
+    () => catalog.update(name, share),
+    (error) => error instanceof ChangeRefused,
+  )
   return { ...facts, state: 'done' }
 }
 
