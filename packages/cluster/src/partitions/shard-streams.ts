@@ -1,7 +1,7 @@
 // A partition without a stream refuses its keys, and cannot be removed again, since that needs its
 // leader. So the streams are created before the catalog names their shards.
 
-import { StreamRefused } from '../replication/stream/replica-streams.ts'
+import { StreamExists, StreamRefused } from '../replication/stream/replica-streams.ts'
 import { furtherShards, type Placement } from './catalog/changes.ts'
 import type { Partition } from './catalog/entry.ts'
 import { ResizeFailed } from './errors.ts'
@@ -24,23 +24,23 @@ export async function withStreams(
     ...fixed.map(({ shard }) => shard),
     ...furtherShards(plan, count, fixed),
   ]
-  const wanted = shardsFor(placement)
-  if (wanted.every((shard) => peers.leaderOf(shard) !== undefined)) return placement
-  const createdShards = (await shardStreams.list()).map(({ streamName }) => Number(streamName))
-  const isMissing = (shard: number): boolean => !createdShards.includes(shard)
+  // Creating a stream also tells whether it exists. A listing would wait 4 s for one that is being created.
+  const unled = shardsFor(placement).filter((shard) => peers.leaderOf(shard) === undefined)
   const outcomes = await Promise.allSettled(
-    wanted.filter(isMissing).map(async (shard) => {
+    unled.map(async (shard) => {
       const key = Math.floor(random() * 2 ** 48).toString(16)
-      await shardStreams.create(String(shard), broker.nodeId, key)
-      createdShards.push(shard)
+      await shardStreams.create(String(shard), broker.nodeId, key).catch((error: unknown) => {
+        if (!(error instanceof StreamExists)) throw error
+      })
     }),
   )
   const failure = outcomes.find((outcome) => outcome.status === 'rejected')
   if (failure === undefined) return placement
   const cause: unknown = failure.reason
   if (!(cause instanceof StreamRefused)) throw cause
+  const createdShards = (await shardStreams.list()).map(({ streamName }) => Number(streamName))
   const restricted = { ...placement, createdShards }
-  if (!shardsFor(restricted).some(isMissing)) return restricted
+  if (shardsFor(restricted).every((shard) => createdShards.includes(shard))) return restricted
   throw new ResizeFailed(`cannot create the streams of the new partitions - ${cause.message}`, {
     cause,
   })

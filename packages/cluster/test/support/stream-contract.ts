@@ -95,7 +95,7 @@ export async function checkStreamContract(t: TestContext, subject: ContractSubje
   await t.test('a stream is created once, and belongs to the key that created it', async () => {
     await create('17_created', 17)
     await streams.create('17_created', 17, 'key')
-    await assert.rejects(streams.create('17_created', 17, 'another'), /already in use/)
+    await assert.rejects(streams.create('17_created', 17, 'another'), { name: 'StreamExists' })
     const view = { streamName: '17_created', nodeId: 17, key: 'key', first: 1, last: 0, bytes: 0 }
     const { instance, ...found } = (await viewOf('17_created'))!
     assert.deepEqual(found, { ...view, isContiguous: true, hasLeader: true })

@@ -233,7 +233,10 @@ export class Shards implements VacanciesHost {
     this.#moves.balance()
     this.#standbys.poll()
     this.#vacancies.poll()
-    if (this.#isPolling) return
+    if (this.#isPolling) {
+      this.#vacancies.listingIsLate(used)
+      return
+    }
     this.#isPolling = true
     try {
       const former = this.#formerFolders.names

@@ -14,6 +14,7 @@ import {
   type Replicas,
   type StoredRecord,
   type RecordStream,
+  StreamExists,
   StreamNotPlaced,
   StreamRefused,
 } from '../stream/replica-streams.ts'
@@ -220,6 +221,7 @@ export class JetStreamReplicas implements ReplicaStreams {
         })
       }
       const { message } = error as Error
+      if (code === ERROR.nameInUse) throw new StreamExists(message, { cause: error })
       if (code === ERROR.tooFewServers || code === ERROR.notClustered)
         throw new StreamNotPlaced(message, { cause: error })
       const isAtLimit = code === ERROR.tooManyStreams || message.includes('insufficient storage')

@@ -6,6 +6,11 @@ export class StreamGone extends Error {
   override readonly name = 'StreamGone'
 }
 
+/** A stream of that name was created with another key. */
+export class StreamExists extends Error {
+  override readonly name = 'StreamExists'
+}
+
 /** NATS has answered that it cannot create a stream. */
 export class StreamRefused extends Error {
   override readonly name: string = 'StreamRefused'
@@ -119,7 +124,7 @@ export interface ReplicaStreams {
   list(): Promise<StreamView[]>
   /** One stream, without waiting for the elections of others. @throws {StreamGone}, or while it has no leader. */
   describe(streamName: string): Promise<StreamView>
-  /** Creates an empty stream. Succeeds if it exists with the same key. @throws {StreamRefused} */
+  /** Creates an empty stream. Succeeds if it exists with the same key. @throws {StreamExists}, {StreamRefused} */
   create(streamName: string, nodeId: number, key: string): Promise<void>
   /** Does nothing if the stream does not exist. */
   delete(streamName: string): Promise<void>

@@ -1,6 +1,7 @@
 import {
   type Gap,
   type Peeked,
+  StreamExists,
   StreamGone,
   StreamNotPlaced,
   type ReplicaStreams,
@@ -93,7 +94,7 @@ export class MemoryStreams implements ReplicaStreams {
 
   async create(streamName: string, nodeId: number, key: string): Promise<void> {
     const known = this.#find(streamName)
-    if (known !== undefined && known.key !== key) throw new Error('name already in use')
+    if (known !== undefined && known.key !== key) throw new StreamExists('name already in use')
     if (known === undefined) {
       if (this.lacksThirdServer)
         throw new StreamNotPlaced('no suitable peers for placement, miscellaneous issue')

@@ -54,6 +54,18 @@ export class Vacancies {
     }
   }
 
+  /**
+   * Asks for the streams of the new shards that this node should claim. A listing waits 4 s if any stream
+   * is electing its first leader, which is likely just when shards are new.
+   */
+  listingIsLate(used: readonly number[]): void {
+    for (const shard of used) this.#context.table.of(shard).watched ??= { watch: new StreamWatch() }
+    for (const [shard, { watch }] of this.#watched) {
+      const isNew = (watch.view?.last ?? 0) === 0 && !this.#isAnnounced(shard)
+      if (isNew && this.#host.mayClaim(shard) && this.#isSuccessor(shard)) this.#describe(shard)
+    }
+  }
+
   /** Runs once a second. */
   poll(): void {
     for (const [shard, watched] of this.#watched) {
