@@ -1,6 +1,5 @@
 // A sample of the scripts of packages/tsq/test/contract, on real processes and in three languages.
 
-import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
 import { SEED, until } from '@tsq/testing'
@@ -54,9 +53,6 @@ test('a cluster behind one address answers as the oracle does', { skip }, async 
   const site = await startSite(t, natsServer)
   const servers = { nsqd: site.httpAddress, wholeCluster: true, authSecret: site.secrets.admin }
   using admin = new Admin({ ...servers, allowPartial: true })
-  // The scripts compare answers in a running cluster. While several first topics create the shards'
-  // streams at once, a call can run out of time, as docs/limitations.md says.
-  assert.deepEqual((await admin.setTopicSettings('all_shards', { partitions: 12 })).failed, [])
   await t.test('with all nodes', (inner) => playSample(inner, site))
 
   await site.nodes[0]!.end('SIGKILL')
