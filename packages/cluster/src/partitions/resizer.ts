@@ -175,7 +175,7 @@ export class Resizer {
     if (silent.length === 0) {
       const placed = await placement(this.#context)
       const kept = allPartitions(catalog.get(name)!.layout).slice(0, count)
-      return withStreams(this.#context, placed, count, kept)
+      return withStreams(this.#context, placed, count, () => kept)
     }
     throw new Error(
       `waiting for ${silent.map(({ node }) => node).join(', ')} to respond or be adopted`,

@@ -11,19 +11,19 @@ import type { OperationsContext } from './operations-context.ts'
  * Creates the streams that a topic with `count` partitions needs. If NATS refuses, the placement that
  * is returned makes do with the existing streams, however many partitions those have.
  *
- * @param fixed the partitions whose shards are decided already.
+ * @param fixedFor the partitions whose shards the caller decides, given a placement.
  * @throws {ResizeFailed} if those are too few, or another error if a further attempt may succeed.
  */
 export async function withStreams(
   { broker, peers, random, shardStreams }: OperationsContext,
   placement: Placement,
   count: number,
-  fixed: readonly Pick<Partition, 'shard'>[] = [],
+  fixedFor: (plan: Placement) => readonly Pick<Partition, 'shard'>[] = () => [],
 ): Promise<Placement> {
-  const shardsFor = (plan: Placement): number[] => [
-    ...fixed.map(({ shard }) => shard),
-    ...furtherShards(plan, count, fixed),
-  ]
+  const shardsFor = (plan: Placement): number[] => {
+    const fixed = fixedFor(plan)
+    return [...fixed.map(({ shard }) => shard), ...furtherShards(plan, count, fixed)]
+  }
   // Creating a stream also tells whether it exists. A listing would wait 4 s for one that is being created.
   const unled = shardsFor(placement).filter((shard) => peers.leaderOf(shard) === undefined)
   const outcomes = await Promise.allSettled(

@@ -7,7 +7,7 @@ import { SEED } from '@tsq/testing'
 
 import { TOPIC } from './simulation/clients.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'
-import { clusterWith, publishTo } from './support.ts'
+import { clusterWith, idsOf, publishTo, subscribe } from './support.ts'
 
 const REFUSED = { name: 'ResizeFailed', message: /cannot create the streams.*three NATS servers/ }
 
@@ -46,4 +46,22 @@ test('a topic with messages stays as it is', async () => {
   await assert.rejects(setCount(cluster, 3), REFUSED)
   assert.equal(shardsOf(cluster), undefined)
   assert.ok(await publishTo(cluster, node, { id: 2, key: 1 }))
+})
+
+test("a topic's messages move into the shards that exist", async () => {
+  const cluster = await SimulatedCluster.start(SEED)
+  await setCount(cluster, 3, 'other')
+  for (const id of [0, 1])
+    assert.ok(await publishTo(cluster, cluster.listening[id]!, { id, key: id }))
+  cluster.nats.shards.lacksThirdServer = true
+  await setCount(cluster, 3)
+  const { layout } = cluster.listening[0]!.coordinator.catalog.get(TOPIC)!
+  assert.equal(layout!.partitions.filter(({ movedAt }) => movedAt !== undefined).length, 2)
+  assert.deepEqual(new Set(shardsOf(cluster)), new Set([0, 1, 2]))
+  const deliveries = subscribe(cluster, ({ respond }) => respond('FIN'))
+  await cluster.timeline.pass(3_000)
+  assert.deepEqual(
+    idsOf(deliveries).toSorted((a, b) => a - b),
+    [0, 1],
+  )
 })

@@ -55,6 +55,8 @@ export interface ConversionRequest {
   readonly warn: (text: string) => void
 }
 
+type NodeDestination = Destination & { readonly node: string }
+
 /** Another conversion is running, or the logs are no longer those that were planned for. */
 export class PlanOutdated extends Error {}
 
@@ -122,7 +124,7 @@ export class Conversion {
   readonly #before: TopicEntry
   /** With their latest reports. */
   #members: readonly Member[]
-  readonly #destinations: (Destination & { readonly node: string })[] = []
+  readonly #destinations: NodeDestination[] = []
   readonly #warnings: string[] = []
 
   constructor(
@@ -164,8 +166,7 @@ export class Conversion {
     const obstacles = obstaclesTo(this.#context, this.#topic, this.#members)
     if (obstacles.length > 0) throw new Error(obstacles.join('; '))
     if (!isPartitioned) agreedTopic(this.#members, this.#request.values, this.#request.isStrict)
-    this.#chooseShards(placed)
-    const prepared = await this.#createStreams(placed)
+    const prepared = await this.#chooseShards(placed)
     await this.#reach('copy')
     // The small logs have grown while the largest was copied, which must not lengthen the pause.
     await this.#reach('catch up')
@@ -202,26 +203,40 @@ export class Conversion {
       throw new PlanOutdated()
   }
 
-  /** Takes the least used shards, and among those one that needs no handover. */
-  #chooseShards(placed: Placement): void {
-    const { peers } = this.#context
-    const free = freeShards(this.#context, this.#topic, this.#members)
-    const load = (shard: number): number => placed.usedShards.filter((one) => one === shard).length
-    for (const [i, { member, source }] of sourcesOf(this.#members).entries()) {
-      const leads = (shard: number): number => Number(peers.leaderOf(shard)?.node.id === member.id)
-      free.sort((a, b) => load(a) - load(b) || leads(b) - leads(a))
-      const idPrefix = this.#idPrefix(placed, i)
-      this.#destinations.push({ node: member.id, source, shard: free.shift()!, idPrefix })
-    }
-  }
-
-  #createStreams(placed: Placement): Promise<Placement> {
-    const { clock, quorumTimeoutMs, signal } = this.#context
+  /** Chooses a shard for each log, and creates the streams that those and the further partitions need. */
+  async #chooseShards(placed: Placement): Promise<Placement> {
+    const { clock, peers, quorumTimeoutMs, signal } = this.#context
     const count = this.#before.layout === undefined ? Number(this.#request.values['partitions']) : 0
-    return new Deadline(clock, quorumTimeoutMs, signal).retry(
-      () => withStreams(this.#context, placed, count, this.#destinations),
+    // Leaders may change while the streams are created, which must not change the choice.
+    const free = freeShards(this.#context, this.#topic, this.#members)
+    const leaders = new Map(free.map((shard) => [shard, peers.leaderOf(shard)?.node.id]))
+    const choose = (plan: Placement): NodeDestination[] => this.#destinationsFor(plan, leaders)
+    const prepared = await new Deadline(clock, quorumTimeoutMs, signal).retry(
+      () => withStreams(this.#context, placed, count, choose),
       (error) => error instanceof ResizeFailed,
     )
+    this.#destinations.push(...choose(prepared))
+    return prepared
+  }
+
+  /**
+   * Takes the least used shards, and among those one that needs no handover. If NATS creates no stream, those that have one come first.
+   *
+   * @param leaders of each shard that can take a copy.
+   */
+  #destinationsFor(
+    plan: Placement,
+    leaders: ReadonlyMap<number, string | undefined>,
+  ): NodeDestination[] {
+    const { usedShards, createdShards = [] } = plan
+    const free = [...leaders.keys()]
+    const exists = (shard: number): number => Number(createdShards.includes(shard))
+    const load = (shard: number): number => usedShards.filter((one) => one === shard).length
+    return sourcesOf(this.#members).map(({ member, source }, i) => {
+      const leads = (shard: number): number => Number(leaders.get(shard) === member.id)
+      free.sort((a, b) => exists(b) - exists(a) || load(a) - load(b) || leads(b) - leads(a))
+      return { node: member.id, source, shard: free.shift()!, idPrefix: this.#idPrefix(plan, i) }
+    })
   }
 
   #idPrefix({ spareNodeId }: Placement, index: number): number {
