@@ -154,6 +154,25 @@ tests:
         exp_samples:
           - { labels: '{alertname="NsqdNatsFull"}', value: 1 }
 
+  - name: other files fill the disk of a NATS server, and then a second server stops
+    interval: 1m
+    input_series:
+      - series: nsqd_nats_needed_for_space{job="nsqd",instance="a",server="n"}
+        values: 1x30
+      - series: nsqd_nats_needed_for_space{job="nsqd",instance="a",server="m"}
+        values: 0x30
+      - series: nsqd_replication_full{job="nsqd",instance="a"}
+        values: 0x10 1x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="NsqdNatsDiskAlmostFull"}', value: 1 }
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="NsqdNatsFull"}', value: 1 }
+
   - name: the catalog loses a replica, and then its quorum
     interval: 1m
     input_series:

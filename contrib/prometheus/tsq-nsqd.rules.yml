@@ -212,6 +212,18 @@ groups:
           finding: NATS_ALMOST_FULL
           runbook_url: docs/guides/run/troubleshooting.md#nats-is-full
 
+      - alert: NsqdNatsDiskAlmostFull
+        expr: >-
+          max by (job) (nsqd_nats_needed_for_space) == 1
+          unless on (job) ALERTS{alertname="NsqdNatsFull"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: the disk of a NATS server is nearly full, so publishes are refused if another server stops
+          next: Free the space that `tsq status` names, and stop no machine until then.
+          finding: NATS_ALMOST_FULL
+          runbook_url: docs/guides/run/troubleshooting.md#nats-is-full
+
       - alert: NsqdStrandedCopy
         expr: sum by (job) (nsqd_replication_stranded_copies) > 0
         labels: { severity: critical }

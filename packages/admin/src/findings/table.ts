@@ -599,7 +599,7 @@ export const FINDINGS = {
   NATS_ALMOST_FULL: {
     levels: ['notice', 'warning'],
     entry: 'nats-is-full',
-    alerts: ['NsqdNatsAlmostFull'],
+    alerts: ['NsqdNatsAlmostFull', 'NsqdNatsDiskAlmostFull'],
     advice: NATS_SPACE_ADVICE,
   },
   NATS_NOT_SYNCING: {

@@ -37,6 +37,11 @@ export function natsMetrics(metrics: Metrics, view: Pick<ReplicationView, 'nats'
     (server) => server.storage_free_bytes,
   )
   gauge(
+    'nsqd_nats_needed_for_space',
+    '1 if publishes would be refused without this NATS server, because another has too little space',
+    (server) => server.refusal_if_stopped !== undefined,
+  )
+  gauge(
     'nsqd_nats_certificate_expires_in_seconds',
     'time until the certificate of a server in --replicate-monitor expires; negative afterwards',
     ({ certificate_expires_in_ms: ms }) => ms && ms / 1_000,
