@@ -26,6 +26,8 @@ export interface Loss {
   readonly isOfCatalog?: boolean
   /** The shard or replica stream, if a stranded copy of it could have the messages. */
   readonly stream?: string
+  /** The topic, if the loss is of changes to it. */
+  readonly topic?: string
   /** How many records, if that is known. */
   readonly records?: number
 }
@@ -42,9 +44,11 @@ export class ReplicationMetrics implements ReplicationTotals {
   readonly strandedFolders = new Set<string>()
   /** Those for which that cannot be ruled out. */
   readonly unverifiedFolders = new Set<string>()
+  /** Called for each loss. Returns a test for whether a backup has since replaced what was lost. */
+  watchRestores: (loss: Loss) => () => boolean = () => () => false
   readonly #now: () => number
   #delivered: { readonly stream: string; readonly atMs: number }[] = []
-  #losses: (Loss & { readonly atMs: number })[] = []
+  #losses: (Loss & { readonly atMs: number; readonly isRestored: () => boolean })[] = []
 
   /** @param now a monotonic clock. */
   constructor(now: () => number = () => 0) {
@@ -52,8 +56,12 @@ export class ReplicationMetrics implements ReplicationTotals {
   }
 
   /** The latest ones, oldest first. */
-  get losses(): (Loss & { readonly ageMs: number })[] {
-    return this.#losses.map(({ atMs, ...loss }) => ({ ...loss, ageMs: this.#now() - atMs }))
+  get losses(): (Loss & { readonly ageMs: number; readonly isRestored?: boolean })[] {
+    return this.#losses.map(({ atMs, isRestored, ...loss }) => ({
+      ...loss,
+      ageMs: this.#now() - atMs,
+      ...(isRestored() && { isRestored: true }),
+    }))
   }
 
   /** The streams whose last owner's copy this node has delivered lately. */
@@ -69,6 +77,7 @@ export class ReplicationMetrics implements ReplicationTotals {
   addLoss(loss: Loss): void {
     this.lostRecords += loss.records ?? 1
     const others = this.#losses.filter(({ what }) => what !== loss.what)
-    this.#losses = [...others, { ...loss, atMs: this.#now() }].slice(-MAX_LOSSES)
+    const added = { ...loss, atMs: this.#now(), isRestored: this.watchRestores(loss) }
+    this.#losses = [...others, added].slice(-MAX_LOSSES)
   }
 }

@@ -178,13 +178,16 @@ function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
     ...(view.neverAdopts && { never_adopts: true }),
     ...(shardError !== undefined && { shard_error: shardError }),
     ...(losses.length > 0 && {
-      losses: losses.map(({ what, ageMs, isRecovered = false, isOfCatalog, stream }) => ({
-        what,
-        age_ms: Math.round(ageMs),
-        recovered: isRecovered,
-        ...(stream !== undefined && { stream }),
-        ...(isOfCatalog === true && { catalog: true }),
-      })),
+      losses: losses.map(
+        ({ what, ageMs, isRecovered = false, isOfCatalog, isRestored, stream }) => ({
+          what,
+          age_ms: Math.round(ageMs),
+          recovered: isRecovered,
+          ...(stream !== undefined && { stream }),
+          ...(isOfCatalog === true && { catalog: true }),
+          ...(isRestored === true && { restored: true }),
+        }),
+      ),
     }),
     ...(strandedFolders.length > 0 && { stranded_copies: strandedFolders }),
     ...(view.unverifiedFolders.length > 0 && { unverified_copies: view.unverifiedFolders }),

@@ -57,6 +57,7 @@ export const LOSS = object(
     stream: text(
       'The number of the shard or the name of the replica stream, if a stranded copy of it could have the lost messages.',
     ),
+    restored: boolean('True if `tsq restore` has since replaced the affected topics.'),
     catalog: boolean(
       'True if NATS lost changes to topics or schedules. `recovered` then means that a node has written those changes again.',
     ),

@@ -51,7 +51,7 @@ export class LostChanges {
     if (this.#catalog.get(name) !== undefined || this.#reported.has(name)) return
     this.#reported.add(name)
     const what = `NATS has lost the catalog entry of topic ${name}`
-    this.#metrics.addLoss({ what, isOfCatalog: true })
+    this.#metrics.addLoss({ what, topic: name, isOfCatalog: true })
     this.#logger.warn(
       `a shard holds topic ${name}, which the catalog lacks; partition the topic again to deliver its messages`,
     )
@@ -67,7 +67,7 @@ export class LostChanges {
     if (!isBehind) return
     const time = new Date(version).toISOString()
     const what = `NATS has lost changes to topic ${name} up to ${time}`
-    this.#metrics.addLoss({ what, isOfCatalog: true })
+    this.#metrics.addLoss({ what, topic: name, isOfCatalog: true })
     this.#logger.warn(
       `the catalog has lost changes to topic ${name} up to ${time}; continuing without them, so check its settings and channels`,
       { about: 'loss' },

@@ -2,6 +2,7 @@ import { retryForever } from '../../replication/retry.ts'
 import { addLocalChannel, beginChange } from '../catalog/changes.ts'
 import type { TopicEntry } from '../catalog/entry.ts'
 import { shareQueues } from '../catalog/joining.ts'
+import { isRestoredSince } from '../catalog/restored-losses.ts'
 import type { Components, CoordinatorContext } from './context.ts'
 import type { Routing } from './routing.ts'
 
@@ -43,6 +44,10 @@ export class CatalogFollower {
         streams.logger.warn(`cannot read the catalog yet - ${error.message}`, { about: 'cluster' }),
     )
     restored.load(catalog)
+    streams.metrics.watchRestores = (loss) => {
+      const before = catalog.entries
+      return () => isRestoredSince(loss, before, catalog.entries)
+    }
     broker.catalog = topics
     own.catalogRevision = 0
   }
