@@ -2,6 +2,7 @@ import type { LogFiles } from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
 
 import type {
+  Replicas,
   ReplicaStreams,
   Presence,
   RecordStream,
@@ -34,6 +35,8 @@ export class StreamLink implements ReplicaStreams {
     return this.#replicaStreams
   }
 
+  replicasOf = (streamName: string): Replicas | undefined =>
+    this.#replicaStreams.replicasOf?.(streamName)
   list = async (): ReturnType<ReplicaStreams['list']> => this.#open.list()
   describe = async (streamName: string): ReturnType<ReplicaStreams['describe']> =>
     this.#open.describe(streamName)

@@ -154,6 +154,7 @@ export class Link implements Bus {
         return space()
       },
       fullBecause: () => this.#spaceWatch?.refusal,
+      replicasOf: () => replicaStreams.replicasOf(),
       presence: {
         id: this.#id,
         // A node asks about its predecessor on the same disk, which has always ended.

@@ -95,7 +95,10 @@ for (const [id, seconds, cut] of OUTAGES) {
 testAdvice('NO_QUORUM.third', async (follow) => {
   const { cluster, leader, others, pass, publish } = await staged()
   const { nodes, shards } = cluster.nats
-  for (const node of cluster.nodes) node.kill()
+  // Its stream is deleted, since all NATS servers still run.
+  leader.kill()
+  await pass(25)
+  for (const node of others) node.kill()
   nodes.lacksThirdServer = shards.lacksThirdServer = true
   const early = cluster.restart(others[0]!)
   await pass(25)

@@ -2,6 +2,7 @@ import path from 'node:path'
 
 import { AdoptedTopics, type Broker, type LogFiles } from '@tsq/broker'
 
+import { ADOPTION_POLL_MS } from '../../detection/times.ts'
 import type { Claim } from '../term/claim.ts'
 import { BrokerSource } from '../compaction/broker-source.ts'
 import type { StreamIndex } from '../stream/stream-index.ts'
@@ -13,7 +14,10 @@ import {
   decodeOwnerRecord,
   withAdoption,
 } from '../record/owner-record.ts'
-import { retryForever } from '../retry.ts'
+import { ENTRY } from '../record/record.ts'
+import { pause, retryForever } from '../retry.ts'
+import { StreamLost } from '../stream/fenced-appender.ts'
+import { REPLICAS, type StreamView } from '../stream/replica-streams.ts'
 import { StreamRestore } from '../term/stream-restore.ts'
 import { type AdoptedStream as AdoptedView, messagesLeft } from '../stats.ts'
 
@@ -21,6 +25,9 @@ import { type AdoptedStream as AdoptedView, messagesLeft } from '../stats.ts'
 const OWNER_FILE = 'owner.json'
 /** How many topics one log line names. */
 const MAX_NAMED = 20
+
+/** Why a node stops serving a stream. `taken empty` is a claim by another node after everything was delivered. */
+type Ending = 'settled' | 'lost' | 'taken empty' | 'unreadable'
 
 /** A stream that is about to be restored and served. */
 export interface TakenStream {
@@ -48,7 +55,7 @@ export class AdoptedStream implements AdoptedView {
   /** The backlog at the time of the adoption; undefined until the stream is restored. */
   messageCount: number | undefined
   /** Called once, when this node stops serving the stream. */
-  onGone: ((why: 'settled' | 'lost' | 'unreadable') => void) | undefined
+  onGone: ((why: Ending) => void) | undefined
   readonly #own: PrimaryStream
   readonly #broker: Broker
   readonly #context: StreamContext
@@ -61,7 +68,14 @@ export class AdoptedStream implements AdoptedView {
   #restore: StreamRestore | undefined
   #topics: AdoptedTopics | undefined
   readonly #nodeId: number
+  /** Whether the stream's node has left the cluster by draining. */
+  readonly #isDrained: boolean
+  /** The latest listing of all streams. */
+  #views: readonly StreamView[] = []
   #isSettled = false
+  /** Whether the backlog is delivered and the topics are closed, while the term goes on. */
+  #isEmptied = false
+  #isOffered = false
 
   /**
    * @param folder the data path for its topics.
@@ -83,12 +97,14 @@ export class AdoptedStream implements AdoptedView {
     this.streamName = streamName
     this.bytes = bytes
     this.#nodeId = nodeId
+    this.#isDrained = owner.from === undefined && owner.waitMs === 0
     this.from = owner.from ?? owner.http
     this.#owner = { ...owner, from: this.from }
     if (claim !== undefined) {
       this.#term = new StreamTerm(context, claim, () => ({
         ...this.#own.ownerRecord(this.#owner),
         from: this.from,
+        isOffered: this.#isOffered || undefined,
       }))
       this.#term.onLost = () => void this.#lost()
     }
@@ -97,11 +113,15 @@ export class AdoptedStream implements AdoptedView {
 
   /** Pending messages; undefined until the stream is restored. */
   get depth(): number | undefined {
-    return this.#topics && messagesLeft(this.#topics.topics)
+    return this.#topics && messagesLeft(this.#parts)
+  }
+
+  get #parts(): AdoptedTopics['topics'] {
+    return this.#isEmptied ? [] : (this.#topics?.topics ?? [])
   }
 
   has(topic: string): boolean {
-    return this.#topics?.topics.some(({ name }) => name === topic) === true
+    return this.#parts.some(({ name }) => name === topic)
   }
 
   /** Resolves once everything done so far is in the stream. @throws {StreamLost} */
@@ -110,7 +130,7 @@ export class AdoptedStream implements AdoptedView {
       await this.#term?.writer.written()
     } catch (error) {
       // A settled stream has no next owner that would need the write.
-      if (!this.#isSettled) throw error
+      if (!this.#isSettled && !this.#isEmptied) throw error
     }
   }
 
@@ -118,8 +138,17 @@ export class AdoptedStream implements AdoptedView {
     return this.#topics === undefined ? (this.#restore?.readBytes ?? 0) : this.bytes
   }
 
-  get state(): 'reading' | 'served' {
+  get state(): AdoptedView['state'] {
+    if (this.#isEmptied) return 'settled'
     return this.#topics === undefined ? 'reading' : 'served'
+  }
+
+  /** Call with each listing of all streams. */
+  listed(views: readonly StreamView[]): void {
+    this.#views = views
+    // A write to a deleted stream would wait for ever.
+    if (this.#isEmptied && !views.some(({ streamName }) => streamName === this.streamName))
+      this.#term!.close()
   }
 
   async #serve(claim: Claim | undefined): Promise<void> {
@@ -197,7 +226,7 @@ export class AdoptedStream implements AdoptedView {
     // All topics must be open first, or the initial sync would record the others as deleted.
     this.#signal.throwIfAborted()
     if (streamIndex !== undefined)
-      this.#term?.begin(streamIndex, new BrokerSource(() => adopted.topics))
+      this.#term?.begin(streamIndex, new BrokerSource(() => this.#parts))
     this.messageCount = this.depth
   }
 
@@ -211,6 +240,7 @@ export class AdoptedStream implements AdoptedView {
       await (preserved?.retire() ?? replicaStreams.delete(streamName))
     }
     try {
+      if (this.#mayOffer && this.#isNeededByItsNode) await this.#offer(this.#term!)
       await retryForever(clock, this.#stopping.signal, attempt, (error) => {
         logger.warn(`cannot delete replica stream ${streamName} yet - ${error.message}`, {
           about: 'cluster',
@@ -228,7 +258,63 @@ export class AdoptedStream implements AdoptedView {
     await this.#leave('settled')
   }
 
+  /** A stream that takes no writes can free its space only by being deleted. */
+  get #mayOffer(): boolean {
+    const term = this.#term
+    if (term === undefined || term.isPreserved || term.writer.isWaitingLong) return false
+    return this.#context.replicaStreams.fullBecause?.(this.streamName) === undefined
+  }
+
+  /** Whether the node may return and get no other stream. While a NATS server is down, a restart of the others is enough for that. */
+  get #isNeededByItsNode(): boolean {
+    const { replicaStreams } = this.#context
+    if (this.#isDrained || replicaStreams.replicasOf === undefined) return false
+    const ofNode = this.#views.filter(({ nodeId }) => nodeId === this.#nodeId)
+    if (ofNode.length !== 1 || ofNode[0]!.streamName !== this.streamName) return false
+    return (replicaStreams.replicasOf(this.streamName)?.available ?? 0) < REPLICAS
+  }
+
+  /**
+   * Empties the stream, and keeps it for as long as its node may need it. Resolves once it may be deleted: the withdrawal of the offer
+   * and the node's claim are both fenced, so only one of them succeeds. See ADR 70.
+   *
+   * @throws the abort reason, if another node claims the stream or this one shuts down.
+   */
+  async #offer({ writer }: StreamTerm): Promise<void> {
+    const { clock, files, logger } = this.#context
+    const signal = this.#signal
+    const written = async (): Promise<void> => {
+      await writer.settled().catch((error: unknown) => {
+        // Unless the signal is aborted, the stream has been deleted.
+        if (!(error instanceof StreamLost)) throw error
+      })
+      signal.throwIfAborted()
+    }
+    await this.#topics!.close()
+    signal.throwIfAborted()
+    for (const { epoch } of this.#parts) writer.add(ENTRY.topicGone, epoch, [])
+    this.#isEmptied = true
+    files.removeFolderLater(this.#folder)
+    await written()
+
+    this.#isOffered = true
+    writer.writeOwnerRecord()
+    logger.info(
+      `replica stream ${this.streamName} is settled, and kept for ${this.from} while a NATS server is unavailable`,
+    )
+    while (this.#isNeededByItsNode) await pause(clock, ADOPTION_POLL_MS, signal)
+
+    this.#isOffered = false
+    writer.writeOwnerRecord()
+    await written()
+  }
+
   async #lost(): Promise<void> {
+    if (this.#isEmptied) {
+      this.#context.logger.info(`the emptied replica stream ${this.streamName} has a new owner`)
+      await this.#leave('taken empty')
+      return
+    }
     this.#context.logger.error(
       `replica stream ${this.streamName}, adopted from ${this.from}, was taken over by another node`,
       { about: 'cluster' },
@@ -246,18 +332,18 @@ export class AdoptedStream implements AdoptedView {
     await this.#leave('unreadable')
   }
 
-  async #leave(why: 'settled' | 'lost' | 'unreadable'): Promise<void> {
+  async #leave(why: Ending): Promise<void> {
     this.#stopping.abort()
     this.#term?.close()
     await this.#topics?.close()
     // The next poll checks that the new owner has found everything.
-    if (why !== 'lost') this.#context.files.removeFolderLater(this.#folder)
+    if (why !== 'lost' && !this.#isEmptied) this.#context.files.removeFolderLater(this.#folder)
     this.onGone?.(why)
   }
 
   /** Ends the term on shutdown. The topics must be closed. */
   async stop(waitMs: number): Promise<void> {
     this.#stopping.abort()
-    await this.#term?.stop(waitMs)
+    await this.#term?.stop(waitMs, this.#isEmptied ? [] : undefined)
   }
 }

@@ -75,6 +75,8 @@ export class Adoptions implements UnlistedStreamsHost {
   readonly #options: AdoptionOptions
   readonly #signal: AbortSignal
   readonly #detector = new FailureDetector()
+  /** The latest listing. */
+  #views: readonly StreamView[] = []
   /** When the last poll that the detector saw was sent. */
   #polledMs = -Infinity
   /** The streams from the first poll whose owner has not been checked yet. An earlier process may have adopted them. */
@@ -167,6 +169,7 @@ export class Adoptions implements UnlistedStreamsHost {
     let views: StreamView[]
     try {
       views = await this.#response(replicaStreams.list())
+      this.#views = views
       await this.#clearFormerFolders(views)
       await this.#takeBack(views)
     } catch {
@@ -174,6 +177,7 @@ export class Adoptions implements UnlistedStreamsHost {
       return
     }
     this.#own.poll(views, last)
+    for (const stream of this.adopted.values()) stream.listed(views)
     this.#unlisted.listed(views)
     void this.owners.update(views.filter(({ streamName }) => !this.isOurs(streamName)))
     void this.#vanished.check(views)
@@ -402,6 +406,7 @@ export class Adoptions implements UnlistedStreamsHost {
       this.#signal,
     )
     this.adopted.set(streamName, adopted)
+    adopted.listed(this.#views)
     adopted.onGone = (why) => {
       this.adopted.delete(streamName)
       if (why === 'lost')

@@ -15,7 +15,7 @@ import { isFull } from '@tsq/protocol/system-errors'
 import { claimStream } from '../term/claim.ts'
 import { Epochs } from './epochs.ts'
 import { readStateFile, type SavedState } from '../stream/state-file.ts'
-import { StreamNotPlaced, type StreamView } from '../stream/replica-streams.ts'
+import { StreamNotPlaced, StreamRefused, type StreamView } from '../stream/replica-streams.ts'
 import { BrokerSource } from '../compaction/broker-source.ts'
 import { StreamIndex } from '../stream/stream-index.ts'
 import { type StreamContext, StreamTerm } from '../term/stream-term.ts'
@@ -27,6 +27,7 @@ import {
   NO_INHERITED_STATE,
   type OwnerRecord,
   wasAdoptedBefore,
+  withAdoption,
 } from '../record/owner-record.ts'
 import { allOwners, type LastOwner, lastOwnerOf } from '../term/owners.ts'
 import { listOf, topicFilter } from '../options.ts'
@@ -36,6 +37,7 @@ import { type Coverage, discardCovered } from '../stream/coverage.ts'
 import { Diverged, DivergenceCheck } from './divergence.ts'
 import { followedEnds } from './followed-ends.ts'
 import { checkNodeId, isOwnerRunning } from './liveness.ts'
+import { type EmptyStream, prepareOfferedStream } from './offered-stream.ts'
 import { planStartup, type StartupFacts } from './startup-plan.ts'
 import { SPILL_BYTES, SpillFiles } from '../spill/spill-files.ts'
 import { readPosition } from '../term/position-file.ts'
@@ -487,16 +489,16 @@ export class PrimaryStream implements Replicator {
       this.#writeOwnerRecord(),
     )
     this.#key = randomBytes(8).toString('hex')
-    const name = `${nodeId}_${randomName()}`
     this.#allowForOpening()
-    await replicaStreams.create(name, nodeId, this.#key)
-    const request = { streamName: name, last: 0, term: 1 }
-    const claim = await claimStream(
-      this.#context,
-      request,
-      this.#primaryOwnerRecord(),
-      this.#signal,
-    )
+    const { offer, ...request } = await this.#emptyStream()
+    const name = request.streamName
+    const reselectedAt = offer?.reselectedAt?.[name]
+    if (reselectedAt !== undefined) this.#reselectedAt = { [name]: reselectedAt }
+    // Until `.home` is replaced, a restart must still learn how much of the stream its adopter received.
+    const adoptedUpTo = offer?.adoptedUpTo?.[name]
+    const own = this.#primaryOwnerRecord()
+    const ownerRecord = adoptedUpTo === undefined ? own : withAdoption(own, name, adoptedUpTo)
+    const claim = await claimStream(this.#context, request, ownerRecord, this.#signal)
     if (claim === undefined) throw new Error(`replica stream ${name} was claimed by another node`)
     this.#epochs.reserved()
     const term = new StreamTerm(this.#context, claim, this.#primaryOwnerRecord)
@@ -506,8 +508,28 @@ export class PrimaryStream implements Replicator {
       await this.#serve(term, streamIndex, claim.number, renews)
     } catch (error) {
       // Otherwise each attempt would leave a stream behind. If the deletion fails too, another node adopts the empty stream.
-      await replicaStreams.delete(name).catch(() => undefined)
+      // One that was taken back cannot be replaced, so it is left to be adopted and offered again.
+      if (offer === undefined) await replicaStreams.delete(name).catch(() => undefined)
       throw error
+    }
+    // The next adopter must not inherit the claim's `adoptedUpTo`.
+    if (offer !== undefined) term.writer.writeOwnerRecord()
+  }
+
+  /** @throws {StreamRefused} if NATS creates none, and no adopter offers one. */
+  async #emptyStream(): Promise<EmptyStream> {
+    const { replicaStreams, logger } = this.#context
+    const { nodeId } = this.#node
+    const streamName = `${nodeId}_${randomName()}`
+    try {
+      await replicaStreams.create(streamName, nodeId, this.#key)
+      return { streamName, last: 0, term: 1 }
+    } catch (error) {
+      if (!(error instanceof StreamRefused)) throw error
+      const offered = await prepareOfferedStream(replicaStreams, nodeId, this.#inherited.settled)
+      if (offered === undefined) throw error
+      logger.info(`NATS creates no stream: taking back replica stream ${offered.streamName}`)
+      return offered
     }
   }
 
@@ -559,11 +581,11 @@ export class PrimaryStream implements Replicator {
   }
 
   /** A resumed stream can do without the label on a full disk: the next start then only discards less. */
-  #labelRun({ name, writer }: StreamTerm): void {
+  #labelRun({ name }: StreamTerm): void {
     try {
       this.#broker.replicated.labelRun(this.#runLabel(name))
     } catch (error) {
-      if (writer.term === 1 || !isFull(error)) throw error
+      if (this.#resumed === undefined || !isFull(error)) throw error
     }
   }
 

@@ -51,6 +51,8 @@ export interface OwnerRecord {
   readonly usedTopics?: readonly string[] | undefined
   /** The stream is retired: it has unreadable records, and stays in NATS until an operator deletes it. */
   readonly isRetired?: boolean
+  /** The adopter has delivered everything, and the node that created the stream may claim it again. Older versions ignore this. */
+  readonly isOffered?: boolean | undefined
 }
 
 /**
@@ -77,6 +79,7 @@ const OWNER_RECORD = json.object<OwnerRecord>({
   waitMs: ['waitMs', json.withFallback(json.optional(json.number), undefined)],
   usedTopics: ['usedTopics', json.withFallback(json.optional(json.array(json.string)), undefined)],
   isRetired: ['isRetired', json.withFallback(json.optional(json.boolean), undefined)],
+  isOffered: ['isOffered', json.withFallback(json.optional(json.boolean), undefined)],
 })
 
 export function encodeOwnerRecord(ownerRecord: OwnerRecord): Buffer {

@@ -82,8 +82,10 @@ export class StreamStateFile {
 
   /** Writes the file at once, and then every 5 s. @throws what the file system reports. */
   start(): void {
-    // Without the file, a new stream would not be found again.
-    if (this.#stream.term === 1) this.#replace(this.#record)
+    const { files, file } = this.#parts
+    const { term, key } = this.#stream
+    // Without the file, a stream that is new or was taken back from its adopter would not be found again.
+    if (term === 1 || readStateFile(files, file)?.key !== key) this.#replace(this.#record)
     else this.#replaceIfRoom(this.#record)
     this.#later()
   }

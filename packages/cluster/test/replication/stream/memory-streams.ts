@@ -4,6 +4,7 @@ import {
   StreamExists,
   StreamGone,
   StreamNotPlaced,
+  type Replicas,
   type ReplicaStreams,
   type StreamView,
   type StoredRecord,
@@ -40,6 +41,8 @@ export class MemoryStreams implements ReplicaStreams {
   isAway = false
   /** Whether one server has been down ever since the others started. Existing streams work, but no new one is created. */
   lacksThirdServer = false
+  /** Whether a server that the others have seen is down. */
+  isServerDown = false
   /** Streams in a leader election. Requests for them fail. */
   readonly leaderless = new Set<string>()
   /** The number of reconnect requests. */
@@ -59,6 +62,11 @@ export class MemoryStreams implements ReplicaStreams {
   /** Damages records on one replica. As the worst case, that one leads the stream and gets every `read`. */
   damage(streamName: string, damage: Damage): void {
     this.byName.get(streamName)!.damage = damage
+  }
+
+  replicasOf(): Replicas {
+    const unavailable = this.lacksThirdServer || this.isServerDown ? ['nats-3'] : []
+    return { available: 3 - unavailable.length, unavailable }
   }
 
   async list(): Promise<StreamView[]> {

@@ -14,11 +14,14 @@ const RECOVERY_MS = 30_000
 const DRAIN_MS = 180_000
 /** Longer than `--quorum-timeout`, after which a starting node listens. */
 const ALONE_MS = 20_000
+/** From just before the adoption of a node's stream until well after it. */
+const LATE_MS = [14_000, 35_000] as const
 
 /** What becomes of the machines that return after the first. */
 export const OUTAGES = {
   'all return': ['own disk', 'own disk'],
   'two return': ['own disk'],
+  'two return, one late': ['own disk'],
   'one disk is left': ['empty disk', 'empty disk'],
 } as const
 export type Outage = keyof typeof OUTAGES
@@ -41,7 +44,7 @@ export async function runOutage(seed: number, outage: Outage): Promise<string[]>
   for (const node of cluster.nodes) node.kill()
   const disks = cluster.nodes.map(({ files }) => files.afterPowerCut(randomCut(random)))
   nats.noQuorumUntilMs = timeline.now + ALONE_MS
-  nats.nodes.lacksThirdServer = nats.shards.lacksThirdServer = outage === 'two return'
+  nats.nodes.lacksThirdServer = nats.shards.lacksThirdServer = OUTAGES[outage].length === 1
   cluster.add(1, disks[0])
   await timeline.pass(ALONE_MS)
   // Findings are made at time 0, so this is the node's uptime.
@@ -51,6 +54,7 @@ export async function runOutage(seed: number, outage: Outage): Promise<string[]>
   }))
   if (!findings.some(({ code }) => code === 'NO_QUORUM'))
     violations.push('status: the lost quorum is not named')
+  if (outage === 'two return, one late') await timeline.pass(random.between(...LATE_MS))
   for (const [i, disk] of OUTAGES[outage].entries()) {
     const files = disk === 'own disk' ? disks[i + 1] : undefined
     timeline.after(random.below(2_000), () => cluster.add(i + 2, files))
@@ -61,6 +65,10 @@ export async function runOutage(seed: number, outage: Outage): Promise<string[]>
       .flatMap(({ replication }) => [...(replication.coordinator?.shards.led.values() ?? [])])
       .filter(({ mayDeliver }) => mayDeliver).length === PARTITIONS
   if (!(await timeline.until(isServed, RECOVERY_MS))) violations.push('late: a shard has no leader')
+  const haveRejoined = (): boolean =>
+    cluster.listening.filter(({ replication }) => replication.state === 'open').length ===
+    1 + OUTAGES[outage].length
+  if (!(await timeline.until(haveRejoined, RECOVERY_MS))) violations.push('late: a node is closed')
   await timeline.pass(3_000)
   for (const producer of producers) producer.isSending = false
   const missing = () => history.missing(FIRST_CHANNEL)
