@@ -1,11 +1,11 @@
-// surface.txt lists the commands, flags, exports, routes, JSON fields and metrics of every release. It may only grow.
+// surface.txt lists the commands, flags, exports, routes, parameters, JSON fields and metrics of every release. It may only grow.
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
-import { listCommands, listExports, listHttp } from './surface.ts'
+import { listCommands, listExports, listHttp, listParameters } from './surface.ts'
 
 const SNAPSHOT = path.resolve(import.meta.dirname, '../../compatibility/surface.txt')
 
@@ -15,6 +15,7 @@ test('everything that a release offered to programs still exists', async () => {
     ...(await listCommands()),
     ...(await listExports()),
     ...(await listHttp()),
+    ...listParameters(),
   ])
   assert.deepEqual(
     released.filter((line) => !current.has(line)),

@@ -1,4 +1,4 @@
-// Lists what programs can depend on, one name per line: commands, flags, exports, routes, JSON fields and metrics.
+// Lists what programs can depend on, one name per line: commands, flags, exports, routes, parameters, JSON fields and metrics.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -58,6 +58,19 @@ export async function listExports(): Promise<string[]> {
     )
   }
   return lines
+}
+
+/** The clients that are generated from the OpenAPI document have an argument for each of these. */
+export function listParameters(): string[] {
+  const file = path.resolve(import.meta.dirname, '../../../docs/reference/nsqd-openapi.json')
+  const { paths } = JSON.parse(readFileSync(file, 'utf8')) as {
+    paths: Record<string, Record<string, { operationId: string; parameters: { name: string }[] }>>
+  }
+  return Object.values(paths)
+    .flatMap((methods) => Object.values(methods))
+    .flatMap(({ operationId, parameters }) =>
+      parameters.map(({ name }) => `parameter ${operationId} ${name}`),
+    )
 }
 
 /** Starts each daemon in this process, with one topic, channel and consumer. */

@@ -69,17 +69,18 @@ export function codeList(codes: string): string {
 
 function operation(path: string, endpoint: Endpoint): object {
   const { summary, notes, permission, required = {}, optional = {}, body } = endpoint
-  const listed = Object.entries({ ...required, ...optional }).filter(([, one]) => !one.isUnlisted)
-  const parameters = listed.map(
+  const parameters = Object.entries({ ...required, ...optional }).map(
     ([
       name,
       {
         schema: { description, ...schema },
+        isDeprecated,
       },
     ]) => ({
       name,
       in: path.includes(`:${name}`) ? 'path' : 'query',
       required: name in required,
+      deprecated: isDeprecated,
       description,
       schema,
       ...(path === '/stats' && name === 'format' && askForJson(schema)),

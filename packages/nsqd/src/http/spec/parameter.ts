@@ -23,8 +23,8 @@ export interface Parameter<Value = unknown> {
   readonly absent?: (name: string) => Value
   /** If other values are accepted too, as NSQ does. Those are logged. */
   readonly understood?: readonly string[]
-  /** Left out of the OpenAPI document, since some values are ignored and another parameter does the same. */
-  readonly isUnlisted?: true
+  /** Another parameter does the same. This one stays in the OpenAPI document, for the clients generated from it. */
+  readonly isDeprecated?: true
   /** Another parameter, without which this one has no effect. */
   readonly onlyWith?: string
 }

@@ -108,7 +108,7 @@ export const defer: Defaulted<number> = {
  */
 export const delay: Parameter<number | undefined> = {
   kind: 'duration',
-  isUnlisted: true,
+  isDeprecated: true,
   schema: text(
     'Like `defer`, if it is a duration with a unit. Otherwise, or beside `defer`, it is ignored with a warning in the log. Prefer `defer`.',
   ).schema,

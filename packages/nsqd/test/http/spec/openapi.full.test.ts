@@ -6,7 +6,11 @@ import { call, JSON_TYPE } from '../../support/http.ts'
 import { runNsqd } from '../../support/nsqd.ts'
 
 interface Operation {
-  readonly parameters: readonly { name: string; schema: { default?: string | number | boolean } }[]
+  readonly parameters: readonly {
+    name: string
+    deprecated?: true
+    schema: { default?: string | number | boolean }
+  }[]
 }
 
 void test('a client that sends the defaults of the OpenAPI document gets /stats as JSON', async (t) => {
@@ -19,11 +23,15 @@ void test('a client that sends the defaults of the OpenAPI document gets /stats 
   assert.deepEqual([response.status, response.contentType], [200, JSON_TYPE])
 })
 
-void test('the OpenAPI document offers no delay that a publish may ignore', () => {
+void test('the OpenAPI document keeps the delay of /pub, as deprecated', () => {
   const { paths } = openApiDocument() as { paths: Record<string, Record<string, Operation>> }
   const delaysOf = (path: string): string[] =>
-    paths[path]!['post']!.parameters.map(({ name }) => name).filter((name) =>
-      /defer|delay/.test(name),
+    paths[path]!['post']!.parameters.filter(({ name }) => /defer|delay/.test(name)).map(
+      ({ name, deprecated }) => (deprecated ? `deprecated ${name}` : name),
     )
-  assert.deepEqual(['/pub', '/mpub', '/requeue'].map(delaysOf), [['defer'], [], ['delay']])
+  assert.deepEqual(['/pub', '/mpub', '/requeue'].map(delaysOf), [
+    ['defer', 'deprecated delay'],
+    [],
+    ['delay'],
+  ])
 })
