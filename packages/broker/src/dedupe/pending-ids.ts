@@ -174,14 +174,6 @@ export class PendingIds {
     return false
   }
 
-  /** Whether any channel has `order_by`. */
-  isOrdered(): boolean {
-    for (const { settings } of this.part.channels.values()) {
-      if (settings.orderBy !== 'off') return true
-    }
-    return false
-  }
-
   /** Whether a channel has a released message pending, but not in flight. */
   isWaiting(sequence: number): boolean {
     for (const { admin } of this.part.channels.values()) {

@@ -150,13 +150,7 @@ export class TrackedPublishes {
     const isRunning = earlier > 0 && owner.isRunning(earlier)
     // A channel can postpone a message only for a run in its own log.
     const mayWait = directive === REPLACE && earlier > 0 && owner === pending
-    // A publisher that gets no result cannot be told `running`, so its replacement waits too. An order
-    // already keeps it behind the run, and waiting would let its key's later messages overtake it.
-    const waits =
-      mayWait &&
-      isRunning &&
-      (isSet(AFTER, source, headers, body) ||
-        ((flags & WANTS_RESULT) === 0 && !pending.isOrdered()))
+    const waits = mayWait && isRunning && isSet(AFTER, source, headers, body)
     if (isRunning && !waits && (flags & WANTS_RESULT) !== 0) {
       this.result = 'running'
       return log.endSequence

@@ -57,19 +57,17 @@ describe('##after', () => {
     }
   })
 
-  test('is implied for a publisher that gets no result', () => {
-    for (const keys of KEYED) {
-      const { broker, worker, run } = running(keys, { '##key': 'k' })
-      add(broker, 'a', 'new', 0, { '##replace': 'token', '##key': 'k' })
-      broker.pass(1_000)
-      assert.deepEqual(worker.takeRuns(), [])
-      worker.fin(run)
-      broker.pass(1)
-      assert.deepEqual(worker.takeRuns(), ['new#1'])
-    }
+  test('is not implied: a published replacement neither waits for a run nor ends its retries', () => {
+    const { broker, worker, run } = running()
+    add(broker, 'a', 'new', 0, { '##replace': 'token' })
+    broker.pass(1_000)
+    assert.deepEqual(worker.takeRuns(), ['new#1'])
+    worker.req(run)
+    broker.pass(1_000)
+    assert.deepEqual(worker.takeRuns(), ['old#2'])
   })
 
-  test("is not implied where it would cost a replacement its place in its key's order", () => {
+  test('is not needed with an order, in which a replacement keeps its place', () => {
     const { broker, worker, run } = running({ order_by: 'key' }, { '##key': 'k' })
     add(broker, 'a', 'new', 0, { '##replace': 'token', '##key': 'k' })
     add(broker, 'b', 'later', 0, { '##key': 'k' })

@@ -76,7 +76,7 @@ testSetups('its priority applies', {}, async ({ queue, send, sleep }) => {
   assert.ok(seen.slice(0, 10).includes('urgent'), seen.join())
 })
 
-testSetups('a replacement waits for the running job', {}, async ({ queue, send, sleep }) => {
+testSetups('with ##after it waits for a running job', {}, async ({ queue, send, sleep }) => {
   const events: string[] = []
   const run = async ({ data }: { data: string }): Promise<void> => {
     events.push(`${data} begins`)
@@ -86,7 +86,7 @@ testSetups('a replacement waits for the running job', {}, async ({ queue, send, 
   queue.work(run, { concurrency: 10 })
   await send(job('old'))
   await sleep(1_000)
-  await send({ ...job('new'), id: 'old', action: 'replace' })
+  await send({ ...job('new', { '##after': 'true' }), id: 'old', action: 'replace' })
   await sleep(12_000)
   assert.deepEqual(events, ['old begins', 'old ends', 'new begins', 'new ends'])
 })
