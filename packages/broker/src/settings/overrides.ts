@@ -58,14 +58,15 @@ export class SettingsError extends Error {
  *
  * @param given values by setting name; `null` removes an override.
  * @param of the target. Topics also accept channel settings.
- * @param source an ambiguous value is refused in a request. A file that has one must still load, and gets a warning.
+ * @param source an ambiguous value is refused in a request. A file or a declaration gets a warning, since
+ *   the daemon or the application that has it must still start.
  * @throws {SettingsError}
  */
 export function checkSettings(
   given: Readonly<Record<string, unknown>>,
   of: 'topic' | 'channel',
   limits: SettingLimits,
-  source: 'request' | 'file' = 'request',
+  source: 'request' | 'file' | 'declaration' = 'request',
 ): SettingOverrides {
   const problems: string[] = []
   const unknown: string[] = []

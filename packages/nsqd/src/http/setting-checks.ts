@@ -44,9 +44,10 @@ export function checkChange(
   given: Readonly<Record<string, unknown>>,
   { topic, channel, of }: Target,
   limits: SettingLimits,
+  source: 'request' | 'declaration' = 'request',
 ): Values {
   try {
-    const values = checkSettings(given, of, limits)
+    const values = checkSettings(given, of, limits, source)
     checkProtectable(values, topic, channel)
     checkFilterable(values, topic, channel)
     return values

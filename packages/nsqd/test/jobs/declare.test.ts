@@ -26,6 +26,15 @@ test('a declaration applies once, and an instance without options undoes nothing
   await assert.rejects(admin.listChannels('u'), { code: 'TOPIC_NOT_FOUND' })
 })
 
+test('an ambiguous value, which an operator cannot set, is declared with a warning', async (t) => {
+  const { admin } = await withAdmin(t)
+  const given = { rate: '1000/1M', keep_finished: '50,7d' }
+  const { settings, warnings } = await admin.declare('t', 'c', { settings: given })
+  assert.deepEqual([settings['rate'], settings['keep_finished']], ['1000/m', '7d,50'])
+  assert.equal(warnings.filter((text) => text.includes('is read as')).length, 2)
+  await assert.rejects(admin.setChannelSettings('t', 'c', given), /minutes or months/)
+})
+
 test('the operator wins until the value is unset', async (t) => {
   const { admin } = await withAdmin(t, { topics: [{ match: 'configured', rate: 1 }] })
   const declare = async (rate: number, topic = 't') => {

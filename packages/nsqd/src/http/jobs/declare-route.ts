@@ -140,7 +140,7 @@ function checkerFor(request: HttpRequest): (given: Fields) => Values {
     channel: params.channel(request),
     of: 'topic',
   } as const
-  return (given) => checkChange(given, target, { maxReqTimeoutMs: undefined })
+  return (given) => checkChange(given, target, { maxReqTimeoutMs: undefined }, 'declaration')
 }
 
 /**

@@ -24,7 +24,6 @@ import {
 import type { HttpHost } from '../host.ts'
 import { type Batch, checkBinary, splitLines } from './mpub-body.ts'
 import { channelOf, checkDeclared, checkExisting, paramsOf, topicOf } from '../params.ts'
-import { checkPriority } from './priority.ts'
 import { PublishWarnings } from './publish-warnings.ts'
 
 const pub = paramsOf('POST /pub')
@@ -65,7 +64,6 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         if (pub.declared(request)) checkDeclared(nsqd, name)
         checkExisting(nsqd, name, pub.existing(request))
         warnings.checkTtl(request, name)
-        checkPriority(pub.priority(request), nsqd.broker, name)
         const delayMs = delayOf(request, name, warnings)
         if (delayMs !== 0) checkDefer(delayMs, limits.maxDeferMs(name))
         const keepsTrace = nsqd.broker.keepsTraces(name)
@@ -106,7 +104,6 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         const name = mpub.topic(request)
         warnings.checkTtl(request, name)
         warnings.checkBatch(request, name)
-        checkPriority(mpub.priority(request), nsqd.broker, name)
         const publishing = publishBody(nsqd, limits, name, request)
         return request.body.length > SHORT_BYTES
           ? nsqd.slicer.run(publishing).then((outcome) => outcome)

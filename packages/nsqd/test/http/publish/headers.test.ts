@@ -86,27 +86,20 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     ])
   })
 
-  void test('/pub and /mpub take a priority, and refuse only a number that would be ignored', async (t) => {
+  void test('/pub and /mpub take a priority, and refuse no value of it', async (t) => {
     const nsqd = await runNsqd(t, { topics: [{ match: 't', priorities: true }] })
-    for (const route of ['pub', 'mpub']) {
-      for (const value of ['1.5', '-1,0', '1e3', '9999999']) {
-        assert.match(
-          await publish(nsqd, `/${route}?topic=t&priority=${value}`, 'x'),
-          /^400 .*PRIORITY/,
-        )
-        assert.equal(await publish(nsqd, `/${route}?topic=u&priority=${value}`, 'x'), '200 OK')
-      }
-    }
+    assert.equal(await publish(nsqd, '/pub?topic=t&priority=1.5', 'fraction'), '200 OK')
+    assert.equal(await publish(nsqd, '/mpub?topic=t&priority=9999999', 'huge'), '200 OK')
     assert.equal(await publish(nsqd, '/pub?topic=t&priority=5', 'last'), '200 OK')
     assert.equal(await publish(nsqd, '/pub?topic=t&priority=high', 'invalid'), '200 OK')
     assert.equal(await publish(nsqd, '/pub?topic=t&priority=', 'empty'), '200 OK')
     assert.equal(await publish(nsqd, '/mpub?topic=t&priority=-1.0', 'a\nb'), '200 OK')
-    const target = `http://${nsqd.httpAddress}/receive?topic=t&channel=c&max=5`
+    const target = `http://${nsqd.httpAddress}/receive?topic=t&channel=c&max=7`
     const response = await fetch(target, { method: 'POST' })
     const { messages } = (await response.json()) as { messages: { body: string }[] }
     assert.deepEqual(
       messages.map(({ body }) => body),
-      ['a', 'b', 'invalid', 'empty', 'last'],
+      ['a', 'b', 'fraction', 'huge', 'invalid', 'empty', 'last'],
     )
   })
 

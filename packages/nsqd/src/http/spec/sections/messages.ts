@@ -47,9 +47,9 @@ import {
 
 const BY_PUBLISH_ID =
   'Give either `id` or `publish_id`. If the topic has `track_ids`, a request by `publish_id` needs only the permission to publish.'
-/** NSQ ignores this parameter, so what is refused depends on the topic. See `checkPriority`. */
+/** NSQ ignores this parameter, so no value is refused. A channel with `priorities` logs an invalid one. */
 const priority = textIfAny(
-  'An integer, 0 by default. A channel with the setting `priorities` delivers the lowest first. Its topic refuses a fraction or a number that is out of range.',
+  'An integer, 0 by default. A channel with the setting `priorities` delivers the lowest first. It counts any other value as 0, and logs a warning.',
 )
 const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED EXITING' }
 
