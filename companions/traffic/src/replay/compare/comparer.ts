@@ -302,7 +302,7 @@ export class Comparer {
         const isPresent =
           (typeof other === 'string' && other !== '') ||
           (other !== undefined && !places.has(pathText(path, true)))
-        if (isPresent) this.#noteMasked(route, path)
+        if (isPresent) this.#noteMasked(route, path, other)
         return isPresent
       }
       if (typeof one !== 'string' || typeof other !== 'string') return false
@@ -373,11 +373,14 @@ export class Comparer {
     this.omissions.note(note)
   }
 
-  /** A secret is generated anew, so its presence is all that can be compared. */
-  #noteMasked(route: string, path: readonly Step[]): void {
+  /**
+   * A secret is generated anew, so its presence is all that can be compared. A password is masked in
+   * every field that equals it, such as a role `admin`, and there the supplied one is expected.
+   */
+  #noteMasked(route: string, path: readonly Step[], replayed: unknown): void {
     if (this.ignored.covers(route, path)) return
     const what = `values not compared because the recorded one is masked: ${pathText(path, false).slice(0, 200)}`
-    if (isSecretName(nameOf(path))) this.omissions.note(what)
+    if (isSecretName(nameOf(path)) || this.concealer.isSupplied(replayed)) this.omissions.note(what)
     else this.omissions.add(what)
   }
 

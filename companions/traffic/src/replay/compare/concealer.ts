@@ -51,6 +51,10 @@ export class Concealer {
     return this.#names.has(name) || (this.#hasMaskedFields && isSecretName(name))
   }
 
+  isSupplied(value: unknown): boolean {
+    return typeof value === 'string' && this.#secrets.includes(value)
+  }
+
   hidesField(field: Field): boolean {
     return this.hides(field.name) || (this.#hasMaskedFields && isSecret(field))
   }

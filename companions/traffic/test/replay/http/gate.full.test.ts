@@ -201,6 +201,32 @@ test('without a baseline, what is masked is named and fails a strict replay', as
   assert.equal((await replay([line('GET /', 0, { response })], ...flags, '--strict')).code, 1)
 })
 
+test('a field that is masked for equalling the password passes a strict replay while it equals it', async () => {
+  const options = {
+    keepsCredentials: false,
+    redactedHeaders: [],
+    redacted: [],
+    redactsSecrets: true,
+  }
+  const masking = new Masking(options, { isStored: true })
+  const lines = [
+    exchange('POST /login', 0, {
+      request: json({ password: 'admin' }),
+      response: json({ role: 'admin' }),
+    }),
+    exchange('GET /me', 1, { response: json({ role: 'admin' }) }),
+  ].map((one) => JSON.parse(exchangeLine(masking.apply(one))) as object)
+  for (const [role, expected] of [
+    ['admin', 0],
+    ['guest', 1],
+  ] as const) {
+    using target = await serving(() => json({ role }))
+    const flags = [target.to, '--compare', '--strict', '--set-field=password=admin']
+    const { code, stdout, stderr } = await replay(lines, ...flags)
+    assert.equal(code, expected, stdout + stderr)
+  }
+})
+
 const basic = (login: string) => `Basic ${Buffer.from(login).toString('base64')}`
 
 test('a masked Basic login or token gets that of its own user', async () => {
