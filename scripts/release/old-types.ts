@@ -8,21 +8,28 @@
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import path from 'node:path'
 
 import { TempFolder } from '@tsq/testing'
 
 import { ENTRY_POINTS, root } from './manifests.ts'
 
-/** Additions to the release's types that the upgrade guide lists. They are applied to it, so that they hide no other change. */
-const LISTED_CHANGES: readonly (readonly [from: string, to: string])[] = []
 /** The types that programs make. They only read the others. */
 const INPUT =
   /(?:^Job|Options|Handler|Connection|Definition|Declaration|Filter|Change|Changes|Logger|Schema|Tracing|Config)$/
 /** An export is a value, a type or a generic type. The forms that it lacks fail against both packages. */
 const FORMS = ['typeof %', '%', '%<Sample>']
 const PROGRAM_FOLDERS = ['examples', 'e2e', 'packages/tsq/test', 'packages/client/examples']
+const DECLARATIONS = 'dist/tsq/dist'
+const PRIVATE_MEMBER = /^ *(?:#private|private .*);\n/gm
 const PUBLIC_IMPORT = /from '(?:tsq|@tsq\/client|(?:\.\.\/)+src\/index\.ts)'/g
 
 const [release = ''] = process.argv.slice(2)
@@ -40,14 +47,25 @@ function readFiles(folder: string, pattern: RegExp): [file: string, text: string
     .map((file) => [file, readFileSync(path.join(folder, file), 'utf8')])
 }
 
+/**
+ * A program cannot make an instance of a class with private members itself, so a further getter breaks nothing.
+ * Without those members, it would keep the release's instances from being passed in.
+ */
+function withoutNewGetters(file: string, text: string): string {
+  const released = path.join(release, DECLARATIONS, file)
+  if (!existsSync(released) || text.search(PRIVATE_MEMBER) < 0) return text
+  const earlier = readFileSync(released, 'utf8')
+  return text.replaceAll(/^ +get (\w+)\(\).*;\n/gm, (line, name: string) =>
+    earlier.includes(name) ? line : '',
+  )
+}
+
 /** Leaves out internal members. Private ones and unique symbols would make a type assignable only to itself. */
-function copyDeclarations(checkout: string, into: string, changes: typeof LISTED_CHANGES): void {
-  for (const [file, text] of readFiles(path.join(checkout, 'dist/tsq/dist'), /\.d\.ts$/)) {
-    let open = text
-      .replaceAll(/^ *(?:#private|private .*);\n/gm, '')
-      .replaceAll(/(?<=@internal\s+\*\/\n) +.*;\n/g, '')
+function copyDeclarations(checkout: string, into: string): void {
+  for (const [file, text] of readFiles(path.join(checkout, DECLARATIONS), /\.d\.ts$/)) {
+    const open = withoutNewGetters(file, text.replaceAll(/(?<=@internal\s+\*\/\n) +.*;\n/g, ''))
+      .replaceAll(PRIVATE_MEMBER, '')
       .replaceAll(/(\w+): unique symbol/g, "$1: '$1'")
-    for (const [from, to] of changes) open = open.replaceAll(from, to)
     write(`${into}/${file}`, open)
   }
 }
@@ -58,7 +76,9 @@ function copyPrograms(): number {
     for (const [file, text] of readFiles(path.join(release, folder), /\.[jt]s$/)) {
       const isUser = text.search(PUBLIC_IMPORT) >= 0 || text.includes("from './")
       if (!isUser) continue
-      write(`programs/${folder}/${file}`, text.replaceAll(PUBLIC_IMPORT, "from 'tsq'"))
+      // A test that lists every option is meant to fail for a new one.
+      const program = text.replaceAll('satisfies Required<', 'satisfies Partial<')
+      write(`programs/${folder}/${file}`, program.replaceAll(PUBLIC_IMPORT, "from 'tsq'"))
       count += 1
     }
   }
@@ -119,8 +139,8 @@ function compile(declarations: string): Map<string, string> {
 write('package.json', '{ "type": "module" }')
 write('programs/canary.ts', "import { Producer } from 'tsq'\nvoid new Producer(null)\n")
 symlinkSync(path.resolve(release, 'node_modules'), project.at('node_modules'))
-copyDeclarations(release, 'old', LISTED_CHANGES)
-copyDeclarations(root, 'new', [])
+copyDeclarations(release, 'old')
+copyDeclarations(root, 'new')
 const count = copyPrograms()
 for (const entry of ENTRY_POINTS) writeAssignments(entry)
 
