@@ -42,3 +42,16 @@ export class Deadline {
     )
   }
 }
+
+/** As {@link Deadline.retry}, for one step that may take all of `--quorum-timeout`. */
+export function retryForQuorum<T>(
+  {
+    clock,
+    quorumTimeoutMs,
+    signal,
+  }: { clock: Clock; quorumTimeoutMs: number; signal: AbortSignal },
+  attempt: () => Promise<T>,
+  isFinal?: (error: unknown) => boolean,
+): Promise<T> {
+  return new Deadline(clock, quorumTimeoutMs, signal).retry(attempt, isFinal)
+}

@@ -29,7 +29,7 @@ import {
   settingsOf,
   type TopicEntry,
 } from '../catalog/entry.ts'
-import { Deadline } from '../deadline.ts'
+import { retryForQuorum } from '../deadline.ts'
 import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { placement } from '../owners.ts'
@@ -161,7 +161,7 @@ export class Conversion {
 
   async #prepare(): Promise<Commit> {
     const isPartitioned = this.#before.layout !== undefined
-    const placed = await placement(this.#context)
+    const placed = await retryForQuorum(this.#context, () => placement(this.#context))
     await this.#join()
     const obstacles = obstaclesTo(this.#context, this.#topic, this.#members)
     if (obstacles.length > 0) throw new Error(obstacles.join('; '))
@@ -187,8 +187,8 @@ export class Conversion {
       if (joined.at(-1)!.report.conversion !== this.#id) throw new PlanOutdated()
     }
     this.#members = joined
-    const { catalog, clock, quorumTimeoutMs, signal } = this.#context
-    await new Deadline(clock, quorumTimeoutMs, signal).retry(() => catalog.refresh())
+    const { catalog } = this.#context
+    await retryForQuorum(this.#context, () => catalog.refresh())
     if (sourcesOf(joined).length === 0) throw new PlanOutdated()
     this.#checkLayout(catalog.get(this.#topic) ?? this.#before)
   }
@@ -205,13 +205,14 @@ export class Conversion {
 
   /** Chooses a shard for each log, and creates the streams that those and the further partitions need. */
   async #chooseShards(placed: Placement): Promise<Placement> {
-    const { clock, peers, quorumTimeoutMs, signal } = this.#context
+    const { peers } = this.#context
     const count = this.#before.layout === undefined ? Number(this.#request.values['partitions']) : 0
     // Leaders may change while the streams are created, which must not change the choice.
     const free = freeShards(this.#context, this.#topic, this.#members)
     const leaders = new Map(free.map((shard) => [shard, peers.leaderOf(shard)?.node.id]))
     const choose = (plan: Placement): NodeDestination[] => this.#destinationsFor(plan, leaders)
-    const prepared = await new Deadline(clock, quorumTimeoutMs, signal).retry(
+    const prepared = await retryForQuorum(
+      this.#context,
       () => withStreams(this.#context, placed, count, choose),
       (error) => error instanceof ResizeFailed,
     )
@@ -351,7 +352,7 @@ export class Conversion {
   }
 
   async #commit(commit: Commit): Promise<void> {
-    const { catalog, clock, logger, quorumTimeoutMs, signal } = this.#context
+    const { catalog, clock, logger } = this.#context
     const write = (): Promise<void> =>
       catalog.update(this.#topic, (entry) => {
         const outcome = outcomeOf(entry, this.#id)
@@ -363,7 +364,7 @@ export class Conversion {
         commitConversion(entry, commit)
         return true
       })
-    await new Deadline(clock, quorumTimeoutMs, signal).retry(write, (error) =>
+    await retryForQuorum(this.#context, write, (error) =>
       [ResizeFailed, PlanOutdated, ChangeRefused].some((kind) => error instanceof kind),
     )
     logger.info(`topic ${this.#topic}: moved ${this.#destinations.length} logs into partitions`)

@@ -2,7 +2,7 @@ import { withTimeout } from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
 
 import { pause } from '../../replication/retry.ts'
-import { Deadline } from '../deadline.ts'
+import { retryForQuorum } from '../deadline.ts'
 import { ResizeFailed } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { Conversion, type ConversionRequest, PlanOutdated } from './conversion.ts'
@@ -69,15 +69,17 @@ export class Converter {
   }
 
   async #run(topic: TopicName, request: ConversionRequest): Promise<void> {
-    const { catalog, clock, quorumTimeoutMs, signal } = this.#context
+    const { catalog, clock, signal } = this.#context
     const version = catalog.get(topic)?.version ?? 0
     for (let attempts = 0; attempts < MAX_ATTEMPTS; await pause(clock, CHECK_MS, signal)) {
-      const { members, absent } = await survey(this.#context, topic)
+      const { members, absent } = await retryForQuorum(this.#context, () =>
+        survey(this.#context, topic),
+      )
       // Another node runs one. The nodes give it up if that node fails.
       if (members.some(({ report }) => report.conversion !== undefined)) continue
       if (absent.length > 0) throw new ResizeFailed(absent.join('; '))
       if (sourcesOf(members).length === 0)
-        return new Deadline(clock, quorumTimeoutMs, signal).retry(() => catalog.refresh())
+        return retryForQuorum(this.#context, () => catalog.refresh())
       attempts += 1
       try {
         await new Conversion(this.#context, topic, members, request, version).run()

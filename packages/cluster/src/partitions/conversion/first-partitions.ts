@@ -7,7 +7,7 @@ import type { TopicName } from '@tsq/protocol'
 
 import type { LocalTopic } from '../catalog/changes.ts'
 import { emptyEntry, type TopicEntry } from '../catalog/entry.ts'
-import { Deadline } from '../deadline.ts'
+import { retryForQuorum } from '../deadline.ts'
 import { ChangeOutdated, ResizeFailed, StillCopying } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { agreementOf, withOrderOnTopic, withRatesForCluster } from './agreement.ts'
@@ -43,9 +43,8 @@ export async function prepareFirstPartitions(
   name: TopicName,
   request: FirstPartitionsRequest,
 ): Promise<Prepared> {
-  const { broker, catalog, clock, quorumTimeoutMs, signal, topics } = context
-  const ask = (): Promise<Survey> =>
-    new Deadline(clock, quorumTimeoutMs, signal).retry(() => survey(context, name))
+  const { broker, catalog, topics } = context
+  const ask = (): Promise<Survey> => retryForQuorum(context, () => survey(context, name))
   const entry = (): TopicEntry => catalog.get(name) ?? emptyEntry(name)
   let { ifVersion } = request
   let found = await ask()

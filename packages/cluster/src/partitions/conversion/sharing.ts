@@ -5,7 +5,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import { applyChange, beginChange, type Change, type LocalScope } from '../catalog/changes.ts'
 import { channelIn, type TopicEntry } from '../catalog/entry.ts'
-import { Deadline } from '../deadline.ts'
+import { retryForQuorum } from '../deadline.ts'
 import { ChangeRefused, ResizeFailed } from '../errors.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import { agreementAmong, askToAgree } from './agreement.ts'
@@ -18,7 +18,7 @@ export async function shareTopic(
   name: TopicName,
   isDryRun: boolean,
 ): Promise<Growth> {
-  const { catalog, clock, quorumTimeoutMs, signal } = context
+  const { catalog, clock } = context
   const { members, absent } = await surveyNow(context, name)
   const partitions = catalog.get(name)?.layout?.partitions.length ?? 0
   const facts = { partitions, sources: [], freeBytes: undefined, problems: [], warnings: [] }
@@ -39,7 +39,8 @@ export async function shareTopic(
     for (const change of changes) applyChange(entry, change)
     return changes.length > 0
   }
-  await new Deadline(clock, quorumTimeoutMs, signal).retry(
+  await retryForQuorum(
+    context,
     () => catalog.update(name, share),
     (error) => error instanceof ChangeRefused,
   )
