@@ -40,6 +40,8 @@ async function backlogOf(node: TestNode, other: TestNode): Promise<string[]> {
   return bodies(reader)
 }
 
+const isOpen = ({ replication }: TestNode): boolean => !replication.isRefusing
+
 const RETURNS: Record<string, (node: TestNode) => TestNode> = {
   'a pause': (node) => node,
   'a crash': (node) => node.afterKill(),
@@ -129,7 +131,6 @@ test('nothing is lost while nodes stall and crash, and the third server comes an
   const nodes = [first, second, new TestNode(3, replicaStreams)]
   await pass(nodes, 1_000)
   const missing = new Set(['one', 'two', 'three'])
-  const isOpen = ({ replication }: TestNode): boolean => !replication.isRefusing
   const readers = new Map<unknown, ReturnType<TestNode['broker']['subscribe']>>()
   const consume = async (running: TestNode[], seconds: number): Promise<void> => {
     for (let i = 0; i < seconds; i++) {
