@@ -34,6 +34,10 @@ export async function bundle(packageFolder: string, into: string): Promise<Bundl
   // Last, because its licence list covers both builds.
   await buildInto(into, packageFolder, {
     input: { ...bin, ...libraries },
+    // The packages' index files keep some chunks from being merged, which only costs a few files.
+    onLog: (level, log, report) => {
+      if (log.code !== 'INEFFECTIVE_CHUNK_OPTIMIZATION') report(level, log)
+    },
     output: {
       entryFileNames: ({ name }) => `${name in libraries ? 'dist/src' : 'bin'}/${name}.js`,
       chunkFileNames: 'dist/lib/[name]-[hash].js',
