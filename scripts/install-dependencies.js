@@ -25,11 +25,13 @@ if (process.versions.node.localeCompare(oldest, 'en', { numeric: true }) < 0) {
   process.exit(1)
 }
 if (!isUpToDate()) {
-  console.error('Installing dependencies and building tsq. This takes about a minute.')
+  console.error('Installing dependencies.')
   // The flags override NODE_ENV=production and the caller's --silent. Standard output belongs to the caller.
   const { status } = spawnSync('npm ci --include=dev --ignore-scripts --loglevel=warn', {
     shell: true,
     stdio: ['ignore', process.stderr, process.stderr],
   })
-  process.exitCode = status ?? 1
+  if (status !== 0) process.exit(status ?? 1)
 }
+if (!existsSync('dist'))
+  console.error('Compiling tsq. The first time, this takes a minute or two without output.')

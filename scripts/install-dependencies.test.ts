@@ -56,3 +56,14 @@ test('they install again only when the lock file has changed', { skip: LINUX_ONL
   writeFileSync(clone.at('package-lock.json'), upgraded)
   assert.match(stepsOf(clone, 'build'), INSTALLS)
 })
+
+test('the first build says that it is compiling, and later ones are silent', () => {
+  using clone = freshClone()
+  cpSync(clone.at('package-lock.json'), clone.at('node_modules/.package-lock.json'))
+  const options = { cwd: clone.path, encoding: 'utf8' } as const
+  const run = (): string =>
+    spawnSync(process.execPath, ['scripts/install-dependencies.js'], options).stderr
+  assert.match(run(), /^Compiling tsq/)
+  mkdirSync(clone.at('dist'))
+  assert.equal(run(), '')
+})
