@@ -152,7 +152,9 @@ export class Channel implements ConsumerChannel, LogOwner {
 
   /**
    * Applies a consumer's response in whichever source has the message. Responses from sessions,
-   * HTTP requests and other nodes' lease calls all come through here.
+   * HTTP requests and other nodes' lease calls come through here. Two kinds go straight to a log:
+   * a run of FINs for leases in the node's own log (`Leases.finishRun`), and a response by id from
+   * a consumer on another node.
    *
    * @param by the subscriber that has sent it. A response to a lease needs none.
    * @param source has the message's id or lease at `offset`, and is borrowed for the call.
