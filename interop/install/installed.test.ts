@@ -43,7 +43,6 @@ const RUNTIMES = [
 const guide = (name: string): string => `docs/guides/${name}.md`
 /** In this order, on one cluster. The other examples are fragments of the reader's program, or need a framework. */
 const EXAMPLES: readonly Examples.Example[] = [
-  { page: 'README.md', number: 1, prints: /^{"id":1}\n$/ },
   { page: guide('build/publish'), number: 1, prints: /^$/ },
   { page: guide('build/publish'), number: 2, prints: /^$/ },
   { page: guide('build/consume'), number: 1, prints: /^{ id: 1 }\n/ },
@@ -53,7 +52,6 @@ const EXAMPLES: readonly Examples.Example[] = [
   { page: guide('build/headers'), number: 1, prints: /source: 'web'.* c7 order-17\n/s },
   { page: guide('build/delays-and-schedules'), number: 1, prints: /^[\da-f]{16}\n$/ },
   { page: guide('build/delays-and-schedules'), number: 2, prints: /^(?:{"due":"\S+Z"}\n){3}$/ },
-  { page: 'README.md', number: 2, isTyped: true, prints: /^mail to ann@example\.com\n$/ },
   { page: guide('build/jobs'), number: 1, prints: /^job \S{36}: mail to ann@example\.com\n$/ },
   { page: guide('build/jobs'), number: 2, isTyped: true, prints: /'delayed'.*\ncancelled\n$/s },
   { page: guide('build/jobs'), number: 3, isTyped: true, prints: /^$/ },
@@ -97,6 +95,8 @@ test('the examples of the guides compile in strict mode and do what they say', a
   typeCheck(folder, GUIDES)
   await runExamples(folder, tsq, EXAMPLES)
 })
+
+test("the README's examples do what they say", () => machine.runReadmeExamples())
 
 test('a guide with a program among its commands works', (t) =>
   followGuide(t, 'build/order-and-duplicates.md', { modules }))

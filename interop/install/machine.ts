@@ -8,6 +8,7 @@ import { promisify } from 'node:util'
 
 import { DaemonProcess, TempFolder, until } from '@tsq/testing'
 
+import type * as Examples from '../../scripts/manual/examples.ts'
 import { repositoryFolder } from '../folders.ts'
 import { installRuntime } from './node-versions.ts'
 
@@ -113,6 +114,15 @@ export class Machine {
     await this.#useFeeds(`${host}:${tcp}`)
     assert.equal((await cluster.stop()).code, 0, cluster.output)
     this.output += cluster.output
+  }
+
+  /** Runs the README's programs with the package that the project has installed. */
+  async runReadmeExamples(): Promise<void> {
+    const { README_EXAMPLES, runExamples } = (await import(
+      join(repositoryFolder, 'scripts/dist/manual/examples.js')
+    )) as typeof Examples
+    const tsq = this.folder.at('app/node_modules/.bin/tsq')
+    await runExamples(this.folder.at('app/readme'), tsq, README_EXAMPLES)
   }
 
   async #useFeeds(nsqd: string): Promise<void> {

@@ -42,6 +42,7 @@ test("the README's commands install tsq from a git URL, into a project and globa
   for (const command of INSTALL_COMMANDS) await machine.run(command)
   await machine.run('npm ci')
   await machine.useCluster('tsq')
+  await machine.runReadmeExamples()
   await machine.run('npm install pg@8.23.1 zod@4.6.7')
   await useShop(machine)
   rmSync(machine.folder.at('app/node_modules'), { recursive: true })

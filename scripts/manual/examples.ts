@@ -1,14 +1,14 @@
 // Type-checks and runs the code examples of the manual in a project that has tsq's packages installed.
 
 import assert from 'node:assert/strict'
-import { spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
 import { until } from '@tsq/testing'
 
-import { pagesIn, read, repository } from './markdown.ts'
+import { codeBlocks, pagesIn, read, repository } from './markdown.ts'
 
 /** The pages for users who have installed only `tsq`. */
 export const GUIDES = ['README.md', 'packages/tsq/README.md', ...pagesIn('docs/guides')]
@@ -35,9 +35,21 @@ export interface Example {
   readonly number: number
   /** Whether it has type annotations. The others must run exactly as printed. */
   readonly isTyped?: boolean
+  /** Whether the page's topology file is applied first. */
+  readonly hasTopology?: boolean
   /** Any other output, even a warning, is an error. */
   readonly prints: RegExp
 }
+
+export const README_EXAMPLES: readonly Example[] = [
+  { page: 'README.md', number: 1, prints: /^sending { to: 'ann@example\.com' }\n$/ },
+  {
+    page: 'README.md',
+    number: 2,
+    hasTopology: true,
+    prints: /^{"id":"e2","type":"order\.paid","order":7}\n$/,
+  },
+]
 
 function examplesIn(page: string): string[] {
   const blocks = [...read(page).matchAll(/^```(?:ts|js|typescript|javascript)\n(.*?)^```/gms)]
@@ -74,7 +86,7 @@ export function typeCheck(folder: string, pages: readonly string[]): void {
 /**
  * Runs examples in order against one new `tsq up` cluster.
  *
- * @param folder where {@link typeCheck} has run.
+ * @param folder inside the project. For typed examples, {@link typeCheck} must have run there.
  * @param tsq the installed command.
  */
 export async function runExamples(
@@ -82,6 +94,7 @@ export async function runExamples(
   tsq: string,
   examples: readonly Example[],
 ): Promise<void> {
+  mkdirSync(path.join(folder, 'out'), { recursive: true })
   const args = [tsq, 'up', '--base-port=0', '--nsqadmin=false']
   const cluster = spawn(process.execPath, args, {
     cwd: folder,
@@ -93,11 +106,16 @@ export async function runExamples(
   try {
     await until('the cluster is up', () => log.includes('tsq pub'), { timeoutMs: 60_000 })
     const nsqd = / nsqd-1 +tcp (\S+)/.exec(log)![1]!
+    const nsqdHttp = / nsqd-1 .*http:\/\/(\S+)/.exec(log)![1]!
     const lookupd = / nsqlookupd-1 .*http:\/\/(\S+)/.exec(log)![1]!
-    for (const { page, number, isTyped, prints } of examples) {
-      const file = path.join(folder, 'out', `${fileOf(page, number)}.js`)
+    for (const { page, number, isTyped, hasTopology, prints } of examples) {
+      if (hasTopology) applyTopology(page, folder, tsq, lookupd)
+      const file = path.join(folder, 'out', `${fileOf(page, number)}.${isTyped ? 'js' : 'mjs'}`)
       const script = isTyped ? readFileSync(file, 'utf8') : examplesIn(page)[number - 1]!
-      const local = script.replaceAll('127.0.0.1:4150', nsqd).replaceAll('127.0.0.1:4161', lookupd)
+      const local = script
+        .replaceAll(/127\.0\.0\.1:4150\b/g, nsqd)
+        .replaceAll(/127\.0\.0\.1:4151\b/g, nsqdHttp)
+        .replaceAll(/127\.0\.0\.1:4161\b/g, lookupd)
       writeFileSync(file, PRELUDE + local)
       await run(file, prints)
     }
@@ -105,6 +123,12 @@ export async function runExamples(
     cluster.kill()
     await ended
   }
+}
+
+function applyTopology(page: string, folder: string, tsq: string, lookupd: string): void {
+  const file = path.join(folder, 'topology.toml')
+  writeFileSync(file, codeBlocks(page, 'toml')[0]!)
+  execFileSync(process.execPath, [tsq, 'apply', `--lookupd-http-address=${lookupd}`, file])
 }
 
 async function run(file: string, output: RegExp): Promise<void> {

@@ -1,13 +1,15 @@
-// Runs the README's commands unchanged and in order. A network namespace keeps their default ports off the host.
+// Runs the README's commands in order, and then its programs, all unchanged.
+// A network namespace keeps their default ports off the host.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { symlinkSync, writeFileSync } from 'node:fs'
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
 import { LINUX_ONLY, missingTool, TempFolder } from '@tsq/testing'
 
+import { README_EXAMPLES } from './examples.ts'
 import { codeBlocks, read, repository } from './markdown.ts'
 
 /** The PID namespace ends every daemon together with the shell. */
@@ -16,7 +18,14 @@ const UNSHARE = ['--map-root-user', '--net', '--pid', '--fork', '--kill-child', 
 const RUN_ELSEWHERE = /^npm (?:test|pack|install)\b.*$/gm
 const START = `npm start > up.log &
 until grep -q 'tsq pub' up.log; do kill -0 $!; sleep 0.1; done`
-const INSPECT = `curl -sf http://127.0.0.1:4171/ping
+/** Each program runs until it has printed something. */
+const PROGRAMS = `for name in jobs events; do
+  node $name.mjs > $name.log 2>&1 &
+  until [ -s $name.log ]; do kill -0 $!; sleep 0.1; done
+  kill $!
+done`
+const INSPECT = `node dist/tsq/bin/tsq.js status --strict
+curl -sf http://127.0.0.1:4171/ping
 curl -sf 'http://127.0.0.1:4151/topic/settings?topic=orders'
 curl -sf 'http://127.0.0.1:4151/stats?format=json&topic=orders'`
 
@@ -28,21 +37,28 @@ function namespacesMissing(): string | false {
 
 const skip = LINUX_ONLY || namespacesMissing()
 
-test("the README's commands run in the order printed", { skip }, () => {
+test("the README's commands and programs run as printed", { skip }, () => {
   // A checkout that is already built, so that the cluster's data stays out of the real one.
   using checkout = new TempFolder('readme')
-  for (const name of ['node_modules', 'packages', 'companions', 'dist']) {
-    symlinkSync(path.join(repository, name), checkout.at(name))
+  for (const folder of ['node_modules', 'packages', 'companions', 'dist']) {
+    symlinkSync(path.join(repository, folder), checkout.at(folder))
   }
-  const { scripts } = JSON.parse(read('package.json')) as { scripts: { start: string } }
-  const manifest = { scripts: { start: scripts.start, build: 'true' } }
+  const { name, exports, scripts } = JSON.parse(read('package.json')) as {
+    name: string
+    exports: object
+    scripts: { start: string }
+  }
+  const manifest = { name, exports, scripts: { start: scripts.start, build: 'true' } }
   writeFileSync(checkout.at('package.json'), JSON.stringify(manifest))
+  for (const text of [...codeBlocks('README.md', 'js'), ...codeBlocks('README.md', 'toml')]) {
+    writeFileSync(checkout.at(/^(?:\/\/|#) (\S+)/.exec(text)![1]!), text)
+  }
 
   const commands = codeBlocks('README.md', 'sh')
     .join('')
     .replaceAll(RUN_ELSEWHERE, '')
     .replace(/^npm start *(?:#.*)?$/m, () => START)
-  const script = ['ip link set lo up', commands, INSPECT].join('\n')
+  const script = ['ip link set lo up', commands, PROGRAMS, INSPECT].join('\n')
   const { status, stdout, stderr } = spawnSync('unshare', [...UNSHARE, 'bash', '-euc', script], {
     cwd: checkout.path,
     env: { ...process.env, npm_config_offline: 'true', npm_config_update_notifier: 'false' },
@@ -51,10 +67,11 @@ test("the README's commands run in the order printed", { skip }, () => {
     killSignal: 'SIGKILL',
   })
   assert.equal(status, 0, stdout + stderr)
-  assert.match(stdout, /"body":"hello world".*"body":"hello again"/)
+  assert.match(stdout, /"body":"hello world"/)
   assert.match(stdout, /"dedupe_by":"json:\/id"/)
-  assert.match(stdout, /"order_by":"json:\/customer"/)
   assert.match(stdout, /"max_attempts":5/)
   assert.match(stdout, /"retain_for":"7d"/)
-  assert.match(stdout, /"channel_name":"audit"/)
+  assert.match(stdout, /"channel_name":"audit","depth":1,/)
+  assert.match(readFileSync(checkout.at('jobs.log'), 'utf8'), README_EXAMPLES[0]!.prints)
+  assert.match(readFileSync(checkout.at('events.log'), 'utf8'), README_EXAMPLES[1]!.prints)
 })
