@@ -111,6 +111,9 @@ export class TopicSaver {
   saveAll(): void {
     if (this.#folder === undefined) return
     this.#folder.skipsUnchanged = true
+    // Publishes wait for a handover, whose successor reads the replica. The files of an idle partition
+    // are as recent as a crash would leave them, which is enough for a stranded copy.
+    this.#folder.skipsFiles = this.#folder.isRebuilt && this.#isIdle
     this.syncMoves()
     for (const name of this.#removals.keys()) {
       if (!this.#topic.channels.has(name)) this.#removeCheckpoint(name)
@@ -119,7 +122,14 @@ export class TopicSaver {
     this.saveState()
     if (this.settingsError !== undefined) this.saveSettings()
     // A replicated topic may be opened again with the same folder.
-    this.#folder.skipsUnchanged = false
+    this.#folder.skipsUnchanged = this.#folder.skipsFiles = false
+  }
+
+  get #isIdle(): boolean {
+    if (this.unsaved.size > 0 || this.#removals.size > 0) return false
+    return [...this.#topic.channels.values()].every(
+      (channel) => !channel.checkpoints.isUnsaved && isSmall(channel),
+    )
   }
 
   /** Blocks until the successors of moved messages are durable. After a failure the messages are still kept. */

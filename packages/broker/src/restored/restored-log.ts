@@ -125,7 +125,7 @@ export class RestoredLog {
       for (const segment of series.segments) await backfill.add(segment)
       this.#files.removeFolder(this.#folderOf(i + 1))
     }
-    this.#files.removeFolder(this.#scratch)
+    if (others.length > 0) this.#files.removeFolder(this.#scratch)
     this.#series = [new SegmentWriter(this.folder, this.#context, segments)]
   }
 

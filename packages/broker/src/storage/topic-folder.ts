@@ -79,6 +79,8 @@ export class TopicFolder {
   skipsUnchanged = false
   /** Whether it is the local copy of a partition. Every term rebuilds that, so nothing is synced. */
   isRebuilt = false
+  /** Whether the state and whole checkpoints go only to the replica. Only for a folder that {@link isRebuilt}. */
+  skipsFiles = false
   readonly #files: LogFiles
   readonly #sync: boolean
   /** Shared with the views that {@link open} returns. */
@@ -302,7 +304,7 @@ export class TopicFolder {
   }
 
   *#replace(file: string, parts: readonly Uint8Array[], sync: boolean, isNew = false): Steps<void> {
-    if (!sync && this.#isUnchanged(file, parts)) return
+    if (this.skipsFiles || (!sync && this.#isUnchanged(file, parts))) return
     if (this.#replaced === undefined) yield* this.#files.replaceInSteps(file, parts, sync)
     else yield* this.#replaced.replace(file, parts, sync, isNew)
   }

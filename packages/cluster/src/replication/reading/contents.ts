@@ -52,6 +52,8 @@ export class Contents {
   readonly #header = emptyBatchHeader()
   #joiner = new EntryJoiner()
   readonly #topics = new Map<number, TopicContents>()
+  /** Each term and each purge repeats the state and settings of idle topics. Comparing is far cheaper than decoding. */
+  readonly #encodings = new WeakMap<NamedState, Buffer>()
 
   constructor(sink: BatchSink) {
     this.#sink = sink
@@ -92,8 +94,7 @@ export class Contents {
         this.#takeState(topic, body)
         break
       case ENTRY.settings:
-        // Copied, because the record's buffer is reused.
-        if (isValidSettingsFile(body)) this.#topic(topic).settings = Buffer.from(body)
+        this.#takeSettings(topic, body)
         break
       case ENTRY.channel:
         this.#takeChannel(topic, body)
@@ -122,9 +123,19 @@ export class Contents {
     this.#sink.take(topic, batch, header)
   }
 
+  #takeSettings(topic: number, body: Buffer): void {
+    if (this.#topics.get(topic)?.settings?.equals(body) === true) return
+    // Copied, because the record's buffer is reused.
+    if (isValidSettingsFile(body)) this.#topic(topic).settings = Buffer.from(body)
+  }
+
   #takeState(topic: number, body: Buffer): void {
+    const known = this.#topics.get(topic)?.state
+    if (known !== undefined && this.#encodings.get(known)?.equals(body) === true) return
     const state = decodeState(body)
-    if (state?.epoch === topic) this.#topic(topic).state = state
+    if (state?.epoch !== topic) return
+    this.#topic(topic).state = state
+    this.#encodings.set(state, Buffer.from(body))
   }
 
   #takeChannel(topic: number, body: Buffer): void {

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import path from 'node:path'
 import { test } from 'node:test'
 
 import { SEED } from '@tsq/testing'
@@ -20,6 +21,31 @@ test('neither a takeover nor a new partition syncs a file of the local copy', as
     writes.filter(([, , sync]) => sync).map(([file]) => file),
     [],
   )
+})
+
+test('the handover of an idle partition writes no file at its leader, and each file once at its successor', async (t) => {
+  const cluster = await clusterWith({ partitions: 1 })
+  await cluster.timeline.pass(3_000)
+  const leader = leaderOf(cluster)!
+  const spies = new Map(
+    cluster.nodes.map((node) => [node, t.mock.method(node.disk, 'replaceInSteps')]),
+  )
+  await cluster.timeline.wait(leader.stop())
+  await cluster.timeline.pass(3_000)
+  const written = [leader, leaderOf(cluster)!].map((node) =>
+    spies
+      .get(node)!
+      .mock.calls.map((call) => call.arguments[0])
+      .filter((file) => file.includes('/shards/'))
+      .map((file) => path.basename(file)),
+  )
+  assert.deepEqual(written[0], [])
+  assert.deepEqual(written[1]!.toSorted(), [
+    '.acknowledged',
+    'c.channel',
+    'settings.json',
+    'topic.json',
+  ])
 })
 
 test('a node that is short of CPU time while it restores a shard keeps its shards', async () => {
