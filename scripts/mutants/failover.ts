@@ -150,7 +150,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   standby(
     'uses the copy of a term that NATS has forgotten',
     'partitions/shards/standby/read-ahead.js',
-    'copy.follows.writer === writer',
+    '(copy?.follows?.writer ?? copy?.succeeds ?? writer) === writer',
     'true',
   ),
   {

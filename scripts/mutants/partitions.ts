@@ -86,8 +86,8 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   leadership(
     'leads from an incomplete local copy',
     'cluster/dist/src/replication/term/stream-restore.js',
-    'readInto(this.folder, number)',
-    'readInto(this.folder, Math.max(1, number - 3))',
+    'readTopics(this.folder, number)',
+    'readTopics(this.folder, Math.max(1, number - 3))',
   ),
   leadership(
     'confirms a new channel before the shards have stored it',
@@ -116,8 +116,8 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   leadership(
     'delivers without a lease',
     `${CLUSTER}/shards/shard-leader.js`,
-    'this.takesPublishes && this.#hasMandate',
-    'this.takesPublishes',
+    'delivers && this.#hasMandate',
+    'delivers',
   ),
   handover(
     'hands over without waiting for handlers',
@@ -219,7 +219,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   leadership(
     'redelivers dead-lettered messages after a failover',
     'broker/dist/src/mounts/shard-topics.js',
-    "recoverDeadLetters(this.parts, 'write');",
+    "recoverDeadLetters(opened, 'write');",
     '',
   ),
   {

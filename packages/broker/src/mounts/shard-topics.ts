@@ -1,5 +1,6 @@
 import type { TopicName } from '@tsq/protocol'
 
+import { assert } from '../base/assert.ts'
 import { isKeptTopic, KEPT } from '../base/dead-letter-names.ts'
 import type { Broker } from '../broker.ts'
 import { deadLetterIdPrefix } from '../storage/id-ranges.ts'
@@ -39,6 +40,8 @@ export interface ShardTopicsOptions {
   /** Contains the `topics` folder. */
   readonly dataPath: string
   readonly files: LogFiles
+  /** The logs that the shard has. Each must be passed to {@link ShardTopics.open}. */
+  readonly stored: Iterable<string>
   readonly replicator: Replicator
   readonly leadership: Leadership
   /** Whether the catalog lists the topic as partitioned. */
@@ -60,7 +63,8 @@ export class ShardTopics extends MountedDataPath {
   readonly #isPartitioned: (name: TopicName) => boolean
   readonly #catalogVersionOf: (name: TopicName) => number
   readonly #renewedPrefixOf: ShardTopicsOptions['renewedPrefixOf']
-  #isOpening = false
+  /** The stored logs that {@link open} has not finished with. */
+  readonly #unopened: Set<string>
 
   /** @throws file system errors. */
   constructor(own: Broker, options: ShardTopicsOptions) {
@@ -68,6 +72,7 @@ export class ShardTopics extends MountedDataPath {
     super(own, label, UNSYNCED, own.logContext.openFiles.through(files))
     this.replicator = replicator
     this.leadership = leadership
+    this.#unopened = new Set(options.stored)
     this.#isPartitioned = options.isPartitioned
     this.#catalogVersionOf = options.catalogVersionOf
     this.#renewedPrefixOf = options.renewedPrefixOf
@@ -75,28 +80,45 @@ export class ShardTopics extends MountedDataPath {
     own.mounts.add(this)
   }
 
+  /** Whether the shard has this log, and it cannot be used yet. */
+  isUnopened(name: string): boolean {
+    return this.#unopened.has(name)
+  }
+
   /**
-   * Opens the logs and rebuilds their deduplication windows.
+   * Opens logs and rebuilds their deduplication windows. Other logs may be served meanwhile.
    *
+   * @param folders whole groups of `groupLogs`.
    * @param preparedIds by the epoch of the topic.
    * @throws file system errors.
    */
-  *open(preparedIds?: ReadonlyMap<number, PreparedIds>): Steps<void> {
-    this.#isOpening = true
-    for (const folder of this.#store.open((text) => this.logger.error(text))) {
+  *open(
+    folders: readonly TopicFolder[],
+    preparedIds?: ReadonlyMap<number, PreparedIds>,
+  ): Steps<void> {
+    for (const folder of folders) {
       const { state } = folder
       const prefix = this.#renewedPrefix(folder.name, state.idPrefixes)
       const isRenewed = prefix !== undefined
+      // The part writes the file below.
+      folder.skipsFiles = true
       if (isRenewed) folder.writeState({ ...state, idPrefixes: [prefix, ...state.idPrefixes] })
+      folder.skipsFiles = false
       const part = this.openPart(folder)
       // Save the new prefix now, so that the stream has it before any message that uses it.
       if (isRenewed) part.saver.saveState()
       yield
       yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds?.get(part.epoch))
     }
-    this.#isOpening = false
-    recoverRecords(this.parts)
-    recoverDeadLetters(this.parts, 'write')
+    for (const { name } of folders) this.#unopened.delete(name)
+    const opened = folders.flatMap(({ name }) => this.find(name) ?? [])
+    try {
+      recoverRecords(opened)
+      recoverDeadLetters(opened, 'write')
+    } catch (error) {
+      for (const { name } of folders) this.#unopened.add(name)
+      throw error
+    }
   }
 
   /** Undefined if the log keeps its prefix, as it does if that is the result of the same renewal. */
@@ -108,7 +130,7 @@ export class ShardTopics extends MountedDataPath {
 
   /** @throws file system errors. */
   create(name: TopicName, idPrefix: number): TopicPart {
-    const draft = this.#store.draft(name)
+    const draft = this.draft(name)
     draft.writeState({ ...FRESH_STATE, idPrefixes: [idPrefix] })
     const part = this.openPart(this.#store.adopt(draft))
     part.saver.saveState()
@@ -117,6 +139,7 @@ export class ShardTopics extends MountedDataPath {
 
   /** A folder with a new epoch, into which a node's log can be copied. @throws file system errors. */
   draft(name: TopicName): TopicFolder {
+    assert(!this.isUnopened(name), 'a log that is not open yet is not created again')
     return this.#store.draft(name)
   }
 
@@ -172,6 +195,8 @@ export class ShardTopics extends MountedDataPath {
   }
 
   deadTopic(name: TopicName, idPrefix: number): TopicPart {
+    if (this.isUnopened(name))
+      throw new PublishFailure('replication', `topic ${name} is not open yet`)
     let part = this.find(name)
     if (part?.channels.has(KEPT) === true) return part
     try {
@@ -190,7 +215,7 @@ export class ShardTopics extends MountedDataPath {
   }
 
   recordTopic(name: TopicName, idPrefix: number): TopicPart | undefined {
-    return this.#isOpening || this.isUnmounted ? undefined : this.deadTopic(name, idPrefix)
+    return this.isUnopened(name) || this.isUnmounted ? undefined : this.deadTopic(name, idPrefix)
   }
 
   get refusal(): PublishFailure | undefined {

@@ -11,7 +11,7 @@ import type { Fanout } from './fanout.ts'
 
 /** The reasons for which a channel neither delivers from a log nor reads ahead in it. */
 type LogReason =
-  /** The node cannot be sure that it is the partition's only leader. */
+  /** The node cannot be sure that it is the partition's only leader, or is still opening it. */
   | 'no mandate'
   /** One of the log's messages is being replaced by one in another log, which is not stored yet. Or a replay is still being searched for replacements. */
   | 'replacement pending'
@@ -48,10 +48,12 @@ export class DeliveryGate implements Gate<ChannelLog> {
   readonly #host: { readonly isUnreachable?: boolean }
   #pendingReplacements = 0
   #isHandingOver = false
+  #isOpening: boolean
   /** The channels that wait until their replay has been read. Usually undefined. */
   #replaying: Set<ChannelLog> | undefined
 
-  constructor(part: GatedPart, host: { readonly isUnreachable?: boolean }) {
+  constructor(part: GatedPart, host: { readonly isUnreachable?: boolean }, isOpening = false) {
+    this.#isOpening = isOpening
     this.#part = part
     this.#host = host
   }
@@ -77,7 +79,7 @@ export class DeliveryGate implements Gate<ChannelLog> {
 
   #whyClosed(log: ChannelLog): LogReason | undefined {
     if (this.#part.conversion !== undefined) return 'handover'
-    if (this.#part.leadership?.mayDeliver === false) return 'no mandate'
+    if (this.#isOpening || this.#part.leadership?.mayDeliver === false) return 'no mandate'
     if (this.#pendingReplacements > 0 || this.#replaying?.has(log) === true)
       return 'replacement pending'
     return this.#isHandingOver && this.#delaysHandover(log) ? 'handover' : undefined
@@ -85,6 +87,12 @@ export class DeliveryGate implements Gate<ChannelLog> {
 
   #wakeChannels(): void {
     for (const log of this.#part.channels.values()) log.requestTurn()
+  }
+
+  /** Lets a partition deliver once it is recovered, and has the catalog's changes. */
+  endOpening(): void {
+    this.#isOpening = false
+    this.resumeLeases()
   }
 
   // ---- Replacements ---------------------------------------------------------------------------------------------
@@ -160,7 +168,7 @@ export class DeliveryGate implements Gate<ChannelLog> {
   // ---- Leases ---------------------------------------------------------------------------------------------------
 
   get servesLeases(): boolean {
-    if (this.#part.isExiting || this.#host.isUnreachable === true) return false
+    if (this.#isOpening || this.#part.isExiting || this.#host.isUnreachable === true) return false
     return this.#part.conversion === undefined && this.#part.leadership?.mayDeliver !== false
   }
 

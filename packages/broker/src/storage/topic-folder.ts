@@ -79,7 +79,7 @@ export class TopicFolder {
   skipsUnchanged = false
   /** Whether it is the local copy of a partition. Every term rebuilds that, so nothing is synced. */
   isRebuilt = false
-  /** Whether the state and whole checkpoints go only to the replica. Only for a folder that {@link isRebuilt}. */
+  /** Whether the state and whole checkpoints go only to the replica. Only for the local copy of a partition. */
   skipsFiles = false
   readonly #files: LogFiles
   readonly #sync: boolean

@@ -41,6 +41,8 @@ export interface PartHost extends IntakeHost, KeptLogs {
   readonly leadership?: Leadership
   /** Whether the host is shutting down. Disconnects then do not count as failed deliveries. */
   readonly isStopping: boolean
+  /** Whether a log must not deliver until `DeliveryGate.endOpening`, because it has yet to be recovered. */
+  isUnopened?(name: string): boolean
   /** Whether clients cannot connect yet. */
   readonly isUnreachable?: boolean
   /**

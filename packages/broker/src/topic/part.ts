@@ -139,7 +139,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#host = host
     this.#owner = owner
     this.leadership = host.leadership
-    this.gate = new DeliveryGate(this, host)
+    this.gate = new DeliveryGate(this, host, host.isUnopened?.(name))
     this.removals = new Removals(this, host.clock)
     this.catalogVersion = folder?.state.catalogVersion
     this.conversion = folder?.state.conversion
@@ -400,6 +400,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   recordLog(channel: ChannelLog): RecordLog | undefined {
     if (this.conversion !== undefined) return undefined
+    if (this.#host.isUnopened?.(this.name) === true) return undefined
     const { droppedTo } = channel.settings
     const name = droppedTo ?? recordTopicName(this.name, channel.name)
     // The function is its own inverse, so this gives the prefix of the jobs' own log.

@@ -5,6 +5,7 @@ import { withHeaders } from '@tsq/protocol'
 
 import { ShardTopics } from '../../src/mounts/shard-topics.ts'
 import { doAll } from '../../src/base/steps.ts'
+import { TopicFolders } from '../../src/storage/topic-folders.ts'
 import { DATA_PATH } from '../support/manual-broker.ts'
 import { replicator } from '../support/null-replicator.ts'
 import { FailingFiles, type Fault } from './failing-files.ts'
@@ -20,10 +21,12 @@ async function open(fault?: Fault): Promise<Pick<FailingFiles, 'calls'> & { isOp
   const broker = startBroker(files, 'write', wallMs)
   const failing = new FailingFiles(files, fault)
   const damaged: string[] = []
+  const folders = new TopicFolders(failing.files, SHARD, false).open(assert.fail)
   const shard = new ShardTopics(broker, {
     label: 'SHARD',
     dataPath: SHARD,
     files: failing.files,
+    stored: folders.map(({ name }) => name),
     replicator,
     leadership: {
       mayDeliver: true,
@@ -37,7 +40,7 @@ async function open(fault?: Fault): Promise<Pick<FailingFiles, 'calls'> & { isOp
   })
   let isOpen = true
   try {
-    doAll(shard.open())
+    doAll(shard.open(folders))
   } catch (error) {
     assert.equal((error as NodeJS.ErrnoException).code, 'EIO')
     assert.notDeepEqual(damaged, [], 'the copy is made again from the stream')

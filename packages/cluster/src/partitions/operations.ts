@@ -30,6 +30,7 @@ import { featureFor } from './peers/setting-features.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
 import { NO_LOG, SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
+import { takesRequests } from './peers/peers.ts'
 import { Resizer } from './resizer.ts'
 import { withStreams } from './shard-streams.ts'
 
@@ -305,7 +306,8 @@ export class Operations {
   async #sync(shard: number, request: SyncRequest): Promise<Buffer> {
     const { peers, requests } = this.#context
     const leader = peers.leaderOf(shard)
-    if (leader?.isServing !== true) throw new Error(`shard ${shard} has no leader`)
+    if (leader === undefined || !takesRequests(leader))
+      throw new Error(`shard ${shard} has no leader`)
     try {
       return await requests.send(
         leader.node.id,

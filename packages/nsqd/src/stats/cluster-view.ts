@@ -106,8 +106,7 @@ export function countedBacklog(
   shard: number,
 ): KnownBacklog | undefined {
   const { backlogs, peers, shards } = coordinator
-  if (peers.leaderOf(shard)?.isServing === true || shards.led.get(shard)?.find(name))
-    return undefined
+  if (backlogs.isCounted(name, shard) || shards.led.get(shard)?.find(name)) return undefined
   const known = backlogs.get(name, shard)
   const [oldest] = peers.all
     .filter(({ startedAt }) => startedAt !== undefined)

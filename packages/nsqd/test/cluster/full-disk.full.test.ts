@@ -148,7 +148,8 @@ test('a node reports a failed restore until the shard has a leader', async () =>
   const { timeline } = cluster
   leaderOf(cluster)!.kill()
   const failures = () => cluster.listening.map(({ coordinator }) => coordinator.shards.failure)
-  for (const { disk } of cluster.listening) disk.fail('rename', () => new Error('EIO'), /^whole$/)
+  // A restored log's folder has a number until it is complete.
+  for (const { disk } of cluster.listening) disk.fail('rename', () => new Error('EIO'), /^\d+$/)
   await timeline.pass(25_000)
   assert.deepEqual(failures(), Array(2).fill('cannot restore shard 0 - EIO'))
   cluster.listening[0]!.disk.heal()

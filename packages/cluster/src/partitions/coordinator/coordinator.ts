@@ -88,6 +88,11 @@ export class Coordinator {
       catalog,
       folder: path.join(context.dataPath, COPIES_FOLDER),
       isStandby: context.isStandby,
+      allKnowOpening: () => peers.lacking('opening').length === 0,
+      onOpened: (shard: number, parts: readonly TopicPart[]): void => {
+        this.#components.remote.opened(shard, parts)
+        this.backlogs.reportOpened(shard, parts)
+      },
       onUndecided: (part: TopicPart) => this.conversions.opened(part),
       ownerRecord: () => own.ownerRecord(NO_INHERITED_STATE),
     } as const

@@ -24,7 +24,11 @@ export function holdingsOf(
     return { shards: [], streams: [], neededShards: [], neededStreams: [own], isRestoring: false }
   const { catalog, shards, withEarlierLogs } = coordinator
   const { layout, outside } = catalog.get(topic ?? '') ?? {}
-  const led = [...shards.led.values()].filter((one) => one.isServing && one.stall === undefined)
+  // Whoever gets an incomplete answer will ask again.
+  if (topic !== undefined) shards.prioritize(topic, 'request')
+  const led = [...shards.led.values()].filter(
+    (one) => (topic === undefined ? one.isServing : one.serves(topic)) && one.stall === undefined,
+  )
   const served = [...(isOpen ? [own] : []), ...adopted.filter(({ state }) => state !== 'reading')]
   const streams = others?.concat(
     own,

@@ -2,7 +2,7 @@
 
 import { type Clock, PublishFailure } from '@tsq/broker'
 
-import { BatchWriter } from './batch.ts'
+import { BatchReader, BatchWriter, KIND } from './batch.ts'
 import type { Probes } from './probes.ts'
 import type { Sender } from './sender.ts'
 
@@ -12,11 +12,13 @@ const MAX_WAITING_BYTES = 32 * 1024 * 1024
 const SPARE_BYTES = 8 * 1024 * 1024
 
 export class Batch {
-  readonly writer = new BatchWriter()
+  writer = new BatchWriter()
   /** One element for each message. */
   readonly senders: Sender[] = []
   readonly numbers: number[] = []
   readonly offsets: number[] = []
+  /** Those of its senders. */
+  readonly topics: (string | undefined)[] = []
   readonly round: number
   readonly sinceMs: number
   probes: Probes | undefined
@@ -25,6 +27,32 @@ export class Batch {
   constructor(round: number, sinceMs: number) {
     this.round = round
     this.sinceMs = sinceMs
+  }
+
+  /** Moves the messages of these topics to a new batch. It must have no probes, which refer to messages by their index. */
+  extract(topics: ReadonlySet<string | undefined>): Batch {
+    const extracted = new Batch(this.round, this.sinceMs)
+    const batchOf = (topic: string | undefined): Batch => (topics.has(topic) ? extracted : this)
+    const { bytes } = this.writer
+    const senders = this.senders.splice(0)
+    const numbers = this.numbers.splice(0)
+    const offsets = this.offsets.splice(0)
+    this.writer = new BatchWriter()
+    for (const topic of this.topics.splice(0)) batchOf(topic).topics.push(topic)
+    let target: Buffer | undefined
+    let index = 0
+    for (const reader = new BatchReader(bytes); reader.next();) {
+      if (reader.kind === KIND.target) {
+        target = reader.targetEntry()
+        continue
+      }
+      const batch = batchOf(senders[index]!.name)
+      batch.offsets.push(batch.writer.copy(target!, bytes.subarray(offsets[index], reader.end)))
+      batch.senders.push(senders[index]!)
+      batch.numbers.push(numbers[index]!)
+      index += 1
+    }
+    return extracted
   }
 }
 
@@ -85,6 +113,7 @@ export class BatchQueue {
     if (batch?.round !== round || batch.writer.length > maxLength)
       this.#batches.splice(at, 0, (batch = new Batch(round, nowMs)))
     this.#lastOfTopic.set(topic, batch)
+    batch.topics.push(topic)
     return batch
   }
 
@@ -92,6 +121,30 @@ export class BatchQueue {
   #isOverdue({ round }: Batch, nowMs: number): boolean {
     const waitedMs = nowMs - this.#batches[0]!.sinceMs
     return waitedMs > this.#context.quorumTimeoutMs && round === this.last!.round
+  }
+
+  /** The topics that have messages waiting. */
+  get topics(): Iterable<string | undefined> {
+    return this.#lastOfTopic.keys()
+  }
+
+  /**
+   * Takes the oldest messages of these topics out of the first batch that has any. That batch stays in
+   * its place, even if it is empty then. Undefined if there is none, or if it has probes.
+   *
+   * @param current has left the queue, and precedes all that are in it.
+   */
+  extract(topics: ReadonlySet<string | undefined>, current: Batch): Batch | undefined {
+    const batch = [current, ...this.#batches].find((one) =>
+      one.topics.some((topic) => topics.has(topic)),
+    )
+    if (batch === undefined || batch.probes !== undefined) return undefined
+    const { length } = batch.writer
+    const extracted = batch.extract(topics)
+    if (batch !== current) this.bytes -= length - batch.writer.length
+    for (const topic of extracted.topics)
+      if (this.#lastOfTopic.get(topic) === batch) this.#lastOfTopic.delete(topic)
+    return extracted
   }
 
   shift(): Batch | undefined {

@@ -90,6 +90,16 @@ export class BatchWriter {
     return at
   }
 
+  /** Copies a message's entry from another batch. Returns its offset. */
+  copy(target: Buffer, entry: Buffer): number {
+    this.#reserve(target.length + entry.length)
+    if (target !== this.#target) this.length += target.copy(this.#bytes, this.length)
+    this.#target = target
+    const at = this.length
+    this.length += entry.copy(this.#bytes, at)
+    return at
+  }
+
   /** Makes the leader skip a message. */
   withdraw(offset: number): void {
     this.#bytes[offset] = KIND.withdrawn
@@ -138,6 +148,11 @@ export class BatchReader {
     this.delayMs = readUint32(bytes, at + ENTRY_BYTES + 4)
     if (this.delayMs === MAX_DELAY_MS) this.delayMs += this.target().extraDelayMs ?? 0
     return true
+  }
+
+  /** The entry of the latest target, as from {@link encodeTarget}. */
+  targetEntry(): Buffer {
+    return this.#bytes.subarray(this.#targetStart - ENTRY_BYTES, this.#targetEnd)
   }
 
   /** The latest target. */

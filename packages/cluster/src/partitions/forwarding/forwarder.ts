@@ -3,8 +3,8 @@
 import { type Clock, PublishFailure, TopicFull } from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
-import { type Refusal, REFUSALS } from '../peers/messages.ts'
-import type { Leader, Peers } from '../peers/peers.ts'
+import { type Refusal, REFUSALS, TOPIC_NAMES } from '../peers/messages.ts'
+import { type Leader, type Peers, takesRequests } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import { MESSAGE_HEADER_BYTES, type MessageKind, PREFIX_OFFSET, RESULT_BYTES } from './batch.ts'
@@ -16,6 +16,9 @@ import type { Sender, ShardQueue } from './sender.ts'
 const MAX_BATCH_BYTES = 256 * 1024
 /** The delay before an undelivered batch is sent again, unless a new leader announces itself sooner. */
 const RESEND_MS = 100
+/** How often a leader that is opening its shard is asked for the topics that wait, and how long it may take to respond. */
+const OPEN_POLL_MS = 20
+const OPEN_RESPONSE_MS = 2_000
 /** How much longer than the quorum timeout the leader gets for its response. */
 const RESPONSE_MARGIN_MS = 3_000
 /** Publishes count as stalled once they have waited this long for one leader. */
@@ -152,24 +155,28 @@ export class Forwarder implements ShardQueue {
       const batch = this.#waiting.shift()!
       this.#current = batch
       if (this.#isFailureOver()) this.#unconfirmed = undefined
-      const { senders, numbers } = batch
-      try {
-        if (batch.probes !== undefined) await batch.probes.done()
-        report(batch, await this.#deliver(batch))
-        this.#unconfirmed = undefined
-      } catch (cause) {
-        const failure = new PublishFailure('replication', (cause as Error).message, { cause })
-        if (this.#unconfirmed !== undefined) {
-          this.#unconfirmed.failure = { atMs: this.#context.clock.now(), reason: failure.message }
-        }
-        senders.forEach((sender, i) => sender.failed(numbers[i]!, failure))
-      }
+      if (batch.probes !== undefined) await batch.probes.done()
+      if (batch.senders.length > 0) await this.#complete(batch)
       release?.()
-      for (const sender of senders) sender.wake()
+      for (const sender of batch.senders) sender.wake()
       batch.onDone?.()
     }
     this.#current = this.#added = undefined
     this.#isSending = false
+  }
+
+  /** Delivers a batch, and tells its senders the outcome. */
+  async #complete(batch: Batch): Promise<void> {
+    try {
+      report(batch, await this.#deliver(batch))
+      this.#unconfirmed = undefined
+    } catch (cause) {
+      const failure = new PublishFailure('replication', (cause as Error).message, { cause })
+      if (this.#unconfirmed !== undefined) {
+        this.#unconfirmed.failure = { atMs: this.#context.clock.now(), reason: failure.message }
+      }
+      batch.senders.forEach((sender, i) => sender.failed(batch.numbers[i]!, failure))
+    }
   }
 
   /** A batch must not hold a slot while it waits for a leader, or for probes that need one too. */
@@ -178,12 +185,14 @@ export class Forwarder implements ShardQueue {
     return this.#context.peers.leaderOf(this.shard)?.isServing === true
   }
 
-  async #deliver({ writer, senders, numbers, offsets, sinceMs }: Batch): Promise<Buffer> {
+  async #deliver(batch: Batch): Promise<Buffer> {
+    const { senders, numbers, offsets, sinceMs } = batch
     const { clock, peers, quorumTimeoutMs } = this.#context
     let reason = 'it has no leader'
     do {
       const leader = peers.leaderOf(this.shard)
-      if (leader?.isServing === true) {
+      if (leader !== undefined && takesRequests(leader)) {
+        const { writer } = batch
         if (this.#unconfirmed?.term !== leader.term)
           this.#unconfirmed = { term: leader.term, sinceMs: clock.now() }
         for (let i = 0; i < senders.length; i++) {
@@ -196,9 +205,57 @@ export class Forwarder implements ShardQueue {
           if (!(error instanceof NotDelivered)) break
         }
       }
-      await this.#pause(leader)
+      // Probes do not name their topics.
+      const mayAsk =
+        leader?.isOpening === true && batch === this.#current && !batch.topics.includes(undefined)
+      await this.#pause(leader, mayAsk ? OPEN_POLL_MS : RESEND_MS)
+      if (mayAsk) await this.#waitUntilOpen(batch, leader)
     } while (clock.now() - sinceMs < quorumTimeoutMs)
     throw new Error(`not confirmed by shard ${this.shard}: ${reason}`)
+  }
+
+  /**
+   * Waits while a leader has yet to open a topic of the current batch. Meanwhile it sends the messages
+   * of the topics that are open, which must not wait for one with a large backlog.
+   */
+  async #waitUntilOpen(batch: Batch, leader: Leader): Promise<void> {
+    const { clock, peers, quorumTimeoutMs } = this.#context
+    while (clock.now() - batch.sinceMs < quorumTimeoutMs) {
+      const latest = peers.leaderOf(this.shard)
+      if (latest?.term !== leader.term || latest.isOpening !== true) return
+      const open = await this.#askToOpen(leader, [...batch.topics, ...this.#waiting.topics])
+      if (batch.topics.every((topic) => open.has(topic))) return
+      const overtaking = this.#waiting.extract(open, batch)
+      if (overtaking === undefined) {
+        await this.#pause(leader, OPEN_POLL_MS)
+        continue
+      }
+      await this.#complete(overtaking)
+      for (const sender of overtaking.senders) sender.wake()
+    }
+  }
+
+  /** Returns the topics that are known to be open. */
+  async #askToOpen(
+    { node }: Leader,
+    topics: readonly (string | undefined)[],
+  ): Promise<Set<string | undefined>> {
+    const body = json.toBytes(
+      TOPIC_NAMES,
+      [...new Set(topics)].filter((one) => one !== undefined),
+    )
+    try {
+      const response = await this.#context.requests.send(
+        node.id,
+        'open',
+        this.shard,
+        body,
+        OPEN_RESPONSE_MS,
+      )
+      return new Set(json.parse(TOPIC_NAMES, response))
+    } catch {
+      return new Set()
+    }
   }
 
   /** Stops waiting once another node has taken over from a leader that is silent or stalled. */
@@ -226,13 +283,19 @@ export class Forwarder implements ShardQueue {
     return former !== undefined && led?.isStalled !== true
   }
 
-  #pause(tried: Leader | undefined): Promise<void> {
+  #pause(tried: Leader | undefined, ms = RESEND_MS): Promise<void> {
     const { clock, peers } = this.#context
     return new Promise((resolve) => {
-      const cancel = clock.after(RESEND_MS, resolve)
+      const cancel = clock.after(ms, resolve)
       this.#onLeaderChange = (): void => {
         const leader = peers.leaderOf(this.shard)
-        if (leader?.isServing !== true || (tried?.isServing && leader.term === tried.term)) return
+        if (leader === undefined || !takesRequests(leader)) return
+        if (
+          tried?.term === leader.term &&
+          takesRequests(tried) &&
+          tried.isServing === leader.isServing
+        )
+          return
         cancel()
         resolve()
       }

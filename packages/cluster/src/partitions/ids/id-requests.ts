@@ -5,7 +5,7 @@ import { type Clock, PublishFailure } from '@tsq/broker'
 import * as json from '../../json-codec.ts'
 import { pause } from '../../replication/retry.ts'
 import type { Target } from '../peers/messages.ts'
-import type { Peers } from '../peers/peers.ts'
+import { type Peers, takesRequests } from '../peers/peers.ts'
 import type { Method, Requests } from '../peers/requests.ts'
 import {
   type FoundId,
@@ -149,7 +149,8 @@ export class IdRequests {
 
   #leaderOf(shard: number): string | undefined {
     const leader = this.#context.peers.leaderOf(shard)
-    return leader?.isServing === true && leader.isStalled !== true ? leader.node.id : undefined
+    if (leader === undefined || leader.isStalled === true) return undefined
+    return takesRequests(leader) ? leader.node.id : undefined
   }
 
   async #send(

@@ -7,7 +7,7 @@ import type { LeaseOutcome } from '@tsq/broker'
 import { backoffMs } from '@tsq/daemon'
 
 import { allPartitions } from '../catalog/entry.ts'
-import { knowsLeases } from '../peers/peers.ts'
+import { knowsLeases, takesRequests } from '../peers/peers.ts'
 import type { RemoteContext } from '../exchange/context.ts'
 import type { QueueOf } from '../exchange/record-queue.ts'
 import { type LeaseCall, OUTCOMES } from '../exchange/lease-formats.ts'
@@ -61,6 +61,7 @@ export class LeaseCalls {
 
   /** Answers a call from another node. */
   serve(node: string, number: number, call: LeaseCall, listed: Buffer): void {
+    this.#context.shards.prioritize(call.topic, 'request')
     this.#queueOf(node).send('outcomes', number, {}, [
       serveCall(this.#context.broker, call, listed),
     ])
@@ -141,7 +142,7 @@ export class LeaseCalls {
         const shard = partitions.find(({ idPrefix }) => idPrefix === prefix)?.shard
         const leader = shard === undefined ? undefined : peers.leaderOf(shard)
         const mayServe = (node: string): boolean =>
-          shard === undefined || (leader?.isServing === true && leader.node.id === node)
+          shard === undefined || (leader?.node.id === node && takesRequests(leader))
         nodesByPrefix.set(prefix, nodes.filter(mayServe))
       }
       for (const node of nodesByPrefix.get(prefix)!) {
@@ -162,6 +163,7 @@ export class LeaseCalls {
     const { broker, peers } = this.#context
     const listed = Buffer.from(leases.join(''), 'latin1')
     if (node === peers.self.id) {
+      this.#context.shards.prioritize(call.topic, 'request')
       onAnswer(serveCall(broker, call, listed))
       return
     }

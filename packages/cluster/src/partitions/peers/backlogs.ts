@@ -16,6 +16,8 @@ const ENVELOPE_BYTES = 100
 export interface KnownBacklog extends Backlog {
   /** The id of the leader that reported it. */
   readonly node: string
+  /** That leader's term. */
+  readonly term: number | undefined
   readonly atMs: number
 }
 
@@ -60,6 +62,25 @@ export class Backlogs {
     this.#known.delete(topic)
   }
 
+  /** Whether a leader counts the partition's backlog itself, so that no node must add the last known one. */
+  isCounted(topic: string, shard: number): boolean {
+    const leader = this.#peers.leaderOf(shard)
+    if (leader === undefined) return false
+    return (
+      leader.isServing ||
+      (leader.isOpening === true && this.get(topic, shard)?.term === leader.term)
+    )
+  }
+
+  /** Tells the other nodes at once that this one counts these logs, although it does not serve their whole shard yet. */
+  reportOpened(shard: number, parts: readonly TopicPart[]): void {
+    const hadBacklog = ({ name }: TopicPart): boolean => {
+      const known = this.get(name, shard)
+      return known !== undefined && (known.depth > 0 || known.channels.length > 0)
+    }
+    this.report(shard, parts.filter(hadBacklog))
+  }
+
   /** Call once a second for each shard that this node leads. */
   report(shard: number, parts: readonly TopicPart[]): void {
     const node = this.#peers.self.id
@@ -83,8 +104,12 @@ export class Backlogs {
     for (const { topic, shard, depth, channels } of backlogs) {
       if (this.#catalog.get(topic)?.layout === undefined) continue
       const byShard = this.#known.get(topic) ?? new Map<number, KnownBacklog>()
+      const term = this.#peers.leaderOf(shard)?.term
       // A spread would give each of these objects a hidden class of its own.
-      this.#known.set(topic, byShard.set(shard, { topic, shard, depth, channels, node, atMs }))
+      this.#known.set(
+        topic,
+        byShard.set(shard, { topic, shard, depth, channels, node, term, atMs }),
+      )
     }
   }
 }

@@ -38,6 +38,9 @@ export const SYNC_REQUEST = json.object<SyncRequest>({
   asksForLog: ['asksForLog', json.optional(json.boolean)],
 })
 
+/** The topics that an `open` request waits for. Its response has those of them that the leader serves. */
+export const TOPIC_NAMES = json.array(json.string)
+
 /** Asks the successor of a shard to read the records below `end` of the stream with this key. */
 export interface Prepare {
   readonly key: string

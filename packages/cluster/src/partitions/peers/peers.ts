@@ -96,6 +96,7 @@ export const FEATURES = [
   'conversions',
   'routes',
   'id_locks',
+  'opening',
 ] as const
 
 export function knowsLeases({ features }: Status): boolean {
@@ -106,7 +107,10 @@ export interface ShardStatus {
   readonly shard: number
   /** 0 while it is being claimed. */
   readonly term: number
+  /** Whether it serves all the shard's logs. */
   readonly isServing: boolean
+  /** Set while it serves only those that it has opened so far. */
+  readonly isOpening?: boolean | undefined
   /** Set while it serves without a mandate, and so delivers to no node. */
   readonly isStalled?: boolean | undefined
 }
@@ -115,6 +119,7 @@ const SHARD_STATUS = json.object<ShardStatus>({
   shard: ['shard', json.number],
   term: ['term', json.number],
   isServing: ['isServing', json.boolean],
+  isOpening: ['isOpening', json.optional(json.boolean)],
   isStalled: ['isStalled', json.optional(json.boolean)],
 })
 
@@ -141,6 +146,11 @@ export const STATUS = json.object<Status>({
 
 export interface Leader extends ShardStatus {
   readonly node: Status
+}
+
+/** Whether a leader takes requests about a topic. If it has yet to open that topic, it refuses them and opens it next. */
+export function takesRequests(leader: ShardStatus): boolean {
+  return leader.isServing || leader.isOpening === true
 }
 
 /** The other nodes of the cluster, as they last announced themselves. */
@@ -244,7 +254,8 @@ export class Peers {
 function laterLeader(known: Leader | undefined, node: Status, shard: number): Leader | undefined {
   for (const led of node.shards) {
     if (led.shard !== shard || led.term <= (known?.term ?? 0)) continue
-    return { shard, term: led.term, isServing: led.isServing, isStalled: led.isStalled, node }
+    const { term, isServing, isOpening, isStalled } = led
+    return { shard, term, isServing, isOpening, isStalled, node }
   }
   return known
 }

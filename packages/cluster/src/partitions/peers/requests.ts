@@ -32,10 +32,12 @@ const METHOD = {
   remove_moved: 15,
   convert: 16,
   give: 17,
+  open: 18,
 } as const
 export type Method = keyof typeof METHOD
 const DIRECT_METHODS: ReadonlySet<number> = new Set([
   METHOD.publish,
+  METHOD.open,
   METHOD.relay,
   METHOD.ping,
   METHOD.lock_ids,

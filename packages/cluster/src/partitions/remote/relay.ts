@@ -2,6 +2,7 @@ import type { Channel, Position, Subscriber, Topic } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import { allPartitions } from '../catalog/entry.ts'
+import { takesRequests } from '../peers/peers.ts'
 import { type RelayContext, type RemoteLog, RemotePartition } from './remote-partition.ts'
 
 /**
@@ -29,6 +30,7 @@ export class Relay {
   subscribed(topicName: TopicName, name: ChannelName, from: Position | undefined): void {
     const topic = this.#context.broker.find(topicName)!
     const channel = topic.channels.get(name)!
+    this.#context.shards.prioritize(topicName, 'consumer')
     if (from !== undefined && channel.isEphemeral) this.#starts.set(channel, formatPosition(from))
     for (const one of gaplessOf(channel))
       if (!this.#terms.has(one)) this.#terms.set(one, new Set(this.#servingTerms(topic)))
@@ -102,7 +104,8 @@ export class Relay {
     )
     const partitions = allPartitions(layout).flatMap(({ shard }) => {
       const leader = peers.leaderOf(shard)
-      if (leader?.isServing !== true || leader.node.id === peers.self.id) return []
+      if (leader === undefined || !takesRequests(leader) || leader.node.id === peers.self.id)
+        return []
       if (leader.node.features?.includes('remote_delivery') !== true) return []
       return { node: leader.node.id, shard }
     })

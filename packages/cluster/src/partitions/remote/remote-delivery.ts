@@ -4,7 +4,7 @@ import type { TopicPart } from '@tsq/broker'
 
 import { Holders } from '../leases/holders.ts'
 import type { LeaseCalls } from '../leases/lease-calls.ts'
-import type { Status } from '../peers/peers.ts'
+import { type ShardStatus, type Status, takesRequests } from '../peers/peers.ts'
 import type { RemoteContext } from '../exchange/context.ts'
 import { EarlierLogs } from './earlier-logs.ts'
 import type { Offers } from './offers.ts'
@@ -25,8 +25,8 @@ export class RemoteDelivery {
   /** Both by node id. */
   readonly #queues = new Map<string, RecordQueue>()
   readonly #served = new Map<string, ServedRelay>()
-  /** By shard, the last term that was announced as serving. */
-  readonly #terms = new Map<number, number>()
+  /** By shard, the last announcement of a leader that took requests. */
+  readonly #leaders = new Map<number, ShardStatus>()
 
   constructor(context: RemoteContext) {
     let subscribers = 0
@@ -127,9 +127,20 @@ export class RemoteDelivery {
 
   /** Turns to a new leader without waiting for the next tick. */
   statusChanged({ shards }: Status): void {
-    const changed = shards.filter((one) => one.isServing && this.#terms.get(one.shard) !== one.term)
-    for (const { shard, term } of changed) this.#terms.set(shard, term)
+    const changed = shards.filter(takesRequests).filter(({ shard, term, isServing }) => {
+      const known = this.#leaders.get(shard)
+      return known?.term !== term || known.isServing !== isServing
+    })
+    for (const one of changed) this.#leaders.set(one.shard, one)
     if (changed.length > 0) this.#context.broker.clock.soon(() => this.#followLeaders())
+  }
+
+  /** Serves logs that this node has just opened without waiting for the next tick. */
+  opened(shard: number, parts: readonly TopicPart[]): void {
+    for (const { watches } of this.#served.values()) {
+      for (const watch of watches.values()) for (const part of parts) watch.opened(shard, part)
+    }
+    this.#context.holders.update()
   }
 
   #followLeaders(): void {

@@ -79,6 +79,14 @@ export class ServedWatch implements OfferTaker {
     this.#untilMs = this.#context.broker.clock.now() + EXPIRY_MS
     // The last offer may have been lost, so send it again.
     this.#hasOffer = false
+    if (watch.count > 0) this.#context.shards.prioritize(watch.topic, 'consumer')
+    this.update()
+    this.offers?.dispatched(0)
+  }
+
+  /** Begins to offer a log's messages if this watch has waited for it. */
+  opened(shard: number, { name }: TopicPart): void {
+    if (this.#watch?.shard !== shard || this.#watch.topic !== name) return
     this.update()
     this.offers?.dispatched(0)
   }

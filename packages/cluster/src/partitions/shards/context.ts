@@ -3,6 +3,7 @@ import type { Broker, TopicPart } from '@tsq/broker'
 import type { StreamContext } from '../../replication/term/stream-term.ts'
 import type { OwnerRecord } from '../../replication/record/owner-record.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import type { OpeningQueue } from './opening/opening-queue.ts'
 import type { ShardDisk } from './shard-disk.ts'
 import type { StreamInstance } from './stream-instances.ts'
 
@@ -12,6 +13,7 @@ export interface ShardContext extends StreamContext {
   readonly catalog: Catalog
   /** Provides `files`. */
   readonly disk: ShardDisk
+  readonly openings: OpeningQueue
   instanceOf(shard: number): StreamInstance | undefined
   /** Where the local copies are kept. */
   readonly folder: string
@@ -19,6 +21,10 @@ export interface ShardContext extends StreamContext {
   readonly isStandby: boolean
   /** Builds the owner record that starts a term. */
   ownerRecord(): OwnerRecord
+  /** Whether every node can reach the open partitions of a shard whose others are not open yet. */
+  allKnowOpening(): boolean
+  /** Called with the logs that are served from now on, in a shard that has several topics to open. */
+  onOpened(shard: number, parts: readonly TopicPart[]): void
   /** Called for the frozen copy of a node's log, while the catalog has no outcome for it. */
   onUndecided(part: TopicPart): void
 }

@@ -4,7 +4,7 @@ import { TimeSlicer } from '@tsq/broker'
 
 import { LIMITS } from '../../replication/compaction/due.ts'
 import type { StreamIndex } from '../../replication/stream/stream-index.ts'
-import type { ReadLog } from '../../replication/reading/reader.ts'
+import { DRAFT_FOLDER, type ReadLog } from '../../replication/reading/reader.ts'
 import { StreamRestore } from '../../replication/term/stream-restore.ts'
 import type { ShardContext } from './context.ts'
 import { CHECK_FILES_MS } from './times.ts'
@@ -56,10 +56,17 @@ export class LocalCopy extends StreamRestore {
     return `${this.shard}-${this.key}`
   }
 
-  override complete(claim: Claim): Promise<StreamIndex> {
+  override readTopics(claim: Claim): ReturnType<StreamRestore['readTopics']> {
     this.#standby?.close()
     this.onRead = undefined
-    return super.complete(claim)
+    return super.readTopics(claim)
+  }
+
+  /** Removes the scratch folder, once all topics have left it. @throws what the file system reports. */
+  removeScratch(): void {
+    // A start would take a scratch folder with a standby's position for a copy.
+    this.#context.files.removeFolder(path.join(this.draft.scratch!, DRAFT_FOLDER))
+    super.close()
   }
 
   /**
@@ -92,7 +99,7 @@ export class LocalCopy extends StreamRestore {
     this.isBloated = this.diskBytes > 2 * streamIndex.bytes + unneededBytes
   }
 
-  /** Makes {@link complete} fail. */
+  /** Makes {@link readTopics} fail. */
   giveUp(reason: string): void {
     this.#stopping.abort(new Error(reason))
   }

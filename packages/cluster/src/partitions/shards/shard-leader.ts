@@ -8,14 +8,12 @@ import {
   restoredIdPrefix,
   runningHandlers,
   ShardTopics,
-  TimeSlicer,
   type TopicPart,
 } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
 import { MANDATE_MS } from '../../detection/times.ts'
 import { StreamTerm, type TermState } from '../../replication/term/stream-term.ts'
-import { BrokerSource } from '../../replication/compaction/broker-source.ts'
 import type { Claim } from '../../replication/term/claim.ts'
 import { ALWAYS, applyEntry, IF_EMPTY, isDeleted, NEVER } from '../catalog/apply.ts'
 import { hasHadLog, outcomeOf, partitionsInUse } from '../catalog/entry.ts'
@@ -27,8 +25,12 @@ import type { History } from '../../replication/record/history.ts'
 import type { Position } from '../../replication/term/position-file.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { ShardContext } from './context.ts'
+import type { Waiter } from './opening/opening-queue.ts'
+import { ShardOpening } from './opening/shard-opening.ts'
 import { renewedPrefixes } from './stream-instances.ts'
 import { CHECK_MS, MAX_UNREADABLE_POLLS } from './times.ts'
+import type { ReadTopics } from '../../replication/reading/read-topics.ts'
+import type { StreamIndex } from '../../replication/stream/stream-index.ts'
 import type { StreamWriter } from '../../replication/stream/writer.ts'
 
 /** What it takes to copy logs into a shard. */
@@ -41,7 +43,12 @@ export interface ShardAccess {
   release(): void
 }
 
-/** One term of this node as the leader of a shard. It sends heartbeats from the claim on, and takes publishes while `serving` or `finishing`. */
+/**
+ * One term of this node as the leader of a shard. It sends heartbeats from the claim on.
+ *
+ * The shard is `restoring` until all its logs are open, so only {@link isServing} proves that a log
+ * which {@link find} does not return is absent. Before that, it {@link serves} single topics. See ADR 94.
+ */
 export class ShardLeader implements Leadership {
   readonly shard: number
   readonly localCopy: LocalCopy
@@ -53,8 +60,12 @@ export class ShardLeader implements Leadership {
   /** Until then the former leader may still deliver. */
   readonly #formerMandateEndMs: number
   readonly #term: StreamTerm
-  readonly #slicer: TimeSlicer
   #topics: ShardTopics | undefined
+  /** Set from the end of the reading until all logs are open. */
+  #opening: ShardOpening | undefined
+  /** What the open logs take part in meanwhile. */
+  #earlyService: 'none' | 'publishes' | 'all' = 'none'
+  #isHandingOver = false
   #hasFailed = false
   #isDeliveryHeld = false
   #openBatches = 0
@@ -72,7 +83,6 @@ export class ShardLeader implements Leadership {
     this.#context = context
     this.#claim = claim
     this.#formerMandateEndMs = formerMandateEndMs
-    this.#slicer = new TimeSlicer(context.clock)
     this.history = history
     this.#term = new StreamTerm(context, claim, () => ({ ...context.ownerRecord(), history }))
     this.#term.onLost = () => this.#abandon('another node has taken over')
@@ -144,13 +154,38 @@ export class ShardLeader implements Leadership {
     return this.#term.bytes
   }
 
-  get takesPublishes(): boolean {
+  /** Whether it serves the logs that are open, and has more to open. */
+  get isOpening(): boolean {
+    return this.state === 'restoring' && this.#earlyService !== 'none'
+  }
+
+  /** Whether all its logs are open. */
+  get isOpen(): boolean {
     return this.state === 'serving' || this.state === 'finishing'
   }
 
-  /** Whether its logs have nothing that failed to reach the stream. */
+  /** Whether it takes publishes to the logs that are open. */
+  get takesPublishes(): boolean {
+    return this.isOpen || this.isOpening
+  }
+
+  /** Whether all its logs are open, and have nothing that failed to reach the stream. */
   get isServing(): boolean {
-    return this.takesPublishes && !this.#hasFailed
+    return this.isOpen && !this.#hasFailed
+  }
+
+  /** Like {@link isServing}, for one topic with its dead letters and records. */
+  serves(topic: string): boolean {
+    return this.#hasOpened(topic) && !this.#hasFailed
+  }
+
+  #hasOpened(topic: string): boolean {
+    return this.isOpen || (this.isOpening && this.#opening!.isOpen(topic))
+  }
+
+  /** Opens a topic before those that nobody waits for. */
+  prioritize(topic: string, waiter: Waiter): void {
+    this.#opening?.prioritize(topic, waiter)
   }
 
   get #hasMandate(): boolean {
@@ -171,7 +206,8 @@ export class ShardLeader implements Leadership {
   }
 
   get mayDeliver(): boolean {
-    if (this.takesPublishes && this.#hasMandate && this.#hasFormerMandateEnded) return true
+    const delivers = this.isOpen || (this.isOpening && this.#earlyService === 'all')
+    if (delivers && this.#hasMandate && this.#hasFormerMandateEnded) return true
     this.#isDeliveryHeld = true
     return false
   }
@@ -194,8 +230,9 @@ export class ShardLeader implements Leadership {
     this.#context.clock.soon(() => this.end(reason))
   }
 
+  /** A log that it serves. */
   find(topic: string): TopicPart | undefined {
-    const part = this.takesPublishes ? this.#topics?.find(topic) : undefined
+    const part = this.#hasOpened(topic) ? this.#topics?.find(topic) : undefined
     return part?.conversion === undefined ? part : undefined
   }
 
@@ -221,29 +258,17 @@ export class ShardLeader implements Leadership {
 
   /** Rebuilds the logs from the stream and serves them. Returns why that failed, if it did, which ends the term. */
   async restore(): Promise<string | undefined> {
-    const { broker, clock, logger } = this.#context
-    assert(this.#topics === undefined, `shard ${this.shard} has been restored already`)
+    const { clock, logger } = this.#context
     const startMs = clock.now()
     try {
-      const streamIndex = await this.localCopy.complete(this.#claim)
+      const { streamIndex, read } = await this.localCopy.readTopics(this.#claim)
       if (this.state !== 'restoring') return undefined
-      this.#term.savePositionIn(this.localCopy.folder, this.localCopy.stream)
-      const topics = new ShardTopics(broker, {
-        label: `SHARD(${this.shard})`,
-        dataPath: this.localCopy.folder,
-        files: this.#context.files,
-        leadership: this,
-        catalogVersionOf: (name) => this.#context.catalog.get(name)?.version ?? 0,
-        isPartitioned: (name) => this.#context.catalog.get(name)?.layout !== undefined,
-        renewedPrefixOf: renewedPrefixes(this.shard, this.#context.instanceOf(this.shard)),
-        replicator: this.#term.replicator(
-          (last) => Math.max(last, ...streamIndex.topics.keys()) + 1,
-        ),
-      })
-      this.#topics = topics
-      await this.#slicer.run(topics.open(this.localCopy.preparedIds))
+      const opening = this.#beginOpening(streamIndex, read)
+      await opening.run()
       if (this.state !== 'restoring') return undefined
-      this.#term.begin(streamIndex, new BrokerSource(() => topics.parts))
+      this.localCopy.removeScratch()
+      this.#term.begin(streamIndex, opening.source)
+      this.#opening = undefined
     } catch (error) {
       if (this.state !== 'restoring') return undefined
       const failure = `cannot restore shard ${this.shard} - ${(error as Error).message}`
@@ -252,16 +277,67 @@ export class ShardLeader implements Leadership {
       return failure
     }
     this.updateAll()
-    this.#topics.resumeDelivery()
+    if (this.#earlyService !== 'all') this.#topics!.resumeDelivery()
     const ms = Math.round(clock.now() - startMs)
     logger.info(`leading shard ${this.shard} in term ${this.term}, restored in ${ms} ms`)
     this.onChange()
     return undefined
   }
 
+  #beginOpening(streamIndex: StreamIndex, read: ReadTopics): ShardOpening {
+    const { folder, stream, preparedIds } = this.localCopy
+    assert(this.#topics === undefined, `shard ${this.shard} has been restored already`)
+    this.#term.savePositionIn(folder, stream)
+    const topics = this.#mount(streamIndex, read.epochs)
+    const onOpened = (parts: readonly TopicPart[]): void => this.#opened(parts)
+    const opening = new ShardOpening(this.#context, { read, topics, preparedIds, onOpened })
+    this.#topics = topics
+    this.#opening = opening
+    this.#term.beginOpening(streamIndex, opening)
+    if (opening.leftCount > 1) void this.#serveEarly()
+    return opening
+  }
+
+  /** @param stored the epoch of each log. */
+  #mount(streamIndex: StreamIndex, stored: ReadonlyMap<TopicName, number>): ShardTopics {
+    const { broker, catalog, files } = this.#context
+    return new ShardTopics(broker, {
+      label: `SHARD(${this.shard})`,
+      dataPath: this.localCopy.folder,
+      files,
+      stored: stored.keys(),
+      leadership: this,
+      catalogVersionOf: (name) => catalog.get(name)?.version ?? 0,
+      isPartitioned: (name) => catalog.get(name)?.layout !== undefined,
+      renewedPrefixOf: renewedPrefixes(this.shard, this.#context.instanceOf(this.shard)),
+      replicator: this.#term.replicator(
+        (last) => Math.max(last, ...stored.values(), ...streamIndex.topics.keys()) + 1,
+      ),
+    })
+  }
+
+  async #serveEarly(): Promise<void> {
+    // An older node passes on no renewals until all logs are open, so its workers' leases must not run.
+    this.#earlyService = this.#context.allKnowOpening() ? 'all' : 'publishes'
+    // The first record of the term gives the mandate.
+    await this.#term.writer.settled().catch(() => undefined)
+    if (this.isOpening) this.onChange()
+  }
+
+  #opened(parts: readonly TopicPart[]): void {
+    if (this.state !== 'restoring') return
+    for (const { name } of parts) this.update(name)
+    const kept = parts.filter(({ isExiting }) => !isExiting)
+    for (const { gate } of kept) {
+      gate.setHandingOver(this.#isHandingOver)
+      gate.endOpening()
+    }
+    if (this.isOpening) this.#context.onOpened(this.shard, kept)
+  }
+
   /** Runs once a second. The heartbeats of a node that cannot read would keep every other node from claiming the shard. */
   checkRestore(): void {
-    if (this.state !== 'restoring') return
+    if (this.state !== 'restoring' || this.#opening !== undefined) return
     const { pageFailure } = this.localCopy
     if (pageFailure === undefined) this.#unreadablePolls = 0
     else if (this.#hasMandate && ++this.#unreadablePolls >= MAX_UNREADABLE_POLLS) {
@@ -279,7 +355,7 @@ export class ShardLeader implements Leadership {
 
   /** Creates, deletes or updates the topic's log in this shard, and joins it to the broker's topic. */
   update(name: TopicName): void {
-    if (!this.takesPublishes || this.#hasFailed) return
+    if (!this.serves(name)) return
     try {
       this.#update(this.#topics!, name)
       if (this.#context.disk.isBroken) this.onStorageFailure()
@@ -341,7 +417,7 @@ export class ShardLeader implements Leadership {
 
   /** Gives an unpartitioned topic a log in this shard, unless it has one. @throws {NotDelivered}, or file system errors. */
   addLog(name: TopicName, idPrefix: number): void {
-    this.#checkServing()
+    this.#checkServes(name)
     if (this.#topics!.find(name) !== undefined) return
     const part = this.#topics!.create(name, idPrefix)
     const entry = this.#context.catalog.get(name)
@@ -351,7 +427,7 @@ export class ShardLeader implements Leadership {
 
   /** The logs that are not served because the catalog lags behind them. */
   get aheadOfCatalog(): TopicPart[] {
-    if (!this.takesPublishes) return []
+    if (!this.isOpen) return []
     return this.#topics!.parts.filter((part) => this.#isAhead(part))
   }
 
@@ -363,7 +439,7 @@ export class ShardLeader implements Leadership {
   async sync(topic: TopicName, version: number): Promise<void> {
     const { catalog } = this.#context
     if ((catalog.get(topic)?.version ?? 0) < version) await catalog.refresh()
-    this.#checkServing()
+    this.#checkServes(topic)
     if ((catalog.get(topic)?.version ?? 0) < version) throw new NotDelivered('its catalog lags')
     // It could still deliver from a channel that was paused or emptied, and would take a confirmed partition that it lacks for lost.
     if (!this.#hasFormerMandateEnded) throw new NotDelivered('its former leader may still deliver')
@@ -403,15 +479,21 @@ export class ShardLeader implements Leadership {
   }
 
   #checkMandate(): void {
-    this.#checkServing()
+    if (!this.takesPublishes || this.#hasFailed) throw new NotDelivered('its leader is changing')
     if (!this.#hasMandate) throw new NotDelivered('its leader has no quorum of NATS servers')
   }
 
-  #checkServing(): void {
-    if (!this.isServing) throw new NotDelivered('its leader is changing')
+  /** The caller's sender tries again. */
+  #checkServes(topic: TopicName): void {
+    if (this.serves(topic)) return
+    this.prioritize(topic, 'request')
+    throw new NotDelivered(
+      this.isOpening ? `its leader has yet to open topic ${topic}` : 'its leader is changing',
+    )
   }
 
   #partitionOf({ topic, generation }: Target): TopicPart | undefined {
+    this.#checkServes(topic)
     const { catalog } = this.#context
     const entry = catalog.get(topic)
     const part = this.#topics!.find(topic)
@@ -427,11 +509,13 @@ export class ShardLeader implements Leadership {
 
   /** Durable channels deliver nothing more. Publishes and responses are still taken. */
   stopDeliveries(): void {
+    this.#isHandingOver = true
     if (this.#term.setFinishing(true)) this.onChange()
     for (const part of this.servedParts) part.gate.setHandingOver(true)
   }
 
   resumeDeliveries(): void {
+    this.#isHandingOver = false
     if (this.#term.setFinishing(false)) this.onChange()
     for (const part of this.servedParts) part.gate.setHandingOver(false)
   }
@@ -456,7 +540,7 @@ export class ShardLeader implements Leadership {
   }
 
   get servedParts(): readonly TopicPart[] {
-    return this.takesPublishes ? this.#topics!.parts : []
+    return this.#topics?.parts.filter(({ name }) => this.#hasOpened(name)) ?? []
   }
 
   /**
@@ -506,7 +590,7 @@ export class ShardLeader implements Leadership {
   }
 
   #close(): void {
-    this.#slicer.stop()
+    this.#opening?.stop()
     this.localCopy.close()
     void this.#topics?.close()
   }

@@ -5,7 +5,15 @@ import { usedShards } from '../catalog/entry.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { claimStream } from '../../replication/term/claim.ts'
 import { refusalOfSeek } from '../catalog/seek.ts'
-import { FOLLOW, NO_LOG, PREPARE, PREPARED, SYNC_REQUEST, TAKE } from '../peers/messages.ts'
+import {
+  FOLLOW,
+  NO_LOG,
+  PREPARE,
+  PREPARED,
+  SYNC_REQUEST,
+  TAKE,
+  TOPIC_NAMES,
+} from '../peers/messages.ts'
 import type { Peers, ShardStatus, StandbyStatus } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
@@ -13,6 +21,7 @@ import { ReadAhead } from './standby/read-ahead.ts'
 import { type ShardAccess, ShardLeader } from './shard-leader.ts'
 import { FormerFolders } from './stranded/former-folders.ts'
 import { Moves, type MovesHost } from './moves.ts'
+import { OpeningQueue, type Waiter } from './opening/opening-queue.ts'
 import { ShardDisk } from './shard-disk.ts'
 import { Standbys, type StandbyState } from './standby/standbys.ts'
 import { Vacancies, type VacanciesHost, type Vacancy } from './failover/vacancies.ts'
@@ -53,10 +62,15 @@ export class Shards implements VacanciesHost {
   /** The shards that had a stream at the last poll. */
   #listed: readonly number[] = []
 
-  constructor(given: Omit<ShardContext, 'disk' | 'instanceOf'>, peers: Peers, requests: Requests) {
+  constructor(
+    given: Omit<ShardContext, 'disk' | 'instanceOf' | 'openings'>,
+    peers: Peers,
+    requests: Requests,
+  ) {
     const disk = new ShardDisk(given.broker, given.files)
     const instanceOf: ShardContext['instanceOf'] = (shard) => this.#table.of(shard).instance
-    const context = { ...given, disk, files: disk.files, table: this.#table, instanceOf }
+    const openings = new OpeningQueue(given.clock)
+    const context = { ...given, disk, openings, files: disk.files, table: this.#table, instanceOf }
     this.#context = context
     this.#peers = peers
     this.#moves = new Moves(context, peers, requests, this)
@@ -70,6 +84,15 @@ export class Shards implements VacanciesHost {
     const makeRoom = health.onFull
     health.onFull = () => this.#readAhead.giveWay(0) || makeRoom()
     requests.handle('publish', async (shard, body) => this.#leading(shard).append(body))
+    requests.handle('open', async (shard, body) => {
+      const led = this.#leading(shard)
+      const topics = json.parse(TOPIC_NAMES, body)
+      for (const topic of topics) led.prioritize(topic, 'request')
+      return json.toBytes(
+        TOPIC_NAMES,
+        topics.filter((topic) => led.serves(topic)),
+      )
+    })
     requests.handle('sync', async (shard, body) => {
       const { topic, version, proposed, settings, asksForLog } = json.parse(SYNC_REQUEST, body)
       await this.#leading(shard).sync(topic, version)
@@ -110,6 +133,11 @@ export class Shards implements VacanciesHost {
       context.logger.info(`releasing shard ${shard} for a restore`)
       await led.release()
     })
+  }
+
+  /** Opens a topic's partitions before those that nobody waits for. */
+  prioritize(topic: string, waiter: Waiter): void {
+    for (const led of this.led.values()) led.prioritize(topic, waiter)
   }
 
   #leading(shard: number): ShardLeader {
@@ -198,7 +226,8 @@ export class Shards implements VacanciesHost {
       .map(({ shard, leader }) => ({
         shard,
         term: leader?.term ?? 0,
-        isServing: leader?.takesPublishes === true,
+        isServing: leader?.isOpen === true,
+        isOpening: leader?.isOpening === true ? true : undefined,
         isStalled: leader?.stall === undefined ? undefined : true,
       }))
   }

@@ -21,12 +21,16 @@ export class InitialSync {
   readonly #pending: PendingMessages
   #missingBytes = 0
 
-  /** Must be called before the first publish, because later messages are replicated by the normal write path. */
+  /**
+   * @param ends by epoch, where each topic's log ended before the first publish of the term. Later
+   *   messages are replicated by the normal write path. Without it, nothing may have been published yet.
+   */
   constructor(
     source: ReplicationSource,
     streamIndex: StreamIndex,
     outgoing: EntrySink,
     slicer: TimeSlicer,
+    ends?: ReadonlyMap<number, number>,
   ) {
     this.#source = source
     this.#streamIndex = streamIndex
@@ -39,7 +43,8 @@ export class InitialSync {
       this.#changes.addTopic(epoch)
     }
     for (const topic of source.topics()) {
-      for (const [from, to] of streamIndex.missing(topic, topic.end)) {
+      const end = ends === undefined ? topic.end : (ends.get(topic.epoch) ?? 1)
+      for (const [from, to] of streamIndex.missing(topic, end)) {
         const bytes = topic.bytes(from, to)
         if (bytes === 0) continue
         this.#missing.push([topic.epoch, { from, to, bytes }])

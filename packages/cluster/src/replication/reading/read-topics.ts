@@ -18,29 +18,58 @@ import { parseTopicName, type TopicName } from '@tsq/protocol'
 import type { Contents, TopicContents } from './contents.ts'
 import type { RestoredTopics } from './restored-topics.ts'
 
-/** Creates a folder with all topics. */
-export async function makeTopics(
-  root: string,
-  { topics }: Contents,
-  restored: RestoredTopics,
-  { files, role }: { readonly files: LogFiles; readonly role?: 'shard' },
-  slicer: TimeSlicer,
-): Promise<void> {
-  files.makeFolder(root)
-  for (const [name, epoch] of epochsByName(topics)) {
-    const { state, settings } = topics.get(epoch)!
-    const log = restored.log(epoch)
+interface TopicsContext {
+  readonly files: LogFiles
+  readonly role?: 'shard'
+}
+
+/** The topics of a stream that has been read to its end. They can be written in any order. */
+export class ReadTopics {
+  readonly #root: string
+  readonly #topics: Contents['topics']
+  readonly #restored: RestoredTopics
+  readonly #context: TopicsContext
+  /** By name. */
+  readonly epochs: ReadonlyMap<TopicName, number>
+
+  /** @param root the folder that gets the topics. @throws file system errors. */
+  constructor(
+    root: string,
+    { topics }: Contents,
+    restored: RestoredTopics,
+    context: TopicsContext,
+  ) {
+    this.#root = root
+    this.#topics = topics
+    this.#restored = restored
+    this.#context = context
+    this.epochs = epochsByName(topics)
+    context.files.makeFolder(root)
+  }
+
+  /** Creates a topic's folder, which appears only when it is complete. @throws file system errors, or the slicer's stop reason. */
+  async write(name: TopicName, slicer: TimeSlicer): Promise<TopicFolder> {
+    const { files, role } = this.#context
+    const epoch = this.epochs.get(name)!
+    const topic = this.#topics.get(epoch)!
+    const state = topic.state!
+    await slicer.pauseIfDue()
+    const log = this.#restored.log(epoch)
     await log.join(slicer)
     log.discard()
-    const folder = new TopicFolder(files, log.folder, name, epoch, state!, false)
-    folder.isRebuilt = role === 'shard'
-    folder.writeState(state!)
-    if (settings !== undefined) folder.writeSettings(settings)
-    for (const [channel, checkpoint] of checkpointFiles(topics.get(epoch))) {
-      await slicer.run(folder.writeChannelInSteps(channel, [checkpoint], false))
+    // Opening a log does not notice every missing file, and it may have waited here for a while.
+    if (role === 'shard') log.checkFiles()
+    const draft = new TopicFolder(files, log.folder, name, epoch, state, false)
+    draft.isRebuilt = role === 'shard'
+    draft.writeState(state)
+    if (topic.settings !== undefined) draft.writeSettings(topic.settings)
+    for (const [channel, checkpoint] of checkpointFiles(topic)) {
+      await slicer.run(draft.writeChannelInSteps(channel, [checkpoint], false))
       await slicer.pauseIfDue()
     }
-    files.rename(log.folder, path.join(root, encodeName(name)))
+    const folder = path.join(this.#root, encodeName(name))
+    files.rename(log.folder, folder)
+    return new TopicFolder(files, folder, name, epoch, state, false)
   }
 }
 

@@ -7,7 +7,7 @@ import type { ReplicationMetrics } from '../metrics.ts'
 import { Contents, type TopicContents } from './contents.ts'
 import { type FetchedRecord, RecordFetcher, type FetcherContext } from './record-fetcher.ts'
 import { RestoredTopics } from './restored-topics.ts'
-import { completeTopics, makeTopics } from './read-topics.ts'
+import { completeTopics, ReadTopics } from './read-topics.ts'
 
 /** Within the scratch folder: the data path that is being assembled. */
 export const DRAFT_FOLDER = 'whole'
@@ -138,10 +138,26 @@ export class StreamReader {
     const { files } = this.#context
     await this.#read(path.dirname(folder), 1, end, async (contents, topics, slicer, scratch) => {
       const whole = path.join(scratch, DRAFT_FOLDER)
-      await makeTopics(path.join(whole, 'topics'), contents, topics, this.#context, slicer)
+      const read = new ReadTopics(path.join(whole, 'topics'), contents, topics, this.#context)
+      for (const name of read.epochs.keys()) await read.write(name, slicer)
       if (files.list(folder).length > 0) files.rename(folder, path.join(scratch, 'old'))
       files.rename(whole, folder)
     })
+  }
+
+  /** Like {@link readInto} for a new data path, but the caller writes the topics. {@link close} must follow. */
+  async readTopics(folder: string, end: number): Promise<ReadTopics> {
+    const progress = this.#begin(path.dirname(folder), 1)
+    const { contents, topics } = progress
+    try {
+      await this.#readUpTo(progress, end)
+      this.#signal.throwIfAborted()
+      this.#watcher.end?.(contents)
+      return new ReadTopics(path.join(folder, 'topics'), contents, topics, this.#context)
+    } catch (error) {
+      this.close()
+      throw error
+    }
   }
 
   /**

@@ -4,6 +4,7 @@ import type { PreparedIds } from '@tsq/broker'
 
 import { StreamIndex } from '../stream/stream-index.ts'
 import { type ReadingWatcher, type ReadLog, StreamReader } from '../reading/reader.ts'
+import type { ReadTopics } from '../reading/read-topics.ts'
 import type { Claim } from './claim.ts'
 import type { StreamContext } from './stream-term.ts'
 import type { FetchedRecord } from '../reading/record-fetcher.ts'
@@ -96,13 +97,29 @@ export class StreamRestore {
   }
 
   /** Reads the remaining records before the claim, and reports lost ones. @throws what the file system reports, or the abort reason. */
-  async complete({ streamName, number, record }: Claim): Promise<StreamIndex> {
+  async complete(claim: Claim): Promise<StreamIndex> {
+    await this.#readRest(claim, (number) => this.#reader.readInto(this.folder, number))
+    return this.#streamIndex
+  }
+
+  /** Like {@link complete}, but the caller writes the topics, and then calls {@link close}. */
+  async readTopics(claim: Claim): Promise<{ streamIndex: StreamIndex; read: ReadTopics }> {
+    const read = await this.#readRest(claim, (number) =>
+      this.#reader.readTopics(this.folder, number),
+    )
+    return { streamIndex: this.#streamIndex, read }
+  }
+
+  async #readRest<T>(
+    { streamName, number, record }: Claim,
+    read: (end: number) => Promise<T>,
+  ): Promise<T> {
     assert(streamName === this.#streamName, `stream ${this.#streamName} has not been claimed`)
     await this.#checkReadAhead()
-    await this.#reader.readInto(this.folder, number)
+    const result = await read(number)
     this.#reader.reportLost(this.#context.metrics)
     this.#streamIndex.add(number, record)
-    return this.#streamIndex
+    return result
   }
 
   /** Starts anew if reading ahead has failed or missed records, or its files are no longer complete. */

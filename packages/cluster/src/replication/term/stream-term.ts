@@ -62,12 +62,20 @@ export interface StateFileOptions {
   readonly file: string
 }
 
+/** Topics that are opened one by one. Both fields grow as that proceeds. */
+export interface OpeningTopics {
+  /** It lacks the topics that are not open yet, so nothing may be concluded from a topic's absence. */
+  readonly source: ReplicationSource
+  /** By epoch, where each log ended when it was opened. */
+  readonly ends: ReadonlyMap<number, number>
+}
+
 /**
  * ```
  * claimStream ─► restoring ─► serving ◄─► finishing
  *                    └───────────┴────────────┴─► closing ─► ended
  * ```
- * - `restoring`: heartbeats are written, while the role reads the stream and opens its topics.
+ * - `restoring`: heartbeats are written, while the role reads the stream and opens its topics. A shard already serves those that are open.
  * - `serving`: changes are replicated, and the initial sync and compaction run.
  * - `finishing`: as `serving`, but deliveries are held back so that handlers can finish before a handover.
  * - `closing`: the last records are being written.
@@ -112,6 +120,8 @@ export class StreamTerm {
   #early: [number: number, record: Buffer][] = []
   #streamIndex: StreamIndex | undefined
   #source: ReplicationSource | undefined
+  /** Set from {@link beginOpening} to {@link begin}. */
+  #opening: OpeningTopics | undefined
   #initialSync: InitialSync | undefined
   #synced = Promise.resolve(false)
   #file: StreamStateFile | undefined
@@ -292,7 +302,25 @@ export class StreamTerm {
   }
 
   /**
-   * Enters `serving`, and starts the initial sync and compaction. The topics must be open, and nothing may have been published yet.
+   * Replicates the changes of the topics that are open, while others are not. The initial sync and
+   * compaction would take those for deleted, so they wait for {@link begin}.
+   */
+  beginOpening(streamIndex: StreamIndex, topics: OpeningTopics): void {
+    this.#takeIndex(streamIndex)
+    this.#opening = topics
+    void this.#catchUp()
+  }
+
+  #takeIndex(streamIndex: StreamIndex): void {
+    for (const [number, record] of this.#early) streamIndex.add(number, record)
+    this.#early = []
+    streamIndex.dropOriginals()
+    this.#streamIndex = streamIndex
+  }
+
+  /**
+   * Enters `serving`, and starts the initial sync and compaction. All topics must be open. Without
+   * {@link beginOpening}, nothing may have been published yet.
    *
    * @param streamIndex has all records up to the claim.
    * @param options undefined if the stream is restored in full at each start, and so needs no `.home`.
@@ -301,12 +329,16 @@ export class StreamTerm {
   begin(streamIndex: StreamIndex, source: ReplicationSource, options?: StateFileOptions): void {
     const { replicaStreams, clock, limits, role } = this.#context
     assert(this.#source === undefined, `the term of stream ${this.name} has begun already`)
-    for (const [number, record] of this.#early) streamIndex.add(number, record)
-    this.#early = []
-    streamIndex.dropOriginals()
-    this.#streamIndex = streamIndex
+    if (this.#opening === undefined) this.#takeIndex(streamIndex)
     this.#source = source
-    this.#initialSync = new InitialSync(source, streamIndex, this.writer, this.#slicer)
+    this.#initialSync = new InitialSync(
+      source,
+      streamIndex,
+      this.writer,
+      this.#slicer,
+      this.#opening?.ends,
+    )
+    this.#opening = undefined
     this.#initialSync.writeNewChannels()
     this.#file = options && this.#makeFile(streamIndex, source, options)
     this.#compactor = new Compactor(
@@ -394,9 +426,11 @@ export class StreamTerm {
   async #catchUp(): Promise<void> {
     try {
       while (!this.writer.accept()) {
+        // Only a topic that has been opened can have changes.
+        const source = this.#source ?? this.#opening?.source
         // The topics are not open yet. `begin` calls this again.
-        if (this.#source === undefined) return
-        await this.#slicer.run(this.writer.changes.writeAll(this.#source, this.writer))
+        if (source === undefined) return
+        await this.#slicer.run(this.writer.changes.writeAll(source, this.writer))
       }
     } catch (error) {
       this.#failed(error)

@@ -90,7 +90,7 @@ test('the successor takes a shard that a slow node neither serves nor releases',
   const [led] = node.coordinator.shards.led.values()
   // Its heartbeats and announcements continue.
   led!.release = async () => {
-    Object.defineProperty(led, 'takesPublishes', { value: false })
+    Object.defineProperty(led, 'isOpen', { value: false })
     await new Promise(() => undefined)
   }
   FAULTS["nsqd's process: stuttering"]!.begin({ cluster, machines, node, ms: 60_000 })

@@ -7,6 +7,7 @@
 // The same holds for `clocks`, whose seeds take the rows of a wrong clock in turn, and `outages`, in which all machines stop.
 // It also holds for `ids`, which uses ids under changing keys, with faults for odd seeds.
 // And for `growing`, in which the nodes' logs become partitions, with a fault at each step in turn.
+// And for `openings`, in which new leaders serve the topic while they open others.
 // TSQ_TRACE=1 prints the nodes' logs.
 
 import { longRunSeed, parseNumber } from '@tsq/testing'
@@ -30,12 +31,12 @@ const LEASES = ['leases', 'leasesAndFaults']
 const RECEIVES = ['receives', 'receivesAndFaults']
 const isAlone =
   isRollback ||
-  [...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids', 'growing'].includes(
+  [...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids', 'growing', 'openings'].includes(
     actions?.join() ?? '',
   )
 if (!isAlone && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
   console.error(
-    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids', 'growing'].join(' ')}`,
+    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages', 'ids', 'growing', 'openings'].join(' ')}`,
   )
   process.exit(2)
 }
@@ -51,6 +52,7 @@ async function run(seed: number): Promise<Outcome> {
       ...uncounted,
       violations: await runOutage(seed, inTurn(Object.keys(OUTAGES) as Outage[])),
     }
+  if (kind === 'openings') return runScenario(seed, undefined, true)
   if (kind === 'growing') return { ...uncounted, violations: await runGrowing(seed) }
   if (kind === 'ids') return { ...uncounted, violations: await runIds(seed, seed % 2 === 1) }
   if (kind === 'rates') return { ...(await runRates(seed)), judged: { refusals: 0, stalls: 0 } }

@@ -6,6 +6,7 @@ import { ACTIONS } from './actions/index.ts'
 import { consume, consumeDeadLetters, FIRST_CHANNEL, Producer } from './clients.ts'
 import { SimulatedCluster } from './cluster.ts'
 import { keptCopies } from './rollback/tools.ts'
+import { addIdleTopics, slowOpenings } from './slow-openings.ts'
 import { StatusJudge } from './status-judge.ts'
 
 const ACTION_COUNT = 3
@@ -19,8 +20,15 @@ export interface Outcome {
   readonly judged: StatusJudge['judged']
 }
 
-/** @param actions the names of those to choose from. */
-export async function runScenario(seed: number, actions = Object.keys(ACTIONS)): Promise<Outcome> {
+/**
+ * @param actions the names of those to choose from.
+ * @param opensSlowly whether the shards have other topics too, so that a takeover takes seconds.
+ */
+export async function runScenario(
+  seed: number,
+  actions = Object.keys(ACTIONS),
+  opensSlowly = false,
+): Promise<Outcome> {
   const cluster = await SimulatedCluster.start(
     seed,
     3,
@@ -40,6 +48,10 @@ export async function runScenario(seed: number, actions = Object.keys(ACTIONS)):
   // High enough that failovers alone do not exhaust it.
   const attempts = { max_attempts: 12 }
   await cluster.change({ kind: 'set', channel: FIRST_CHANNEL as ChannelName, values: attempts })
+  if (opensSlowly) {
+    await addIdleTopics(cluster, 3)
+    slowOpenings(cluster, 150)
+  }
   consume(cluster, FIRST_CHANNEL)
   consumeDeadLetters(cluster)
   const producers = [new Producer(cluster, 'a', dedupes), new Producer(cluster, 'b', false)]

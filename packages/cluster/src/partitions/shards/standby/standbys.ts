@@ -39,11 +39,10 @@ export class Standbys {
   /** Runs once a second. */
   poll(): void {
     const { table } = this.#context
-    for (const state of table.all)
-      if (state.leader?.takesPublishes !== true) state.choice = undefined
+    for (const state of table.all) if (state.leader?.isOpen !== true) state.choice = undefined
     const nodes = this.#peers.others.filter((node) => node.isAvailable && node.standbys)
     for (const led of table.led.values()) {
-      if (!led.takesPublishes) continue
+      if (!led.isOpen) continue
       const choice = (table.of(led.shard).choice ??= this.#newChoice())
       const node = this.#choose(led.shard, choice, nodes)
       choice.id = node?.id

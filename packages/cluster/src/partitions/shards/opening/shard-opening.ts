@@ -1,0 +1,95 @@
+import {
+  groupLogs,
+  type PreparedIds,
+  type ShardTopics,
+  type TimeSlicer,
+  type TopicFolder,
+  type TopicPart,
+} from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
+
+import { BrokerSource } from '../../../replication/compaction/broker-source.ts'
+import type { ReadTopics } from '../../../replication/reading/read-topics.ts'
+import type { OpeningTopics } from '../../../replication/term/stream-term.ts'
+import type { ShardContext } from '../context.ts'
+import type { OpeningJob, Waiter } from './opening-queue.ts'
+
+export interface OpeningParts {
+  readonly read: ReadTopics
+  readonly topics: ShardTopics
+  /** By the epoch of the topic. */
+  readonly preparedIds: ReadonlyMap<number, PreparedIds>
+  /** Called with a topic's log and those of its dead letters and records, once all are open. */
+  onOpened(parts: readonly TopicPart[]): void
+}
+
+/** Writes and opens the logs of a shard whose stream has been read, those first that someone waits for. */
+export class ShardOpening implements OpeningTopics {
+  readonly source: BrokerSource
+  readonly ends = new Map<number, number>()
+  readonly #context: ShardContext
+  readonly #parts: OpeningParts
+  /** By the name of each log that is not open yet. */
+  readonly #jobs = new Map<string, OpeningJob>()
+  readonly #stopping = new AbortController()
+
+  constructor(context: ShardContext, parts: OpeningParts) {
+    this.#context = context
+    this.#parts = parts
+    this.source = sourceOf(parts.topics)
+    for (const names of groupLogs([...parts.read.epochs.keys()])) {
+      const job: OpeningJob = {
+        waiter: names.some((name) => this.#hasConsumers(name)) ? 'consumer' : undefined,
+        run: (slicer) => this.#open(names, slicer),
+      }
+      for (const name of names) this.#jobs.set(name, job)
+    }
+  }
+
+  #hasConsumers(name: TopicName): boolean {
+    const channels = this.#context.broker.find(name)?.channels.values() ?? []
+    return [...channels].some(({ subscribers }) => subscribers.length > 0)
+  }
+
+  /** How many topics are left, each with its dead letters and records. */
+  get leftCount(): number {
+    return new Set(this.#jobs.values()).size
+  }
+
+  /** False also for a log that the shard lacks. */
+  isOpen(name: string): boolean {
+    return !this.#jobs.has(name) && this.#parts.topics.find(name) !== undefined
+  }
+
+  prioritize(name: string, waiter: Waiter): void {
+    const job = this.#jobs.get(name)
+    if (job !== undefined && job.waiter !== 'request') job.waiter = waiter
+  }
+
+  /** Resolves once all logs are open. @throws what the file system reports, or after {@link stop}. */
+  async run(): Promise<void> {
+    const { openings } = this.#context
+    const jobs = new Set(this.#jobs.values())
+    await Promise.all(Array.from(jobs, (job) => openings.add(job, this.#stopping.signal)))
+  }
+
+  stop(): void {
+    this.#stopping.abort(new Error('the term has ended'))
+  }
+
+  async #open(names: readonly TopicName[], slicer: TimeSlicer): Promise<void> {
+    const { read, topics, preparedIds } = this.#parts
+    const folders: TopicFolder[] = []
+    for (const name of names) folders.push(await read.write(name, slicer))
+    await slicer.run(topics.open(folders, preparedIds))
+    const parts = names.flatMap((name) => topics.find(name) ?? [])
+    for (const { epoch, log } of parts) this.ends.set(epoch, log.committedSequence)
+    for (const name of names) this.#jobs.delete(name)
+    this.#parts.onOpened(parts)
+  }
+}
+
+/** It outlives the opening, and must not keep what was read in memory. */
+function sourceOf(topics: ShardTopics): BrokerSource {
+  return new BrokerSource(() => topics.parts)
+}
