@@ -91,6 +91,13 @@ export class LocalCopy extends StreamRestore {
     })
   }
 
+  /** Like {@link readAhead}, shortly before a claim. It leaves the ids for later, since every topic would wait for them. */
+  readForClaim(end: number): void {
+    this.end = end
+    // After a failure, the new leader logs it and starts anew.
+    this.readThen(end, async () => undefined).catch(() => undefined)
+  }
+
   #dropPurged(purged: number, logs: readonly ReadLog[], streamIndex: StreamIndex): void {
     this.#purged = purged
     streamIndex.purged(purged)

@@ -18,7 +18,7 @@ export interface RoleContext extends ShardContext {
 
 /**
  * - `observer`: only watches the stream.
- * - `successor`: reads ahead for a handover.
+ * - `successor`: reads ahead for a handover, or for its claim.
  * - `standby`: follows the leader.
  * - `candidate`: its claim is under way.
  * - `leader`: owns the stream, in the states of `StreamTerm`.
@@ -39,6 +39,8 @@ export interface Copy {
   atMs: number
   /** Set for a standby: its leader's latest request. */
   follows: Follow | undefined
+  /** Set if it is read for a claim of this node: the random id of the term whose leader is gone. */
+  readonly succeeds?: string
   isFollowing?: boolean
   /** When its last completed read as a standby began. */
   currentMs?: number

@@ -12,6 +12,7 @@ import {
   PREPARED,
   SYNC_REQUEST,
   TAKE,
+  type Take,
   TOPIC_NAMES,
 } from '../peers/messages.ts'
 import type { Peers, ShardStatus, StandbyStatus } from '../peers/peers.ts'
@@ -335,6 +336,10 @@ export class Shards implements VacanciesHost {
     // A claim may follow before the next listing.
     this.#observeInstances([view])
     this.#readAhead.readRest(shard, view)
+  }
+
+  onLeaderGone(shard: number, end: Take & { writer: string }, isSuccessor: boolean): void {
+    this.#readAhead.expectClaim(shard, end, isSuccessor && this.isAvailable)
   }
 
   #observeInstances(views: readonly StreamView[]): void {

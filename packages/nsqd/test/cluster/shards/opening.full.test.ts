@@ -19,10 +19,10 @@ import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from '../
 /** It comes first in the order of a takeover, and {@link TOPIC} last. */
 const LARGE = 'idle-0'
 
-/** Shard 0 has the one partition of {@link TOPIC}, with one message, and those of three other topics. */
+/** Shard 0 has the one partition of {@link TOPIC}, with one message, and those of two other topics. */
 async function setUp(): Promise<SimulatedCluster> {
   const cluster = await clusterWith({ partitions: 1 }, { replicateStandby: true })
-  await addIdleTopics(cluster, 3)
+  await addIdleTopics(cluster, 2)
   assert.ok(await publishTo(cluster, cluster.nodes[0]!, { id: 0, key: 0 }))
   await cluster.timeline.pass(3_000)
   return cluster
@@ -118,7 +118,7 @@ test('a topic with a consumer is the first of its shard, and the others follow u
   const cluster = await setUp()
   const opened = slowOpenings(cluster, 50)
   subscribe(cluster)
-  const count = leaderOf(cluster)!.coordinator.shards.led.size * 3 + 1
+  const count = leaderOf(cluster)!.coordinator.shards.led.size * 2 + 1
   leaderOf(cluster)!.kill()
   const isOpening = () =>
     leaderOf(cluster) !== undefined && ledBy(leaderOf(cluster)!).servedParts.length > 0
@@ -198,7 +198,7 @@ for (const end of ['kill', 'stop'] as const) {
     await cluster.timeline.wait(Promise.resolve(leader[end]()))
     backlog.end()
     await cluster.timeline.pass(8_000)
-    assert.equal(ledBy(other).servedParts.length, 4)
+    assert.equal(ledBy(other).servedParts.length, 3)
     assert.deepEqual([depthOf(cluster, LARGE), depthOf(cluster, TOPIC)], [60, 10])
     assert.deepEqual(cluster.history.violations, [])
   })

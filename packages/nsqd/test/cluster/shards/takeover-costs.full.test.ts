@@ -48,6 +48,24 @@ test('the handover of an idle partition writes no file at its leader, and each f
   ])
 })
 
+test('after a full restart, only the successor reads a shard, and does so before its claim is due', async () => {
+  const cluster = await clusterWith({ partitions: 1 })
+  const { nodes, timeline } = cluster
+  for (const node of nodes) node.kill()
+  for (const node of nodes) cluster.restart(node)
+  await timeline.pass(3_500)
+  assert.equal(leaderOf(cluster), undefined)
+  const readers = cluster.nodes.filter(({ files }) =>
+    files.list('/data/shards').includes('+new-0-0'),
+  )
+  cluster.nats.shards.read = () => new Promise(() => undefined)
+  await timeline.pass(4_000)
+  assert.deepEqual(
+    readers.map(({ name }) => name),
+    [leaderOf(cluster)?.name],
+  )
+})
+
 test('a node that is short of CPU time while it restores a shard keeps its shards', async () => {
   const [cluster] = await startMachines(SEED)
   const { timeline, nodes, nats } = cluster

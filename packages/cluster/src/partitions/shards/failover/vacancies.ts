@@ -27,6 +27,8 @@ export interface VacanciesHost {
   startClaim(shard: number, find: () => Promise<Vacancy>, withdrawn?: AbortSignal): void
   /** Called with each view of a shard that has no leader. */
   onLeaderless(shard: number, view: StreamView): void
+  /** Likewise, once the process of its last leader has left NATS, and until a claim is due. */
+  onLeaderGone(shard: number, end: Take & { writer: string }, isSuccessor: boolean): void
 }
 
 /** Watches the shards, and gathers the facts on which this node claims one. */
@@ -256,8 +258,9 @@ export class Vacancies {
     if (former === undefined || watch.polls === 0 || !this.#host.mayClaim(shard)) return
     const { key, last } = former.view
     const isReleased = former.ownerRecord.waitMs !== undefined && former.number === last
+    const precedence = this.#precedence(shard)
     const isDue = isClaimDue({
-      ...this.#precedence(shard),
+      ...precedence,
       isReleased,
       isOverdue: this.#overdueLeader(shard)?.term === former.term,
       isAbandoned: this.#isAbandoned(shard, former),
@@ -266,9 +269,14 @@ export class Vacancies {
       steadyMs: watch.steadyMs,
       reachableMs: watch.sentMs - this.#peers.returnedMs,
     })
-    if (!isDue) return
-    const mandateEndMs = isReleased ? -Infinity : watch.mandateEndMs
     const { term, writer } = former
+    if (!isDue) {
+      // A leader that is still connected may be waiting for a congested NATS, which reading would delay further.
+      if (!former.isConnected && !precedence.isAnnounced)
+        this.#host.onLeaderGone(shard, { key, last, term, writer }, precedence.isSuccessor)
+      return
+    }
+    const mandateEndMs = isReleased ? -Infinity : watch.mandateEndMs
     const { history } = former.ownerRecord
     const vacancy = { key, last, term, writer, history, mandateEndMs }
     const { watched } = this.#context.table.of(shard)

@@ -13,7 +13,7 @@ import { ABANDONED_MS, MAX_FAILING_REQUESTS, READ_MS } from '../times.ts'
 const RESERVE = { share: 0.2, maxBytes: 20 * 1024 ** 3 }
 const NO_ROOM = 'too little disk space'
 
-/** This node's copies of shards that others lead: for a handover, or as their standby. */
+/** This node's copies of shards that others lead: for a handover or a claim, or as their standby. */
 export class ReadAhead {
   readonly #context: RoleContext
   readonly #keeper: CopyKeeper
@@ -39,6 +39,7 @@ export class ReadAhead {
 
   /** Resolves when it has read up to `end`, or after a second. @throws if the copy cannot be written. */
   async prepare(shard: number, { key, end, neededBytes = 0 }: Prepare): Promise<void> {
+    this.#dropIfForClaim(shard)
     const known = this.#find(shard, key)
     // Standbys give way as it reads.
     const roomBytes = (this.#space?.freeBytes ?? Infinity) + this.#followedBytes
@@ -57,6 +58,7 @@ export class ReadAhead {
   /** Begins to read what is new, as the shard's standby. Returns why it refuses, if it does. */
   follow(shard: number, request: Follow): string | undefined {
     const { key, term, writer, end, purged, neededBytes } = request
+    this.#dropIfForClaim(shard)
     const refusal = this.#refusal(shard, writer)
     if (refusal !== undefined) return refusal
     const followed = this.#find(shard, key)?.follows ?? request
@@ -82,6 +84,41 @@ export class ReadAhead {
     const copy = this.#copyOf(shard)
     if (copy?.follows === undefined || copy.localCopy.key !== key) return
     if (last >= copy.localCopy.end) void this.#follow(copy, last + 1, 0)
+  }
+
+  /**
+   * Reads a shard whose leader is gone, in the seconds before this node may claim it.
+   *
+   * @param isSuccessor changes as other nodes start, and for a moment while they claim their shards.
+   */
+  expectClaim(
+    shard: number,
+    { key, last, writer }: Take & { writer: string },
+    isSuccessor: boolean,
+  ): void {
+    const nowMs = this.#context.clock.now()
+    const copy = this.#copyOf(shard)
+    if (copy === undefined && isSuccessor) {
+      const localCopy = new LocalCopy(shard, key, this.#context)
+      this.#context.table
+        .of(shard)
+        .beginCopy({
+          localCopy,
+          atMs: nowMs,
+          follows: undefined,
+          succeeds: writer,
+          failingRequests: 0,
+        })
+      localCopy.readForClaim(last + 1)
+    } else if (copy?.succeeds !== undefined) {
+      if (isSuccessor) copy.atMs = nowMs
+      else if (nowMs - copy.atMs > READ_MS) this.#drop(shard)
+    }
+  }
+
+  /** Call when another node leads the shard. */
+  #dropIfForClaim(shard: number): void {
+    if (this.#copyOf(shard)?.succeeds !== undefined) this.#drop(shard)
   }
 
   /** Does nothing while an earlier read runs. The leader asks again. */
@@ -157,7 +194,7 @@ export class ReadAhead {
   take(shard: number, { key, last, writer }: Take): LocalCopy {
     const copy = this.#find(shard, key)
     // If NATS was restored from a backup, the stream has fewer records than were read, or other ones from another term.
-    const isSameTerm = copy?.follows === undefined || copy.follows.writer === writer
+    const isSameTerm = (copy?.follows?.writer ?? copy?.succeeds ?? writer) === writer
     const isCurrent = isSameTerm && (copy?.localCopy.end ?? 0) <= last + 1
     if (!isCurrent) this.#retire(shard)
     const localCopy = this.#context.table.of(shard).takeCopy()?.localCopy
@@ -173,6 +210,7 @@ export class ReadAhead {
       if (copy.follows !== undefined && leader === undefined) copy.atMs = now
       const isOutdated = (leader?.term ?? 0) > (copy.follows?.term ?? Infinity)
       if (isOutdated || now - copy.atMs >= ABANDONED_MS) this.#retire(shard)
+      else if (leader !== undefined) this.#dropIfForClaim(shard)
     }
   }
 
