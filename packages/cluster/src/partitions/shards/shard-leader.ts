@@ -66,6 +66,8 @@ export class ShardLeader implements Leadership {
   /** What the open logs take part in meanwhile. */
   #earlyService: 'none' | 'publishes' | 'all' = 'none'
   #isHandingOver = false
+  /** Whether it has read the catalog since the claim. Only a missing log makes it do so. */
+  #hasReadCatalog = false
   #hasFailed = false
   #isDeliveryHeld = false
   #openBatches = 0
@@ -394,6 +396,11 @@ export class ShardLeader implements Leadership {
         return
       }
       const isLost = hasHadLog(entry!, this.shard)
+      if (isLost && !this.#hasReadCatalog) {
+        // The former leader may have applied a deletion that this node has not read yet.
+        void this.#updateAfterReadingCatalog(name)
+        return
+      }
       if (isLost) this.#reportMissingLog(name)
       // A new log counts from the start, so it would issue the lost one's ids again.
       const { random } = this.#context.broker
@@ -405,6 +412,17 @@ export class ShardLeader implements Leadership {
     if (this.#isAhead(part)) return
     if (entry !== undefined) applyEntry(part, entry, may)
     topics.join(part)
+  }
+
+  async #updateAfterReadingCatalog(name: TopicName): Promise<void> {
+    try {
+      await this.#context.catalog.refresh()
+    } catch {
+      // The next poll tries again.
+      return
+    }
+    this.#hasReadCatalog = true
+    this.update(name)
   }
 
   #reportMissingLog(name: TopicName): void {

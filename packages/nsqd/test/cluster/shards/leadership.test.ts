@@ -28,6 +28,23 @@ async function onePartition(values = {}, flags = {}) {
   return { cluster, timeline: cluster.timeline, leader, others }
 }
 
+test('a successor whose catalog lags does not take a deleted partition for lost', async (t) => {
+  const cluster = await clusterWith({ partitions: 1 })
+  const leader = leaderOf(cluster)!
+  for (const { coordinator } of cluster.nodes.filter((node) => node !== leader))
+    t.mock.method(coordinator.catalog, 'refresh', () => Promise.reject(new Error('no response')))
+  await cluster.change({ kind: 'delete' }, undefined, leader)
+  await cluster.timeline.wait(leader.stop())
+  await cluster.timeline.pass(2_000)
+  assert.deepEqual(
+    leaderOf(cluster)!
+      .coordinator.shards.led.get(0)!
+      .servedParts.map(({ name }) => name),
+    [],
+  )
+  assert.deepEqual(cluster.history.violations, [])
+})
+
 test('a message is delivered only once NATS has it', async () => {
   const { cluster, timeline, leader } = await onePartition()
   const deliveries = subscribe(cluster, finish)
