@@ -14,7 +14,6 @@ import { prepareOrSkip } from '../skip.ts'
 const TOPICS = Array.from({ length: 100 }, (_, i) => `topic-${i}`)
 const SETTINGS = { partitions: 6, order_by: 'json:/key', dedupe_by: 'json:/id' }
 const CONCURRENT_CREATIONS = 8
-const BUSY_THREADS_PER_CORE = 2
 /** A node gets shards back a minute after its start. The rest is for those moves, and for any that they cause. */
 const OBSERVED_MS = 100_000
 
@@ -23,7 +22,7 @@ interface Served {
 }
 
 function keepCoresBusy(): AsyncDisposable {
-  const length = BUSY_THREADS_PER_CORE * availableParallelism()
+  const length = availableParallelism()
   const threads = Array.from({ length }, () => new Worker('for (;;);', { eval: true }))
   return {
     [Symbol.asyncDispose]: async () =>

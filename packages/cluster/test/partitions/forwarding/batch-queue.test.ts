@@ -63,7 +63,7 @@ test('whichever topics are extracted, each message leaves once, in order and wit
   add(topics[0]!)
   for (let round = 0; queue.first !== undefined; round++) {
     const current = queue.shift()!
-    for (let i = 0; round < 100 && i < 8; i++) {
+    for (let left = round < 100 ? 8 : 0; left > 0; left--) {
       add(random.pick(topics))
       const extracted = random.chance(0.3) && queue.extract(new Set([random.pick(topics)]), current)
       if (extracted) send(extracted)

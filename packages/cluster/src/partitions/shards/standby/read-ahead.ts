@@ -100,15 +100,13 @@ export class ReadAhead {
     const copy = this.#copyOf(shard)
     if (copy === undefined && isSuccessor) {
       const localCopy = new LocalCopy(shard, key, this.#context)
-      this.#context.table
-        .of(shard)
-        .beginCopy({
-          localCopy,
-          atMs: nowMs,
-          follows: undefined,
-          succeeds: writer,
-          failingRequests: 0,
-        })
+      this.#context.table.of(shard).beginCopy({
+        localCopy,
+        atMs: nowMs,
+        follows: undefined,
+        succeeds: writer,
+        failingRequests: 0,
+      })
       localCopy.readForClaim(last + 1)
     } else if (copy?.succeeds !== undefined) {
       if (isSuccessor) copy.atMs = nowMs
