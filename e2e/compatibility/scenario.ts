@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
 import { Consumer, type Message } from '@tsq/client'
@@ -159,6 +160,12 @@ export async function setSettings(
   settings: object,
 ): Promise<void> {
   await nsqd.requestOk('PUT', `/topic/settings?${scope}`, JSON.stringify(settings))
+}
+
+/** Shows that a fixture has what it is meant to have. */
+export function assertStored(dataPath: string, topic: string, field: string): void {
+  const state = JSON.parse(readFileSync(path.join(dataPath, 'topics', topic, 'topic.json'), 'utf8'))
+  assert.ok(field in state, `the topic.json of ${topic} has no ${field}`)
 }
 
 export async function readFeed(

@@ -18,6 +18,7 @@ import { checkDelivery } from './parts/delivery.ts'
 import { checkDiskFaults } from './parts/disk-faults.ts'
 import { checkFeedsIntents } from './parts/feeds-intents.ts'
 import { checkFeedsMigration } from './parts/feeds-migration.ts'
+import { checkFilters } from './parts/filters.ts'
 import { checkFingerprints } from './parts/fingerprints.ts'
 import { checkFinished } from './parts/finished.ts'
 import { checkFreedIds } from './parts/freed-ids.ts'
@@ -34,6 +35,7 @@ import { checkOutboxJobs } from './parts/outbox-jobs.ts'
 import { checkOutboxOptions } from './parts/outbox-options.ts'
 import { checkOutbox } from './parts/outbox.ts'
 import { checkPadding } from './parts/padding.ts'
+import { checkRemovals } from './parts/removals.ts'
 import { checkReplayState } from './parts/replay-state.ts'
 import { checkScheduleRuns } from './parts/schedule-runs.ts'
 import { checkSchedules } from './parts/schedules.ts'
@@ -58,7 +60,7 @@ import {
 } from './scenario.ts'
 
 const FEEDS_FORMAT_1 = '9684ef57'
-const NEED_NATS = ['partitions', 'cluster', 'stranded', 'replicated-jobs']
+const NEED_NATS = ['partitions', 'cluster', 'stranded', 'replicated-jobs', 'grown']
 const NEED_POSTGRES = [
   'feeds-postgres',
   'outbox',
@@ -150,6 +152,7 @@ const CHECKS: Record<string, (folder: string, release: string) => Promise<void> 
   'disk-faults': checkDiskFaults,
   'feeds-intents': checkFeedsIntents,
   'feeds-migration': checkFeedsMigration,
+  filters: checkFilters,
   fingerprints: checkFingerprints,
   finished: checkFinished,
   'freed-ids': checkFreedIds,
@@ -166,6 +169,7 @@ const CHECKS: Record<string, (folder: string, release: string) => Promise<void> 
   'outbox-jobs': checkOutboxJobs,
   'outbox-options': checkOutboxOptions,
   padding: checkPadding,
+  removals: checkRemovals,
   'replay-state': checkReplayState,
   'schedule-runs': checkScheduleRuns,
   schedules: checkSchedules,

@@ -24,9 +24,11 @@ import { writeDelivery } from './parts/delivery.ts'
 import { writeDiskFaults } from './parts/disk-faults.ts'
 import { writeFeedsIntents } from './parts/feeds-intents.ts'
 import { writeFeedsMigration } from './parts/feeds-migration.ts'
+import { writeFilters } from './parts/filters.ts'
 import { writeFingerprints } from './parts/fingerprints.ts'
 import { writeFinished } from './parts/finished.ts'
 import { writeFreedIds } from './parts/freed-ids.ts'
+import { writeGrown } from './parts/grown.ts'
 import { writeHttpRecordings } from './parts/http-recordings.ts'
 import { writeImported } from './parts/imported.ts'
 import { writeInterruptions } from './parts/interruptions.ts'
@@ -40,6 +42,7 @@ import { writeOutboxJobs } from './parts/outbox-jobs.ts'
 import { writeOutboxOptions } from './parts/outbox-options.ts'
 import { writeOutbox } from './parts/outbox.ts'
 import { writePadding } from './parts/padding.ts'
+import { writeRemovals } from './parts/removals.ts'
 import { writeReplayState } from './parts/replay-state.ts'
 import { writeReplicatedJobs } from './parts/replicated-jobs.ts'
 import { writeScheduleRuns } from './parts/schedule-runs.ts'
@@ -86,6 +89,8 @@ const hasClusterBackups =
 const hasLeases = existsSync(path.join(release, 'packages/broker/src/channel/leases'))
 /** Whether it is later than 0.5.0. */
 const hasRecords = existsSync(path.join(release, 'packages/broker/src/finished'))
+/** Whether it is later than 0.6.0. */
+const hasFilters = existsSync(path.join(release, 'packages/broker/src/channel/filter'))
 
 function folder(part: string): string {
   mkdirSync(work.at(part), { recursive: true })
@@ -272,6 +277,9 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   imported: [hasRecords, (into) => writeImported(release, into)],
   interruptions: [hasRecords, (into) => writeInterruptions(release, into)],
   'node-state': [hasRecords, (into) => writeNodeState(release, into)],
+  filters: [hasFilters, (into) => writeFilters(release, into)],
+  removals: [hasFilters, (into) => writeRemovals(release, into)],
+  grown: [hasFilters, async (into) => writeGrown(release, into, await natsProgram())],
 }
 
 const possible = Object.keys(WRITERS).filter((part) => WRITERS[part]![0])

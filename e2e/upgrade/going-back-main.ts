@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import {
   checkObstacles,
   goBack,
+  goBackAfterGrowing,
   regenerateCluster,
   restoreWithOlder,
   rollBackFeeds,
@@ -23,6 +24,8 @@ assert.ok(
 )
 
 test(`${version} serves the data path after the guide's commands`, () => goBack(older, version))
+if (version === TARGETS[0])
+  test(`${version} serves a queue that has grown`, () => goBackAfterGrowing(older))
 test(`${version} does not start with what the guide removes`, () => checkObstacles(older, version))
 test(`${version} restores a newer backup`, () => restoreWithOlder(older, version))
 test(`${version} rewrites the files of a cluster`, () => regenerateCluster(older, version))

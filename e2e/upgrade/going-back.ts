@@ -6,11 +6,14 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
 
-import { type DaemonProcess, TempFolder } from '@tsq/testing'
+import { type DaemonProcess, NatsCluster, TempFolder } from '@tsq/testing'
 
+import { startNode, untilLeading } from '../compatibility/partitions.ts'
 import { checkFeedsPosts, writeFeedsIntents } from '../compatibility/parts/feeds-intents.ts'
+import { addJobs, assertJobs, growTopic } from '../compatibility/parts/grown.ts'
 import { billingOf, finishNext } from '../compatibility/parts/http-consumer.ts'
 import { writeInterruptions } from '../compatibility/parts/interruptions.ts'
+import { writeRemovals } from '../compatibility/parts/removals.ts'
 import {
   CLUSTER_WAIT,
   commandOf,
@@ -23,9 +26,10 @@ import {
   THIS_CHECKOUT,
   tsq,
 } from '../compatibility/scenario.ts'
+import { natsProgram } from '../replication/nats-program.ts'
 
 /** Newest first. */
-export const TARGETS = ['0.5.0', '0.4.0']
+export const TARGETS = ['0.6.0', '0.5.0', '0.4.0']
 const GUIDE = readFileSync(path.join(THIS_CHECKOUT, 'docs/upgrading.md'), 'utf8')
 const NEW_FILES = ['.tsq-warnings', '.tsq-clock']
 const SETTINGS_OF_0_5 = {
@@ -49,6 +53,7 @@ interface Obstacle {
 }
 
 const OBSTACLES: readonly Obstacle[] = [
+  { target: '0.6.0', name: 'alert_after', rule: 'alert_after = "5m"' },
   { target: '0.5.0', name: 'keep_finished', rule: 'keep_finished = "7d"' },
   { target: '0.5.0', name: 'PT1M30S', flag: '--msg-timeout=PT1M30S' },
   {
@@ -63,6 +68,10 @@ const OBSTACLES: readonly Obstacle[] = [
   { target: '0.4.0', name: '10/5s', rule: 'rate = "10/5s"' },
   { target: '0.4.0', name: 'strict', command: 'feeds', flag: '--permissions=strict' },
 ]
+
+function isBefore(target: string, release: string): boolean {
+  return TARGETS.indexOf(target) > TARGETS.indexOf(release)
+}
 
 /** The guide's text for all releases down to this one. */
 function stepsTo(target: string): string {
@@ -79,6 +88,7 @@ async function rateOf(nsqd: DaemonProcess, topic: string): Promise<unknown> {
 /** Uses the newer features, runs the guide's commands, and starts the older nsqd on the data path. */
 export async function goBack(older: string, target: string): Promise<void> {
   using folder = new TempFolder('going-back')
+  await writeRemovals(THIS_CHECKOUT, folder.path)
   await writeInterruptions(THIS_CHECKOUT, folder.path)
   await using newer = await startNsqd(THIS_CHECKOUT, folder.path)
   for (const topic of ['orders', 'unprepared']) {
@@ -86,6 +96,7 @@ export async function goBack(older: string, target: string): Promise<void> {
     await setSettings(newer, billingOf(topic), { rate: '10/5s', keep_finished: '7d', ttl: 'PT1H' })
     await post(newer, `/mpub?topic=${topic}`, 'finished\nwaiting')
   }
+  await setSettings(newer, billingOf('orders'), { alert_after: '5m' })
   await finishNext(newer, 'orders')
   await setSettings(newer, 'topic=unprepared', SETTINGS_OF_0_5)
   for (const [, command] of stepsTo(target).matchAll(/^ *tsq (.*)$/gm))
@@ -93,10 +104,11 @@ export async function goBack(older: string, target: string): Promise<void> {
   await newer.stop()
 
   await using nsqd = await startNsqd(older, folder.path)
-  assert.doesNotMatch(await nsqd.get('/stats'), /orders\S+_finished/)
+  assert.equal(/orders\S+_finished/.test(await nsqd.get('/stats')), !isBefore(target, '0.6.0'))
   assert.match(await nsqd.get(`/topic/settings?${billingOf('orders')}`), /"ttl":"1h"/)
   assert.deepEqual(await drain(nsqd, 'orders', 'billing'), ['waiting'])
   assert.deepEqual(await drain(nsqd, 'interrupted', 'billing'), ['suspect'])
+  assert.deepEqual(await drain(nsqd, 'jobs', 'billing', 2), ['kept', 'successor'])
   assert.equal(await rateOf(nsqd, 'orders'), target === '0.4.0' ? 2 : '10/5s')
   if (target !== '0.4.0' || older === THIS_CHECKOUT) return
   const probes = ['delivering', 'live'].map(
@@ -107,6 +119,24 @@ export async function goBack(older: string, target: string): Promise<void> {
   assert.equal(await rateOf(nsqd, 'unprepared'), 0)
   assert.deepEqual(await drain(nsqd, 'unprepared', 'billing'), ['finished', 'waiting'])
   for (const name of Object.keys(SETTINGS_OF_0_5)) assert.ok(stepsTo(target).includes(name), name)
+}
+
+/** A single node joins NATS and moves a queue into a partition. The guide asks only for a graceful stop. */
+export async function goBackAfterGrowing(older: string): Promise<void> {
+  using folder = new TempFolder('going-back')
+  mkdirSync(folder.at('node'))
+  await using single = await startNsqd(older, folder.at('node'))
+  await addJobs(single, 'jobs')
+  await single.stop()
+
+  await using nats = await NatsCluster.start(await natsProgram())
+  await using newer = await startNode(THIS_CHECKOUT, folder.path, nats)
+  await growTopic(newer, 'jobs')
+  await newer.stop()
+
+  await using nsqd = await startNode(older, folder.path, nats)
+  await untilLeading(nsqd, 'jobs', 1)
+  await assertJobs(nsqd, 'jobs')
 }
 
 export function checkObstacles(older: string, target: string): void {
@@ -149,10 +179,12 @@ export async function restoreWithOlder(older: string, target: string): Promise<v
   await newer.stop()
   tsq(THIS_CHECKOUT, ['backup', data, backup])
   rmSync(path.join(data, 'topics'), { recursive: true })
-  assert.throws(() => tsq(older, ['restore', backup, data]), /not empty/)
-  for (const file of NEW_FILES) {
-    assert.ok(stepsTo(target).includes(file), file)
-    rmSync(path.join(data, file), { force: true })
+  if (isBefore(target, '0.6.0')) {
+    assert.throws(() => tsq(older, ['restore', backup, data]), /not empty/)
+    for (const file of NEW_FILES) {
+      assert.ok(stepsTo(target).includes(file), file)
+      rmSync(path.join(data, file), { force: true })
+    }
   }
   tsq(older, ['restore', backup, data])
   await using nsqd = await startNsqd(older, data)
@@ -174,7 +206,8 @@ export function regenerateCluster(older: string, target: string): void {
     target !== '0.4.0',
   )
   // 0.4.0 does not write this file.
-  if (target !== '0.4.0') assert.doesNotMatch(read('haproxy.cfg'), /bind :4[12]52/)
+  if (target !== '0.4.0')
+    assert.equal(/bind :4[12]52/.test(read('haproxy.cfg')), !isBefore(target, '0.6.0'))
 }
 
 /** The store and the queued work of feeds need no step. */

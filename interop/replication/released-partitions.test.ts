@@ -7,6 +7,7 @@ import { TempFolder } from '@tsq/testing'
 import type * as Fixtures from '../../e2e/compatibility/archives/fixture.ts'
 import type * as Cluster from '../../e2e/compatibility/cluster.ts'
 import type * as Partitions from '../../e2e/compatibility/partitions.ts'
+import type * as Grown from '../../e2e/compatibility/parts/grown.ts'
 import type * as ReplicatedJobs from '../../e2e/compatibility/parts/replicated-jobs.ts'
 import type * as Stranded from '../../e2e/compatibility/parts/stranded.ts'
 import { buildNatsServer } from '../build.ts'
@@ -14,7 +15,9 @@ import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const MODULES = join(repositoryFolder, 'e2e', 'dist', 'compatibility')
-const { fixturesWith } = (await import(join(MODULES, 'archives', 'fixture.js'))) as typeof Fixtures
+const { fixturesWith, readFixtures } = (await import(
+  join(MODULES, 'archives', 'fixture.js')
+)) as typeof Fixtures
 
 // Each test has its own NATS server, and spends most of its time waiting for leases.
 describe('fixtures in NATS', { concurrency: 4 }, () => {
@@ -42,6 +45,17 @@ describe('fixtures in NATS', { concurrency: 4 }, () => {
       using copy = new TempFolder('compatibility')
       fixture.unpack('cluster', copy.path)
       await checkCluster(copy.path, natsServer)
+    })
+  }
+
+  for (const fixture of readFixtures().filter(({ parts }) => parts.includes('grown'))) {
+    test(`the moved and half-moved logs of ${fixture.name} open whole`, async (t) => {
+      const natsServer = await prepareOrSkip(t, buildNatsServer)
+      if (natsServer === undefined) return
+      const { checkGrown } = (await import(join(MODULES, 'parts', 'grown.js'))) as typeof Grown
+      using copy = new TempFolder('compatibility')
+      fixture.unpack('grown', copy.path)
+      await checkGrown(copy.path, natsServer)
     })
   }
 
