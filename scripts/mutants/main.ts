@@ -14,14 +14,16 @@ import { forwardSignals, spawnGroup } from '../test-runner/process-groups.ts'
 import { Progress } from '../test-runner/progress.ts'
 import { compiledPathOf } from '../test-runner/suites.ts'
 import { PACKAGE_FOLDERS, PACKAGE_GROUPS, packagePath } from '../workspaces.ts'
+import { changedSince } from './changed.ts'
 import type { Mutant } from './mutant.ts'
 import { MUTANTS, mutate } from './mutants.ts'
 
-const USAGE = `Usage: npm run test:mutants -- [--resume=<file>] [<word>...]
+const USAGE = `Usage: npm run test:mutants -- [--resume=<file>] [--since=<commit>] [<word>...]
 
 Runs the mutants whose names contain one of the words, or all of them.
 
-  --resume=<file>  skip what is listed there, and add each check that passes
+  --resume=<file>   skip what is listed there, and add each check that passes
+  --since=<commit>  only those whose source file or test file has changed since
 `
 const ROOT = path.resolve(import.meta.dirname, '../../..')
 const TEST_TIMEOUT_MS = 300_000
@@ -102,7 +104,7 @@ async function check(
 
 const { values, positionals: words } = parseArgs({
   allowPositionals: true,
-  options: { help: { type: 'boolean' }, resume: { type: 'string' } },
+  options: { help: { type: 'boolean' }, resume: { type: 'string' }, since: { type: 'string' } },
 })
 if (values.help) {
   process.stdout.write(USAGE)
@@ -113,9 +115,11 @@ if (unknown !== undefined) {
   process.stderr.write(`no mutant's name contains "${unknown}"\n\n${USAGE}`)
   process.exit(2)
 }
-const mutants = MUTANTS.filter(
+const named = MUTANTS.filter(
   ({ name }) => words.length === 0 || words.some((word) => name.includes(word)),
 )
+const mutants = values.since === undefined ? named : changedSince(ROOT, values.since, named)
+process.stdout.write(`# ${mutants.length} of ${MUTANTS.length} mutants\n`)
 
 forwardSignals()
 const progress = new Progress(values.resume)

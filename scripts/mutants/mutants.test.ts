@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
@@ -6,6 +7,7 @@ import { parseAst } from 'vite'
 
 import { findTests } from '../test-runner/suites.ts'
 import { isInPackage } from '../workspaces.ts'
+import { sourceOf } from './changed.ts'
 import { MUTANTS, mutate } from './mutants.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../../..')
@@ -23,6 +25,13 @@ test("every mutant names a package's test that .ci/run runs", () => {
     .map(({ source }) => source)
   const others = MUTANTS.filter(({ caughtBy }) => !tests.includes(caughtBy))
   assert.deepEqual(others, [])
+})
+
+test('every mutant has a source file, by which --since selects it', () => {
+  assert.deepEqual(
+    MUTANTS.map(sourceOf).filter((file) => !existsSync(path.join(ROOT, file))),
+    [],
+  )
 })
 
 test('mutants have distinct names, by which a run is resumed', () => {

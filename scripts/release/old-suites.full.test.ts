@@ -14,7 +14,7 @@ console.log(JSON.stringify({
   args: process.argv.slice(2),
   nsqd: realpathSync('packages/tsq/bin/nsqd.js'),
   client: realpathSync('node_modules/@tsq/client/package.json'),
-  hasPackage: existsSync('dist/tsq/bin/tsq.js'),
+  hasPackage: existsSync('dist/tsq/bin/tsq.js') && existsSync('clients/go/go.mod'),
 }))
 process.exitCode = 3`
 
@@ -38,6 +38,7 @@ function fakeRelease() {
     'scripts/package.json': '{}',
     'scripts/test-runner/suites.ts': '',
     'packages/tsq/bin/nsqd.js': 'old',
+    'packages/tsq/dist/src/index.js': 'old',
     'node_modules/@tsq/client/package.json': '{}',
   })) {
     mkdirSync(path.dirname(release.at(file)), { recursive: true })

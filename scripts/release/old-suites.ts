@@ -11,7 +11,7 @@ import { parseArgs } from 'node:util'
 
 import { buildClone, cloneCommit, resolveCommit, runStep } from '@tsq/testing/checkout'
 
-const USAGE = `Usage: node scripts/dist/release/old-suites.js [options] <commit | built checkout> [<folder> | <file>]...
+const USAGE = `Usage: node scripts/dist/release/old-suites.js [options] <commit | built checkout> [<suite> | <folder> | <file>]...
 
 Runs a release's tests against the commands of this checkout, which must be built. A commit is
 cloned and built in a temporary folder; a built checkout is copied there, and stays unchanged.
@@ -19,7 +19,7 @@ Test paths are those of the release, and default to "e2e interop", and its relea
 has one.
 
   --libraries  also give the tests this checkout's tsq, @tsq/client and @tsq/memberlist,
-               and its package to those that install one
+               its libraries for Python and Go, and its package to those that install one
   --jobs=<n>   number of CPU-bound files to run at once
   --keep       keep the temporary folder, and print its path
 `
@@ -33,8 +33,10 @@ const LIBRARIES = {
   'node_modules/@tsq/client': 'packages/client',
   'node_modules/@tsq/memberlist': 'packages/memberlist',
 }
-/** What `npm pack` takes. It follows no links, so these are copied. */
-const PACKAGE = ['package.json', 'dist']
+/** The tests of the package `tsq` import its public API by this path. */
+const ENTRY_POINT = 'packages/tsq/dist/src/index.js'
+/** What `npm pack`, pip and Go take. They do not all follow links, so these are copied. */
+const PACKAGE = ['package.json', 'dist', 'clients']
 
 class UsageError extends Error {}
 
@@ -95,7 +97,10 @@ function main(): number {
   try {
     if (existsSync(release)) copyCheckout(release, copy)
     else buildCommit(release, copy)
-    const links = { [COMMANDS]: COMMANDS, ...(values.libraries ? LIBRARIES : {}) }
+    const links = {
+      [COMMANDS]: COMMANDS,
+      ...(values.libraries ? { ...LIBRARIES, [ENTRY_POINT]: ENTRY_POINT } : {}),
+    }
     for (const [file, target] of Object.entries(links)) {
       replaceWithLink(path.join(copy, file), path.join(ROOT, target))
     }
