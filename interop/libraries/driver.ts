@@ -42,6 +42,8 @@ export interface DriverConfig {
   /** The job names that it has handlers for. By default it runs every job. */
   readonly names?: readonly string[]
   readonly shutdownMs?: number
+  /** Only for Python's driver: runs handlers in child processes. */
+  readonly processes?: boolean
   /** Only for Node's driver. */
   readonly tcpAddress?: string
 }

@@ -1,4 +1,4 @@
-// One long run with everything at once: an upgrade, and then faults and operations under load.
+// One long run with everything at once: an upgrade of one node, its growth into a cluster, and then faults and operations under load.
 
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,14 +21,16 @@ const USAGE = `Usage: node interop/dist/soak/main.js [option]... <older-checkout
 
 The older checkout must be built. Needs root. TSQ_SEED sets the seed.
 
-  --minutes=30  for how long steps are drawn after the upgrade, though at least
+  --minutes=30  for how long steps are drawn after the growth, though at least
                 until every kind of fault has come
   --steps=A,B   play these steps instead
+  --short       takes a few minutes: draws no steps, shortens the long jobs, and
+                lets NSQ's clients reconnect at once
   --keep-logs   also if it passes
 
 ${STEPS.join('\n')}`
-/** For the setup, the upgrade, one fault of each kind and the drain. */
-const SPARE_MINUTES = 45
+/** For the setup, the upgrade, the growth, one fault of each kind and the drain. */
+const SPARE_MINUTES = 55
 const STEP_MINUTES = 5
 
 function fail(text: string): never {
@@ -41,11 +43,12 @@ const { values, positionals } = parseArgs({
   options: {
     minutes: { type: 'string', default: '30' },
     steps: { type: 'string' },
+    short: { type: 'boolean', default: false },
     'keep-logs': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
-const steps = values.steps?.split(',')
+const steps = values.steps?.split(',') ?? (values.short ? [] : undefined)
 const minutes = steps === undefined ? parseNumber(values.minutes) : steps.length * STEP_MINUTES
 if (values.help || positionals.length !== 1 || !(minutes >= 0)) fail(USAGE)
 const older = resolve(positionals[0]!)
@@ -62,7 +65,15 @@ const drivers = {
   go: await buildDriver('go'),
 }
 const seed = longRunSeed()
-const plan: Plan = { seed, minutes, steps, older, programs: await preparePrograms(), drivers }
+const plan: Plan = {
+  seed,
+  minutes,
+  steps,
+  isShort: values.short,
+  older,
+  programs: await preparePrograms(),
+  drivers,
+}
 const folder = mkdtempSync(join(tmpdir(), 'tsq-soak-'))
 const cwd = join(folder, String(seed))
 const timeline = join(cwd, 'timeline.log')

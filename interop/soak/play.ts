@@ -12,11 +12,9 @@ import { Random, scriptOf, until } from '@tsq/testing'
 import { TestPostgres } from '@tsq/testing/postgres'
 
 import type { Programs } from '../partitions/clients/programs.ts'
-import { createTopic } from '../partitions/limping/placement.ts'
 import { Balancer } from '../partitions/limping/site/balancer.ts'
 import { run } from '../partitions/limping/site/run.ts'
 import {
-  configure,
   type Machine,
   Site,
   type SiteOptions,
@@ -25,12 +23,12 @@ import {
 import { seconds } from '../partitions/limping/verdict/judge.ts'
 import { longest } from '../partitions/limping/verdict/pauses.ts'
 import { CHANNELS, Workload } from '../partitions/limping/workload.ts'
-import { Application, CALLERS, type Drivers, WORKERS } from './application/application.ts'
+import { Application, CALLERS, type Drivers } from './application/application.ts'
 import { log } from './log.ts'
 import { FLOW_MS, RECOVERY, Stage } from './stage.ts'
-import { installClock } from './steps/clocks.ts'
 import { drawSteps, FAULTS } from './steps/draw.ts'
-import { deployWorker, OPERATIONS, restart, returnDeadLetters } from './steps/operations.ts'
+import { grow, spreadClients, startSingleNode, upgrade } from './steps/growth.ts'
+import { OPERATIONS, returnDeadLetters } from './steps/operations.ts'
 import { missingAnswers } from './verdict/answers.ts'
 import type { Violation } from './verdict/record.ts'
 
@@ -39,6 +37,7 @@ export interface Plan {
   readonly minutes: number
   /** Replaces the steps that the seed would draw, and the time limit. */
   readonly steps: readonly string[] | undefined
+  readonly isShort: boolean
   /** The built checkout of the previous release. */
   readonly older: string
   readonly programs: Programs
@@ -55,12 +54,12 @@ const QUIET_MS = 6_000
 const EXAMPLES = 3
 
 const plan = JSON.parse(process.argv[2]!) as Plan
-const { programs, older } = plan
+const { programs, older, drivers, isShort } = plan
 const siteOptions: SiteOptions = {
   clusterFolder: join(process.cwd(), 'cluster'),
   usesNames: true,
   natsServer: programs.natsServer,
-  nsqd: join(older, 'packages/tsq/bin/nsqd.js'),
+  nsqd: scriptOf('nsqd'),
 }
 const played: { readonly name: string; readonly startMs: number }[] = []
 
@@ -68,16 +67,15 @@ function randomFor(purpose: string): Random {
   return new Random(crc32(`${plan.seed} ${purpose}`))
 }
 
-/** Starts the previous release. */
+/** Starts one node of the previous release, and its clients. */
 async function setUp(): Promise<Stage> {
-  await writeClusterFolder(siteOptions.clusterFolder, true, join(older, 'packages/tsq/bin/tsq.js'))
+  await writeClusterFolder(siteOptions.clusterFolder, true)
   const site = await Site.create(siteOptions)
-  for (const { nats, nsqd } of site.machines) for (const service of [nats, nsqd]) service.start()
-  const producers = new Balancer(site, '/ready', log)
-  const consumers = new Balancer(site, '/delivering', log)
+  const first = site.machines[0]!
+  await startSingleNode(site, { ...siteOptions, nsqd: join(older, 'packages/tsq/bin/nsqd.js') })
+  const producers = new Balancer(site, '/ready', log, [first])
+  const consumers = new Balancer(site, '/delivering', log, [first])
   await until('every probe passes', () => producers.allPass && consumers.allPass, RECOVERY)
-  for (const { nsqd } of site.machines) nsqd.exits = 0
-  await createTopic(site, CHANNELS)
 
   // PostgreSQL's folder ends with the sandbox, however that ends.
   await run('mount', '-t', 'tmpfs', 'postgres', (process.env['TMPDIR'] = '/dev/shm'))
@@ -88,32 +86,22 @@ async function setUp(): Promise<Stage> {
     roles,
     library: 'go-nsq',
     keyIntervalMs: KEY_INTERVAL_MS,
+    discoversLater: true,
+    reconnectsQuickly: isShort,
     programs,
     producers,
     consumers,
   })
-  const application = await Application.start(url, older, randomFor)
+  const application = await Application.start({
+    postgresUrl: url,
+    older,
+    firstHost: first.host,
+    drivers,
+    haproxyConfig: join(siteOptions.clusterFolder, 'haproxy.cfg'),
+    isShort,
+    randomFor,
+  })
   return new Stage({ site, producers, consumers, workload, application })
-}
-
-/** Follows docs/upgrading.md, and then turns on what needs this release. It must repeat nothing. */
-async function upgrade(stage: Stage): Promise<void> {
-  await writeClusterFolder(siteOptions.clusterFolder, true)
-  for (const machine of stage.site.machines) {
-    await restart(stage, machine, () => {
-      configure(machine, { ...siteOptions, nsqd: scriptOf('nsqd') })
-      installClock(machine)
-    })
-    await stage.untilOkToStop()
-    // Otherwise a client could wait through the shutdown grace of two nodes in one pause.
-    await stage.untilRecovered()
-  }
-  await deployWorker(stage, WORKERS[0])
-  for (const queue of ['jobs', 'mail'])
-    await stage.tsq('channel', 'set', queue, 'workers', 'keep_finished=7d')
-  stage.recordsFromMs = performance.now()
-  stage.application.startMail(plan.drivers, join(siteOptions.clusterFolder, 'haproxy.cfg'))
-  await stage.untilRecovered()
 }
 
 async function drain(stage: Stage): Promise<void> {
@@ -124,7 +112,8 @@ async function drain(stage: Stage): Promise<void> {
   await workload.drain(FLOW_MS)
   // What is not done by then is reported as lost.
   const endMs = performance.now() + FLOW_MS
-  while (application.pending.length > 0 && performance.now() < endMs) await sleep(1_000)
+  while (stage.violations().some(({ kind }) => kind === 'loss') && performance.now() < endMs)
+    await sleep(1_000)
   log('finding every job')
   for (const job of application.known) await application.calls.ask(application.node, 'find', job)
 }
@@ -181,7 +170,8 @@ const withClocks = (name: string, value: unknown): unknown =>
 const write = (file: string, all: readonly object[]): void =>
   writeFileSync(file, all.map((one) => `${JSON.stringify(one, withClocks)}\n`).join(''))
 
-function writeRecords({ workload, application }: Stage): void {
+function writeRecords({ workload, application, filtered }: Stage): void {
+  for (const { name, deliveries } of filtered) write(`${name}.jsonl`, deliveries)
   write('jobs.jsonl', application.jobs)
   write('answers.jsonl', application.calls.answers)
   write(
@@ -199,7 +189,9 @@ async function play(): Promise<string[]> {
   try {
     await sleep(WARM_UP_MS)
     await stage.untilRecovered()
-    await playStep(stage, 'upgrade', () => upgrade(stage))
+    await playStep(stage, 'upgrade', () => upgrade(stage, siteOptions))
+    await playStep(stage, 'growth', () => grow(stage, siteOptions))
+    if (!isShort) await playStep(stage, 'spreading the clients', () => spreadClients(stage))
     const endMs = performance.now() + plan.minutes * 60_000
     const hasTime = (): boolean => performance.now() < endMs
     for (const name of plan.steps ?? drawSteps(randomFor('steps'), hasTime)) {
@@ -226,8 +218,9 @@ async function play(): Promise<string[]> {
       stage.note('answer', `the run has never had "${answer}"`)
   const runs = jobs.reduce((sum, job) => sum + job.runs.length, 0)
   const messages = stage.workload.keys.reduce((sum, key) => sum + key.messages.length, 0)
+  const filtered = stage.filtered.map(({ name, deliveries }) => `${deliveries.length} on ${name}`)
   log(
-    `${jobs.length} jobs in ${runs} runs, ${calls.answers.length} answers, and ${messages} messages on ${CHANNELS.length} channels`,
+    `${jobs.length} jobs in ${runs} runs, ${calls.answers.length} answers, and ${messages} messages on ${CHANNELS.length} channels, with ${filtered.join(' and ')}`,
   )
   return describe(stage.violations())
 }

@@ -7,7 +7,7 @@ import { scriptOf, until } from '@tsq/testing'
 
 import type { Balancer } from '../partitions/limping/site/balancer.ts'
 import { run } from '../partitions/limping/site/run.ts'
-import type { Machine, Site } from '../partitions/limping/site/site.ts'
+import { type Machine, PORTS, type Site } from '../partitions/limping/site/site.ts'
 import { findingsIn } from '../partitions/limping/verdict/advice.ts'
 import { LIMIT_MS } from '../partitions/limping/verdict/judge.ts'
 import { flowPauses, type Pause } from '../partitions/limping/verdict/pauses.ts'
@@ -15,6 +15,7 @@ import { CHANNELS, type Workload } from '../partitions/limping/workload.ts'
 import type { Application } from './application/application.ts'
 import { log, logTo } from './log.ts'
 import { judgeAnswers } from './verdict/answers.ts'
+import { type FilteredChannel, judgeFiltered, owedKeys } from './verdict/filters.ts'
 import { apartFrom, jobPauses, judgeJobs, lostJobs, stalls } from './verdict/jobs.ts'
 import { judgeMessages } from './verdict/messages.ts'
 import type { AnswerRecord, Fault, JobRecord, Outage, Violation } from './verdict/record.ts'
@@ -35,6 +36,10 @@ const STATUS_INTERVAL_MS = 10_000
 
 const isMail = ({ subject }: Pause): boolean => subject.includes('@mail')
 
+function since(fromMs: number, pause: Pause): Pause {
+  return { ...pause, netMs: Math.min(pause.netMs, Math.max(0, pause.endMs - fromMs)) }
+}
+
 export interface StageParts {
   readonly site: Site
   readonly producers: Balancer
@@ -49,9 +54,12 @@ export class Stage {
   readonly application: Application
   readonly faults: Fault[] = []
   readonly outages: Outage[] = []
-  /** From when the queues have had `keep_finished`. */
-  recordsFromMs = Infinity
-  readonly #balancers: readonly Balancer[]
+  readonly filtered: FilteredChannel[] = []
+  readonly balancers: readonly Balancer[]
+  /** False while the first machine is the only one. */
+  isCluster = false
+  /** Until then the consumer that uses discovery is not running, since a single node offers none. */
+  discoveryFromMs = Infinity
   /** Those that the records cannot show. */
   readonly #noted: Violation[] = []
   readonly #statuses: StatusRun[] = []
@@ -60,7 +68,7 @@ export class Stage {
     this.site = site
     this.workload = workload
     this.application = application
-    this.#balancers = [producers, consumers]
+    this.balancers = [producers, consumers]
     mkdirSync('status')
   }
 
@@ -72,14 +80,21 @@ export class Stage {
   async tsq(...args: readonly string[]): Promise<string> {
     log(`tsq ${args.join(' ')}`)
     const login = 'TSQ_CLI_CONNECTION_FILE=admin/connection.toml'
-    const output = await run('env', login, process.execPath, scriptOf('tsq'), ...args)
+    const output = await run(
+      'env',
+      login,
+      process.execPath,
+      scriptOf('tsq'),
+      ...args,
+      ...this.#addressFlags,
+    )
     logTo('commands', `tsq ${args.join(' ')}\n${output}`)
     return output
   }
 
   async status(): Promise<string> {
     const startMs = performance.now()
-    const output = await this.site.status()
+    const output = await this.site.status(...this.#addressFlags)
     this.#statuses.push(statusRunOf(output, { startMs, endMs: performance.now() }))
     const file = `status/${this.#statuses.length}.json`
     writeFileSync(file, output)
@@ -115,13 +130,15 @@ export class Stage {
 
   /** Waits until all servers work and everything flows. @throws if the run cannot go on. */
   async untilRecovered(): Promise<void> {
-    for (const machine of this.site.machines) await this.untilNatsIsHealthy(machine)
+    if (this.isCluster)
+      for (const machine of this.site.machines) await this.untilNatsIsHealthy(machine)
     await until(
       'every probe passes',
-      () => this.#balancers.every(({ allPass }) => allPass),
+      () => this.balancers.every(({ allPass }) => allPass),
       RECOVERY,
     )
     if (!(await this.workload.flows(FLOW_MS))) throw new Error('messages do not flow again')
+    await this.#untilFilteredFlow()
     const jobsFlow = (): boolean => {
       this.application.assertRunning()
       const nowMs = performance.now()
@@ -130,6 +147,18 @@ export class Stage {
       )
     }
     await until('jobs flow again', jobsFlow, RECOVERY)
+  }
+
+  /** Waits until the filtered channels have got what was sent so far. */
+  #untilFilteredFlow(): Promise<void> {
+    const nowMs = performance.now()
+    const haveAll = (): boolean =>
+      this.filtered
+        .flatMap((channel) => owedKeys(channel, this.workload.keys))
+        .every(({ messages }) =>
+          messages.every(({ sentMs, finishedMs }) => sentMs > nowMs || finishedMs.size > 0),
+        )
+    return until('the filtered channels have their messages', haveAll, RECOVERY)
   }
 
   /** After a recovery, `tsq status` must stop reporting errors and warnings. */
@@ -155,8 +184,15 @@ export class Stage {
         const pollMs = one.absences === undefined ? one.reconnectMs : 0
         const pauses = keys
           .flatMap((key) => flowPauses(key, one, nowMs))
+          .map((pause) => (one.absences === undefined ? since(this.discoveryFromMs, pause) : pause))
           .map((pause) => apartFrom(this.outages, pause, pollMs))
         return [one.name, pauses, LIMIT_MS + pollMs]
+      }),
+      ...this.filtered.map((channel): [string, Pause[], number] => {
+        const pauses = owedKeys(channel, keys)
+          .flatMap((key) => flowPauses(key, { name: channel.name, reconnectMs: 0 }, nowMs))
+          .map((pause) => apartFrom(this.outages, pause))
+        return [channel.name, pauses, LIMIT_MS]
       }),
     ]
   }
@@ -175,6 +211,7 @@ export class Stage {
       ...judgeJobs(this.#record),
       ...judgeAnswers(this.#record),
       ...judgeMessages(history, CHANNELS, faults),
+      ...this.filtered.flatMap((channel) => judgeFiltered(channel, history, faults)),
       ...missedRefusals(this.#statuses, history),
       ...this.pauses().flatMap(([, pauses, limitMs]) => [
         ...stalls(pauses, limitMs),
@@ -183,9 +220,13 @@ export class Stage {
     ].toSorted((a, b) => a.atMs - b.atMs)
   }
 
+  get #addressFlags(): string[] {
+    const { host } = this.site.machines[0]!
+    return this.isCluster ? [] : [`--nsqd-http-address=https://${host}:${PORTS.https}`]
+  }
+
   get #record(): JobRecord & AnswerRecord {
     const { jobs, returnsMs, calls } = this.application
-    const { faults, recordsFromMs } = this
-    return { jobs, returnsMs, answers: calls.answers, faults, recordsFromMs }
+    return { jobs, returnsMs, answers: calls.answers, faults: this.faults }
   }
 }

@@ -84,7 +84,11 @@ def run_job(job: tsq.Job) -> None:
         if job.lease_lost:
             say("lost", job.data["to"])
             return
-        time.sleep(pause)
+        try:
+            time.sleep(pause)
+        except BaseException:  # This is how a handler in a child process is stopped.
+            say("lost", job.data["to"])
+            raise
     end(job)
 
 
@@ -149,7 +153,8 @@ elif "concurrency" in config:
     handler = run_job_async if is_async else run_job
     handlers = dict.fromkeys(config["names"], handler) if "names" in config else handler
     limit = config["shutdownMs"] / 1000 if "shutdownMs" in config else None
-    result_of(queue.work(handlers, concurrency=config["concurrency"], shutdown_timeout=limit))
+    options = {name: config[name] for name in ("concurrency", "processes") if name in config}
+    result_of(queue.work(handlers, shutdown_timeout=limit, **options))
 else:
     for line in sys.stdin:
         try:

@@ -38,6 +38,7 @@ const RETRY_MS = 500
 export const PADDING = 'x'.repeat(1_600)
 
 export const CHANNELS = ['faulty', 'peer', 'third', 'discovery'] as const
+type Channel = (typeof CHANNELS)[number]
 
 export interface WorkloadOptions {
   readonly roles: Roles
@@ -48,6 +49,10 @@ export interface WorkloadOptions {
   readonly consumers: Balancer
   /** How often each key gets a message. */
   readonly keyIntervalMs?: number
+  /** Leaves the channel `discovery` without a consumer until {@link Workload.startDiscovery}. */
+  readonly discoversLater?: boolean
+  /** Gives the clients options with which they connect again within a second. */
+  readonly reconnectsQuickly?: boolean
 }
 
 interface SentMessage extends Message {
@@ -68,6 +73,7 @@ export class Workload {
   readonly history: (ClientEvent & { readonly timeMs: number })[] = []
   readonly keys: PublishedKey[] = []
   readonly consumers: Consumer[] = []
+  readonly #options: WorkloadOptions
   readonly #clients: ClientProcess[] = []
   readonly #messages = new Map<string, SentMessage>()
   /** By channel, the handler that waits for {@link withMessagesInFlight}. */
@@ -75,14 +81,28 @@ export class Workload {
   #ticker: NodeJS.Timeout | undefined
 
   static async start(options: WorkloadOptions): Promise<Workload> {
-    const workload = new Workload()
-    await workload.#addClients(options)
+    const workload = new Workload(options)
+    await workload.#addClients()
+    if (options.discoversLater !== true) await workload.startDiscovery()
     const { keys } = workload
     const { keyIntervalMs = KEY_INTERVAL_MS } = options
     let turn = 0
     const tick = (): void => void workload.#publishNext(keys[turn++ % keys.length]!)
     workload.#ticker = setInterval(tick, keyIntervalMs / keys.length)
     return workload
+  }
+
+  private constructor(options: WorkloadOptions) {
+    this.#options = options
+  }
+
+  async startDiscovery(): Promise<void> {
+    const name = 'discovery'
+    const urls = Object.values(this.#options.roles).map(
+      ({ host }) => `https://${host}:${PORTS.https}`,
+    )
+    await this.#startClient(name, [urls.join()])
+    this.consumers.push({ name, reconnectMs: RECONNECT_MS[this.#libraryOf(name)].discovery })
   }
 
   /** Sends a message of every key. */
@@ -95,7 +115,7 @@ export class Workload {
     const awaited = this.keys.map(({ messages }) => messages.length)
     this.publishAll()
     const isDone = (): boolean =>
-      this.keys.every(({ messages }, i) => isFinished(messages[awaited[i]!]))
+      this.keys.every(({ messages }, i) => this.#isFinished(messages[awaited[i]!]))
     return this.#within(timeoutMs, isDone)
   }
 
@@ -113,24 +133,29 @@ export class Workload {
   /** Stops publishing, and waits until everything is finished. */
   async drain(timeoutMs: number): Promise<void> {
     clearInterval(this.#ticker)
-    await this.#within(timeoutMs, () => [...this.#messages.values()].every(isFinished))
+    await this.#within(timeoutMs, () =>
+      [...this.#messages.values()].every((one) => this.#isFinished(one)),
+    )
   }
 
-  async #addClients(options: WorkloadOptions): Promise<void> {
-    const { roles, programs, producers, consumers } = options
-    const other = options.library === 'pynsq' ? 'go-nsq' : 'pynsq'
+  #isFinished(message: Message | undefined): boolean {
+    return message?.finishedMs.size === this.consumers.length && message.acknowledgedMs < Infinity
+  }
+
+  #libraryOf(channel: Channel): Library {
+    const { library } = this.#options
+    if (CHANNELS.indexOf(channel) % 2 === 0) return library
+    return library === 'pynsq' ? 'go-nsq' : 'pynsq'
+  }
+
+  async #addClients(): Promise<void> {
+    const { roles, producers, consumers } = this.#options
     for (const [i, name] of CHANNELS.entries()) {
-      const library = i % 2 === 0 ? options.library : other
+      if (name === 'discovery') continue
+      const library = this.#libraryOf(name)
       const delays = RECONNECT_MS[library]
-      const command = [...programs.clients[library]!, TOPIC, name]
-      if (name === 'discovery') {
-        const urls = Object.values(roles).map(({ host }) => `https://${host}:${PORTS.https}`)
-        await this.#startClient(name, [...command, urls.join()])
-        this.consumers.push({ name, reconnectMs: delays.discovery })
-        continue
-      }
       const way = await consumers.entrance(`${library} consumer ${name}`, roles[name])
-      const client = await this.#startClient(name, [...command, way.address, '--nsqd'])
+      const client = await this.#startClient(name, [way.address, '--nsqd'])
       this.consumers.push({ name, absences: way.absences, reconnectMs: delays.consumer })
       const { address, absences } = await producers.entrance(
         `${library} producer ${name}`,
@@ -145,10 +170,12 @@ export class Workload {
   }
 
   /** Clients start one at a time, because go-nsq allows its TLS handshake only a second. */
-  async #startClient(channel: string, command: readonly string[]): Promise<ClientProcess> {
+  async #startClient(channel: Channel, source: readonly string[]): Promise<ClientProcess> {
+    const { programs, reconnectsQuickly = false } = this.#options
+    const flags = reconnectsQuickly ? ['--login'] : ['--defaults', '--login']
     const client = new ClientProcess(
       channel,
-      [...command, '--defaults', '--login'],
+      [...programs.clients[this.#libraryOf(channel)]!, TOPIC, channel, ...source, ...flags],
       `client-${channel}.log`,
       (delivery) => this.#consume(channel, delivery),
     )
@@ -221,8 +248,4 @@ export class Workload {
     await this.#until('the clients are done', () => holds() || performance.now() > endMs)
     return holds()
   }
-}
-
-function isFinished(message: Message | undefined): boolean {
-  return message?.finishedMs.size === CHANNELS.length && message.acknowledgedMs < Infinity
 }

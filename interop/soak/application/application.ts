@@ -1,6 +1,7 @@
 // An application that adds jobs to two queues in PostgreSQL transactions. Two processes with a
 // `Queue` run those of `jobs`, and workers in Python and Go run those of `mail`, through HAProxy.
 // Programs in those languages add mail too, and all libraries find and cancel jobs.
+// Two more consume the filtered channels of the NSQ clients' topic.
 
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -16,16 +17,17 @@ import { repositoryFolder } from '../../folders.ts'
 import { LoggedProcess } from '../../partitions/clients/logged-process.ts'
 import { run as runProgram } from '../../partitions/limping/site/run.ts'
 import { Caller, type DriverConfig, type Language, LANGUAGES } from '../../libraries/driver.ts'
-import { ROUTER } from '../../partitions/limping/site/network.ts'
+import { PORTS } from '../../partitions/limping/site/site.ts'
+import { TOPIC } from '../../partitions/topic.ts'
 import { logTo } from '../log.ts'
 import { Calls, drivenLibrary, type Library, nodeLibrary } from './calls.ts'
-import { QUEUE_OPTIONS } from './queue-options.ts'
+import { BALANCER_URL, enableAllMachines, prepareHaproxy } from './haproxy.ts'
+import { MAIL_NAME, queueOptions } from './queue-options.ts'
+import type { FilteredChannel } from '../verdict/filters.ts'
 import { isDone, isOwed, type Job, type Kind, type Run } from '../verdict/record.ts'
 
 const TRANSACTION_INTERVAL_MS = 2_000
 const ADD_INTERVAL_MS = 3_000
-/** HAProxy's listener for programs that both publish and consume. */
-const BALANCER_URL = `https://${ROUTER}:4252`
 /** This many of the latest adds are well within the hour for which a queue remembers ids. */
 const REPEATABLE = 300
 const KEYS = 8
@@ -33,6 +35,8 @@ const LONG_KEYS = 3
 /** Some are longer than a lease's period, so that they need its renewal. */
 const LONG_MS = [20_000, 80_000] as const
 const DELAY_MS = [5_000, 60_000] as const
+/** Replaces both in a short run. */
+const SHORTENED_MS = [5_000, 15_000] as const
 const SHORT_MS = 50
 /** An HTTP worker renews its lease after 1.5 s. */
 const LONG_MAIL_MS = 4_000
@@ -44,36 +48,48 @@ const KINDS: readonly [number, Kind][] = [
 ]
 
 export const WORKERS = ['worker-1', 'worker-2'] as const
+/** `processes` is Python with its handlers in child processes. */
+export const HTTP_WORKERS = [...LANGUAGES, 'processes'] as const
 export const CALLERS = ['python', 'go'] as const
 export const RELAYS = ['relay-1', 'relay-2'] as const
 
 /** By language, the command of its driver. */
 export type Drivers = Readonly<Record<Language, readonly string[]>>
 
+export interface ApplicationOptions {
+  readonly postgresUrl: string
+  /** The checkout whose library the first worker uses until it is restarted. */
+  readonly older: string
+  /** The only machine that it uses until {@link Application.useCluster}. */
+  readonly firstHost: string
+  readonly drivers: Drivers
+  readonly haproxyConfig: string
+  readonly isShort: boolean
+  readonly randomFor: (purpose: string) => Random
+}
+
 export class Application {
+  addsLongJobs = true
+  addsOnlyLongMail = false
   readonly jobs: Job[] = []
   readonly returnsMs: number[] = []
   /** The jobs that were acknowledged or rolled back. */
   readonly known: Job[] = []
   readonly calls = new Calls()
   readonly node = nodeLibrary(({ key }) => (key.startsWith('mail') ? this.#mail : this.#queue))
-  readonly #queue: Queue
-  readonly #mail: Queue
-  readonly #postgresUrl: string
-  readonly #randomFor: (purpose: string) => Random
+  readonly #options: ApplicationOptions
+  readonly #db: Pool
   readonly #byId = new Map<string, Job>()
   readonly #lengthsMs = new Map<Job, number>()
   /** The processes that must be running, by name. */
   readonly #processes = new Map<string, LoggedProcess>()
   readonly #stopping = new AbortController()
-  #drivers: Drivers | undefined
+  #onlyHost: string | undefined
+  #queue: Queue
+  #mail: Queue
 
-  /** @param older the checkout whose library the first worker uses until it is restarted. */
-  static async start(
-    postgresUrl: string,
-    older: string,
-    randomFor: (purpose: string) => Random,
-  ): Promise<Application> {
+  static async start(options: ApplicationOptions): Promise<Application> {
+    const { postgresUrl, older } = options
     await runProgram(
       process.execPath,
       scriptOf('tsq'),
@@ -81,26 +97,40 @@ export class Application {
       'create',
       `--postgres-url=${postgresUrl}`,
     )
-    const application = new Application(postgresUrl, randomFor)
+    const application = new Application(options)
     await Promise.all([application.#queue.ready(), application.#mail.ready()])
     for (const name of RELAYS) application.startRelay(name)
     application.startWorker(WORKERS[0], older)
     application.startWorker(WORKERS[1])
+    application.#startMail()
     void application.#keepAdding()
     application.#startAsking(application.node, application.known)
     return application
   }
 
-  private constructor(postgresUrl: string, randomFor: (purpose: string) => Random) {
-    this.#postgresUrl = postgresUrl
-    this.#randomFor = randomFor
-    const outbox = { db: new Pool({ connectionString: postgresUrl, max: 2 }) }
-    const open = (name: string): Queue => {
-      const log = (text: unknown): void => logTo('application', `${name}: ${String(text)}`)
-      return new Queue(name, { ...QUEUE_OPTIONS, outbox }).on('error', log).on('warning', log)
+  private constructor(options: ApplicationOptions) {
+    this.#options = options
+    this.#onlyHost = options.firstHost
+    this.#db = new Pool({ connectionString: options.postgresUrl, max: 2 })
+    this.#queue = this.#open('jobs')
+    this.#mail = this.#open('mail')
+  }
+
+  /** Connects to all machines. The workers of `jobs` do so from their next start. */
+  async useCluster(): Promise<void> {
+    this.#onlyHost = undefined
+    const earlier = [this.#queue, this.#mail]
+    const [queue, mail] = [this.#open('jobs'), this.#open('mail')]
+    await Promise.all([queue.ready(), mail.ready()])
+    this.#queue = queue
+    this.#mail = mail
+    await enableAllMachines()
+    for (const name of RELAYS) {
+      await this.stop(name, 'SIGTERM')
+      this.startRelay(name)
     }
-    this.#queue = open('jobs')
-    this.#mail = open('mail')
+    await this.calls.untilAnswered()
+    await Promise.all(earlier.map((one) => one.close()))
   }
 
   get pending(): Job[] {
@@ -117,7 +147,16 @@ export class Application {
   }
 
   startRelay(name: string): void {
-    const flags = [`--postgres-url=${this.#postgresUrl}`, '--connection-file=app/connection.toml']
+    const flags = [
+      `--postgres-url=${this.#options.postgresUrl}`,
+      '--connection-file=app/connection.toml',
+    ]
+    const host = this.#onlyHost
+    if (host !== undefined)
+      flags.push(
+        `--nsqd-tcp-address=${host}:${PORTS.tcp}`,
+        `--nsqd-http-address=https://${host}:${PORTS.https}`,
+      )
     this.#start(name, [process.execPath, scriptOf('tsq'), 'outbox', 'relay', ...flags])
   }
 
@@ -125,6 +164,7 @@ export class Application {
     const library = join(checkout, 'packages/tsq/dist/src/index.js')
     const runs = new Map<string, Run>()
     const command = [process.execPath, join(import.meta.dirname, 'queue-worker.js'), library]
+    if (this.#onlyHost !== undefined) command.push(this.#onlyHost)
     const { child } = this.#start(name, command, ([event, number = '', id = '', attempt]) => {
       if (event === 'lost') {
         // It may have been told the outcome a moment too late.
@@ -140,12 +180,10 @@ export class Application {
     })
   }
 
-  /** Mail is added from now on, because its libraries need this release on every node. */
-  startMail(drivers: Drivers, haproxyConfig: string): void {
-    this.#drivers = drivers
-    this.#start('haproxy', ['haproxy', '-db', '-n', '400', '-f', haproxyConfig])
-    for (const language of LANGUAGES) this.startHttpWorker(language)
-    // These libraries cannot see the outbox, so they ask only for each other's jobs.
+  #startMail(): void {
+    this.#start('haproxy', prepareHaproxy(this.#options.haproxyConfig))
+    for (const name of HTTP_WORKERS) this.startHttpWorker(name)
+    // The drivers have no database in which to see the outbox, so they ask only for each other's jobs.
     const acknowledged: Job[] = []
     for (const language of CALLERS) {
       const command = this.#driverCommand(language)
@@ -155,18 +193,35 @@ export class Application {
     }
   }
 
-  /** Its process is named after the language. */
-  startHttpWorker(language: Language): void {
+  startHttpWorker(name: (typeof HTTP_WORKERS)[number]): void {
     let run: Run
-    const command = this.#driverCommand(language, { concurrency: 1 })
-    this.#start(language, ['sh', '-c', 'exec "$@" 2>&1', 'sh', ...command], (words) => {
+    const config = { concurrency: 1, names: [MAIL_NAME] }
+    const command =
+      name === 'processes'
+        ? this.#driverCommand('python', { ...config, processes: true })
+        : this.#driverCommand(name, config)
+    this.#start(name, command, (words) => {
       const [event = '', , id = '', ...json] = words
-      if (!['begin', 'end', 'lost'].includes(event)) return logTo(language, words.join(' '))
+      if (!['begin', 'end', 'lost'].includes(event)) return logTo(name, words.join(' '))
       // The lines of several workers may be read in another order than they were written.
       const details = JSON.parse(json.join(' ')) as { atMs: number; attempts: number }
       const atMs = details.atMs - performance.timeOrigin
-      if (event === 'begin') run = this.#begin(id, language, details.attempts, atMs)[1]
+      if (event === 'begin') run = this.#begin(id, name, details.attempts, atMs)[1]
       else end(run, event === 'end' ? 'done' : 'lost', atMs)
+    })
+  }
+
+  startConsumer(language: Language, { name, deliveries }: FilteredChannel): void {
+    const command = this.#driverCommand(language, { topic: TOPIC, channel: name })
+    this.#start(name, command, ([, , hex = '', ...json]) => {
+      const body = JSON.parse(Buffer.from(hex, 'hex').toString()) as {
+        id: string
+        customer: string
+      }
+      const { id: messageId } = JSON.parse(json.join(' ')) as { id: string }
+      // The history of the publishes has this clock.
+      const atMs = Date.now() - performance.timeOrigin
+      deliveries.push({ id: body.id, key: body.customer, messageId, atMs })
     })
   }
 
@@ -180,6 +235,17 @@ export class Application {
     for (const { runs } of this.jobs)
       for (const run of runs) if (run.worker === name) end(run, 'lost')
     return stopped.child.exitCode
+  }
+
+  #open(name: string): Queue {
+    const log = (text: unknown): void => logTo('application', `${name}: ${String(text)}`)
+    const options = { ...queueOptions(this.#onlyHost), outbox: { db: this.#db } }
+    return new Queue(name, options).on('error', log).on('warning', log)
+  }
+
+  #drawMs(random: Random, range: readonly [number, number]): number {
+    const [minMs, maxMs] = this.#options.isShort ? SHORTENED_MS : range
+    return random.between(minMs, maxMs)
   }
 
   #start(
@@ -200,11 +266,11 @@ export class Application {
   #driverCommand(language: Language, more?: DriverConfig): string[] {
     const login = { secret: readFileSync('app/secret', 'utf8'), ca: 'app/ca.pem' }
     const config = { urls: [BALANCER_URL], topic: 'mail', orderBy: 'key', ...login, ...more }
-    return [...this.#drivers![language], JSON.stringify(config)]
+    return [...this.#options.drivers[language], JSON.stringify(config)]
   }
 
   #startAsking(library: Library, jobs: readonly Job[]): void {
-    const random = this.#randomFor(`calls of ${library.name}`)
+    const random = this.#options.randomFor(`calls of ${library.name}`)
     void this.calls.keepAsking(library, jobs, random, this.#stopping.signal)
   }
 
@@ -233,18 +299,19 @@ export class Application {
 
   /** A transaction depends only on PostgreSQL, so any error here ends the run. */
   async #keepAdding(): Promise<void> {
-    const random = this.#randomFor('jobs')
-    const transaction = new Client({ connectionString: this.#postgresUrl })
+    const random = this.#options.randomFor('jobs')
+    const transaction = new Client({ connectionString: this.#options.postgresUrl })
     await transaction.connect()
     while (!this.#stopping.signal.aborted) {
       const added: Job[] = []
       const add = async (queue: Queue, kind: Kind, key: string, ms = SHORT_MS): Promise<void> => {
-        const delay = kind === 'delayed' ? random.between(...DELAY_MS) : undefined
+        const delay = kind === 'delayed' ? this.#drawMs(random, DELAY_MS) : undefined
         const job = this.#create(kind, key, delay)
         const { id } = job
         added.push(job)
         this.#lengthsMs.set(job, ms)
-        await queue.add({ to: id, ms }, { id, key, delay, transaction })
+        const name = queue.name === 'mail' ? MAIL_NAME : undefined
+        await queue.add({ to: id, ms }, { id, key, name, delay, transaction })
       }
       await transaction.query('BEGIN')
       const kind = random.weighted(KINDS)
@@ -255,19 +322,17 @@ export class Application {
         kind === 'delayed' ? `own-${this.jobs.length}` : `key-${random.below(KEYS)}`,
       )
       const slow = `slow-${random.below(LONG_KEYS)}`
-      if (!this.pending.some(({ key }) => key === slow)) {
-        await add(this.#queue, 'long', slow, random.between(...LONG_MS))
+      if (this.addsLongJobs && !this.pending.some(({ key }) => key === slow)) {
+        await add(this.#queue, 'long', slow, this.#drawMs(random, LONG_MS))
         await add(this.#queue, 'short', slow)
       }
-      if (this.#drivers !== undefined) {
-        const isLong = random.chance(0.02)
-        await add(
-          this.#mail,
-          isLong ? 'long' : 'short',
-          `mail-${random.below(KEYS)}`,
-          isLong ? LONG_MAIL_MS : SHORT_MS,
-        )
-      }
+      const isLong = random.chance(0.02) || this.addsOnlyLongMail
+      await add(
+        this.#mail,
+        isLong ? 'long' : 'short',
+        `mail-${random.below(KEYS)}`,
+        isLong ? LONG_MAIL_MS : SHORT_MS,
+      )
       const commits = random.chance(0.9)
       await transaction.query(commits ? 'COMMIT' : 'ROLLBACK')
       if (commits) for (const job of added) job.committedMs = performance.now()
@@ -278,10 +343,10 @@ export class Application {
 
   /** An add is repeated until it is acknowledged, and that time counts towards its key's pause. */
   async #keepAddingMail(library: Library, acknowledged: Job[]): Promise<void> {
-    const random = this.#randomFor(`mail of ${library.name}`)
+    const random = this.#options.randomFor(`mail of ${library.name}`)
     for (; !this.#stopping.signal.aborted; await sleep(ADD_INTERVAL_MS)) {
       const job = random.chance(0.3)
-        ? this.#create('delayed', `mail-own-${this.jobs.length}`, random.between(...DELAY_MS))
+        ? this.#create('delayed', `mail-own-${this.jobs.length}`, this.#drawMs(random, DELAY_MS))
         : this.#create('short', `mail-${library.name}-${random.below(KEYS)}`)
       job.committedMs = performance.now()
       await this.calls.ask(library, 'add', job)

@@ -8,6 +8,7 @@ import type { Queue } from 'tsq'
 import type { Caller, TestJob } from '../../libraries/driver.ts'
 import { logTo } from '../log.ts'
 import type { Answer, Job } from '../verdict/record.ts'
+import { MAIL_NAME } from './queue-options.ts'
 
 const REPEAT_MS = 1_000
 const ASK_INTERVAL_MS = 1_500
@@ -48,6 +49,7 @@ export function nodeLibrary(queueOf: (job: Job) => Queue): Library {
 
 /** A driver makes one call at a time, so adding has its own and waits for no other call. */
 export function drivenLibrary(name: string, adder: Caller, asker: Caller): Library {
+  let adds = 0
   return {
     name,
     async find(job) {
@@ -59,8 +61,14 @@ export function drivenLibrary(name: string, adder: Caller, asker: Caller): Libra
     async add({ id, key, dueMs }) {
       // A duration would count from whichever request gets through.
       const atMs = Math.ceil(performance.timeOrigin + dueMs)
-      const options = { id, key, ...(dueMs > performance.now() && { atMs }) }
-      return (await adder.add({ to: id }, options)).duplicate ? 'duplicate' : 'added'
+      const options = { id, key, name: MAIL_NAME, ...(dueMs > performance.now() && { atMs }) }
+      const data = { to: id }
+      // A bulk takes another route.
+      const [added] =
+        adds++ % 2 === 0
+          ? [await adder.add(data, options)]
+          : await adder.addBulk([{ data, ...options }])
+      return added!.duplicate ? 'duplicate' : 'added'
     },
   }
 }
@@ -68,15 +76,24 @@ export function drivenLibrary(name: string, adder: Caller, asker: Caller): Libra
 export class Calls {
   readonly answers: Answer[] = []
   readonly #triedToCancel = new Set<Job>()
+  readonly #underWay = new Set<Promise<string>>()
+
+  /** Waits for the calls that have begun. */
+  async untilAnswered(): Promise<void> {
+    await Promise.all(this.#underWay)
+  }
 
   /** Repeats a call until it has a result. */
   async ask(library: Library, call: Answer['call'], job: Job): Promise<string> {
     for (; ; await sleep(REPEAT_MS)) {
       const startMs = performance.now()
-      const result = await library[call]!(job).catch(({ message }: Error) => {
+      const asked = library[call]!(job).catch(({ message }: Error) => {
         logTo('application', `${library.name}: ${call} of ${job.id}: ${message}`)
         return message.includes('unknown whether') ? 'in_doubt' : 'error'
       })
+      this.#underWay.add(asked)
+      const result = await asked
+      this.#underWay.delete(asked)
       const endMs = performance.now()
       this.answers.push({ library: library.name, call, id: job.id, result, startMs, endMs })
       if (result !== 'error' && result !== 'in_doubt') return result

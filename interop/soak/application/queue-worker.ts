@@ -1,15 +1,15 @@
 // A worker process of the queue `jobs`. It reports what its handlers see, and ends a run when it is told.
 //
-// argument => the entry point of the `tsq` package to use
-// stdin    => run ("done" | "failed")
-// stdout   => "start" run job-id attempt | "lost" run
+// arguments => the entry point of the `tsq` package to use, and the only host if there is just one
+// stdin     => run ("done" | "failed")
+// stdout    => "start" run job-id attempt | "lost" run
 
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 
 import type * as Tsq from 'tsq'
 
-import { QUEUE_OPTIONS } from './queue-options.ts'
+import { queueOptions } from './queue-options.ts'
 
 const { Queue } = (await import(pathToFileURL(process.argv[2]!).href)) as typeof Tsq
 const running = new Map<string, (outcome: string) => void>()
@@ -34,7 +34,7 @@ async function handle({ id, attempts, signal }: Tsq.Job): Promise<void> {
   throw signal.reason
 }
 
-const queue = new Queue('jobs', QUEUE_OPTIONS).on('error', log).on('warning', log)
+const queue = new Queue('jobs', queueOptions(process.argv[3])).on('error', log).on('warning', log)
 queue.on('failed', ({ message }, { id }) => log(`${id} has failed: ${message}`))
 const worker = queue.work(handle, { concurrency: 10 })
 

@@ -9,6 +9,7 @@ const KINDS = [
   /^(link|network|disk|process|names|machine):/,
   /^application:/,
   /^(short|long|stalls):/,
+  /^libraries:/,
   /^loss:/,
   /^clock:/,
   /^second:/,

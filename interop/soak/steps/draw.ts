@@ -3,13 +3,21 @@
 import type { Random } from '@tsq/testing'
 
 import { WRONG_CLOCKS } from './clocks.ts'
-import { APPLICATION_FAULTS, DROPOUTS, LIMPING, PACKET_LOSS, type Steps } from './faults.ts'
+import {
+  APPLICATION_FAULTS,
+  DROPOUTS,
+  HTTP_WORKER_FAULTS,
+  LIMPING,
+  PACKET_LOSS,
+  type Steps,
+} from './faults.ts'
 import { OPERATIONS } from './operations.ts'
 import { OUTAGES, SECOND_STOPS } from './outages.ts'
 
 const KINDS = [
   LIMPING,
   APPLICATION_FAULTS,
+  HTTP_WORKER_FAULTS,
   DROPOUTS,
   PACKET_LOSS,
   WRONG_CLOCKS,

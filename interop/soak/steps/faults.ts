@@ -2,9 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import type { Random } from '@tsq/testing'
+import { type Random, until } from '@tsq/testing'
 
-import { LANGUAGES } from '../../libraries/driver.ts'
 import { INTERMITTENT_ROWS } from '../../partitions/limping/intermittent-rows.ts'
 import type { Roles } from '../../partitions/limping/placement.ts'
 import type { Repair } from '../../partitions/limping/site/network.ts'
@@ -13,8 +12,8 @@ import { watchGrowth } from '../../partitions/limping/verdict/resources.ts'
 import { log } from '../log.ts'
 import { type Row, ROWS } from '../../partitions/limping/rows.ts'
 import { LIMIT_MS, namesOf } from '../../partitions/limping/verdict/judge.ts'
-import { RELAYS, WORKERS } from '../application/application.ts'
-import type { Stage } from '../stage.ts'
+import { HTTP_WORKERS, RELAYS, WORKERS } from '../application/application.ts'
+import { RECOVERY, type Stage } from '../stage.ts'
 import type { Fault } from '../verdict/record.ts'
 import { type Expectation, judgeDiagnosis } from '../verdict/status.ts'
 
@@ -133,6 +132,30 @@ export const DROPOUTS = stepsOf(
 )
 export const PACKET_LOSS = stepsOf(INTERMITTENT_ROWS.filter(({ name }) => name.startsWith('loss:')))
 
+/** Kills each worker in Python and Go in the middle of a job. */
+async function killHttpWorkers(stage: Stage): Promise<void> {
+  const { application } = stage
+  for (const name of HTTP_WORKERS) {
+    // A job that is interrupted twice would wait for longer than the limit.
+    const isBusy = (): boolean =>
+      application.pending.some(
+        ({ kind, runs: [first] }) =>
+          kind === 'long' && first?.worker === name && first.endMs === Infinity,
+      )
+    application.addsOnlyLongMail = true
+    await until(`${name} runs a long job`, isBusy, { ...RECOVERY, everyMs: 100 })
+    application.addsOnlyLongMail = false
+    await asFault(stage, { workers: [name] }, async () => {
+      await application.stop(name, 'SIGKILL')
+      application.startHttpWorker(name)
+      // Its job stays with it until the lease ends.
+      await sleep(LEASE_MS)
+    })
+  }
+}
+
+export const HTTP_WORKER_FAULTS: Steps = { 'libraries:workers-killed': killHttpWorkers }
+
 export const APPLICATION_FAULTS: Steps = {
   'application:worker-killed'(stage, random) {
     const name = random.pick(WORKERS)
@@ -140,16 +163,6 @@ export const APPLICATION_FAULTS: Steps = {
       await stage.application.stop(name, 'SIGKILL')
       await sleep(random.between(...BRIEF_MS))
       stage.application.startWorker(name)
-    })
-  },
-
-  'application:http-worker-killed'(stage, random) {
-    const language = random.pick(LANGUAGES)
-    return asFault(stage, { workers: [language] }, async () => {
-      await stage.application.stop(language, 'SIGKILL')
-      stage.application.startHttpWorker(language)
-      // Its job stays with it until the lease ends.
-      await sleep(LEASE_MS)
     })
   },
 

@@ -8,9 +8,9 @@ import { until } from '@tsq/testing'
 
 import { type Machine, PORTS } from '../../partitions/limping/site/site.ts'
 import { TOPIC } from '../../partitions/topic.ts'
-import { WORKERS } from '../application/application.ts'
+import { HTTP_WORKERS, WORKERS } from '../application/application.ts'
 import type { Steps } from './faults.ts'
-import { LANGUAGES } from '../../libraries/driver.ts'
+import { changeFilter } from './filters.ts'
 import { log } from '../log.ts'
 import { RECOVERY, type Stage } from '../stage.ts'
 import { isOwed, type Job } from '../verdict/record.ts'
@@ -74,13 +74,7 @@ export const OPERATIONS: Steps = {
     const topic = random.pick([TOPIC, 'jobs', 'mail'])
     const value = `${random.between(10, 59)}m`
     await restart(stage, machine, async () => {
-      // The connection file lists the stopped node for discovery, so the command exits with 1.
-      const output = await stage
-        .tsq('topic', 'set', '--json', topic, `retain_for=${value}`)
-        .catch((error: Error & { stdout: string }) => error.stdout || Promise.reject(error))
-      const { failed } = JSON.parse(output) as { failed: { node: string }[] }
-      const others = failed.filter(({ node }) => !node.includes(machine.host))
-      assert.deepEqual(others, [])
+      await stage.tsq('topic', 'set', topic, `retain_for=${value}`)
     })
     const hasChange = async (): Promise<boolean> =>
       (await stage.site.request(machine, 'GET', `/topic/settings?topic=${topic}`)).text.includes(
@@ -122,6 +116,8 @@ export const OPERATIONS: Steps = {
     await stage.tsq('channel', 'delete', topic, 'spare')
   },
 
+  'change-filter': changeFilter,
+
   'return-dead-letters': returnDeadLetters,
 
   /** It comes too late for the jobs that are running. */
@@ -136,10 +132,10 @@ export const OPERATIONS: Steps = {
   },
 
   async 'deploy-http-workers'({ application }) {
-    for (const language of LANGUAGES) {
-      const code = await application.stop(language, 'SIGTERM')
-      application.startHttpWorker(language)
-      assert.equal(code, 0, `the worker in ${language} has exited with ${code}`)
+    for (const name of HTTP_WORKERS) {
+      const code = await application.stop(name, 'SIGTERM')
+      application.startHttpWorker(name)
+      assert.equal(code, 0, `the worker ${name} has exited with ${code}`)
     }
   },
 

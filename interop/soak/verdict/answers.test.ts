@@ -37,7 +37,6 @@ function accepts(last: Answer, given: Partial<Job>, context: Context = {}): bool
   const violations = judgeAnswers({
     jobs: [job],
     faults: [],
-    recordsFromMs: 0,
     ...context,
     answers,
   })
@@ -52,6 +51,11 @@ const after = (result: string): Context => ({ answers: [answer('cancel', result,
 const fullDisk = (at: number): Context => ({ faults: [{ ...span(at, at + 9), fillsDisk: true }] })
 
 describe('the judge of answers', () => {
+  it('accepts a duplicate only after another add, even in a fault', () => {
+    assert.ok(!accepts(answer('add', 'duplicate'), {}, FAULTY))
+    assert.ok(accepts(answer('add', 'duplicate'), {}, { answers: [answer('add', 'error', 20)] }))
+  })
+
   /** What `find` may answer at 100 s. Every other result must be a violation. */
   const rows: [title: string, job: Partial<Job>, context: Context, accepted: string][] = [
     ['was rolled back', { committedMs: Infinity }, FAULTY, 'not_found error'],
@@ -67,7 +71,6 @@ describe('the judge of answers', () => {
     ['was done before a fault', done, { faults: [span(90, 110)] }, 'completed error'],
     ['was done in an earlier fault', done, { faults: [span(40, 60)] }, 'completed'],
     ['was done in this fault', done, FAULTY, 'outbox delayed waiting running completed error'],
-    ['was done without records', done, { recordsFromMs: 60_000 }, 'completed finished not_found'],
     ['was done before a full disk', done, fullDisk(70), 'completed finished not_found'],
     ['was done after a full disk', done, fullDisk(10), 'completed'],
     ['has waited through a full disk', delayed, fullDisk(70), 'outbox delayed'],

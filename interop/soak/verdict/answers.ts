@@ -39,8 +39,9 @@ const RULES: Readonly<Record<string, Rule>> = {
   not_found: mustBeKnown,
   not_waiting: wasWaiting,
   added: ({ others }) => (others.some(isAcknowledgement) ? 'it had been added' : undefined),
-  // A library repeats a request whose response was lost, and then meets its own job.
-  duplicate: () => undefined,
+  // A library that repeats a request whose response was lost must recognize its own job.
+  duplicate: ({ others }) =>
+    others.some(({ call }) => call === 'add') ? undefined : 'this was its first add',
   in_doubt: () => undefined,
   error: (given) => (isDuringFault(given) ? undefined : 'there was no fault'),
 }
@@ -152,10 +153,7 @@ function wasWaiting(given: Case): string | undefined {
 
 function mustHaveRecord({ answer, record }: Case, endedMs: number): boolean {
   const since = { startMs: endedMs, endMs: answer.endMs }
-  return (
-    endedMs > record.recordsFromMs &&
-    !record.faults.some((fault) => fault.fillsDisk === true && overlaps(fault, since))
-  )
+  return !record.faults.some((fault) => fault.fillsDisk === true && overlaps(fault, since))
 }
 
 function doneMsOf({ runs }: Job): number {

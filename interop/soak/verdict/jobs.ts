@@ -38,6 +38,7 @@ export function judgeJobs(record: JobRecord): Violation[] {
     ...record.jobs.flatMap(unwantedRuns),
     ...byKey(record.jobs).flatMap((jobs) => overtakings(jobs, record.faults)),
     ...record.jobs.flatMap((job) => repeats(job, record)),
+    ...record.jobs.flatMap((job) => wastedAttempts(job, record.faults)),
   ]
 }
 
@@ -138,6 +139,23 @@ function repeats({ id, kind, runs }: Job, { faults, returnsMs }: JobRecord): Vio
     if (isRetry || isReturned || isExcused(run, next, faults)) return []
     const text = `${id} has run again, after attempt ${run.attempt} on ${run.worker} was ${run.outcome ?? 'running'}`
     return [{ kind: 'repeat', atMs: next.startMs, text }]
+  })
+}
+
+/** In every language, a run that has ended with its worker uses no attempt. */
+function wastedAttempts({ id, runs }: Job, faults: readonly Fault[]): Violation[] {
+  return runs.slice(1).flatMap((next, i): Violation[] => {
+    const run = runs[i]!
+    const wasKilled =
+      run.outcome === 'lost' &&
+      faults.some(
+        ({ workers, startMs, endMs }) =>
+          workers?.includes(run.worker) === true && run.endMs >= startMs && run.endMs <= endMs,
+      )
+    if (!wasKilled || next.attempt <= run.attempt) return []
+    return [
+      { kind: 'attempt', atMs: next.startMs, text: `${id} has lost an attempt with ${run.worker}` },
+    ]
   })
 }
 

@@ -75,8 +75,6 @@ export interface Answer extends Interval {
 
 export interface AnswerRecord extends Pick<JobRecord, 'jobs' | 'faults'> {
   readonly answers: readonly Answer[]
-  /** From when the queues have had `keep_finished`. */
-  readonly recordsFromMs: number
 }
 
 export interface Violation {
@@ -85,6 +83,7 @@ export interface Violation {
     | 'unwanted'
     | 'order'
     | 'repeat'
+    | 'attempt'
     | 'progress'
     | 'answer'
     | 'status'

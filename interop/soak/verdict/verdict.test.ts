@@ -52,6 +52,16 @@ const failures = (count: number): Run[] =>
   Array.from({ length: count }, (_, i) => run(2 * i, 2 * i + 1, 'failed', i + 1))
 
 describe('the judge of jobs', () => {
+  it('lets a killed worker cost no attempt', () => {
+    const verdicts = [1, 2].map((attempt) =>
+      verdict(
+        [job('a', [run(0, 10, 'lost'), run(20, 21, 'done', attempt)])],
+        [fault(9, 30, { workers: ['w'] })],
+      ),
+    )
+    assert.deepEqual(verdicts, [[], ['attempt a']])
+  })
+
   it('applies the limit before and after an outage of all machines', () => {
     const pauses = [
       pause('during', 99, 81),

@@ -27,18 +27,24 @@ export class Balancer {
   readonly route: string
   readonly #site: Site
   readonly #log: (text: string) => void
+  readonly #machines = new Set<Machine>()
   readonly #passing = new Set<Machine>()
   readonly #sessions = new Map<Socket, Machine>()
 
-  constructor(site: Site, route: string, log: (text: string) => void) {
+  constructor(site: Site, route: string, log: (text: string) => void, machines = site.machines) {
     this.#site = site
     this.route = route
     this.#log = log
-    for (const machine of site.machines) void this.#watch(machine)
+    for (const machine of machines) this.add(machine)
+  }
+
+  add(machine: Machine): void {
+    this.#machines.add(machine)
+    void this.#watch(machine)
   }
 
   get allPass(): boolean {
-    return this.#passing.size === this.#site.machines.length
+    return this.#passing.size === this.#machines.size
   }
 
   /** Opens an address that leads to `preferred` whenever its probe passes. */

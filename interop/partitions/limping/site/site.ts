@@ -51,15 +51,11 @@ function hostOf(number: number, usesNames: boolean): string {
 }
 
 /** Step 1 of the guide, with the load balancer's address as an alias. Nothing installs the package. */
-export async function writeClusterFolder(
-  folder: string,
-  usesNames: boolean,
-  tsq = scriptOf('tsq'),
-): Promise<void> {
+export async function writeClusterFolder(folder: string, usesNames: boolean): Promise<void> {
   writeFileSync(`${folder}.tgz`, gzipSync(''))
   const flags = [`--disk=${DISK_SIZE}B`, `--alias=${ROUTER}`, `--package=${folder}.tgz`]
   const hosts = MACHINE_NUMBERS.map((number) => hostOf(number, usesNames))
-  const init = [tsq, 'cluster', 'init', `--dir=${folder}`]
+  const init = [scriptOf('tsq'), 'cluster', 'init', `--dir=${folder}`]
   await run(process.execPath, ...init, ...flags, ...hosts)
 }
 
@@ -121,9 +117,9 @@ export class Site {
   }
 
   /** What step 3 of the guide prints with `--json`, whatever its exit code. */
-  status(): Promise<string> {
+  status(...flags: readonly string[]): Promise<string> {
     const env = { ...process.env, TSQ_CLI_CONNECTION_FILE: 'admin/connection.toml' }
-    const args = [scriptOf('tsq'), 'status', '--json']
+    const args = [scriptOf('tsq'), 'status', '--json', ...flags]
     return new Promise((resolve) => {
       execFile(process.execPath, args, { env, timeout: STATUS_MS }, (error, stdout) =>
         resolve(stdout || (error?.message ?? '')),

@@ -1,0 +1,120 @@
+// How every run begins: one node of the previous release is upgraded, and grows into a cluster.
+//
+// It follows "A shorter interruption" in docs/guides/run/growing.md. The node has the cluster's
+// certificate and users from the start, so that its clients can keep running.
+
+import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
+
+import { until } from '@tsq/testing'
+
+import {
+  configure,
+  type Machine,
+  type Site,
+  type SiteOptions,
+} from '../../partitions/limping/site/site.ts'
+import { CHANNELS } from '../../partitions/limping/workload.ts'
+import { TOPIC } from '../../partitions/topic.ts'
+import { WORKERS } from '../application/application.ts'
+import { RECOVERY, type Stage } from '../stage.ts'
+import { installClock } from './clocks.ts'
+import { asFault } from './faults.ts'
+import { addFilteredChannels } from './filters.ts'
+import { deployWorker, restart } from './operations.ts'
+
+const SETTINGS = { order_by: 'json:/customer', dedupe_by: 'json:/id', dedupe_for: '1h' }
+
+/** Without `id`, the node gets another one when it joins, as most do. */
+function configureAlone(machine: Machine, options: SiteOptions): void {
+  configure(machine, options)
+  const file = `${machine.number}-nsqd.cfg`
+  writeFileSync(
+    file,
+    readFileSync(file, 'utf8').replaceAll(/^(?:id|gossip_\w+|replicate_\w+) = .*\n/gm, ''),
+  )
+}
+
+/** Also creates the topic of the NSQ clients. */
+export async function startSingleNode(site: Site, options: SiteOptions): Promise<void> {
+  const first = site.machines[0]!
+  configureAlone(first, options)
+  first.nsqd.start()
+  const isReady = async (): Promise<boolean> => (await site.probe(first, '/ready', 2_000)) === 200
+  await until('the single node is ready', isReady, RECOVERY)
+
+  const send = async (method: string, path: string, body?: string): Promise<void> => {
+    const { status, text } = await site.request(first, method, path, body)
+    assert.equal(status, 200, `${path}: ${text}`)
+  }
+  await send('PUT', `/topic/settings?topic=${TOPIC}`, JSON.stringify(SETTINGS))
+  for (const channel of CHANNELS)
+    await send('POST', `/channel/create?topic=${TOPIC}&channel=${channel}`)
+}
+
+/** Follows docs/upgrading.md, and then turns on what needs this release. It must repeat nothing. */
+export async function upgrade(stage: Stage, options: SiteOptions): Promise<void> {
+  const first = stage.site.machines[0]!
+  await restart(stage, first, () => configureAlone(first, options))
+  // This channel keeps every message until the cluster has grown.
+  await stage.tsq('channel', 'set', TOPIC, 'discovery', 'alert_after=never')
+  await addFilteredChannels(stage)
+  await stage.untilRecovered()
+}
+
+export async function grow(stage: Stage, options: SiteOptions): Promise<void> {
+  const { site, workload, application } = stage
+  await join(stage, options)
+  await stage.untilOkToStop()
+  workload.publishAll()
+  await stage.tsq('cluster', 'grow')
+
+  for (const balancer of stage.balancers)
+    for (const machine of site.machines.slice(1)) balancer.add(machine)
+  stage.discoveryFromMs = performance.now()
+  await workload.startDiscovery()
+  // A long job would outlast the pause for a change of the partition count.
+  application.addsLongJobs = false
+  await application.useCluster()
+  for (const name of WORKERS) await deployWorker(stage, name)
+  await stage.untilRecovered()
+  await stage.tsq('channel', 'unset', TOPIC, 'discovery', 'alert_after')
+
+  await until(
+    'the long jobs have ended',
+    () => application.pending.every(({ kind }) => kind !== 'long'),
+    RECOVERY,
+  )
+  for (const topic of [TOPIC, 'jobs', 'mail'])
+    await stage.tsq('topic', 'set', '--max-pause=20s', topic, 'partitions=6')
+  application.addsLongJobs = true
+  await stage.untilRecovered()
+}
+
+/** Steps 2 and 3 of the guide, which allows the restart to repeat running jobs. */
+async function join(stage: Stage, options: SiteOptions): Promise<void> {
+  const { machines } = stage.site
+  const [first, ...added] = machines as [Machine, ...Machine[]]
+  for (const machine of machines) {
+    configure(machine, options)
+    installClock(machine)
+    machine.nats.start()
+  }
+  stage.isCluster = true
+  for (const machine of machines) await stage.untilNatsIsHealthy(machine)
+  for (const { nsqd } of added) nsqd.start()
+  for (const machine of added) await stage.untilReady(machine)
+  await asFault(stage, {}, async () => {
+    // The clients have no other machine yet.
+    const outage = { startMs: performance.now(), endMs: Infinity }
+    stage.outages.push(outage)
+    await restart(stage, first)
+    outage.endMs = performance.now()
+  })
+}
+
+/** The NSQ clients stay on the first machine until it disconnects them. */
+export async function spreadClients(stage: Stage): Promise<void> {
+  await restart(stage, stage.site.machines[0]!)
+  await stage.untilRecovered()
+}
