@@ -116,8 +116,8 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   leadership(
     'delivers without a lease',
     `${CLUSTER}/shards/shard-leader.js`,
-    'delivers && this.#hasMandate',
-    'delivers',
+    'this.takesPublishes && this.#hasMandate',
+    'this.takesPublishes',
   ),
   handover(
     'hands over without waiting for handlers',

@@ -28,7 +28,8 @@ export function partitionSnapshots(
     // The known backlog leaves out delayed jobs, dead letters and records.
     if (isRetired && !total && movedAt === undefined) return []
     const leader = peers.leaderOf(shard)
-    const address = leader?.isServing === true ? leader.node.address : null
+    const address =
+      leader !== undefined && backlogs.isCounted(topic.name, shard) ? leader.node.address : null
     const led = shards.led.get(shard)
     const stall =
       address === null ? undefined : (led?.stall ?? coordinator.routing.forwarderOf(shard).stall)

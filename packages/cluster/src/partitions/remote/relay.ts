@@ -70,7 +70,7 @@ export class Relay {
     const { catalog, peers } = this.#context
     return allPartitions(catalog.get(name)?.layout).flatMap(({ shard }) => {
       const leader = peers.leaderOf(shard)
-      return leader?.isServing === true ? `${shard}/${leader.term}` : []
+      return leader !== undefined && takesRequests(leader) ? `${shard}/${leader.term}` : []
     })
   }
 

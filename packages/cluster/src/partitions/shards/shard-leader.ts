@@ -63,8 +63,8 @@ export class ShardLeader implements Leadership {
   #topics: ShardTopics | undefined
   /** Set from the end of the reading until all logs are open. */
   #opening: ShardOpening | undefined
-  /** What the open logs take part in meanwhile. */
-  #earlyService: 'none' | 'publishes' | 'all' = 'none'
+  /** Whether the open logs are served meanwhile. */
+  #servesEarly = false
   #isHandingOver = false
   /** Whether it has read the catalog since the claim. Only a missing log makes it do so. */
   #hasReadCatalog = false
@@ -158,7 +158,7 @@ export class ShardLeader implements Leadership {
 
   /** Whether it serves the logs that are open, and has more to open. */
   get isOpening(): boolean {
-    return this.state === 'restoring' && this.#earlyService !== 'none'
+    return this.state === 'restoring' && this.#servesEarly
   }
 
   /** Whether all its logs are open. */
@@ -208,8 +208,7 @@ export class ShardLeader implements Leadership {
   }
 
   get mayDeliver(): boolean {
-    const delivers = this.isOpen || (this.isOpening && this.#earlyService === 'all')
-    if (delivers && this.#hasMandate && this.#hasFormerMandateEnded) return true
+    if (this.takesPublishes && this.#hasMandate && this.#hasFormerMandateEnded) return true
     this.#isDeliveryHeld = true
     return false
   }
@@ -279,7 +278,7 @@ export class ShardLeader implements Leadership {
       return failure
     }
     this.updateAll()
-    if (this.#earlyService !== 'all') this.#topics!.resumeDelivery()
+    if (!this.#servesEarly) this.#topics!.resumeDelivery()
     const ms = Math.round(clock.now() - startMs)
     logger.info(`leading shard ${this.shard} in term ${this.term}, restored in ${ms} ms`)
     this.onChange()
@@ -296,7 +295,8 @@ export class ShardLeader implements Leadership {
     this.#topics = topics
     this.#opening = opening
     this.#term.beginOpening(streamIndex, opening)
-    if (opening.leftCount > 1) void this.#serveEarly()
+    // An older node waits for the whole shard. Its workers' leases would expire, and its ephemeral channels miss messages.
+    if (opening.leftCount > 1 && this.#context.allKnowOpening()) void this.#serveEarly()
     return opening
   }
 
@@ -319,8 +319,7 @@ export class ShardLeader implements Leadership {
   }
 
   async #serveEarly(): Promise<void> {
-    // An older node passes on no renewals until all logs are open, so its workers' leases must not run.
-    this.#earlyService = this.#context.allKnowOpening() ? 'all' : 'publishes'
+    this.#servesEarly = true
     // The first record of the term gives the mandate.
     await this.#term.writer.settled().catch(() => undefined)
     if (this.isOpening) this.onChange()

@@ -5,10 +5,12 @@ import path from 'node:path'
 import {
   decodeName,
   decodeState,
+  doAll,
   encodeName,
   type LogFiles,
   readCheckpoint,
   type SavedChannel,
+  type Steps,
   type TimeSlicer,
   readState,
   TopicFolder,
@@ -29,6 +31,7 @@ export class ReadTopics {
   readonly #topics: Contents['topics']
   readonly #restored: RestoredTopics
   readonly #context: TopicsContext
+  readonly #written = new Set<TopicName>()
   /** By name. */
   readonly epochs: ReadonlyMap<TopicName, number>
 
@@ -49,26 +52,49 @@ export class ReadTopics {
 
   /** Creates a topic's folder, which appears only when it is complete. @throws file system errors, or the slicer's stop reason. */
   async write(name: TopicName, slicer: TimeSlicer): Promise<TopicFolder> {
+    await slicer.pauseIfDue()
+    const log = this.#restored.log(this.epochs.get(name)!)
+    await log.join(slicer)
+    log.discard()
+    // Opening a log does not notice every missing file, and it may have waited here for a while.
+    if (this.#context.role === 'shard') log.checkFiles()
+    return slicer.run(this.#complete(name))
+  }
+
+  /**
+   * Creates at once the folders of the other topics that have messages, for a copy that will not be
+   * opened. They lack old messages that were read out of order and not merged yet.
+   *
+   * @throws file system errors.
+   */
+  writeRest(): void {
+    for (const [name, epoch] of this.epochs) {
+      if (this.#written.has(name) || !this.#restored.has(epoch)) continue
+      const log = this.#restored.log(epoch)
+      log.write()
+      log.discard()
+      doAll(this.#complete(name))
+    }
+  }
+
+  /** Adds the metadata to a closed log, and moves it into place. */
+  *#complete(name: TopicName): Steps<TopicFolder> {
     const { files, role } = this.#context
     const epoch = this.epochs.get(name)!
     const topic = this.#topics.get(epoch)!
     const state = topic.state!
-    await slicer.pauseIfDue()
     const log = this.#restored.log(epoch)
-    await log.join(slicer)
-    log.discard()
-    // Opening a log does not notice every missing file, and it may have waited here for a while.
-    if (role === 'shard') log.checkFiles()
     const draft = new TopicFolder(files, log.folder, name, epoch, state, false)
     draft.isRebuilt = role === 'shard'
     draft.writeState(state)
     if (topic.settings !== undefined) draft.writeSettings(topic.settings)
     for (const [channel, checkpoint] of checkpointFiles(topic)) {
-      await slicer.run(draft.writeChannelInSteps(channel, [checkpoint], false))
-      await slicer.pauseIfDue()
+      yield* draft.writeChannelInSteps(channel, [checkpoint], false)
+      yield
     }
     const folder = path.join(this.#root, encodeName(name))
     files.rename(log.folder, folder)
+    this.#written.add(name)
     return new TopicFolder(files, folder, name, epoch, state, false)
   }
 }

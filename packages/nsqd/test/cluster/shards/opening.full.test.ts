@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { type Steps, ShardTopics } from '@tsq/broker'
+import { type Steps, ShardTopics, StoredLog } from '@tsq/broker'
 import type { ShardLeader } from '@tsq/cluster/testing'
 import { SEED } from '@tsq/testing'
 
@@ -14,7 +14,15 @@ import type { SimulatedCluster } from '../simulation/cluster.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
 import { runScenario } from '../simulation/scenario.ts'
 import { addIdleTopics, slowOpenings, workOf } from '../simulation/slow-openings.ts'
-import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from '../support.ts'
+import {
+  beginPublish,
+  CHANNEL,
+  clusterWith,
+  idsOf,
+  leaderOf,
+  publishTo,
+  subscribe,
+} from '../support.ts'
 
 /** It comes first in the order of a takeover, and {@link TOPIC} last. */
 const LARGE = 'idle-0'
@@ -173,15 +181,39 @@ test('a partition that is not open counts as unknown, and neither as absent nor 
   assert.deepEqual([TOPIC, LARGE, undefined].map(isSearched), [false, false, false])
   await cluster.timeline.pass(150)
   assert.deepEqual([TOPIC, LARGE, undefined].map(isSearched), [true, false, false])
+  for (const { broker, clock, coordinator } of cluster.listening) {
+    const [partition] = partitionSnapshots(coordinator, broker.find(TOPIC)!, new Lags(clock))!
+    assert.equal(partition!.leader, leader.name)
+  }
   assert.equal(depthOf(cluster, TOPIC), 1)
 })
 
-test('emptying a channel opens its partition, and is confirmed only then', async () => {
+test('emptying a channel opens its partition, and it and a deletion are confirmed then', async () => {
   const cluster = await setUp()
   using _ = withBacklog(cluster)
   const { leader, other } = await takeOver(cluster)
   await cluster.change({ kind: 'empty', channel: CHANNEL }, TOPIC, other)
   assert.equal(ledBy(leader).find(TOPIC)!.channels.get(CHANNEL)!.depth.stats().depth, 0)
+  await cluster.change({ kind: 'delete' }, TOPIC, other)
+})
+
+test('a term that ends early leaves the messages of unopened logs in its copy, and has closed gapless subscribers', async () => {
+  const cluster = await setUp()
+  let closedCount = 0
+  for (const node of cluster.nodes)
+    node.connect({ onClosed: () => (closedCount += 1) }).send(`SUB ${LARGE} e#ephemeral gapless\n`)
+  await cluster.timeline.pass(100)
+  using _ = withBacklog(cluster)
+  const { leader } = await takeOver(cluster)
+  assert.equal(closedCount, 3)
+  const led = ledBy(leader)
+  assert.equal(led.find(TOPIC), undefined)
+  led.end('its stream was replaced')
+  const log = StoredLog.allIn(leader.files, led.localCopy.folder).find(
+    ({ name }) => name === TOPIC,
+  )!
+  const messages = [...log.messages(0)].filter((one) => one !== undefined)
+  assert.deepEqual([log.channels, messages.length], [[CHANNEL], 1])
 })
 
 for (const end of ['kill', 'stop'] as const) {
@@ -204,18 +236,19 @@ for (const end of ['kill', 'stop'] as const) {
   })
 }
 
-test('beside an older node, nothing is delivered until the whole shard is open', async (t) => {
+test('beside an older node, nothing is served until the whole shard is open', async (t) => {
   const cluster = await setUp()
   for (const { coordinator } of cluster.nodes)
     t.mock.method(coordinator.peers, 'lacking', (feature: string) =>
       feature === 'opening' ? ['old'] : [],
     )
   using backlog = withBacklog(cluster)
-  const { other } = await takeOver(cluster)
+  leaderOf(cluster)!.kill()
+  await cluster.timeline.pass(5_000)
   const deliveries = subscribe(cluster, ({ respond }) => respond('FIN'))
-  assert.ok(await publishTo(cluster, other, { id: 1, key: 0 }))
+  const responses = beginPublish(cluster.listening[0]!, 1)
   await cluster.timeline.pass(3_000)
-  assert.deepEqual(idsOf(deliveries), [])
+  assert.deepEqual([responses, idsOf(deliveries)], [[], []])
   backlog.end()
   await cluster.timeline.pass(500)
   assert.deepEqual(idsOf(deliveries), [0, 1])

@@ -56,9 +56,11 @@ export class ShardOpening implements OpeningTopics {
     return new Set(this.#jobs.values()).size
   }
 
-  /** False also for a log that the shard lacks. */
+  /** False also for a log that the shard has never had in this term. */
   isOpen(name: string): boolean {
-    return !this.#jobs.has(name) && this.#parts.topics.find(name) !== undefined
+    const { read, topics } = this.#parts
+    if (this.#jobs.has(name)) return false
+    return read.epochs.has(name as TopicName) || topics.find(name) !== undefined
   }
 
   prioritize(name: string, waiter: Waiter): void {
@@ -73,8 +75,16 @@ export class ShardOpening implements OpeningTopics {
     await Promise.all(Array.from(jobs, (job) => openings.add(job, this.#stopping.signal)))
   }
 
+  /** Completes the local copy, which is the last one if the term ends because NATS has lost the stream. */
   stop(): void {
+    if (this.#stopping.signal.aborted) return
     this.#stopping.abort(new Error('the term has ended'))
+    try {
+      this.#parts.read.writeRest()
+    } catch (error) {
+      const text = `the local copy lacks the topics that were not open yet - ${(error as Error).message}`
+      this.#parts.topics.logger.warn(text, { about: 'cluster' })
+    }
   }
 
   async #open(names: readonly TopicName[], slicer: TimeSlicer): Promise<void> {
