@@ -18,6 +18,7 @@ import { ENTRY } from '../record/record.ts'
 import { pause, retryForever } from '../retry.ts'
 import { StreamLost } from '../stream/fenced-appender.ts'
 import { REPLICAS, type StreamView } from '../stream/replica-streams.ts'
+import { lastOwnerOf } from '../term/owners.ts'
 import { StreamRestore } from '../term/stream-restore.ts'
 import { type AdoptedStream as AdoptedView, messagesLeft } from '../stats.ts'
 
@@ -65,6 +66,7 @@ export class AdoptedStream implements AdoptedView {
   /** Aborts restoring and opening. */
   readonly #signal: AbortSignal
   readonly #term: StreamTerm | undefined
+  readonly #termNumber: number | undefined
   #restore: StreamRestore | undefined
   #topics: AdoptedTopics | undefined
   readonly #nodeId: number
@@ -101,6 +103,7 @@ export class AdoptedStream implements AdoptedView {
     this.from = owner.from ?? owner.http
     this.#owner = { ...owner, from: this.from }
     if (claim !== undefined) {
+      this.#termNumber = claim.term.number
       this.#term = new StreamTerm(context, claim, () => ({
         ...this.#own.ownerRecord(this.#owner),
         from: this.from,
@@ -236,7 +239,9 @@ export class AdoptedStream implements AdoptedView {
     const { streamName } = this
     const preserved = this.#term?.isPreserved === true ? this.#term : undefined
     const attempt = async (): Promise<void> => {
+      await this.#checkStillOwned()
       await this.#own.inherit({ ...this.#owner, settled: [...this.#owner.settled, streamName] })
+      await this.#checkStillOwned()
       await (preserved?.retire() ?? replicaStreams.delete(streamName))
     }
     try {
@@ -256,6 +261,22 @@ export class AdoptedStream implements AdoptedView {
       )
     this.#isSettled = true
     await this.#leave('settled')
+  }
+
+  /**
+   * A deletion is not fenced. While this node was cut off, another may have adopted the stream and handed it back to its node,
+   * which now publishes to it. No node takes back a stream that is recorded as settled, so a check after that record is final.
+   *
+   * @throws the abort reason if the stream must not be deleted, or another error if that is unknown.
+   */
+  async #checkStillOwned(): Promise<void> {
+    if (this.#termNumber === undefined) return
+    const { signal } = this.#stopping
+    const owner = await lastOwnerOf(this.#context.replicaStreams, this.streamName)
+    if (owner === undefined) return
+    if (owner.term <= this.#termNumber && owner.ownerRecord.isOffered !== true) return
+    if (!signal.aborted) await this.#lost()
+    signal.throwIfAborted()
   }
 
   /** A stream that takes no writes can free its space only by being deleted. */

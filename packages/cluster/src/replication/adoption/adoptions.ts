@@ -164,7 +164,8 @@ export class Adoptions implements UnlistedStreamsHost {
 
   async #poll(): Promise<void> {
     const { replicaStreams, clock } = this.#context
-    const last = this.#own.term?.writer.last ?? 0
+    const { term } = this.#own
+    const last = term?.writer.last ?? 0
     const polledMs = clock.now()
     let views: StreamView[]
     try {
@@ -176,7 +177,8 @@ export class Adoptions implements UnlistedStreamsHost {
       this.#detector.reset()
       return
     }
-    this.#own.poll(views, last)
+    // A stream that was taken back keeps its name, and an older listing would make its purge look like damage.
+    if (this.#own.term === term) this.#own.poll(views, last)
     for (const stream of this.adopted.values()) stream.listed(views)
     this.#unlisted.listed(views)
     void this.owners.update(views.filter(({ streamName }) => !this.isOurs(streamName)))

@@ -101,6 +101,53 @@ test('an adopter whose withdrawal comes after the claim deletes nothing', async 
   assert.equal(back.replication.streamName, name)
 })
 
+test('an adopter that has missed the stream in one listing leaves it to its node', async (t) => {
+  const { replicaStreams, first, second, name } = await delivered()
+  const without = async () => (await replicaStreams.list()).filter((one) => one.streamName !== name)
+  t.mock.method(second.link, 'list', without, { times: 1 })
+  await pass([second], 2 * ADOPTED_MS)
+  replicaStreams.lacksThirdServer = true
+  const back = first.afterKill()
+  await pass([back, second], 8_000)
+  replicaStreams.lacksThirdServer = replicaStreams.isServerDown = false
+  await publish(back, second, 'four')
+  assert.equal(back.replication.streamName, name)
+})
+
+test('a superseded adopter does not delete the stream that its successor has handed back', async (t) => {
+  const { replicaStreams, first, second } = await twoNodes()
+  const name = first.replication.streamName!
+  replicaStreams.isServerDown = true
+  // Its writer gets no response, and so does not learn of the successor.
+  const streamOf = second.link.stream.bind(second.link)
+  t.mock.method(second.link, 'stream', (streamName: string) => ({
+    ...streamOf(streamName),
+    firstFrom: () => Promise.reject(new Error('no answer')),
+  }))
+  await pass([second], ADOPTED_MS + 6_000)
+  const late = second.broker.subscribe('t', 'c')
+  await pass([second], 1_000)
+  second.link.refuses = (streamName) => streamName === name
+  const third = new TestNode(3, replicaStreams)
+  await pass([second, third], ADOPTED_MS + 6_000)
+  const reader = third.broker.subscribe('t', 'c')
+  await pass([second, third], 1_000)
+  finishAll(third, reader)
+  await pass([second, third], 3_000)
+  replicaStreams.lacksThirdServer = true
+  const back = first.afterKill()
+  await pass([back, second, third], 8_000)
+  assert.equal(back.replication.streamName, name)
+  assert.deepEqual(
+    second.replication.adopted.map(({ state }) => state),
+    ['served'],
+  )
+  finishAll(second, late)
+  await pass([back, second, third], 3_000)
+  assert.ok(replicaStreams.byName.has(name))
+  await publish(back, third, 'four')
+})
+
 for (const reason of ['the server is back', 'its node has another', 'an operator has deleted it']) {
   test(`the stream is given up once ${reason}`, async () => {
     const { replicaStreams, first, second, name } = await delivered()
