@@ -519,6 +519,10 @@ export class ShardLeader implements Leadership {
       catalog.refresh().catch(() => undefined)
       throw new NotDelivered('its catalog lags')
     }
+    if (part === undefined && !this.#hasReadCatalog && hasHadLog(entry!, this.shard)) {
+      void this.#updateAfterReadingCatalog(topic)
+      throw new NotDelivered('its catalog may lag')
+    }
     return entry!.layout?.generation === generation ? part : undefined
   }
 

@@ -45,6 +45,18 @@ test('a successor whose catalog lags does not take a deleted partition for lost'
   assert.deepEqual(cluster.history.violations, [])
 })
 
+test('a publish waits while a successor finds out whether its partition is lost', async (t) => {
+  const { cluster, timeline, leader, others } = await onePartition()
+  await timeline.pass(2_000)
+  for (const { coordinator } of others)
+    t.mock.method(coordinator.catalog, 'refresh', () => Promise.reject(new Error('no response')))
+  leader.kill()
+  cluster.nats.shards.byName.clear()
+  assert.ok(await timeline.until(() => leaderOf(cluster) !== undefined, 30_000))
+  timeline.after(3_000, () => t.mock.restoreAll())
+  assert.ok(await publishTo(cluster, others[0]!, { id: 1, key: 1 }))
+})
+
 test('a message is delivered only once NATS has it', async () => {
   const { cluster, timeline, leader } = await onePartition()
   const deliveries = subscribe(cluster, finish)
