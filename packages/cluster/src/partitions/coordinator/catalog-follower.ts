@@ -46,7 +46,8 @@ export class CatalogFollower {
     restored.load(catalog)
     streams.metrics.watchRestores = (loss) => {
       const before = catalog.entries
-      return () => isRestoredSince(loss, before, catalog.entries)
+      const noticedMs = broker.clock.wallMs()
+      return () => isRestoredSince(loss, before, catalog.entries, noticedMs)
     }
     broker.catalog = topics
     own.catalogRevision = 0
