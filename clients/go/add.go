@@ -23,7 +23,7 @@ type Replace string
 
 const (
 	// ReplaceWaiting replaces a waiting or delayed job, and changes nothing if the job is running.
-	// A transaction cannot be told that, so there the new job runs after a running one.
+	// A transaction cannot be told that, so there the new job is added beside a running one.
 	ReplaceWaiting Replace = "waiting"
 	// ReplaceAfterRun does the same, but if the job is running, the new one runs after it.
 	ReplaceAfterRun Replace = "after"

@@ -151,7 +151,8 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
             attempts: Replaces the queue's `attempts` for this job.
             retry: Replaces the queue's `retry` for this job.
             replace: Replace the waiting or delayed job with this id. If that is running, nothing
-                changes, but with `"after"` or a `transaction` the new job runs after it.
+                changes, but with `"after"` the new job runs after it. In a `transaction`, `True`
+                adds the new job beside the running one.
             transaction: A PostgreSQL connection, cursor or session of psycopg, asyncpg, Django or
                 SQLAlchemy. The job is written to the outbox, and runs only if that commits.
             timeout: Replaces the queue's `timeout`, so that a web request can fail quickly.

@@ -166,16 +166,16 @@ class _FakeTopic:
         """There are no settings to keep."""
 
     async def add(self, waiter: Waiter, jobs: list[Outgoing], transaction: object) -> list[Added]:
-        results = [job.result(self._add(job)) for job in jobs]
+        results = [job.result(self._add(job, transaction)) for job in jobs]
         return results if transaction is None else [job.result("outbox") for job in jobs]
 
-    def _add(self, job: Outgoing) -> AddStatus:
+    def _add(self, job: Outgoing, transaction: object = None) -> AddStatus:
         status: AddStatus = "added"
         if (earlier := self._by_id.get(job.id)) is not None:
             is_recent = self._server._now - earlier.added < _DEDUPE_FOR
             if not job.replace and (is_recent or earlier.state in ("waiting", "running")):
                 return "duplicate"
-            if earlier.state == "running" and job.replace != "after":
+            if earlier.state == "running" and job.replace != "after" and transaction is None:
                 return "running"
             if earlier.state == "waiting":
                 earlier.state = status = "replaced"
