@@ -146,22 +146,22 @@ test('a failing disk hides unsaved files only if it has one cause for all of the
 })
 
 test('a node that accepts the connection but does not answer may have a hung disk', async (t) => {
-  const api = new Api({ requestTimeoutMs: 300 })
-  t.after(() => api.close())
   const { address } = await upstream(t, {
     '/silent': () => undefined,
     '/reset': (request) => void request.socket.destroy(),
   })
-  const findingFor = async (path: string) => {
+  const findingFor = async (path: string, requestTimeoutMs: number) => {
+    const api = new Api({ requestTimeoutMs })
+    t.after(() => api.close())
     const error = await api.getText(address, path).catch((cause: unknown) => cause)
     assert.ok(error instanceof SourceError)
     const { message, ...failure } = failureOf(error)
     return unreachableFinding({ ...failure, error: message })
   }
-  const silent = await findingFor('/silent')
+  const silent = await findingFor('/silent', 300)
   assert.equal(silent.code, 'UNREACHABLE')
   assert.match(silent.next, /does not answer.*hung disk.*stopped.*descriptors/)
-  assert.match((await findingFor('/reset')).next, /^Check that it is running/)
+  assert.match((await findingFor('/reset', 60_000)).next, /^Check that it is running/)
 })
 
 test('a node whose certificate is not accepted is not taken for a stopped one', () => {
