@@ -104,13 +104,7 @@ async function join(stage: Stage, options: SiteOptions): Promise<void> {
   for (const machine of machines) await stage.untilNatsIsHealthy(machine)
   for (const { nsqd } of added) nsqd.start()
   for (const machine of added) await stage.untilReady(machine)
-  await asFault(stage, {}, async () => {
-    // The clients have no other machine yet.
-    const outage = { startMs: performance.now(), endMs: Infinity }
-    stage.outages.push(outage)
-    await restart(stage, first)
-    outage.endMs = performance.now()
-  })
+  await asFault(stage, {}, () => restart(stage, first))
 }
 
 /** The NSQ clients stay on the first machine until it disconnects them. */
