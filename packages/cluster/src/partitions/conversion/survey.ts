@@ -32,6 +32,8 @@ export interface Survey {
   readonly absent: readonly string[]
   /** The replica streams that may have messages of the topic, and for which no node has answered. */
   readonly unseen: readonly string[]
+  /** Likewise, those of running nodes that were not asked because another node is too old. */
+  readonly unasked?: readonly string[]
 }
 
 export interface Source extends SourceReport {
@@ -66,8 +68,10 @@ export async function survey(context: OperationsContext, topic: TopicName): Prom
     owners.filter((one) => !isSeen(one) && mayHave(one, topic)).map((one) => one.streamName)
   if (old.length > 0) {
     const absent = [`upgrade every nsqd first; too old: ${old.join(', ')}`]
-    // The running nodes report their logs once the topic is partitioned.
-    return { members: [], absent, unseen: unseen((owner) => isHeard(context, owner)) }
+    // The old nodes announce their logs once the topic is partitioned. The others take themselves off the
+    // catalog's list if they have none. If they had to add themselves, they could fail before that.
+    const unasked = unseen((one) => !isHeard(context, one) || old.includes(one.ownerRecord.http))
+    return { members: [], absent, unseen: unseen((owner) => isHeard(context, owner)), unasked }
   }
   const answers = await Promise.allSettled(
     [peers.self, ...peers.others].map((node) =>
