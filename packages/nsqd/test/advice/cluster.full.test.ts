@@ -293,7 +293,7 @@ testAdvice('HANDOVER.wait', async (follow) => {
 testAdvice('SHARD_UNREADABLE.space', async (follow) => {
   const { cluster, leader, others, look, pass, publish } = await staged()
   leader.kill()
-  for (const { disk } of others) disk.fail('rename', inputOutput, /^whole$/)
+  for (const { disk } of others) disk.fail('rename', inputOutput, /^\d+$/)
   await pass(25)
   await follow(look, async () => {
     for (const { disk } of others) disk.heal()
