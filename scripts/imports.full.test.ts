@@ -78,6 +78,7 @@ interface Manifest {
 }
 
 const packages = [...PACKAGE_FOLDERS.keys()]
+const packagesByName = new Map(packages.map((folder) => [manifestOf(folder).name, folder]))
 
 function manifestOf(name: string): Manifest {
   const file = at(`${name}/package.json`)
@@ -101,13 +102,15 @@ const IMPORTS = [
   /\bimport\s*\(\s*['"]([^'"]+)['"]/g,
 ]
 
+function importsOf(file: string): Import[] {
+  const source = withoutComments(readFileSync(file, 'utf8'))
+  return IMPORTS.flatMap((pattern) =>
+    [...source.matchAll(pattern)].map((match) => ({ file, from: match[1]! })),
+  )
+}
+
 function importsIn(folder: string): Import[] {
-  return sourcesIn(folder).flatMap((file) => {
-    const source = withoutComments(readFileSync(file, 'utf8'))
-    return IMPORTS.flatMap((pattern) =>
-      [...source.matchAll(pattern)].map((match) => ({ file, from: match[1]! })),
-    )
-  })
+  return sourcesIn(folder).flatMap(importsOf)
 }
 
 /** The package that is imported, `@scope/name` or `name`; undefined for files and Node's own modules. */
@@ -121,12 +124,52 @@ function packageOf({ from }: Import): string | undefined {
 
 /** The folder of the package if it is ours. */
 function oursOf(name: string): string | undefined {
-  return packages.find((candidate) => manifestOf(candidate).name === name)
+  return packagesByName.get(name)
 }
 
 function describe({ file, from }: Import): string {
   return `${path.relative(root, file)} imports ${from}`
 }
+
+/** The folders of a TypeScript project and of all that `tsc -b` builds before it. */
+function projectsBuiltFor(folder: string, found = new Set<string>()): Set<string> {
+  if (found.has(folder)) return found
+  found.add(folder)
+  const config = readFileSync(path.join(folder, 'tsconfig.json'), 'utf8')
+  const { references = [] } = JSON.parse(config) as { references?: { path: string }[] }
+  for (const reference of references) projectsBuiltFor(path.join(folder, reference.path), found)
+  return found
+}
+
+/** The TypeScript files below a folder, without output, dependencies and nested projects. */
+function ownSourcesIn(folder: string): string[] {
+  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    const file = path.join(folder, entry.name)
+    if (!entry.isDirectory()) return /\.tsx?$/.test(file) ? [file] : []
+    if (/^(\.|dist$|node_modules$)/.test(entry.name)) return []
+    return existsSync(path.join(file, 'tsconfig.json')) ? [] : ownSourcesIn(file)
+  })
+}
+
+// Projects are compiled in parallel. Without the reference, a build still works where earlier output
+// exists, but in a clean checkout it depends on which project finishes first.
+test('each TypeScript project refers to the packages that it imports', () => {
+  const projects = projectsBuiltFor(root)
+  projects.delete(root)
+  assert.ok(projects.size > packages.length)
+  const wrong = [...projects].flatMap((project) => {
+    const built = projectsBuiltFor(project)
+    return ownSourcesIn(project)
+      .flatMap(importsOf)
+      .filter((one) => {
+        // This entry point is JavaScript, so it needs no build.
+        if (one.from === '@tsq/testing/fast-check') return false
+        const imported = oursOf(packageOf(one) ?? '')
+        return imported !== undefined && !built.has(at(imported))
+      })
+  })
+  assert.deepEqual(wrong.map(describe), [])
+})
 
 test('every package is in the dependency table', () => {
   assert.deepEqual(
