@@ -6,6 +6,7 @@ import type { TopicName } from '@tsq/protocol'
 import * as json from '../../json-codec.ts'
 import { pause } from '../../replication/retry.ts'
 import { allOwners, type StreamOwner } from '../../replication/term/owners.ts'
+import { NotDelivered } from '../../replication/transport.ts'
 import { allPartitions, SCHEDULES_SHARD, unfinishedRestore } from '../catalog/entry.ts'
 import type { OperationsContext } from '../operations-context.ts'
 import {
@@ -73,21 +74,44 @@ export async function survey(context: OperationsContext, topic: TopicName): Prom
     const unasked = unseen((one) => !isHeard(context, one) || old.includes(one.ownerRecord.http))
     return { members: [], absent, unseen: unseen((owner) => isHeard(context, owner)), unasked }
   }
-  const answers = await Promise.allSettled(
-    [peers.self, ...peers.others].map((node) =>
-      ask(context, node, { topic, id: '', step: 'report' }),
-    ),
-  )
-  const members: Member[] = []
-  const absent: string[] = []
-  for (const answer of answers) {
-    if (answer.status === 'fulfilled') members.push(answer.value)
-    else absent.push((answer.reason as Error).message)
-  }
-  if (absent.length === 0) absent.push(...(await unserved(context, owners, members)))
+  const { members, absent } = await askForReports(context, topic, owners)
   const isServed = ({ streamName }: StreamOwner): boolean =>
     members.some(({ report }) => report.streams.includes(streamName))
   return { members, absent, unseen: absent.length === 0 ? [] : unseen(isServed) }
+}
+
+/**
+ * A process stays announced for some seconds after it has ended, and by then its node may be back as
+ * a new one. So a process that is gone does not matter once the others serve every replica stream.
+ */
+async function askForReports(
+  context: OperationsContext,
+  topic: TopicName,
+  owners: readonly StreamOwner[],
+): Promise<Pick<Survey, 'members' | 'absent'>> {
+  const { peers } = context
+  const nodes = peers.all
+  const answers = await Promise.allSettled(
+    nodes.map((node) => ask(context, node, { topic, id: '', step: 'report' })),
+  )
+  const members: Member[] = []
+  const failures: string[] = []
+  const gone: string[] = []
+  for (const [i, answer] of answers.entries()) {
+    if (answer.status === 'fulfilled') {
+      members.push(answer.value)
+      continue
+    }
+    const { id } = nodes[i]!
+    const { message, cause } = answer.reason as Error
+    failures.push(message)
+    const isGone = cause instanceof NotDelivered || peers.find(id) === undefined
+    if (isGone && id !== peers.self.id) gone.push(id)
+  }
+  if (failures.length > gone.length) return { members, absent: failures }
+  const absent = await unserved(context, owners, members)
+  if (absent.length === 0) for (const id of gone) peers.forget(id)
+  return { members, absent }
 }
 
 function mayHave({ ownerRecord }: StreamOwner, topic: TopicName): boolean {

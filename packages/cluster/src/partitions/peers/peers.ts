@@ -223,6 +223,11 @@ export class Peers {
       : undefined
   }
 
+  /** Ends the last announcement of a process early. A further one counts as usual. */
+  forget(id: string): void {
+    this.#announced.delete(id)
+  }
+
   /** When another node last announced itself; -Infinity if it is unknown. */
   heardMs(id: string): number {
     const announced = this.#announced.get(id)

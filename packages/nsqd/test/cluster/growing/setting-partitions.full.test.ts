@@ -26,6 +26,28 @@ test('while a node is down, searches cannot tell until its log has moved', async
   assert.deepEqual([await world.find(1), await world.find(9)], [FOUND, NOT_FOUND])
 })
 
+for (const end of ['stop', 'kill'] as const) {
+  test(`the messages move although a node's former process is still announced after a ${end}`, async () => {
+    const world = await joinedWorld()
+    const { timeline } = world.cluster
+    await timeline.wait(Promise.resolve(world.a[end]()))
+    await timeline.wait(world.a.start())
+    await timeline.pass(500)
+    assert.equal(world.process(2).coordinator.peers.others.length, 3)
+    const { warnings = [] } = await world.set({ partitions: 1 })
+    assert.doesNotMatch(warnings.join(), /no messages were moved/)
+    await world.stop(world.a)
+    assert.deepEqual([await world.find(1), await world.find(9)], [FOUND, NOT_FOUND])
+  })
+}
+
+test('a node that has only just stopped keeps the messages from moving', async () => {
+  const world = await joinedWorld()
+  await world.cluster.timeline.wait(world.a.stop())
+  assertPartitioned(await world.set({ partitions: 2 }), 2, /no messages were moved: 10\.0\.0\.1:2/)
+  assert.equal(await world.find(1), CANNOT_TELL)
+})
+
 test('a stopped node does not affect a queue that it has never had', async () => {
   const world = await joinedWorld()
   await world.stop(world.a)
