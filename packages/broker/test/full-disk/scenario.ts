@@ -13,6 +13,7 @@ import assert from 'node:assert/strict'
 
 import { Random } from '@tsq/testing'
 
+import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import type { BrokerOptions } from '../../src/settings/options.ts'
 import { PublishFailure } from '../../src/log/outcomes.ts'
 import { CHANNEL, DATA_PATH, ManualBroker, TOPIC } from '../support/manual-broker.ts'
@@ -70,6 +71,12 @@ function planOf(random: Random, diskKib = random.pick([2_048, 3_072])): Plan {
   }
 }
 
+interface Crash {
+  readonly files: RecordingFiles
+  readonly pending: readonly number[]
+  readonly wallMs: number
+}
+
 class Scenario {
   readonly plan: Plan
   readonly #random: Random
@@ -78,7 +85,7 @@ class Scenario {
   readonly #pending = new Set<number>()
   readonly #failing = new Set<number>()
   readonly #lastOfKey = new Map<number, number>()
-  readonly #crashes: { readonly files: RecordingFiles; readonly pending: number[] }[] = []
+  readonly #crashes: Crash[] = []
   #changes = 0
   #hasHadFreeBlock = false
   #published = 0
@@ -115,7 +122,7 @@ class Scenario {
     assert.ok(this.#publish(10), 'publishes are accepted again')
     assert.equal(this.#broker.failure(), undefined)
     if (filledBy === 'publishers') assert.equal(this.#disk.refusals, 0)
-    for (const { files, pending } of this.#crashes) assertRecovers(files, pending)
+    for (const crash of this.#crashes) assertRecovers(crash)
     return this.#published
   }
 
@@ -207,12 +214,12 @@ class Scenario {
     const files = isCut
       ? this.#disk.afterPowerCut(this.#random, this.#random.chance(0.5))
       : this.#disk.afterKill()
-    this.#crashes[at] = { files, pending: [...this.#pending] }
+    this.#crashes[at] = { files, pending: [...this.#pending], wallMs: this.#broker.clock.wallMs() }
   }
 }
 
-function assertRecovers(files: RecordingFiles, pending: readonly number[]): void {
-  const broker = new ManualBroker(files)
+function assertRecovers({ files, pending, wallMs }: Crash): void {
+  const broker = new ManualBroker(files, {}, new ManualClock(wallMs))
   let end = 0
   for (const { firstSequence, endSequence } of broker.topic(TOPIC).log.segments!.list) {
     assert.ok(firstSequence >= end, 'segments do not overlap')
