@@ -50,6 +50,13 @@ export class PermitRequests implements PermitSource {
   }
 
   async request(request: PermitRequest): Promise<Permits> {
+    // A node that is cut off outlives the others' announcements and would take itself for the keeper,
+    // while its partitions still deliver until their mandates end. Other topics must deliver without NATS.
+    if (
+      !this.#peers.hearsItself &&
+      this.#broker.find(request.topic)?.settings.isPartitioned === true
+    )
+      throw new NotDelivered('this node cannot tell which one keeps the rate limit')
     const { id } = this.#keeper
     if (id === this.#peers.self.id) return { count: (await this.#grant(request)).count }
     const body = json.toBytes(REQUEST, request)
