@@ -30,9 +30,26 @@ test('the side that starts alternates, and pairs within the limit end the compar
 })
 
 test('pairs that disagree are joined by more, and none is discarded', async () => {
-  const { ratios, ratio } = await compared([10, 20, 20, 20, 20, 10], 2)
-  assert.deepEqual(ratios, [1, 2, 2, 2])
-  assert.equal(ratio, 2)
+  const { ratios, ratio } = await compared([20, 10, 10, 10, 10, 20], 2)
+  assert.deepEqual(ratios, [2, 1, 1, 1])
+  assert.equal(ratio, 1)
+})
+
+test('a slowdown is named after both orders of starting', async () => {
+  const { order, ratios, ratio } = await compared(
+    Array.from({ length: 48 }, () => 12),
+    6,
+  )
+  assert.deepEqual([order[0], order[16], ratios.length, ratio], ['baseline', 'current', 16, 1.2])
+})
+
+test('a cost of being started second is not taken for a slowdown', async () => {
+  let started = 0
+  const { ratio } = await compare(async function* () {
+    const cost = started++ % 2 === 0 ? 10 : 12.5
+    for (;;) yield cost
+  }, 6)
+  assert.ok(ratio < LIMIT, String(ratio))
 })
 
 test('a result at the limit ends too, and uses several servers', async () => {

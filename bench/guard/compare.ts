@@ -25,16 +25,19 @@ export interface Comparison {
  * A shared machine changes its speed by more than the limit every few seconds. So both sides' servers stay up, which keeps the
  * runs of a pair close in time, and the number of pairs follows a sequential sign test: it ends once the pairs on one side of the
  * limit outnumber the others by `lead`, or after eight times as many pairs. All of them count.
+ *
+ * In some workloads, the servers that are started second cost more for as long as they run. That side is the current one at first,
+ * and changes with each start. A lead above the limit ends the comparison only when both orders have had the same number of pairs.
  */
 export async function compare(start: (side: Side) => Runs, lead: number): Promise<Comparison> {
   const runs: Record<Side, number[]> = { baseline: [], current: [] }
   const ratios: number[] = []
-  while (!isDecided(ratios, lead)) {
+  for (let starts = 0; !isDecided(ratios, lead); starts++) {
     const started = { baseline: start('baseline'), current: start('current') }
     try {
       for (let i = 0; i < PAIRS_PER_START && !isDecided(ratios, lead); i++) {
         const sides: Side[] = ['baseline', 'current']
-        for (const side of i % 2 === 0 ? sides : sides.toReversed()) {
+        for (const side of (starts + i) % 2 === 0 ? sides : sides.toReversed()) {
           const cost = Number((await started[side].next()).value)
           if (!(cost > 0 && cost < Infinity)) throw new Error(`with a cost of ${cost} (${side})`)
           runs[side].push(cost)
@@ -56,5 +59,7 @@ export async function compare(start: (side: Side) => Runs, lead: number): Promis
 function isDecided(ratios: readonly number[], lead: number): boolean {
   const above = ratios.filter((ratio) => ratio > LIMIT).length
   const within = ratios.length - above
-  return Math.abs(above - within) >= lead || ratios.length >= MAX_PAIRS_FACTOR * lead
+  const isBalanced = ratios.length % (2 * PAIRS_PER_START) === 0
+  if (above - within >= lead && isBalanced) return true
+  return within - above >= lead || ratios.length >= MAX_PAIRS_FACTOR * lead
 }
