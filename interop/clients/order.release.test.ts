@@ -132,6 +132,8 @@ for (const client of clients) {
       const flags = [`--nsqd-tcp-address=${nsqd.tcpAddress}`, '--topic=orders', '--channel=billing']
       const running = spawn(program, [...args, ...flags, post], { stdio: 'ignore' })
       t.after(() => running.kill('SIGKILL'))
+      // A client may exit by itself as soon as nsqd is killed.
+      const exited = once(running, 'exit')
       if (round < KILLS) {
         const enough = ((round + 1) * MESSAGES.length) / (KILLS + 1)
         await until('some are handled', () => handled >= enough, { timeoutMs: LIMIT_MS })
@@ -144,7 +146,7 @@ for (const client of clients) {
         await until('all are handled', isEmpty, { timeoutMs: LIMIT_MS, everyMs: 100 })
       }
       running.kill('SIGKILL')
-      await once(running, 'exit')
+      await exited
       if (round < KILLS) nsqd = await start()
     }
     assert.equal(progress.failure, undefined)
