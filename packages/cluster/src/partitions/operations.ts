@@ -59,6 +59,12 @@ export interface GrowOptions extends Pick<ChangeOptions, 'maxPauseMs'> {
   readonly isDryRun: boolean
 }
 
+/** A topic's layout, and a revision of the catalog that has it. */
+interface KnownLayout {
+  readonly generation: number
+  readonly revision: number
+}
+
 /** Changes a topic in the whole cluster. */
 export class Operations {
   readonly resizer: Resizer
@@ -133,6 +139,7 @@ export class Operations {
         return true
       })
     }
+    const known = this.#knownLayout(name)
     await deadline.retry(
       write,
       (error) => error instanceof ChangeRefused || error instanceof ResizeFailed,
@@ -141,6 +148,7 @@ export class Operations {
       name,
       deadline,
       allPartitions(before).map(({ shard }) => shard),
+      known,
     )
   }
 
@@ -270,12 +278,28 @@ export class Operations {
     )
   }
 
-  /** @param formerShards those of a topic that may have just been deleted. */
-  async #confirm(name: TopicName, deadline: Deadline, formerShards: number[]): Promise<void> {
+  #knownLayout(name: TopicName): KnownLayout | undefined {
+    const { catalog } = this.#context
+    const layout = catalog.get(name)?.layout
+    return layout && { generation: layout.generation, revision: catalog.revisionOf(name) }
+  }
+
+  /**
+   * @param formerShards those of a topic that may have just been deleted.
+   * @param known from before the change. If the node that made this layout has failed before confirming
+   * it, that is done now. It need not wait for a stopped node that has the layout and lacks only this change.
+   */
+  async #confirm(
+    name: TopicName,
+    deadline: Deadline,
+    formerShards: number[],
+    known?: KnownLayout,
+  ): Promise<void> {
     const { catalog } = this.#context
     const written = catalog.get(name)!
     if (written.layout !== undefined && written.confirmed < written.layout.generation) {
-      const revision = catalog.revisionOf(name)
+      const revision =
+        known?.generation === written.layout.generation ? known.revision : catalog.revisionOf(name)
       await deadline.retry(() => this.#checkNodesHave(revision))
       // They have added the channels that only they had.
       await deadline.retry(() => catalog.refresh())

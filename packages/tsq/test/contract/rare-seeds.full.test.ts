@@ -28,3 +28,6 @@ void test('a node restarts while a promoted message waits in its key', () =>
 
 void test('a finished job from the single node is replaced in another partition, and cancelled', () =>
   expectNoDifference(13, 1, 'growing'))
+
+void test('a conversion was never confirmed, and a node is down at the next change', () =>
+  expectNoDifference(10620334, 1, 'growing'))
