@@ -48,6 +48,6 @@ test('nsqd exits with a clear error if the data path is read-only', async (t) =>
     t.skip('mounting a tmpfs is not permitted: run as root on Linux')
     return
   }
-  disk.makeReadOnly()
+  await disk.makeReadOnly()
   assert.match(await refusal(disk.path), /is not writable - .*EROFS: read-only file system/)
 })

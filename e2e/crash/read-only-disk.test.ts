@@ -20,7 +20,7 @@ test('nsqd survives a file system that turns read-only, and recovers by itself',
   const nsqd = new NsqdProcess({ dataPath: disk.path, flags: SMALL_SEGMENTS })
   try {
     await nsqd.listening()
-    disk.makeReadOnly()
+    await disk.makeReadOnly()
     const consumer = await Client.open(nsqd.tcpAddress)
     await consumer.subscribe('orders', 'billing', 5)
     for (let i = 0; i < 20; i++) assert.equal(await consume(consumer), `m${i}`)

@@ -1,7 +1,9 @@
-import { spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { closeSync, fsyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+
+import { until } from '@tsq/testing'
 
 /** A small tmpfs. Requires permission to mount. */
 export class SmallDisk implements Disposable {
@@ -22,12 +24,21 @@ export class SmallDisk implements Disposable {
     return undefined
   }
 
-  makeReadOnly(): void {
-    spawnSync('mount', ['-o', 'remount,ro', this.path], { stdio: 'ignore' })
+  /** Linux refuses this while a file is open for writing, as `.running` is just after nsqd's start. */
+  async makeReadOnly(): Promise<void> {
+    await until('no file is open for writing', () => {
+      const env = { ...process.env, LC_ALL: 'C' }
+      const { status, stderr } = spawnSync('mount', ['-o', 'remount,ro', this.path], {
+        env,
+        encoding: 'utf8',
+      })
+      if (status !== 0 && !stderr.includes('busy')) throw new Error(stderr)
+      return status === 0
+    })
   }
 
   makeWritable(): void {
-    spawnSync('mount', ['-o', 'remount,rw', this.path], { stdio: 'ignore' })
+    execFileSync('mount', ['-o', 'remount,rw', this.path])
   }
 
   [Symbol.dispose](): void {
