@@ -2,7 +2,14 @@
 // Otherwise an application would declare them on the new nodes, which know neither their pauses nor
 // an operator's settings, and that declaration would then replace the settings here too.
 
-import { type Broker, type ClosedTopic, DECLARED, splitDeclared, TopicSettings } from '@tsq/broker'
+import {
+  type Broker,
+  type ClosedTopic,
+  DECLARED,
+  decodeDeclared,
+  splitDeclared,
+  TopicSettings,
+} from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
 
 import type { Catalog } from './catalog.ts'
@@ -46,13 +53,17 @@ function queueIn({ topicRules }: Broker, closed: ClosedTopic): LocalTopic | unde
   }
 }
 
-/** The cluster's values stay, except that an operator's value from here replaces a declared one. */
+/** The cluster's values stay, except that what an operator has set or removed here replaces a declared value. */
 function share(entry: TopicEntry, channel: ChannelName | undefined, local: LocalScope): void {
   const scope = channel === undefined ? entry : channelIn(entry, channel)
   const current = scope === undefined ? {} : settingsOf(scope)
-  const [, byOperator] = splitDeclared(current)
+  const [declared, byOperator] = splitDeclared(current)
   const offered = DECLARED in current ? splitDeclared(local.settings)[1] : local.settings
-  const values = Object.entries(offered).filter(
+  const declaredHere = decodeDeclared(local.settings[DECLARED])
+  const removed = Object.keys(declared)
+    .filter((name) => declaredHere[name] === declared[name] && !(name in local.settings))
+    .map((name) => [name, null] as const)
+  const values = [...Object.entries(offered), ...removed].filter(
     ([name]) => !(name in byOperator) && !(entry.layout && FIXED_SETTINGS.includes(name)),
   )
   applyChange(entry, { kind: 'set', channel, values: Object.fromEntries(values) })
