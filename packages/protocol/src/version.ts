@@ -3,4 +3,4 @@
  *
  * @category Producer
  */
-export const VERSION = '0.6.0'
+export const VERSION = '0.7.0'
