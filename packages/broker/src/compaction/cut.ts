@@ -100,6 +100,7 @@ export function findCutInPlace(segment: SegmentCuts): Cut | undefined {
  */
 export function findCutViaEnd(segment: SegmentCuts, roomBytes: number): Cut | undefined {
   let best: Cut | undefined
+  let fewestBlocks = blocksOf(segment.bytes)
   for (const cut of segment.fromEnd()) {
     const { offset, liveBytes, runs, batchOffset } = cut
     if (
@@ -109,7 +110,11 @@ export function findCutViaEnd(segment: SegmentCuts, roomBytes: number): Cut | un
     )
       break
     if (liveBytes === 0 || (batchOffset !== undefined && !canShorten(batchOffset))) continue
-    if (gainOf(segment, cut) > (best === undefined ? 0 : gainOf(segment, best))) best = cut
+    // Unlike those of a split, the copies end up in the same file, and fill the block of the cut.
+    const blocks = blocksOf(offset + liveBytes)
+    if (blocks >= fewestBlocks) continue
+    best = cut
+    fewestBlocks = blocks
   }
   return best
 }
@@ -122,7 +127,7 @@ function fitsAfter(segment: SegmentCuts, first: Cut, cut: Cut, roomBytes: number
   return cut.liveBytes - first.liveBytes <= roomBytes + gainOf(segment, first) * BLOCK_BYTES
 }
 
-/** How many blocks a cut frees, less those that the copies take. */
+/** How many blocks a split frees, less those that the copies take. */
 function gainOf(segment: SegmentCuts, { offset, liveBytes }: Cut): number {
   return blocksOf(segment.bytes) - blocksOf(offset) - blocksOf(liveBytes)
 }

@@ -9,3 +9,7 @@ const SEEDS = 12
 test('consumers empty a full disk, whatever filled it, and nothing is lost', async () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) await runScenario(seed)
 })
+
+test('compaction continues with one free block, if the copies fit into the block of the cut', async () => {
+  await runScenario(10620451)
+})
