@@ -74,6 +74,8 @@ export class Declaration {
   #wasTopicDeclared = false
   /** Whether `partitions` is more than a default. Only then does a later declaration try it again. */
   #statesPartitions = false
+  /** The incarnation that the client has named, if this node did not know it at first. */
+  #unknownIncarnation: string | undefined
   /** The declared values as last read. They grow with the schedules, and are consulted for each. */
   #decoded: { readonly raw?: RawValue | undefined; readonly values: Values } = { values: {} }
 
@@ -98,8 +100,20 @@ export class Declaration {
     return `catalog.${channelIn(entry, this.#channel)?.created ?? 0}`
   }
 
+  /**
+   * Whether the declaration repeats one that is still in effect, and so must change nothing. A new node
+   * may learn that only at a write, from the catalog. The settings are left alone from then on.
+   *
+   * @param incarnation from the response to the client's earlier declaration.
+   */
+  checkRepeat(incarnation: string | undefined): boolean {
+    if (this.#continues(incarnation)) return this.#isPresent
+    this.#unknownIncarnation = incarnation
+    return false
+  }
+
   /** Whether the topic is still the one that had this incarnation. It stays so when its node joins a cluster. */
-  continues(incarnation: string | undefined): boolean {
+  #continues(incarnation: string | undefined): boolean {
     if (incarnation === this.incarnation) return true
     const entry = this.#host.replication?.coordinator?.catalog.get(this.#name)
     return (
@@ -108,11 +122,11 @@ export class Declaration {
   }
 
   /** Whether an earlier declaration of the channel is in effect. */
-  get isPresent(): boolean {
+  get #isPresent(): boolean {
     return this.topic.settings.isDeclared && this.#hasRecord
   }
 
-  /** Whether the channel has declared values or versions. Unlike `isPresent`, it needs no queue. */
+  /** Whether the channel has declared values or versions. Unlike `#isPresent`, it needs no queue. */
   get #hasRecord(): boolean {
     return (
       this.topic.channels.has(this.#channel) &&
@@ -188,6 +202,8 @@ export class Declaration {
   }
 
   #merge(wanted: Wanted, scope: Scope): Plan {
+    if (this.#continues(this.#unknownIncarnation) && this.#isPresent)
+      return { change: {}, warnings: [] }
     const { settings } = select(wanted, (name) => this.#veto(name) === undefined)
     const { change, warnings } = merge({ ...wanted, settings }, scope)
     const effects: Record<string, string> = {}

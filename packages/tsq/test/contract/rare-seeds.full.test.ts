@@ -32,5 +32,5 @@ void test('a finished job from the single node is replaced in another partition,
 void test('a conversion was never confirmed, and a node is down at the next change', () =>
   expectNoDifference(10620334, 1, 'growing'))
 
-void test('an operator has removed a declared setting, and a new node gets the declaration first', () =>
+void test('an operator has removed a declared setting, and a new node learns of the queue during a declaration', () =>
   expectNoDifference(10620484, 1, 'growing'))

@@ -93,7 +93,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     declaration.topic.list()
     await host.lookupds?.pendingSettings?.(declaration.topic)
   }
-  if (!declaration.continues(repeat) || !declaration.isPresent) {
+  if (!declaration.checkRepeat(repeat)) {
     await declaration.applySettings({ settings, defaults }, isDryRun)
     if (schedules !== undefined && !isDryRun)
       await declaration.applySchedules(schedules, fields.schedules!)

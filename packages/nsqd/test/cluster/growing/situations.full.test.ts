@@ -30,6 +30,14 @@ for (const when of ['before', 'after']) {
   })
 }
 
+test("an operator's removal outlasts a declaration on a new node before the first joins", async () => {
+  const world = await World.start({ max_attempts: 3 })
+  await world.must(world.a, `PUT /topic/settings?${QUEUE}`, { max_attempts: null })
+  await world.join(() => world.declare(world.b, { max_attempts: 3 }))
+  const { settings } = await world.must(world.b, `GET /topic/settings?${QUEUE}`)
+  assert.equal(settings['max_attempts'], 0)
+})
+
 test('the id of a finished job counts under a new node id, and after growing', async () => {
   const world = await World.start()
   await world.add(world.a, 1)
