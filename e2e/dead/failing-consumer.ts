@@ -16,7 +16,13 @@ export class FailingConsumer {
   readonly #connection: Connection
 
   /** @param maxAttempts No delivery may have a higher number. */
-  constructor(port: number, { topic, channel }: Names, random: Random, maxAttempts: number) {
+  constructor(
+    port: number,
+    { topic, channel }: Names,
+    random: Random,
+    maxAttempts: number,
+    mayDisconnect: boolean,
+  ) {
     this.#connection = new Connection(
       port,
       {
@@ -29,7 +35,7 @@ export class FailingConsumer {
           const { id, attempts } = decodeMessage(data)
           if (attempts > maxAttempts) this.failure ??= new Error(`delivery ${attempts} of ${id}`)
           const what = random.next()
-          if (what < 0.005) this.close()
+          if (what < 0.005 && mayDisconnect) this.close()
           else if (what < 0.98) this.#connection.send(encodeReq(id, delay(random)))
         },
       },

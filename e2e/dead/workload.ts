@@ -54,7 +54,9 @@ export class DeadLetterWorkload implements Workload {
   async verify(nsqd: NsqdProcess): Promise<number> {
     await Promise.all(this.#publishers.map((publisher) => publisher.run(nsqd.tcpPort, true)))
     const over = new AbortController()
-    const failing = this.#failAll(nsqd.tcpPort, over.signal)
+    // The messages of a lost connection are redelivered alone, so each timeout among them would stop
+    // this only consumer for a second. A long run's backlog would then take minutes.
+    const failing = this.#failAll(nsqd.tcpPort, over.signal, false)
     await nsqd.drained(BILLING.topic, BILLING.channel, DRAIN_LIMIT_MS).finally(() => over.abort())
     await failing
     assertNoFailure([this, ...this.#publishers])
@@ -63,9 +65,9 @@ export class DeadLetterWorkload implements Workload {
   }
 
   /** Replaces each consumer that disconnects. */
-  async #failAll(port: number, over: AbortSignal): Promise<void> {
+  async #failAll(port: number, over: AbortSignal, mayDisconnect = true): Promise<void> {
     while (!over.aborted) {
-      const consumer = new FailingConsumer(port, BILLING, this.#random, MAX_ATTEMPTS)
+      const consumer = new FailingConsumer(port, BILLING, this.#random, MAX_ATTEMPTS, mayDisconnect)
       const close = (): void => consumer.close()
       over.addEventListener('abort', close)
       await consumer.closed
