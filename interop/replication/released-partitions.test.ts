@@ -15,9 +15,7 @@ import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const MODULES = join(repositoryFolder, 'e2e', 'dist', 'compatibility')
-const { fixturesWith, readFixtures } = (await import(
-  join(MODULES, 'archives', 'fixture.js')
-)) as typeof Fixtures
+const { fixturesWith } = (await import(join(MODULES, 'archives', 'fixture.js'))) as typeof Fixtures
 
 // Each test has its own NATS server, and spends most of its time waiting for leases.
 describe('fixtures in NATS', { concurrency: 4 }, () => {
@@ -48,7 +46,7 @@ describe('fixtures in NATS', { concurrency: 4 }, () => {
     })
   }
 
-  for (const fixture of readFixtures().filter(({ parts }) => parts.includes('grown'))) {
+  for (const fixture of fixturesWith('grown')) {
     test(`the moved and half-moved logs of ${fixture.name} open whole`, async (t) => {
       const natsServer = await prepareOrSkip(t, buildNatsServer)
       if (natsServer === undefined) return
