@@ -260,7 +260,7 @@ export class Operations {
       throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
     }
     const requiredShard = (await this.#mayHaveScheduleLog(name)) ? SCHEDULES_SHARD : undefined
-    const placed = await placement(this.#context)
+    const placed = await placement(this.#context, name)
     for (const { settings } of [local, ...local.channels]) this.#checkSupported(settings)
     const count = Number(values['partitions'])
     const prepared = await withStreams(this.#context, { ...placed, requiredShard }, count)

@@ -1,6 +1,6 @@
 // Cluster membership according to the nodes' owner records. Unlike announcements, these include nodes that are cut off.
 
-import { NODE_ID_LIMIT } from '@tsq/protocol'
+import { NODE_ID_LIMIT, type TopicName } from '@tsq/protocol'
 
 import type { OwnerRecord } from '../replication/record/owner-record.ts'
 import { allOwners } from '../replication/term/owners.ts'
@@ -22,11 +22,14 @@ export async function liveOwners({ replicaStreams }: OwnersContext): Promise<Own
     .filter(({ from, waitMs }) => from === undefined && waitMs === undefined)
 }
 
-export async function placement({
-  catalog,
-  random,
-  replicaStreams,
-}: OwnersContext): Promise<Placement> {
+/**
+ * @param newTopic gets its first partitions. If another node has placed them meanwhile, they do not
+ * count as load. This node would otherwise choose further shards, and create streams that stay empty.
+ */
+export async function placement(
+  { catalog, random, replicaStreams }: OwnersContext,
+  newTopic?: TopicName,
+): Promise<Placement> {
   const owners = await allOwners(replicaStreams)
   const usedIds = new Set(
     owners.flatMap(({ ownerRecord }) => Object.keys(ownerRecord.epochs).map(Number)),
@@ -36,5 +39,6 @@ export async function placement({
   )
   // Random, because the shards may still hold logs of this topic that a restored catalog does not know.
   const spareNodeId = spare[Math.floor(random() * spare.length)] ?? 0
-  return { spareNodeId, usedShards: usedShards(catalog.entries) }
+  const others = catalog.entries.filter(({ name }) => name !== newTopic)
+  return { spareNodeId, usedShards: usedShards(others) }
 }
