@@ -25,8 +25,6 @@ export interface Journey {
   readonly message: Message
   readonly machine: number
   readonly sentMs: number
-  /** When its node's process first ran after that, and so could have answered a probe. */
-  nodeRanMs?: number
   ackedMs: number
   /** By channel, when it was first finished. */
   readonly finishedMs: Map<string, number>
@@ -85,15 +83,8 @@ export class Clients {
       const padding = random.chance(this.#load.largeChance) ? 2_000 : 0
       const message = history.send(key, true, false, padding)
       const sentMs = timeline.now
-      const journey: Journey = {
-        message,
-        machine,
-        sentMs,
-        ackedMs: Infinity,
-        finishedMs: new Map(),
-      }
+      const journey = { message, machine, sentMs, ackedMs: Infinity, finishedMs: new Map() }
       this.journeys.push(journey)
-      this.nodeOn(machine)?.clock.soon(() => (journey.nodeRanMs = timeline.now))
       this.#publish(journey, () => this.#produce(producer, key))
     })
   }

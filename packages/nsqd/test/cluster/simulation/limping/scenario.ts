@@ -79,14 +79,11 @@ export async function runLimping(
   let pauseMs = 0
   const turnsMs = new Map<string, number>()
   for (const journey of clients.journeys) {
-    const { message, machine, sentMs, nodeRanMs = sentMs } = journey
+    const { message, machine, sentMs } = journey
     const endMs = Math.min(clients.arrivalMs(journey, working), timeline.now)
     if (machine === 0 && isDisabled && journey.ackedMs > startMs) continue
     pauseMs = Math.max(pauseMs, endMs - Math.max(sentMs, startMs))
-    // The guarantee is for nodes whose probes pass. A starved process may pass the one above by
-    // chance, and be stopped for longer than a probe's timeout when this message is sent.
-    const failsProbe = machine === 0 && mayDisableNode && nodeRanMs > sentMs + PROBE_MS
-    const turnMs = Math.max(failsProbe ? nodeRanMs : sentMs, turnsMs.get(message.key) ?? 0)
+    const turnMs = Math.max(sentMs, turnsMs.get(message.key) ?? 0)
     turnsMs.set(message.key, endMs)
     if (endMs <= Math.max(startMs + RECOVERY_MS, turnMs + LATENCY_MS)) continue
     const [sent, acked] = [sentMs, journey.ackedMs].map((ms) => Math.round(ms - startMs))
