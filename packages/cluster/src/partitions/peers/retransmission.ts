@@ -40,22 +40,30 @@ export function retransmit(
   const transferMs =
     bytes <= SMALL_BYTES ? 0 : Math.min(bytes / SLOW_BYTES_PER_MS, MAX_TRANSFER_MS, timeoutMs / 4)
   const endMs = clock.now() + timeoutMs
-  let attempts = 0
+  const mayRepeat = (): boolean => endMs - clock.now() >= 1 && isWanted()
+  let copies = 0
   let reason = 'timeout'
   let cancel: (() => void) | undefined
   const response = new Promise<Buffer>((resolve, reject) => {
-    const send = (): void => {
-      const leftMs = endMs - clock.now()
-      if (attempts > 0 && (leftMs < 1 || !isWanted())) return reject(new Error(reason))
-      const intervalMs = backoffMs(BACKOFF, attempts)
-      attempts += 1
-      cancel = clock.after(Math.min(intervalMs + transferMs, leftMs), send)
-      transmit(leftMs).then(resolve, (error: Error) => {
-        if (attempts === 1 && error instanceof NotDelivered) reject(error)
+    const sendCopy = (): void => {
+      copies += 1
+      transmit(endMs - clock.now()).then(resolve, (error: Error) => {
         reason = error.message
+        if (copies > 1) return
+        if (error instanceof NotDelivered) reject(error)
+        // The only copy has lost its connection, so no response can come. The next one takes another path.
+        else if (mayRepeat()) sendCopy()
       })
     }
-    send()
+    const sendAndWait = (attempt: number): void => {
+      const waitMs = Math.min(backoffMs(BACKOFF, attempt) + transferMs, endMs - clock.now())
+      cancel = clock.after(waitMs, () => {
+        if (mayRepeat()) sendAndWait(attempt + 1)
+        else reject(new Error(reason))
+      })
+      sendCopy()
+    }
+    sendAndWait(0)
   })
   return response.finally(() => cancel?.())
 }

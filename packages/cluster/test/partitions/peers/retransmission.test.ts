@@ -37,8 +37,16 @@ test('a response ends the retransmissions, also after a lost connection', async 
   assert.deepEqual(await run([respond]), { result: RESPONSE, sentMs: [0] })
   assert.deepEqual(await run([disconnect, noResponders, respond]), {
     result: RESPONSE,
-    sentMs: [0, 500, 1_500],
+    sentMs: [0, 0, 500],
   })
+})
+
+test('only the first copy is replaced at once when its connection is lost', async () => {
+  assert.deepEqual(await run([disconnect]), {
+    result: new Error('connection closed'),
+    sentMs: [0, 0, 500, 1_500, 3_500, 5_500, 7_500],
+  })
+  assert.deepEqual((await run([disconnect], 0)).sentMs, [0])
 })
 
 test('a request counts as undelivered only if that is true of its sole copy', async () => {

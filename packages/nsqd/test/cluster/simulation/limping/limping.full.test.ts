@@ -24,3 +24,9 @@ test('a claim that gets no response does not hold up the other nodes', async () 
   const row: Row = { fault: 'machine: drops large packets', natsLeader: 0 }
   assert.deepEqual((await runLimping(8_904_887, row, 'light')).violations, [])
 })
+
+test('a starved node does not lose its turn to a direct connection that has closed', async () => {
+  // With this seed it forwards a publish just before it reads that the leader has closed the connection.
+  const row: Row = { fault: "nsqd's process: starved", natsLeader: 2 }
+  assert.deepEqual((await runLimping(119, row)).violations, [])
+})
