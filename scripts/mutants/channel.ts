@@ -10,7 +10,7 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
     caughtBy: 'packages/broker/test/checkpoint/changes.full.test.ts',
   },
   {
-    name: 'channel: confirms a cancel before it is synced',
+    name: 'channel: confirms a promotion before it is synced',
     file: 'broker/dist/src/part/topic-saver.js',
     text: '< saves.confirmedEnd',
     replacement: '< 0',

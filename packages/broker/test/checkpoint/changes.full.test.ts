@@ -4,11 +4,12 @@ import { test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 
 import { cancelMessage } from '../../src/topic/cancelling.ts'
+import { promoteMessage } from '../../src/topic/promoting.ts'
 import { decodeCheckpoint } from '../../src/checkpoint/checkpoint.ts'
 import { isCheckpoint, readCheckpoint } from '../../src/checkpoint/format/reading.ts'
 import { resolvePosition } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
-import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
+import { HARSHEST_CUT, type MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import type { BrokerOptions } from '../../src/settings/options.ts'
 import { doAll } from '../../src/base/steps.ts'
 import { bodies, type Consumer } from '../support/consumer.ts'
@@ -232,5 +233,22 @@ for (const deferred of [1, DEFERRED]) {
     pending.push(afterCut())
     broker.t.emptyChannel(c)
     assert.deepEqual([...pending, afterCut()], [deferred - 1, deferred, 0])
+  })
+
+  // Unlike a cancellation, a promotion is stored nowhere but in the checkpoint.
+  test(`a confirmed promotion survives a power cut, with ${deferred} deferred messages`, async () => {
+    const broker = new MemoryBroker({ ackAfter: 'fsync' }, freshFiles())
+    const { c } = broker
+    for (let i = 0; i < deferred; i++) broker.publish('t', `d${i}`, HOUR_MS)
+    save(broker)
+    const promoted = promoteMessage(broker.t, broker.t.intake.idOf(1))
+    let files: MemoryFiles | undefined
+    c.own.checkpoints.onceSaved(() => (files = broker.files.afterPowerCut(HARSHEST_CUT)))
+    save(broker)
+    assert.deepEqual(await promoted, ['c'])
+    const next = new MemoryBroker({}, files, new ManualClock(broker.clock.wallMs()))
+    const consumer = next.consume()
+    next.run()
+    assert.deepEqual(consumer.takeBodies(), ['d0'])
   })
 }

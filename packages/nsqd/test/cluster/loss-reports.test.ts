@@ -24,6 +24,7 @@ test('a leader that was replaced does not report the partitions of its successor
   // It reads the catalog before a write tells it that it has been fenced.
   const { catalog, shards } = former.coordinator
   catalog.get = (topic) => other.coordinator.catalog.get(topic)
+  catalog.refresh = () => other.coordinator.catalog.refresh()
   shards.led.get(0)!.update(name)
   await cluster.timeline.pass(10_000)
   assert.deepEqual(former.replication.totals.losses, [])

@@ -42,6 +42,23 @@ test('the old count cancels it, and neither request does more when repeated', as
   assert.equal(progress()?.to, 2)
 })
 
+test('a repeat cancels no later change on a node that has not heard of the first attempt', async () => {
+  const { timeline, node, other, response, progress } = await paused()
+  const { operations } = other.coordinator
+  const values = { partitions: 1 }
+  const cancel = (id: string) => timeline.wait(operations.resizer.resize(NAME, values, 5_000, id))
+  // The node of one request fails right after it has cancelled. Another request finds nothing to cancel.
+  await cancel('interrupted')
+  assert.equal(await timeline.wait(response), '409 PARTITIONS_UNCHANGED')
+  await timeline.wait(operations.change(NAME, { kind: 'set', values }, { requestId: 'complete' }))
+  void send(node, SET, { settings: { partitions: 2 } })
+  await timeline.pass(1_000)
+  for (const id of ['interrupted', 'complete']) {
+    await cancel(id)
+    assert.equal(progress()?.to, 2, id)
+  }
+})
+
 test('it can be cancelled while a node does not respond', async () => {
   const { cluster, timeline, node, other, set, progress } = await paused()
   cluster.listening.find((one) => one !== node && one !== other)!.kill()
