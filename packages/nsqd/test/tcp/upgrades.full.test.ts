@@ -17,6 +17,7 @@ import {
 import { compressSync } from 'snappy'
 
 import type { Nsqd, NsqdOptions } from '../../src/index.ts'
+import { StreamTransport } from '../../src/tcp/stream-transport.ts'
 import { makeCertificates, seededBytes, sized, until } from '@tsq/testing'
 import { UpgradingClient } from '../support/upgrading-client.ts'
 import { runNsqd } from '../support/nsqd.ts'
@@ -372,7 +373,10 @@ void suite('hostile bytes', () => {
     const name = JSON.stringify(fields)
     void test(`a peer with ${name} that reads nothing is sent no more`, async (t) => {
       const nsqd = await runNsqd(t)
+      const write = t.mock.method(StreamTransport.prototype, 'write')
       const { client: stuck } = await subscribed(nsqd, fields)
+      const transport = write.mock.calls[0]!.this as StreamTransport
+      write.mock.restore()
       t.after(() => stuck.close())
       stuck.socket.pause()
       const url = `http://${nsqd.httpAddress}/pub?topic=t`
@@ -385,8 +389,9 @@ void suite('hostile bytes', () => {
       await publish(16)
       const [session] = nsqd.statsSource().sessions
       const { subscriber } = session!
+      // Deliveries also pause while deflate waits for the thread pool, so the socket must be full too.
       let inFlight = -1
-      while (subscriber.inFlight !== inFlight) {
+      while (subscriber.inFlight !== inFlight || transport.unreadBytes === 0) {
         inFlight = subscriber.inFlight
         await sleep(300)
       }
