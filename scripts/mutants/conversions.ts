@@ -33,4 +33,11 @@ export const CONVERSION_MUTANTS: readonly Mutant[] = [
     replacement: 'true',
     caughtBy: SITUATIONS,
   },
+  {
+    name: "conversions: takes an implied value for an operator's",
+    file: 'cluster/dist/src/partitions/catalog/changes.js',
+    text: 'isImplied: true',
+    replacement: 'isImplied: undefined',
+    caughtBy: 'packages/nsqd/test/cluster/growing/order.full.test.ts',
+  },
 ]

@@ -19,6 +19,7 @@ export {
   countSince,
   FIXED_SETTINGS,
   hasApplied,
+  impliedIn,
   PAUSE_MS,
   SCHEDULES_SHARD,
   joinedEpochs,

@@ -2,10 +2,16 @@
 
 import { restoredIdPrefix } from '@tsq/broker'
 
-import { addRequests, applyChange, beginChange } from '../partitions/catalog/changes.ts'
+import {
+  addRequests,
+  applyChange,
+  beginChange,
+  markImplied,
+} from '../partitions/catalog/changes.ts'
 import {
   countSince,
   channelIn,
+  impliedIn,
   type Partition,
   type Restore,
   type Scope,
@@ -87,6 +93,8 @@ function copyScopes(entry: TopicEntry, saved: TopicEntry, replaces: boolean): vo
       ([name]) => replaces || to.settings[name] === undefined,
     )
     applyChange(entry, { kind: 'set', channel, values: Object.fromEntries(values) })
+    // Only partitioned topics have such values, and all of theirs have just been copied.
+    markImplied(to, impliedIn(from))
     if (from.paused !== undefined && (replaces || to.paused === undefined)) {
       applyChange(entry, { kind: 'pause', channel, paused: from.paused.value })
     }

@@ -20,6 +20,7 @@ import {
   StillCopying,
   channelIn,
   FIXED_SETTINGS,
+  impliedIn,
   joinedEpochs,
   type Replication,
 } from '@tsq/cluster'
@@ -76,6 +77,8 @@ export class Declaration {
   #statesPartitions = false
   /** The incarnation that the client has named, if this node did not know it at first. */
   #unknownIncarnation: string | undefined
+  /** Whether a write has shown that the declaration is a repeat after all. */
+  #wasRepeat = false
   /** The declared values as last read. They grow with the schedules, and are consulted for each. */
   #decoded: { readonly raw?: RawValue | undefined; readonly values: Values } = { values: {} }
 
@@ -102,7 +105,7 @@ export class Declaration {
 
   /**
    * Whether the declaration repeats one that is still in effect, and so must change nothing. A new node
-   * may learn that only at a write, from the catalog. The settings are left alone from then on.
+   * may learn that only at a write, from the catalog. Nothing is changed from then on.
    *
    * @param incarnation from the response to the client's earlier declaration.
    */
@@ -110,6 +113,11 @@ export class Declaration {
     if (this.#continues(incarnation)) return this.#isPresent
     this.#unknownIncarnation = incarnation
     return false
+  }
+
+  /** This declaration's own record of the channel also makes it true, so ask before that is written. */
+  get #isLateRepeat(): boolean {
+    return this.#continues(this.#unknownIncarnation) && this.#isPresent
   }
 
   /** Whether the topic is still the one that had this incarnation. It stays so when its node joins a cluster. */
@@ -202,8 +210,7 @@ export class Declaration {
   }
 
   #merge(wanted: Wanted, scope: Scope): Plan {
-    if (this.#continues(this.#unknownIncarnation) && this.#isPresent)
-      return { change: {}, warnings: [] }
+    if (this.#isLateRepeat) return { change: {}, warnings: [] }
     const { settings } = select(wanted, (name) => this.#veto(name) === undefined)
     const { change, warnings } = merge({ ...wanted, settings }, scope)
     const effects: Record<string, string> = {}
@@ -284,19 +291,12 @@ export class Declaration {
     )
   }
 
-  /**
-   * The channel's overrides, as far as an operator or a declaration has chosen them. When partitioning
-   * moves one channel's declared order to the topic, it gives the others `order_by=off` by itself.
-   */
+  /** The channel's overrides that an operator or a declaration has chosen, without those that partitioning has added. */
   get #chosenOverrides(): Values {
-    const { settings } = this.topic
-    const { own } = settings.view(this.#channel)
-    const { order_by: order, ...others } = own
-    if (order !== 'off' || !settings.isPartitioned || 'order_by' in this.#declared) return own
-    const records = Object.values(settings.view().channels).map((one) =>
-      decodeDeclared(one[DECLARED]),
-    )
-    return records.some((one) => 'order_by' in one) ? others : own
+    const { own } = this.topic.settings.view(this.#channel)
+    const entry = this.#host.replication?.coordinator?.catalog.get(this.#name)
+    const implied = impliedIn(channelIn(entry, this.#channel))
+    return Object.fromEntries(Object.entries(own).filter(([name]) => !implied.includes(name)))
   }
 
   #planChannel(wanted: Wanted): Plan {
@@ -385,7 +385,10 @@ export class Declaration {
       this.warnings.push(`partitions is not applied yet: ${error.message}`)
       return this.applySettings(select(given, (name) => name !== 'partitions'))
     }
-    await this.#write(this.#channel, planChannel)
+    await this.#write(this.#channel, () => {
+      this.#wasRepeat = this.#isLateRepeat
+      return planChannel()
+    })
     if (this.#version > 0) {
       await this.#recordVersion(stated)
       // Until its version was recorded, another channel may have changed the topic on another node.
@@ -416,6 +419,7 @@ export class Declaration {
   }
 
   async applySchedules(schedules: Schedules, wanted: WantedSchedules): Promise<void> {
+    if (this.#wasRepeat) return
     if (this.#version > 0) await this.#recordVersion([SCHEDULES])
     await declareSchedules(schedules, this.#name, wanted, {
       warnings: this.warnings,

@@ -34,3 +34,6 @@ void test('a conversion was never confirmed, and a node is down at the next chan
 
 void test('an operator has removed a declared setting, and a new node learns of the queue during a declaration', () =>
   expectNoDifference(10620484, 1, 'growing'))
+
+void test("the topic of a grown queue gets the queue's order for its other channels", () =>
+  expectNoDifference(10620521, 1, 'growing'))

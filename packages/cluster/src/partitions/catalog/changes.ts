@@ -11,6 +11,7 @@ import {
   channelIn,
   FIXED_SETTINGS,
   hasApplied,
+  impliedIn,
   type Layout,
   type Operation,
   type Partition,
@@ -58,6 +59,8 @@ export interface LocalScope {
 
 export interface LocalChannel extends LocalScope {
   readonly name: ChannelName
+  /** The names of the settings that partitioning has added. See `Setting.isImplied`. */
+  readonly implied?: readonly string[]
 }
 
 export interface LocalTopic extends LocalScope {
@@ -107,11 +110,26 @@ export function applyChange(entry: TopicEntry, change: Change): void {
       for (const [name, value] of Object.entries(change.values)) {
         scope.settings[name] = { value, version }
       }
+      if (change.channel === undefined) removeImplied(entry, change.values)
       break
     case 'empty':
     case 'seek':
       entry.operations = [...entry.operations, { value: change, version }].slice(-MAX_OPERATIONS)
   }
+}
+
+/** On one node, a channel without a value of its own would get these values of its topic. */
+function removeImplied({ channels, version }: TopicEntry, ofTopic: Settings): void {
+  for (const channel of channels) {
+    for (const name of impliedIn(channel)) {
+      if ((ofTopic[name] ?? null) !== null) channel.settings[name] = { value: null, version }
+    }
+  }
+}
+
+/** @param names of settings that the scope has. */
+export function markImplied({ settings }: Scope, names: readonly string[]): void {
+  for (const name of names) settings[name] = { ...settings[name]!, isImplied: true }
 }
 
 function ensure(entry: TopicEntry, channel: ChannelName | undefined): Scope {
@@ -182,6 +200,7 @@ export function withoutOwnOrder(settings: Settings): Settings {
 export function addLocalChannel(entry: TopicEntry, channel: LocalChannel): void {
   const values = withoutOwnOrder(channel.settings)
   applyChange(entry, { kind: 'set', channel: channel.name, values })
+  markImplied(channelIn(entry, channel.name)!, channel.implied ?? [])
   applyChange(entry, { kind: 'pause', channel: channel.name, paused: channel.isPaused })
 }
 
@@ -223,6 +242,7 @@ export function partition(
   applyChange(entry, { kind: 'set', values })
   applyChange(entry, { kind: 'pause', paused: local.isPaused })
   for (const channel of local.channels) addLocalChannel(entry, channel)
+  removeImplied(entry, plan.values)
   for (const { settings } of entry.channels) {
     if (settings['order_by']?.value !== 'off') delete settings['order_by']
   }

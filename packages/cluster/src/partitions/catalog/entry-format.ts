@@ -3,7 +3,7 @@
 // Every node rewrites entries that other versions wrote. So unlike `json.object`, these codecs keep unknown fields, and the order of
 // all fields.
 
-import type { Position, RawValue } from '@tsq/broker'
+import type { Position } from '@tsq/broker'
 
 import { array, type Codec } from '../../json-codec.ts'
 import type {
@@ -15,6 +15,7 @@ import type {
   Resize,
   Restore,
   Scope,
+  Setting,
   TopicEntry,
   Versioned,
 } from './entry.ts'
@@ -54,10 +55,9 @@ function versioned<T>(codec?: Codec<T>): Codec<Versioned<T>> {
   }) as Codec<Versioned<T>>
 }
 
-const SETTING = versioned<RawValue>()
+const SETTING = object<Setting>({ value: 'value', version: 'version', isImplied: 'isImplied' })
 const SETTINGS: Codec<unknown> = {
-  encode: (all) =>
-    mapMembers(all, (name, one) => [name, SETTING.encode(one as Versioned<RawValue>)]),
+  encode: (all) => mapMembers(all, (name, one) => [name, SETTING.encode(one as Setting)]),
   decode: (all) => mapMembers(all, (name, one) => [name, SETTING.decode(one)]),
 }
 

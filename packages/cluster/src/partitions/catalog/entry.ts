@@ -18,6 +18,14 @@ export interface Versioned<T> {
   readonly version: number
 }
 
+export interface Setting extends Versioned<RawValue> {
+  /**
+   * Set on a channel's value that nobody chose: partitioning added it, so that the channel behaves as
+   * before. It yields to a declaration, and to the next value that is set for the topic.
+   */
+  readonly isImplied?: true | undefined
+}
+
 /** What a topic and a channel have in common. */
 export interface Scope {
   /** Absent while it does not exist. */
@@ -26,7 +34,7 @@ export interface Scope {
   deleted?: number | undefined
   paused?: Versioned<boolean> | undefined
   /** By name. `null` removes a node's override. */
-  settings: Record<string, Versioned<RawValue>>
+  settings: Record<string, Setting>
 }
 
 export interface ChannelEntry extends Scope {
@@ -204,6 +212,11 @@ export function settingsOf(scope: Scope): Record<string, RawValue> {
   return Object.fromEntries(
     Object.entries(settingsSince(scope, 0)).filter(([, value]) => value !== null),
   )
+}
+
+/** The names of the settings that are {@link Setting.isImplied}. */
+export function impliedIn(scope: Scope | undefined): string[] {
+  return Object.entries(scope?.settings ?? {}).flatMap(([name, one]) => (one.isImplied ? name : []))
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { DECLARED } from '@tsq/broker'
 
-import type { LocalScope, LocalTopic, Settings } from '../catalog/changes.ts'
+import type { LocalChannel, LocalScope, LocalTopic, Settings } from '../catalog/changes.ts'
 import type { Member } from './messages.ts'
 
 export interface Agreement {
@@ -92,22 +92,28 @@ export function withOrderOnTopic(topic: LocalTopic): LocalTopic {
   return {
     ...topic,
     settings: { ...topic.settings, order_by: ordered.settings['order_by']! },
-    channels: topic.channels.map((one) => ({
-      ...one,
-      settings: { order_by: 'off', ...one.settings },
-    })),
+    channels: topic.channels.map((one) => withImplied(one, 'order_by', 'off')),
   }
 }
 
 /** A `rate` counts on each node by default, so it would multiply when one log becomes several. */
 export function withRatesForCluster(topic: LocalTopic): LocalTopic {
   if ('rate_scope' in topic.settings) return topic
-  return { ...withSharedRate(topic), channels: topic.channels.map(withSharedRate) }
+  const { settings, channels } = topic
+  return {
+    ...topic,
+    settings: settings['rate'] ? { rate_scope: 'cluster', ...settings } : settings,
+    channels: channels.map((one) =>
+      one.settings['rate'] ? withImplied(one, 'rate_scope', 'cluster') : one,
+    ),
+  }
 }
 
-function withSharedRate<T extends LocalScope>(scope: T): T {
-  if (!scope.settings['rate']) return scope
-  return { ...scope, settings: { rate_scope: 'cluster', ...scope.settings } }
+/** A value that the channel has already stays as it is. */
+function withImplied(channel: LocalChannel, name: string, value: string): LocalChannel {
+  const { settings, implied = [] } = channel
+  if (name in settings) return channel
+  return { ...channel, settings: { [name]: value, ...settings }, implied: [...implied, name] }
 }
 
 export function askToAgree(difference: string): string {

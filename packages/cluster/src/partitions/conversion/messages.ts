@@ -112,7 +112,7 @@ const OCCUPIED = json.object<OccupiedShard>({
   hasPending: ['hasPending', json.boolean],
 })
 
-const CHANNEL = json.object<LocalChannel>({
+const CHANNEL = json.object<Omit<LocalChannel, 'implied'>>({
   name: ['name', json.string as json.Codec<ChannelName>],
   settings: ['settings', SETTINGS],
   isPaused: ['isPaused', json.boolean],

@@ -38,6 +38,29 @@ test("an operator's removal outlasts a declaration on a new node before the firs
   assert.equal(settings['max_attempts'], 0)
 })
 
+test("a repeat that a new node recognizes only at its write does not undo a schedule's deletion", async () => {
+  const world = await World.start()
+  const { a, b, c, cluster } = world
+  const line = `PUT /channel/declare?${QUEUE}&queue=true`
+  const declaration = { schedules: { nightly: { cron: '0 3 * * *', body: 'x' } } }
+  const { incarnation } = await world.must(a, line, declaration)
+  await world.must(a, 'POST /schedule/delete?name=nightly')
+  await cluster.timeline.wait(a.stop())
+  await world.resume(b, c)
+  world.process(2).startSchedules()
+  await cluster.timeline.pass(1_000)
+  const { operations } = world.process(2).coordinator
+  const change = operations.change.bind(operations)
+  operations.change = async (...args) => {
+    operations.change = change
+    a.joinCluster(11)
+    await a.start()
+    return change(...args)
+  }
+  await world.must(b, `${line}&repeat=${incarnation}`, declaration)
+  assert.equal((await world.send(b, 'GET /schedule?name=nightly')).status, 404)
+})
+
 test('the id of a finished job counts under a new node id, and after growing', async () => {
   const world = await World.start()
   await world.add(world.a, 1)
@@ -274,8 +297,13 @@ test('the rate of an empty queue does not multiply with its partitions', async (
   const world = await World.start({ rate: '2/h' })
   await world.join()
   await world.grow(3)
-  const { settings } = await world.must(world.b, `GET /topic/settings?${QUEUE}`)
-  assert.equal(settings['rate_scope'], 'cluster')
+  const scope = async () =>
+    (await world.must(world.b, `GET /topic/settings?${QUEUE}`)).settings['rate_scope']
+  assert.equal(await scope(), 'cluster')
+  await world.set({ rate_scope: null })
+  assert.equal(await scope(), 'cluster')
+  await world.set({ rate_scope: 'node' })
+  assert.equal(await scope(), 'node')
 })
 
 test('a plain topic on which the nodes disagree is not shared', async () => {
