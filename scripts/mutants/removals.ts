@@ -30,6 +30,13 @@ export const REMOVAL_MUTANTS: readonly Mutant[] = [
     caughtBy: REPLAYS,
   },
   {
+    name: 'removals: defers a message that a replay has omitted ahead of its scan',
+    file: 'broker/dist/src/channel/time/deferral.js',
+    text: 'droppedAhead.skip(sequence) > sequence',
+    replacement: 'false',
+    caughtBy: 'packages/broker/test/history/long-scan.full.test.ts',
+  },
+  {
     name: 'removals: does not find the ids of a replay',
     file: 'broker/dist/src/publishing/intake.js',
     text: 'this.replayReader.add(channel);',

@@ -127,7 +127,8 @@ export class Removals {
     for (const range of this.omitted.inside(log.firstSequence, Math.min(end, releasedSequence))) {
       const [from, to] = range
       if (to <= window.cursor && !window.hasUnsettledIn(from, to)) continue
-      channel.admin.scanBelow(to)
+      // No later message can have been finished yet, so other clients need not wait for the whole scan.
+      channel.admin.scanBelow(Math.min(to, channel.absorbedSequence))
       for (let at = log.holes.skip(from); at < to; at = log.holes.skip(at + 1)) {
         if (channel.admin.isPending(at)) piece.push(at)
         if (piece.length < PIECE) continue

@@ -159,9 +159,15 @@ export class Administration {
     return length > 0
   }
 
-  /** Removes messages from a replay that began in this turn, as if it had never included them. */
+  /**
+   * Removes messages from a replay that began in this turn, as if it had never included them.
+   *
+   * @param sequences ascending. The scan need only have covered those that are already absorbed.
+   */
   omit(sequences: readonly number[]): void {
-    const { length } = this.#drop(sequences, 'recovered')
+    // They must have been counted before they are subtracted, or the counter would fall.
+    this.#state.deferral.countUnscanned()
+    const { length } = dropMessages(this.#state, sequences, 'recovered')
     this.#state.messages.countReceived(-length)
   }
 

@@ -15,7 +15,8 @@ import type { Ending } from '../finished/format.ts'
 /**
  * Removes waiting messages from a channel. Messages that are in flight or being dead-lettered are not affected.
  *
- * @param sequences of existing messages, ascending. The scan for deferred messages must have covered them.
+ * @param sequences of existing messages, ascending. The scan for deferred messages must have covered them,
+ * except for those that are not absorbed yet and that the caller knows to be pending.
  * @param ending what their records say; undefined if they get none.
  * @returns the messages that were removed.
  */

@@ -131,14 +131,26 @@ export class Deferral {
     const from = Math.max(this.#scanSequence, this.#window.cursor)
     const to = Math.min(log.endOfDeferredStep(from), released)
     const uncounted = this.#uncounted
+    const { droppedAhead } = this.#window
+    const omitted = new Holes()
     let received = 0
     const visit = (sequence: number, dueMs: number, publishedMs: number): void => {
       if (!log.exists(sequence)) return
+      // A replay drops the messages that it omits without waiting for this scan. Those that turn out
+      // to be deferred move from `droppedAhead` to `ahead`, since counts assume that none is in both.
+      if (droppedAhead.skip(sequence) > sequence) {
+        omitted.add(sequence, sequence + 1)
+        this.ahead.add(sequence)
+        this.absorbedSequence = Math.max(this.absorbedSequence, sequence + 1)
+        return
+      }
       const isOthers = isForAnother(dueMs, this.#context.singleChannelMarker)
       if (isOthers && uncounted.skip(sequence) > sequence) received -= 1
       this.#track(sequence, dueMs, publishedMs)
     }
-    if (!log.forEachDeferred(from, visit, to)) {
+    const isRead = log.forEachDeferred(from, visit, to)
+    if (!omitted.isEmpty) droppedAhead.subtract(omitted)
+    if (!isRead) {
       this.#wakeups.waitForDisk(FOR_DEFERRED_SCAN)
       return false
     }
@@ -151,6 +163,11 @@ export class Deferral {
   /** Scans up to `end` without a pause, as far as the log can be read now. */
   scanBelow(end: number, released: number): void {
     while (this.#scanSequence < end && this.#scanStep(released));
+  }
+
+  /** Adds the messages that the scan has not reached to `message_count`, even those that are for other channels. */
+  countUnscanned(): void {
+    this.#messages.countReceived(this.#takeUncounted(Infinity))
   }
 
   #takeUncounted(end: number): number {
@@ -247,7 +264,7 @@ export class Deferral {
 
   /** Forgets all deferred messages below `released`. */
   clear(released: number): void {
-    this.#messages.countReceived(this.#takeUncounted(Infinity))
+    this.countUnscanned()
     this.ahead.clear()
     this.#scanSequence = Infinity
     this.absorbedSequence = Math.max(this.absorbedSequence, released)
