@@ -60,7 +60,14 @@ import {
 } from './scenario.ts'
 
 const FEEDS_FORMAT_1 = '9684ef57'
-const NEED_NATS = ['partitions', 'cluster', 'stranded', 'replicated-jobs', 'grown']
+const NEED_NATS = [
+  'partitions',
+  'cluster',
+  'stranded',
+  'replicated-jobs',
+  'grown',
+  'implied-settings',
+]
 const NEED_POSTGRES = [
   'feeds-postgres',
   'outbox',

@@ -30,6 +30,7 @@ import { writeFinished } from './parts/finished.ts'
 import { writeFreedIds } from './parts/freed-ids.ts'
 import { writeGrown } from './parts/grown.ts'
 import { writeHttpRecordings } from './parts/http-recordings.ts'
+import { writeImpliedSettings } from './parts/implied-settings.ts'
 import { writeImported } from './parts/imported.ts'
 import { writeInterruptions } from './parts/interruptions.ts'
 import { writeJobOptions } from './parts/job-options.ts'
@@ -280,6 +281,10 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   filters: [hasFilters, (into) => writeFilters(release, into)],
   removals: [hasFilters, (into) => writeRemovals(release, into)],
   grown: [hasFilters, async (into) => writeGrown(release, into, await natsProgram())],
+  'implied-settings': [
+    hasFilters,
+    async (into) => writeImpliedSettings(release, into, await natsProgram()),
+  ],
 }
 
 const possible = Object.keys(WRITERS).filter((part) => WRITERS[part]![0])

@@ -8,6 +8,7 @@ import type * as Fixtures from '../../e2e/compatibility/archives/fixture.ts'
 import type * as Cluster from '../../e2e/compatibility/cluster.ts'
 import type * as Partitions from '../../e2e/compatibility/partitions.ts'
 import type * as Grown from '../../e2e/compatibility/parts/grown.ts'
+import type * as Implied from '../../e2e/compatibility/parts/implied-settings.ts'
 import type * as ReplicatedJobs from '../../e2e/compatibility/parts/replicated-jobs.ts'
 import type * as Stranded from '../../e2e/compatibility/parts/stranded.ts'
 import { buildNatsServer } from '../build.ts'
@@ -54,6 +55,19 @@ describe('fixtures in NATS', { concurrency: 4 }, () => {
       using copy = new TempFolder('compatibility')
       fixture.unpack('grown', copy.path)
       await checkGrown(copy.path, natsServer)
+    })
+  }
+
+  for (const fixture of fixturesWith('implied-settings')) {
+    test(`the settings that partitioning has added in ${fixture.name} still yield`, async (t) => {
+      const natsServer = await prepareOrSkip(t, buildNatsServer)
+      if (natsServer === undefined) return
+      const { checkImpliedSettings } = (await import(
+        join(MODULES, 'parts', 'implied-settings.js')
+      )) as typeof Implied
+      using copy = new TempFolder('compatibility')
+      fixture.unpack('implied-settings', copy.path)
+      await checkImpliedSettings(copy.path, natsServer)
     })
   }
 

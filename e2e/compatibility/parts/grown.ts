@@ -30,7 +30,7 @@ import { TRACKED } from './leases.ts'
 
 const FIELDS_IN_NATS = ['movedAt', 'conversions', 'conversion', 'filter', 'outside', 'usedTopics']
 
-function startNode(
+export function startNode(
   checkout: string,
   folder: string,
   nats: NatsCluster,
