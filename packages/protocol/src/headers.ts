@@ -8,6 +8,7 @@
 //
 // The JSON is an object. It is scanned in place, without allocating one.
 
+import { ByteSearch } from './byte-search.ts'
 import { MESSAGE_BODY_OFFSET } from './constants.ts'
 
 /** What follows the id of an extended message: no headers, or JSON. */
@@ -294,13 +295,18 @@ export class HeaderFinder {
   start = 0
   end = 0
   readonly #name: Buffer
+  readonly #search: ByteSearch | undefined
 
-  constructor(name: string) {
+  /** @param options `isRare` makes {@link find} faster if the header is absent, and slower if it is present. */
+  constructor(name: string, options?: { readonly isRare: boolean }) {
     this.#name = Buffer.from(name, 'latin1')
+    this.#search = options?.isRare === true ? new ByteSearch(this.#name) : undefined
   }
 
   /** Searches the JSON from `start` to `end`. Returns whether the header is present. */
   find(source: Uint8Array, start: number, end: number): boolean {
+    // Names have no escapes, so a header whose name occurs nowhere is absent.
+    if (this.#search?.occursIn(source, start, end) === false) return false
     scanner.begin(source, start, end)
     while (scanner.next()) {
       if (!scanner.isNamed(this.#name)) continue

@@ -217,6 +217,26 @@ test('one search for several names finds what a search for each in turn finds', 
   )
 })
 
+test('a search for a rare header has the same result, also if the name occurs elsewhere', () => {
+  const name = fc.constantFrom('a', 'aa', 'aba', '##a', '##ab', 'a'.repeat(300))
+  const value = fc.oneof(
+    name,
+    name.map((one) => ({ [one]: 1 })),
+    fc.jsonValue({ maxDepth: 1 }),
+  )
+  fc.assert(
+    fc.property(fc.array(fc.tuple(name, value), { maxLength: 4 }), name, (members, wanted) => {
+      const text = JSON.stringify(Object.fromEntries(members))
+      const bytes = Buffer.from(`"${wanted}":${text}"${wanted}":1`)
+      const start = wanted.length + 3
+      const finder = new HeaderFinder(wanted, { isRare: true })
+      const isThere = finder.find(bytes, start, start + Buffer.byteLength(text))
+      const found = isThere ? bytes.toString('utf8', finder.start, finder.end) : undefined
+      assert.equal(found, find(wanted, text))
+    }),
+  )
+})
+
 test('a check returns the delay of its own headers, not that of earlier ones', () => {
   const delays = ['{"##defer":"250","a":1}', '{"a":"##defer"}', '{"##ttl":"99"}'].map((text) =>
     checkHeadersForDelay(Buffer.from(text), 0, text.length),

@@ -5,8 +5,8 @@ import { HeaderFinder, withHeaders } from '@tsq/protocol'
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
 
 export const ONCE = new HeaderFinder('##once')
-export const REPLACE = new HeaderFinder('##replace')
-export const CANCEL = new HeaderFinder('##cancel')
+export const REPLACE = new HeaderFinder('##replace', { isRare: true })
+export const CANCEL = new HeaderFinder('##cancel', { isRare: true })
 /** A message with several of these has the first. */
 const DIRECTIVES = [CANCEL, REPLACE, ONCE]
 const CANCELLED = new HeaderFinder('##cancelled')

@@ -36,8 +36,7 @@ export class IntentReader {
 
   /** Whether a message is a replacement or a cancellation. Hot: it allocates nothing. */
   supersedes(source: Buffer, headers: number, body: number): boolean {
-    const directive = directiveIn(source, headers, body)
-    return directive === REPLACE || directive === CANCEL
+    return REPLACE.find(source, headers, body) || CANCEL.find(source, headers, body)
   }
 
   /** Undefined for a message without an id. Its headers end where its body begins. */

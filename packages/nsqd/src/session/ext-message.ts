@@ -13,8 +13,8 @@ import {
 /** The length of `{}`, which counts as no headers. */
 const EMPTY_BYTES = 2
 
-const defer = new HeaderFinder('##defer')
-const traceId = new HeaderFinder('##trace_id')
+const defer = new HeaderFinder('##defer', { isRare: true })
+const traceId = new HeaderFinder('##trace_id', { isRare: true })
 
 /** Returns its delay, for {@link checkDelay}. @throws {HeaderError} if the message in `source` has no body or invalid headers. */
 export function checkExtMessage(source: Buffer, start: number, end: number): number {
