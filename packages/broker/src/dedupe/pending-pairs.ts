@@ -15,6 +15,8 @@ export class PendingPairs {
   readonly orderBy: string
   /** Superseded in this turn. The channels have them until it is committed. */
   readonly withdrawn = new Set<number>()
+  /** Whether the id of the last lookup had a pending message. */
+  isRepeated = false
   readonly #pair: PairReader
   readonly #ids: IdTable
   readonly #table: IdTable
@@ -25,8 +27,6 @@ export class PendingPairs {
   readonly #rankOf: (sequence: number) => number
   /** The result of the last lookup. */
   #holder = 0
-  /** Whether the id of the last lookup had a pending message. */
-  #isRepeated = false
 
   /** @param rankOf as in {@link SharedIds}. */
   constructor(
@@ -67,7 +67,7 @@ export class PendingPairs {
       this.#holder =
         latest > 0 && this.#isPending(latest) ? latest : this.#shared.find(this.#table.hash)
     }
-    this.#isRepeated = holder > 0 || this.#holder > 0
+    this.isRepeated = holder > 0 || this.#holder > 0
     return this.#holder
   }
 
@@ -80,9 +80,9 @@ export class PendingPairs {
     this.#table.set(sequence)
   }
 
-  /** Adds a message with the pair of the last lookup, after it was offered to the table of ids. */
+  /** Adds a message with the pair of the last lookup. If {@link isRepeated}, it must have been offered to the table of ids. */
   add(sequence: number): void {
-    if (!this.#isRepeated) return this.#ids.set(sequence, this.#ids.hash, this.#pair.key)
+    if (!this.isRepeated) return this.#ids.set(sequence, this.#ids.hash, this.#pair.key)
     const table = this.#table
     const holder = this.#holder
     if (holder === 0 || holder === sequence || !this.#isPending(holder)) return table.set(sequence)

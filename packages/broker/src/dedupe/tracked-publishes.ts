@@ -206,7 +206,7 @@ export class TrackedPublishes {
     }
     if (cancels) return sequence
     if (pairs !== undefined) {
-      pending.offer(sequence, false, pending.table.findAgain())
+      if (pairs.isRepeated) pending.offer(sequence, false, pending.table.findAgain())
       pairs.add(sequence)
     } else if (isLate && owner === pending) pending.offer(sequence, false, earlier)
     else pending.table.set(sequence)
