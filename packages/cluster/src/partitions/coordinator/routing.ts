@@ -4,6 +4,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import type { Change } from '../catalog/changes.ts'
 import { channelIn, type TopicEntry } from '../catalog/entry.ts'
 import { seekOf } from '../catalog/seek.ts'
+import { BatchBuffers } from '../forwarding/batch-buffers.ts'
 import { Forwarder } from '../forwarding/forwarder.ts'
 import { Router, type RouterHost } from '../forwarding/router.ts'
 import { SendWindow } from '../forwarding/send-window.ts'
@@ -19,6 +20,7 @@ export class Routing implements RouterHost {
   readonly #routers = new Map<TopicName, Router>()
   readonly #forwarders = new Map<number, Forwarder>()
   readonly #window: SendWindow
+  readonly #buffers = new BatchBuffers()
   readonly #probers = new Map<number, Forwarder>()
   /** Channels that a SUB is creating. */
   readonly #creating = new Map<string, Promise<void>>()
@@ -73,6 +75,7 @@ export class Routing implements RouterHost {
         peers,
         requests,
         window: this.#window,
+        buffers: this.#buffers,
       }
       forwarders.set(shard, (forwarder = new Forwarder(shard, context)))
     }

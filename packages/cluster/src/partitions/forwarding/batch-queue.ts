@@ -3,6 +3,7 @@
 import { type Clock, PublishFailure } from '@tsq/broker'
 
 import { BatchReader, BatchWriter, KIND } from './batch.ts'
+import type { BatchBuffers } from './batch-buffers.ts'
 import type { Probes } from './probes.ts'
 import type { Sender } from './sender.ts'
 
@@ -12,7 +13,7 @@ const MAX_WAITING_BYTES = 32 * 1024 * 1024
 const SPARE_BYTES = 8 * 1024 * 1024
 
 export class Batch {
-  writer = new BatchWriter()
+  writer: BatchWriter
   /** One element for each message. */
   readonly senders: Sender[] = []
   readonly numbers: number[] = []
@@ -23,21 +24,24 @@ export class Batch {
   readonly sinceMs: number
   probes: Probes | undefined
   onDone: (() => void) | undefined
+  readonly #buffers: BatchBuffers
 
-  constructor(round: number, sinceMs: number) {
+  constructor(round: number, sinceMs: number, buffers: BatchBuffers) {
+    this.#buffers = buffers
+    this.writer = new BatchWriter(buffers)
     this.round = round
     this.sinceMs = sinceMs
   }
 
   /** Moves the messages of these topics to a new batch. It must have no probes, which refer to messages by their index. */
   extract(topics: ReadonlySet<string | undefined>): Batch {
-    const extracted = new Batch(this.round, this.sinceMs)
+    const extracted = new Batch(this.round, this.sinceMs, this.#buffers)
     const batchOf = (topic: string | undefined): Batch => (topics.has(topic) ? extracted : this)
     const { bytes } = this.writer
     const senders = this.senders.splice(0)
     const numbers = this.numbers.splice(0)
     const offsets = this.offsets.splice(0)
-    this.writer = new BatchWriter()
+    this.writer = new BatchWriter(this.#buffers)
     for (const topic of this.topics.splice(0)) batchOf(topic).topics.push(topic)
     let target: Buffer | undefined
     let index = 0
@@ -58,6 +62,7 @@ export class Batch {
 
 interface QueueContext {
   readonly clock: Pick<Clock, 'now'>
+  readonly buffers: BatchBuffers
   readonly quorumTimeoutMs: number
 }
 
@@ -111,7 +116,7 @@ export class BatchQueue {
     while (at > 0 && this.#batches[at - 1]!.round > round) at -= 1
     let batch = this.#batches[at - 1]
     if (batch?.round !== round || batch.writer.length > maxLength)
-      this.#batches.splice(at, 0, (batch = new Batch(round, nowMs)))
+      this.#batches.splice(at, 0, (batch = new Batch(round, nowMs, this.#context.buffers)))
     this.#lastOfTopic.set(topic, batch)
     batch.topics.push(topic)
     return batch

@@ -14,6 +14,7 @@ import { readUint32, writeUint32 } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
 import { TARGET, type Target } from '../peers/messages.ts'
+import type { BatchBuffers } from './batch-buffers.ts'
 
 export const KIND = {
   target: 1,
@@ -56,8 +57,13 @@ function withExtraDelay(target: Buffer, extraDelayMs: number): Buffer {
 
 export class BatchWriter {
   length = 0
-  #bytes = Buffer.allocUnsafe(FIRST_CAPACITY)
+  readonly #buffers: BatchBuffers
+  #bytes: Buffer = Buffer.allocUnsafe(FIRST_CAPACITY)
   #target: Buffer | undefined
+
+  constructor(buffers: BatchBuffers) {
+    this.#buffers = buffers
+  }
 
   get bytes(): Buffer {
     return this.#bytes.subarray(0, this.length)
@@ -105,9 +111,15 @@ export class BatchWriter {
     this.#bytes[offset] = KIND.withdrawn
   }
 
+  /** Gives up the buffer for reuse. Neither this writer nor its {@link bytes} may be used afterwards. */
+  release(): void {
+    if (this.#bytes.length > FIRST_CAPACITY) this.#buffers.give(this.#bytes)
+  }
+
   #reserve(bytes: number): void {
-    if (this.length + bytes <= this.#bytes.length) return
-    const larger = Buffer.allocUnsafe(Math.max(4 * this.#bytes.length, this.length + bytes))
+    const needed = this.length + bytes
+    if (needed <= this.#bytes.length) return
+    const larger = this.#buffers.take(needed, Math.max(4 * this.#bytes.length, needed))
     this.#bytes.copy(larger, 0, 0, this.length)
     this.#bytes = larger
   }

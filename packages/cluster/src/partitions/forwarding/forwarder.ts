@@ -8,6 +8,7 @@ import { type Leader, type Peers, takesRequests } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import { MESSAGE_HEADER_BYTES, type MessageKind, PREFIX_OFFSET, RESULT_BYTES } from './batch.ts'
+import type { BatchBuffers } from './batch-buffers.ts'
 import { type Batch, BatchQueue } from './batch-queue.ts'
 import { Probes } from './probes.ts'
 import { LARGE_BATCH_BYTES, type SendWindow } from './send-window.ts'
@@ -45,6 +46,7 @@ export interface ForwarderContext {
   readonly peers: Peers
   readonly requests: Requests
   readonly window: SendWindow
+  readonly buffers: BatchBuffers
   readonly quorumTimeoutMs: number
 }
 
@@ -170,6 +172,8 @@ export class Forwarder implements ShardQueue {
     try {
       report(batch, await this.#deliver(batch))
       this.#unconfirmed = undefined
+      // Not after a failure, since a request that is no longer awaited may still read the bytes.
+      batch.writer.release()
     } catch (cause) {
       const failure = new PublishFailure('replication', (cause as Error).message, { cause })
       if (this.#unconfirmed !== undefined) {

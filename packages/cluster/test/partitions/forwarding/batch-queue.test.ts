@@ -7,11 +7,16 @@ import { Random, SEED } from '@tsq/testing'
 
 import { BatchReader, encodeTarget, KIND } from '../../../src/partitions/forwarding/batch.ts'
 import { type Batch, BatchQueue } from '../../../src/partitions/forwarding/batch-queue.ts'
+import { BatchBuffers } from '../../../src/partitions/forwarding/batch-buffers.ts'
 import type { Sender } from '../../../src/partitions/forwarding/sender.ts'
 
 function setUp() {
   const clock = new ManualClock()
-  const queue = new BatchQueue(0, 1_000, { clock, quorumTimeoutMs: 15_000 })
+  const queue = new BatchQueue(0, 1_000, {
+    clock,
+    buffers: new BatchBuffers(),
+    quorumTimeoutMs: 15_000,
+  })
   let count = 0
   const add = (topic: string, bytes: number): void => {
     const batch = queue.batchFor(topic, bytes)

@@ -10,6 +10,7 @@ import {
   encodeTarget,
   KIND,
 } from '../../../src/partitions/forwarding/batch.ts'
+import { BatchBuffers } from '../../../src/partitions/forwarding/batch-buffers.ts'
 
 const TARGETS = ['a', 'b'].map((topic) =>
   encodeTarget({ topic: topic as TopicName, generation: 5 }),
@@ -36,7 +37,7 @@ function readAll(batch: Buffer) {
 test('a batch round-trips, and a truncated one yields no partial message', () => {
   fc.assert(
     fc.property(fc.array(message), fc.nat(), (messages, cut) => {
-      const writer = new BatchWriter()
+      const writer = new BatchWriter(new BatchBuffers())
       for (const { topic, kind, sender, delayMs, body } of messages) {
         writer.add(TARGETS[topic === 'a' ? 0 : 1]!, kind, sender, delayMs, body, 0, body.length)
       }

@@ -3,9 +3,18 @@ import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 
 import { ManualClock } from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
 
-import { KIND } from '../../../src/partitions/forwarding/batch.ts'
+import {
+  BatchReader,
+  encodeTarget,
+  KIND,
+  RESULT_BYTES,
+} from '../../../src/partitions/forwarding/batch.ts'
+import { BatchBuffers } from '../../../src/partitions/forwarding/batch-buffers.ts'
 import { Forwarder, type ForwarderContext } from '../../../src/partitions/forwarding/forwarder.ts'
+
+const TARGET = encodeTarget({ topic: 't' as TopicName, generation: 1 })
 
 /** What the former leader announces, and whether the publish fails once another node leads. */
 const CASES = [
@@ -22,6 +31,7 @@ for (const [state, shards, fails] of CASES) {
     let leader = { node: { id: 'former' }, term: 1, isServing: true }
     const forwarder = new Forwarder(0, {
       clock,
+      buffers: new BatchBuffers(),
       peers: { leaderOf: () => leader, all: shards ? [{ id: 'former', shards }] : [] },
       requests: { fragmentBytes: 1_024, send: () => new Promise(() => {}) },
       quorumTimeoutMs: 15_000,
@@ -43,3 +53,48 @@ for (const [state, shards, fails] of CASES) {
     assert.deepEqual(failures, fails ? ['not confirmed by shard 0: its leader has changed'] : [])
   })
 }
+
+/** Forwards three batches of one message each. Returns their bodies as the requests hold them. */
+async function forwardThree(isFirstConfirmed: boolean): Promise<Buffer[]> {
+  const clock = new ManualClock()
+  const bodies: Buffer[] = []
+  const send = async (...parameters: unknown[]): Promise<Buffer> => {
+    bodies.push(parameters[3] as Buffer)
+    if (bodies.length === 1 && !isFirstConfirmed) throw new Error('timeout')
+    return Buffer.concat([Buffer.alloc(RESULT_BYTES), Buffer.from('[]')])
+  }
+  const forwarder = new Forwarder(0, {
+    clock,
+    buffers: new BatchBuffers(),
+    peers: { leaderOf: () => ({ node: { id: 'leader' }, term: 1, isServing: true }) },
+    requests: { fragmentBytes: 65_536, send },
+    quorumTimeoutMs: 15_000,
+  } as unknown as ForwarderContext)
+  const sender = { id: 1, failedNumber: Infinity, stored() {}, failed() {}, wake() {} }
+  for (const text of ['a'.repeat(6_000), 'b'.repeat(5_000), 'c'.repeat(20_000)]) {
+    forwarder.add(sender, 0, TARGET, KIND.plain, 0, Buffer.from(text), 0, text.length)
+    clock.run()
+    await turn()
+    assert.deepEqual(messagesIn(bodies.at(-1)!), [text])
+  }
+  return bodies
+}
+
+function messagesIn(batch: Buffer): string[] {
+  const messages: string[] = []
+  for (const reader = new BatchReader(batch); reader.next();) {
+    if (reader.kind === KIND.plain) messages.push(batch.toString('utf8', reader.start, reader.end))
+  }
+  return messages
+}
+
+test('the next batch reuses the buffer of a confirmed one, if it fits', async () => {
+  const [first, second, third] = await forwardThree(true)
+  assert.equal(second!.buffer, first!.buffer)
+  assert.notEqual(third!.buffer, first!.buffer)
+})
+
+test('a batch of unknown outcome keeps its bytes, which its request may still read', async () => {
+  const [first] = await forwardThree(false)
+  assert.deepEqual(messagesIn(first!), ['a'.repeat(6_000)])
+})
