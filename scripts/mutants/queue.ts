@@ -52,8 +52,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'lets a lower version win',
-    'nsqd/dist/src/declare/declaration',
-    'highest <= this.#version',
+    'nsqd/dist/src/declare/declared-record',
+    'highest <= version',
     'true',
   ),
   mutant(

@@ -1,15 +1,11 @@
 import {
   type Broker,
-  CHANNEL_SETTINGS,
   coversFilter,
   DECLARED,
   decodeDeclared,
   encodeDeclared,
   filterOf,
   formatFilter,
-  HOLD_UNTIL,
-  type RawValue,
-  SETTINGS,
   type Topic,
   uniteFilters,
 } from '@tsq/broker'
@@ -27,18 +23,16 @@ import {
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import type { Schedules } from '../schedules/schedules.ts'
+import { DeclaredRecord, INITIAL, withInitial } from './declared-record.ts'
 import { merge, type Scope, type Values, type Wanted } from './merge.ts'
 import { outsideWarning } from './outside-warning.ts'
 import { declareSchedules, type WantedSchedules } from './schedules.ts'
-import { isVersioned, SCHEDULES, versionOf, withVersion, withVersionsByName } from './versions.ts'
+import { isForTopic, select } from './scopes.ts'
+import { isVersioned, SCHEDULES, versionOf, withVersion } from './versions.ts'
 import { widensFilter } from './widening.ts'
 
 /** How often a change is planned again because another node has changed the topic. */
 const MAX_ATTEMPTS = 10
-/** The channel settings that say how to read the publishers' headers. All channels of the topic get them. */
-const FOR_ALL_CHANNELS = new Set(['priorities', 'message_retries'])
-/** Among the declared values of a channel that was created ahead of its first declaration. */
-const INITIAL = 'initial'
 
 interface Plan {
   readonly change: Values
@@ -69,6 +63,7 @@ export class Declaration {
   readonly #channel: ChannelName
   readonly #isReplicated: boolean
   readonly #version: number
+  readonly #stored: DeclaredRecord
   /** The declared values before this declaration, if one was in effect. */
   #earlier: Values | undefined
   /** Whether any channel had declared a setting of the topic before this declaration. */
@@ -79,8 +74,6 @@ export class Declaration {
   #unknownIncarnation: string | undefined
   /** Whether a write has shown that the declaration is a repeat after all. */
   #wasRepeat = false
-  /** The declared values as last read. They grow with the schedules, and are consulted for each. */
-  #decoded: { readonly raw?: RawValue | undefined; readonly values: Values } = { values: {} }
 
   /** @param version of the application; 0 if it gives none. */
   constructor(host: DeclarationHost, topic: TopicName, channel: ChannelName, version = 0) {
@@ -88,6 +81,7 @@ export class Declaration {
     this.#host = host
     this.#name = topic
     this.#channel = channel
+    this.#stored = new DeclaredRecord(() => this.topic, channel)
     this.#isReplicated = host.replication?.isReplicated(topic) === true
   }
 
@@ -131,66 +125,23 @@ export class Declaration {
 
   /** Whether an earlier declaration of the channel is in effect. */
   get #isPresent(): boolean {
-    return this.topic.settings.isDeclared && this.#hasRecord
+    return this.topic.settings.isDeclared && this.#stored.exists
   }
 
-  /** Whether the channel has declared values or versions. Unlike `#isPresent`, it needs no queue. */
-  get #hasRecord(): boolean {
-    return (
-      this.topic.channels.has(this.#channel) &&
-      !(INITIAL in this.#declared) &&
-      Object.keys(this.#declared).some((name) => name !== HOLD_UNTIL)
-    )
-  }
-
-  get #declared(): Values {
-    const raw = this.topic.settings.declaredFor(this.#channel)
-    if (raw !== this.#decoded.raw) this.#decoded = { raw, values: decodeDeclared(raw) }
-    return this.#decoded.values
-  }
-
-  /** The declared values, with a version for each name that has one. */
-  get #versions(): Values {
-    const ofTopic = decodeDeclared(this.topic.settings.view().own[DECLARED])
-    return withVersionsByName(this.#declared, ofTopic)
-  }
-
-  /** Why this declaration may not change a setting or the schedules, if so. */
   #veto(name: string): string | undefined {
-    const ofChannel = versionOf(this.#declared, name)
-    const other = this.#highestOfOthers(name)
-    const highest = Math.max(ofChannel, other.version)
-    if (highest <= this.#version) return undefined
-    const own = this.#version === 0 ? 'no version' : `version ${this.#version}`
-    const owner = highest === ofChannel ? '' : ` of channel ${other.channel}`
-    return `version ${highest}${owner} has declared ${name}, and this declaration has ${own}`
-  }
-
-  /** A setting of the topic has one version: the highest with which any channel has stated it. */
-  #highestOfOthers(name: string): { version: number; channel?: string } {
-    if (!isForTopic(name)) return { version: 0 }
-    const { own, channels } = this.topic.settings.view()
-    const ofTopic = decodeDeclared(own[DECLARED])
-    let highest: { version: number; channel?: string } = { version: 0 }
-    for (const [channel, overrides] of Object.entries(channels)) {
-      if (channel === this.#channel) continue
-      const declared = withVersionsByName(decodeDeclared(overrides[DECLARED]), ofTopic)
-      const version = versionOf(declared, name)
-      if (version > highest.version) highest = { version, channel }
-    }
-    return highest
+    return this.#stored.veto(name, this.#version)
   }
 
   /** @param names what this declaration states. */
   #recordVersion(names: readonly string[]): Promise<void> {
-    return this.#record(() => withVersion(this.#versions, names, this.#version))
+    return this.#record(() => withVersion(this.#stored.versions, names, this.#version))
   }
 
   /** Stores the result of `edit`, which runs again if another node has changed the values. */
   #record(edit: (declared: Values) => Values): Promise<void> {
     return this.#write(this.#channel, () => {
-      const encoded = encodeDeclared(edit(this.#declared))
-      const isSame = encoded === encodeDeclared(this.#declared)
+      const encoded = encodeDeclared(edit(this.#stored.values))
+      const isSame = encoded === encodeDeclared(this.#stored.values)
       return { change: isSame ? {} : { [DECLARED]: encoded }, warnings: [] }
     })
   }
@@ -200,7 +151,7 @@ export class Declaration {
     if (this.#earlier === undefined && !(this.#wasTopicDeclared && isForTopic(name))) return
     const isNewer =
       this.#version >
-      Math.max(versionOf(this.#earlier ?? {}, name), this.#highestOfOthers(name).version)
+      Math.max(versionOf(this.#earlier ?? {}, name), this.#stored.highestOfOthers(name).version)
     const text = `channel(${this.#channel}): a declaration has ${effect}`
     this.topic.logger[isNewer ? 'info' : 'warn'](text)
     if (isNewer) return
@@ -229,7 +180,7 @@ export class Declaration {
    * So unless this declaration is known to be newer, the channel keeps what it gets so far.
    */
   #withoutNarrowing(wanted: Wanted): [Wanted, warnings: string[]] {
-    const isFirst = this.#declared['filter'] === undefined
+    const isFirst = this.#stored.values['filter'] === undefined
     const stated = wanted.settings['filter']
     if (stated === undefined && !isFirst) return [wanted, []]
     // A withdrawn filter stays declared as none, or that of old code would count as the first.
@@ -245,7 +196,7 @@ export class Declaration {
       const warning = `filter=${given} is not applied: the channel is protected`
       return [select(wanted, (name) => name !== 'filter'), [warning]]
     }
-    if (!isNarrower || (this.#version > versionOf(this.#declared, 'filter') && !isProtected))
+    if (!isNarrower || (this.#version > versionOf(this.#stored.values, 'filter') && !isProtected))
       return [{ ...wanted, settings: { ...wanted.settings, filter: given } }, []]
     const filter = formatFilter(uniteFilters(current, filterOf(given)))
     const reason = isProtected ? 'the channel is protected' : 'that needs a higher version'
@@ -320,7 +271,7 @@ export class Declaration {
   async applySettings(given: Wanted, isDryRun = false): Promise<void> {
     const stated = Object.keys(given.settings)
     this.#statesPartitions = stated.includes('partitions')
-    this.#earlier = this.#hasRecord ? this.#versions : undefined
+    this.#earlier = this.#stored.exists ? this.#stored.versions : undefined
     this.#wasTopicDeclared = DECLARED in this.topic.settings.view().own
     if (!this.#isReplicated && given.settings['partitions'])
       this.warnings.push('partitions is not applied: the topic is not replicated')
@@ -361,7 +312,7 @@ export class Declaration {
     // First, so that older code on another node cannot undo the changes below. This also converts
     // the record of nsqd 0.5.0, so a declaration without a version needs it too.
     // The version of a filter follows its change, or a repeated request would not count as newer.
-    if (this.#hasRecord || this.#versions !== this.#declared)
+    if (this.#stored.exists || this.#stored.versions !== this.#stored.values)
       await this.#recordVersion(stated.filter((name) => name !== 'filter'))
     // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
     if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))
@@ -423,7 +374,7 @@ export class Declaration {
     if (this.#version > 0) await this.#recordVersion([SCHEDULES])
     await declareSchedules(schedules, this.#name, wanted, {
       warnings: this.warnings,
-      declared: () => this.#declared,
+      declared: () => this.#stored.values,
       record: (edit) => this.#record(edit),
       veto: () => this.#veto(SCHEDULES),
       onChanged: (change) => this.#report(SCHEDULES, change),
@@ -480,24 +431,4 @@ export class Declaration {
     const { settingsError } = topic.own.saver
     if (settingsError !== undefined) throw settingsError
   }
-}
-
-/** Writes the initial values again, since the catalog may lack them, and removes their mark. */
-function withInitial(change: Values, own: Values): Values {
-  const { [INITIAL]: mark, ...declared } = decodeDeclared({ ...own, ...change }[DECLARED])
-  if (mark === undefined) return change
-  const initial = Object.entries(own).filter(([name, value]) => declared[name] === value)
-  return { ...Object.fromEntries(initial), ...change, [DECLARED]: encodeDeclared(declared) }
-}
-
-/** Whether all channels share what one of them declares under this name. */
-function isForTopic(name: string): boolean {
-  const isIn = (rows: typeof SETTINGS): boolean => rows.some((row) => row.name === name)
-  return FOR_ALL_CHANNELS.has(name) || (isIn(SETTINGS) && !isIn(CHANNEL_SETTINGS))
-}
-
-function select({ settings, defaults }: Wanted, isSelected: (name: string) => boolean): Wanted {
-  const of = (values: Values): Values =>
-    Object.fromEntries(Object.entries(values).filter(([name]) => isSelected(name)))
-  return { settings: of(settings), defaults: of(defaults) }
 }

@@ -1,0 +1,23 @@
+// Divides a declaration's settings between its topic and its channel.
+
+import { CHANNEL_SETTINGS, SETTINGS } from '@tsq/broker'
+
+import type { Values, Wanted } from './merge.ts'
+
+/** The channel settings that say how to read the publishers' headers. All channels of the topic get them. */
+const FOR_ALL_CHANNELS = new Set(['priorities', 'message_retries'])
+
+/** Whether all channels share what one of them declares under this name. */
+export function isForTopic(name: string): boolean {
+  const isIn = (rows: typeof SETTINGS): boolean => rows.some((row) => row.name === name)
+  return FOR_ALL_CHANNELS.has(name) || (isIn(SETTINGS) && !isIn(CHANNEL_SETTINGS))
+}
+
+export function select(
+  { settings, defaults }: Wanted,
+  isSelected: (name: string) => boolean,
+): Wanted {
+  const of = (values: Values): Values =>
+    Object.fromEntries(Object.entries(values).filter(([name]) => isSelected(name)))
+  return { settings: of(settings), defaults: of(defaults) }
+}
