@@ -50,7 +50,9 @@ export const OPERATIONS: readonly Operation[] = [
     name: 'cancel',
     async run(nsqd) {
       const [message] = await peek(nsqd, 'waiting')
-      await nsqd.postOk(`/message/cancel?topic=t&id=${message!.id}`)
+      if (message === undefined)
+        throw new Error('cancel found no waiting message; add the operation "disconnect"')
+      await nsqd.postOk(`/message/cancel?topic=t&id=${message.id}`)
     },
   },
   {
