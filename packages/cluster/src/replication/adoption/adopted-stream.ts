@@ -18,7 +18,7 @@ import { ENTRY } from '../record/record.ts'
 import { pause, retryForever } from '../retry.ts'
 import { StreamLost } from '../stream/fenced-appender.ts'
 import { REPLICAS, type StreamView } from '../stream/replica-streams.ts'
-import { lastOwnerOf } from '../term/owners.ts'
+import { lastOwnerRecordOf, ownerOf } from '../term/owners.ts'
 import { StreamRestore } from '../term/stream-restore.ts'
 import { type AdoptedStream as AdoptedView, messagesLeft } from '../stats.ts'
 
@@ -272,8 +272,15 @@ export class AdoptedStream implements AdoptedView {
   async #checkStillOwned(): Promise<void> {
     if (this.#termNumber === undefined) return
     const { signal } = this.#stopping
-    const owner = await lastOwnerOf(this.#context.replicaStreams, this.streamName)
-    if (owner === undefined) return
+    const stored = await lastOwnerRecordOf(this.#context.replicaStreams, this.streamName)
+    if (stored === undefined) return
+    const owner = ownerOf(stored)
+    if (owner === undefined) {
+      // A write is fenced, so the next check finds this node's record only if the stream is still its own.
+      const { writer } = this.#term!
+      if (!writer.isWaitingLong) writer.writeOwnerRecord()
+      throw new Error('its latest owner record is unreadable')
+    }
     if (owner.term <= this.#termNumber && owner.ownerRecord.isOffered !== true) return
     if (!signal.aborted) await this.#lost()
     signal.throwIfAborted()

@@ -17,16 +17,23 @@ export interface StreamOwner extends LastOwner {
   readonly streamName: string
 }
 
-/** The last owner of a stream; undefined if it never had one or has been deleted. */
+/** The last owner of a stream; undefined if it never had one, has been deleted, or that record is unreadable. */
 export async function lastOwnerOf(
   replicaStreams: ReplicaStreams,
   streamName: string,
 ): Promise<LastOwner | undefined> {
-  const stored = await replicaStreams.lastOwner(streamName).catch((error: unknown) => {
+  return ownerOf(await lastOwnerRecordOf(replicaStreams, streamName))
+}
+
+/** Undefined if the stream never had an owner or has been deleted. */
+export function lastOwnerRecordOf(
+  replicaStreams: ReplicaStreams,
+  streamName: string,
+): Promise<StoredRecord | undefined> {
+  return replicaStreams.lastOwner(streamName).catch((error: unknown) => {
     if (error instanceof StreamGone) return undefined
     throw error
   })
-  return ownerOf(stored)
 }
 
 /** Undefined unless this is an intact owner record. */

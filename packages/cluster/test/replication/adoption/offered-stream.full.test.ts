@@ -1,7 +1,7 @@
 // An adopter keeps an emptied stream while a NATS server is down, and its node takes it back if NATS creates no other.
 
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 
 import { Random, SEED } from '@tsq/testing'
 
@@ -114,38 +114,65 @@ test('an adopter that has missed the stream in one listing leaves it to its node
   assert.equal(back.replication.streamName, name)
 })
 
-test('a superseded adopter does not delete the stream that its successor has handed back', async (t) => {
+/** Makes the node read the stream's current owner record as damaged. Later ones are intact. */
+async function damageOwnerRecord(t: TestContext, node: TestNode, name: string): Promise<void> {
+  const { number } = (await node.replicaStreams.lastOwner(name))!
+  const lastOwner = node.link.lastOwner.bind(node.link)
+  t.mock.method(node.link, 'lastOwner', async (streamName: string) => {
+    const stored = await lastOwner(streamName)
+    const isDamaged = streamName === name && stored?.number === number
+    return isDamaged ? { number, record: Buffer.alloc(stored.record.length) } : stored
+  })
+}
+
+for (const state of ['intact', 'damaged']) {
+  test(`a superseded adopter does not delete the stream that its successor has handed back, with its owner record ${state}`, async (t) => {
+    const { replicaStreams, first, second } = await twoNodes()
+    const name = first.replication.streamName!
+    replicaStreams.isServerDown = true
+    // Its writer gets no response, and so does not learn of the successor.
+    const streamOf = second.link.stream.bind(second.link)
+    t.mock.method(second.link, 'stream', (streamName: string) => ({
+      ...streamOf(streamName),
+      firstFrom: () => Promise.reject(new Error('no answer')),
+    }))
+    await pass([second], ADOPTED_MS + 6_000)
+    const late = second.broker.subscribe('t', 'c')
+    await pass([second], 1_000)
+    second.link.refuses = (streamName) => streamName === name
+    const third = new TestNode(3, replicaStreams)
+    await pass([second, third], ADOPTED_MS + 6_000)
+    const reader = third.broker.subscribe('t', 'c')
+    await pass([second, third], 1_000)
+    finishAll(third, reader)
+    await pass([second, third], 3_000)
+    replicaStreams.lacksThirdServer = true
+    const back = first.afterKill()
+    await pass([back, second, third], 8_000)
+    assert.equal(back.replication.streamName, name)
+    assert.deepEqual(
+      second.replication.adopted.map(({ state }) => state),
+      ['served'],
+    )
+    if (state === 'damaged') await damageOwnerRecord(t, second, name)
+    finishAll(second, late)
+    await pass([back, second, third], 3_000)
+    assert.ok(replicaStreams.byName.has(name))
+    await publish(back, third, 'four')
+  })
+}
+
+test('an adopter whose own owner record is damaged deletes the stream after writing another', async (t) => {
   const { replicaStreams, first, second } = await twoNodes()
   const name = first.replication.streamName!
-  replicaStreams.isServerDown = true
-  // Its writer gets no response, and so does not learn of the successor.
-  const streamOf = second.link.stream.bind(second.link)
-  t.mock.method(second.link, 'stream', (streamName: string) => ({
-    ...streamOf(streamName),
-    firstFrom: () => Promise.reject(new Error('no answer')),
-  }))
   await pass([second], ADOPTED_MS + 6_000)
-  const late = second.broker.subscribe('t', 'c')
+  const reader = second.broker.subscribe('t', 'c')
   await pass([second], 1_000)
-  second.link.refuses = (streamName) => streamName === name
-  const third = new TestNode(3, replicaStreams)
-  await pass([second, third], ADOPTED_MS + 6_000)
-  const reader = third.broker.subscribe('t', 'c')
-  await pass([second, third], 1_000)
-  finishAll(third, reader)
-  await pass([second, third], 3_000)
-  replicaStreams.lacksThirdServer = true
-  const back = first.afterKill()
-  await pass([back, second, third], 8_000)
-  assert.equal(back.replication.streamName, name)
-  assert.deepEqual(
-    second.replication.adopted.map(({ state }) => state),
-    ['served'],
-  )
-  finishAll(second, late)
-  await pass([back, second, third], 3_000)
-  assert.ok(replicaStreams.byName.has(name))
-  await publish(back, third, 'four')
+  await damageOwnerRecord(t, second, name)
+  finishAll(second, reader)
+  await pass([second], 10_000)
+  assert.match(second.notes.join('\n'), /its latest owner record is unreadable/)
+  assert.equal(replicaStreams.byName.has(name), false)
 })
 
 for (const reason of ['the server is back', 'its node has another', 'an operator has deleted it']) {
