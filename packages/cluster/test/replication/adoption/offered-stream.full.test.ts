@@ -125,8 +125,8 @@ async function damageOwnerRecord(t: TestContext, node: TestNode, name: string): 
   })
 }
 
-for (const state of ['intact', 'damaged']) {
-  test(`a superseded adopter does not delete the stream that its successor has handed back, with its owner record ${state}`, async (t) => {
+for (const condition of ['intact', 'damaged']) {
+  test(`a superseded adopter does not delete the stream that its successor has handed back, with its owner record ${condition}`, async (t) => {
     const { replicaStreams, first, second } = await twoNodes()
     const name = first.replication.streamName!
     replicaStreams.isServerDown = true
@@ -154,7 +154,7 @@ for (const state of ['intact', 'damaged']) {
       second.replication.adopted.map(({ state }) => state),
       ['served'],
     )
-    if (state === 'damaged') await damageOwnerRecord(t, second, name)
+    if (condition === 'damaged') await damageOwnerRecord(t, second, name)
     finishAll(second, late)
     await pass([back, second, third], 3_000)
     assert.ok(replicaStreams.byName.has(name))
