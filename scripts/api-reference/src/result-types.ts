@@ -118,8 +118,6 @@ for (const { symbol } of exported)
 for (const { place, symbol } of exported)
   if ((symbol.flags & ts.SymbolFlags.Value) !== 0)
     visit(checker.getTypeOfSymbol(symbol), place, true, [])
-// Its type is the version itself.
-places.delete('index.VERSION')
 const lines = [...places].map(
   ([place, labels]) => `${place}: ${[...labels].toSorted().join(' | ')}\n`,
 )
