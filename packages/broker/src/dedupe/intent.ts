@@ -36,6 +36,7 @@ export class IntentReader {
 
   /** Whether a message is a replacement or a cancellation. Hot: it allocates nothing. */
   supersedes(source: Buffer, headers: number, body: number): boolean {
+    if (headers === body) return false
     return REPLACE.find(source, headers, body) || CANCEL.find(source, headers, body)
   }
 

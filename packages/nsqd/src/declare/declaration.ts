@@ -90,7 +90,7 @@ export class Declaration {
     return this.#host.broker.topic(this.#name)
   }
 
-  /** Tells the topic from a deleted one of its name. The catalog's is the same on all nodes. */
+  /** Distinguishes the topic from a deleted one of its name. The catalog's is the same on all nodes. */
   get incarnation(): string {
     if (!this.#isReplicated) return `node.${this.topic.own.epoch}`
     const entry = this.#host.replication!.coordinator?.catalog.get(this.#name)
@@ -146,7 +146,7 @@ export class Declaration {
     })
   }
 
-  /** Without a higher version, nsqd cannot tell a deploy from old code that undoes one. */
+  /** Without a higher version, nsqd cannot distinguish a deploy from old code that undoes one. */
   #report(name: string, effect: string): void {
     if (this.#earlier === undefined && !(this.#wasTopicDeclared && isForTopic(name))) return
     const isNewer =

@@ -172,7 +172,7 @@ export class Forwarder implements ShardQueue {
     try {
       report(batch, await this.#deliver(batch))
       this.#unconfirmed = undefined
-      // Not after a failure, since a request that is no longer awaited may still read the bytes.
+      // A failed batch keeps its buffer, since a request that is no longer awaited may still read it.
       batch.writer.release()
     } catch (cause) {
       const failure = new PublishFailure('replication', (cause as Error).message, { cause })

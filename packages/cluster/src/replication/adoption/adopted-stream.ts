@@ -277,6 +277,7 @@ export class AdoptedStream implements AdoptedView {
     const owner = ownerOf(stored)
     if (owner === undefined) {
       // A write is fenced, so the next check finds this node's record only if the stream is still its own.
+      // While writes are overdue, each attempt would only queue another record.
       const { writer } = this.#term!
       if (!writer.isWaitingLong) writer.writeOwnerRecord()
       throw new Error('its latest owner record is unreadable')
