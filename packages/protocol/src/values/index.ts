@@ -2,7 +2,9 @@
 // them from `@tsq/protocol/values`. Every parser returns undefined for invalid input.
 
 export { formatDuration, parseDuration } from './duration.ts'
+export { filterWarnings, pointerMeantBy, pointerWarning } from './filter-warnings.ts'
 export type { ValueKind } from './kind.ts'
+export { nearest, suggestion } from './nearest.ts'
 export { parseBoolean, parseCount, parseInteger, parseNumber } from './scalars.ts'
 export { formatSize, parseSize } from './size.ts'
 export { formatTime, parseTime, withLocalZone, zoneWarning } from './time.ts'

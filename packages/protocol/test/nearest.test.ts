@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { nearest, suggestion } from '../../src/options/nearest.ts'
+import { nearest, suggestion } from '../src/values/index.ts'
 
 const NAMES = ['mem-queue-size', 'max-msg-size', 'data-path']
 
@@ -8,6 +8,7 @@ test('a typo finds the intended name', () => {
   assert.equal(nearest('mem-queue-sise', NAMES), 'mem-queue-size')
   assert.equal(nearest('memqueuesize', NAMES), 'mem-queue-size')
   assert.equal(nearest('DATA-PATH', NAMES), 'data-path')
+  assert.equal(nearest('lsit', ['last', 'list']), 'list')
   assert.equal(suggestion('data-pat', NAMES), '; did you mean data-path?')
 })
 
