@@ -223,6 +223,7 @@ export {
   DEFAULT_MAX_REQ_TIMEOUT_MS,
   maxDeferMs,
   maxInFlightMs,
+  maxOwnRunMs,
   maxRequeueMs,
   type TimeFlags,
 } from './settings/values/time-limits.ts'

@@ -121,6 +121,16 @@ export {
   NO_HEADERS,
   withHeaders,
 } from './headers.ts'
+export {
+  INVALID_RUN_TIME,
+  MAX_RUN_TIME_MS,
+  MIN_RUN_TIME_MS,
+  NO_RUN_TIME,
+  parseRunTime,
+  RUN_TIME_HEADER,
+  RUN_TIME_RULE,
+  runTimeAt,
+} from './run-time.ts'
 export { limitHint, withLimitHint } from './limit-hint.ts'
 export { secretHint } from './secret-hint.ts'
 export { encodeHeaders, RawJson } from './encode-headers.ts'

@@ -2,7 +2,7 @@ import type { Admin } from './admin.ts'
 import { AdminError } from './error.ts'
 
 /** What `Queue` stores of a job's options. A worker may have no handler for a job without its name. */
-const JOB_HEADERS = ['name', '##priority', '##max_attempts', '##retry']
+const JOB_HEADERS = ['name', '##priority', '##max_attempts', '##retry', '##max_run_time']
 
 /**
  * Reads the options of the job with this id, for an operator's replacement of its data. That needs
@@ -22,7 +22,7 @@ export async function jobHeadersOf(
     }
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
-    const why = `a job's name, priority and retries are not kept, because it could not be read: ${error.message}`
+    const why = `a job's name, priority, retries and limit on run time are not kept, because it could not be read: ${error.message}`
     return { headers: {}, warnings: error.code === 'MESSAGE_NOT_FOUND' ? [] : [why] }
   }
 }

@@ -34,6 +34,8 @@ export interface Declared {
     readonly maxDelayMs: number
     readonly maxRequeueDelayMs: number
     readonly maxRunTimeMs: number
+    /** The ceiling of a job's own limit. Absent if a node runs 0.7.0 or earlier, which ignores that. */
+    readonly maxOwnRunTimeMs?: number
   }
 }
 

@@ -14,6 +14,9 @@ export const RECEIVED_MESSAGE = object(
     publish_id: exactText('The id that its publisher gave it, such as the id of a job.'),
     key: exactText('The key that its publisher gave it.'),
     suspect: boolean('With `X-Tsq-Worker`: the job may have crashed its earlier workers.'),
+    run_limit_ms: integer(
+      "How long its handler may run, if it has the header `##max_run_time`. It replaces the response's `run_limit_ms` and `max_run_time_ms`.",
+    ),
     body: exactText('The body, if it is valid UTF-8.'),
     body_base64: exactText('The body in Base64, if `body` is absent.'),
   },
@@ -34,7 +37,7 @@ const results = (description: string): ReturnType<typeof list> =>
   list(ref('TokenResult', TOKEN_RESULT), description)
 
 const runLimit = integer(
-  'With `X-Tsq-Worker`, from `/receive` and `/extend`: how long a handler may run.',
+  'With `X-Tsq-Worker`, from `/receive` and `/extend`: how long a handler may run, unless its message has a limit of its own.',
 )
 
 export const RECEIVED = object(

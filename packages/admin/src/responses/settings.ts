@@ -78,7 +78,11 @@ export const DECLARED = object(
     limits: essential(
       object(
         { max_delay: integer(), max_requeue_delay: integer(), max_run_time: integer() },
-        {},
+        {
+          max_own_run_time: integer(
+            "The ceiling of a message's header `##max_run_time`. Absent while a node runs 0.7.0 or earlier, which ignores that header.",
+          ),
+        },
         {
           description:
             "The `max_delay`, `max_requeue_delay` and `max_run_time` that the settings and nsqd's flags together allow, in milliseconds.",

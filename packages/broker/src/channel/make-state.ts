@@ -6,6 +6,7 @@ import { Deferral } from './time/deferral.ts'
 import { FreshFrames } from './delivery/fresh-frames.ts'
 import { Redelivery } from './delivery/redelivery.ts'
 import { DueTimes, type DueTimeEvents } from './time/due-times.ts'
+import { RunLimits } from './time/run-limits.ts'
 import type { ChannelContext, ChannelHost } from './host.ts'
 import { Messages } from './messages.ts'
 import { Wakeups } from './wakeups.ts'
@@ -18,11 +19,12 @@ import { Window } from '../window/window.ts'
 /** Creates the state of a channel without messages, whose cursor is at `from`. */
 export function makeState(
   name: ChannelName,
-  { log, idPrefixes }: Pick<ChannelHost<unknown>, 'log' | 'idPrefixes'>,
+  host: Pick<ChannelHost<unknown>, 'log' | 'idPrefixes' | 'logger'>,
   shared: ChannelContext,
   from: number,
   events: TimeEvents & DueTimeEvents & { readonly schedule: () => void },
 ): ChannelState {
+  const { log, idPrefixes } = host
   const counts = new ChannelCounts()
   const window = new Window(from, shared.limits.latencyWindowMs !== undefined)
   const wakeups = new Wakeups(events.schedule)
@@ -48,6 +50,9 @@ export function makeState(
     wakeups,
     times,
     dueTimes,
+    runLimits: new RunLimits(log, window, shared.limits, (text) =>
+      host.logger.warn(`channel(${name}): ${text}`, { about: 'input' }),
+    ),
     deferral,
     fresh,
     redelivery,

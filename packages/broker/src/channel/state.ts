@@ -4,6 +4,7 @@ import type { Deferral } from './time/deferral.ts'
 import type { FreshFrames } from './delivery/fresh-frames.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
 import type { DueTimes } from './time/due-times.ts'
+import type { RunLimits } from './time/run-limits.ts'
 import type { Messages } from './messages.ts'
 import type { Wakeups } from './wakeups.ts'
 import type { HeldMessages } from './order/held-messages.ts'
@@ -19,6 +20,7 @@ export interface ChannelState {
   readonly wakeups: Wakeups
   readonly times: ChannelTimes
   readonly dueTimes: DueTimes
+  readonly runLimits: RunLimits
   readonly deferral: Deferral
   readonly fresh: FreshFrames
   readonly redelivery: Redelivery

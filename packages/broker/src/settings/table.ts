@@ -1,7 +1,7 @@
 // Defines every topic and channel setting once. Validation, help, the reference page and the effective settings are all
 // derived from these rows.
 
-import { parseSize } from '@tsq/protocol'
+import { MAX_RUN_TIME_MS, MIN_RUN_TIME_MS, parseSize } from '@tsq/protocol'
 
 import { alertAfter } from './values/alert-after.ts'
 import {
@@ -260,11 +260,11 @@ export const channelTable = {
   }),
   maxRunTimeMs: span({
     name: 'max_run_time',
-    min: 1_000,
-    max: 7 * DAY_MS,
+    min: MIN_RUN_TIME_MS,
+    max: MAX_RUN_TIME_MS,
     zero: '--max-msg-timeout',
     default: 0,
-    doc: 'how long TOUCH can keep a message in flight; --max-msg-timeout is the ceiling if it is set',
+    doc: 'how long TOUCH can keep a message in flight, unless it has the header ##max_run_time; --max-msg-timeout is the ceiling if it is set',
   }),
   finishOnShutdown: yesOrNo({
     name: 'finish_on_shutdown',

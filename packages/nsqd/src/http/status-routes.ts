@@ -43,6 +43,7 @@ export const FEATURES = [
   'manage_jobs',
   'keep_finished',
   'filter',
+  'own_run_time',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {

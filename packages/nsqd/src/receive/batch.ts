@@ -13,6 +13,7 @@ import {
   MESSAGE_ID_BYTES,
   MESSAGE_ID_OFFSET,
   readUint32,
+  runTimeAt,
   TIMESTAMP_OFFSET,
 } from '@tsq/protocol'
 
@@ -30,14 +31,17 @@ export class Batch {
   readonly leases: string[] = []
   readonly #suffix: string
   readonly #isBase64: boolean
+  readonly #maxOwnRunMs: number
 
   /**
    * @param suffix what follows each lease in its token.
    * @param isBase64 whether text bodies are encoded too.
+   * @param maxOwnRunMs the ceiling of a message's own limit on run time.
    */
-  constructor(suffix: string, isBase64: boolean) {
+  constructor(suffix: string, isBase64: boolean, maxOwnRunMs: number) {
     this.#suffix = suffix
     this.#isBase64 = isBase64
+    this.#maxOwnRunMs = Math.floor(maxOwnRunMs)
   }
 
   /**
@@ -62,7 +66,9 @@ export class Batch {
     const lease = id + digits
     const comma = this.leases.length > 0 ? ',' : ''
     const suspect = isSuspect ? '"suspect":true,' : ''
-    this.json += `${comma}{"token":"${lease}${this.#suffix}","id":"${id}","attempts":${attempts},"published_ms":${Math.floor(timeNs / NS_PER_MS)},${suspect}${headers},${this.#bodyField(frames, bodyAt, end)}}`
+    const ownMs = runTimeAt(frames, kindAt)
+    const limit = ownMs > 0 ? `"run_limit_ms":${Math.min(ownMs, this.#maxOwnRunMs)},` : ''
+    this.json += `${comma}{"token":"${lease}${this.#suffix}","id":"${id}","attempts":${attempts},"published_ms":${Math.floor(timeNs / NS_PER_MS)},${suspect}${limit}${headers},${this.#bodyField(frames, bodyAt, end)}}`
     this.leases.push(lease)
     return end
   }

@@ -51,6 +51,8 @@ export interface ConsumerContext {
   readonly leaseMs: number
   /** Whether it stands for one worker, which renews its leases and keeps suspects apart. */
   readonly isWorker: boolean
+  /** The ceiling of a message's own limit on run time. */
+  readonly maxOwnRunMs: number
   /** Called when the number of its waiting requests has changed by `change`. */
   onWaiting(change: number): void
   onClosed(): void
@@ -174,7 +176,8 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
   receive({ max, waitMs, isBase64 }: Demand, onEnd: (batch: Batch) => void): Wait {
     const { alarms, clock } = this.#context.broker
     const nowMs = clock.now()
-    const wait = new Wait(this, nowMs, max, new Batch(this.#suffix, isBase64))
+    const batch = new Batch(this.#suffix, isBase64, this.#context.maxOwnRunMs)
+    const wait = new Wait(this, nowMs, max, batch)
     wait.onEnd = onEnd
     this.#waits.add(wait)
     this.wanted += max

@@ -5,6 +5,7 @@ import {
   ChannelFull,
   checkRoomFrom,
   doAll,
+  maxOwnRunMs,
   type Position,
   PublishFailure,
   resolvePosition,
@@ -134,6 +135,7 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
       client: request.describe(),
       leaseMs: request.leaseMs,
       isWorker: request.workerId !== '',
+      maxOwnRunMs: maxOwnRunMs(this.host.options),
       onWaiting: (change) => void (this.waitingCount += change),
       onClosed: () => {
         this.#byKey.delete(key)

@@ -71,7 +71,9 @@ export async function declare(
   if (nodes.length > 0 && nodes.every(isInCatalog)) excuseAbsent(operation)
   if (nodes.some(({ settings }) => Number(settings['partitions']) > 0)) operation.excuseMissed()
   const lowest = (name: keyof Declared['limits']): number =>
-    Math.min(...nodes.map(({ limits }) => limits[name]))
+    Math.min(...nodes.map(({ limits }) => limits[name] ?? 0))
+  const hasOwnRunTime =
+    nodes.length > 0 && nodes.every(({ limits }) => limits.maxOwnRunTimeMs !== undefined)
   return {
     ...operation.result(nodes),
     changed: nodes.some(({ changed }) => changed),
@@ -80,6 +82,7 @@ export async function declare(
       maxDelayMs: lowest('maxDelayMs'),
       maxRequeueDelayMs: lowest('maxRequeueDelayMs'),
       maxRunTimeMs: lowest('maxRunTimeMs'),
+      ...(hasOwnRunTime && { maxOwnRunTimeMs: lowest('maxOwnRunTimeMs') }),
     },
   }
 }
@@ -184,6 +187,7 @@ function declaredOf(body: TypeOf<typeof DECLARED>): Declared {
       maxDelayMs: limits.max_delay,
       maxRequeueDelayMs: limits.max_requeue_delay,
       maxRunTimeMs: limits.max_run_time,
+      ...(limits.max_own_run_time !== undefined && { maxOwnRunTimeMs: limits.max_own_run_time }),
     },
   }
 }

@@ -24,6 +24,7 @@ import type { DeliveredIds } from '../responses/delivered-ids.ts'
 import { reportedAttempts } from '../responses/failures.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import type { ChannelState } from '../state.ts'
+import type { RunLimits } from '../time/run-limits.ts'
 import type { WindowView } from '../../window/window.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Screening, Verdict } from './screening.ts'
@@ -55,6 +56,7 @@ export class Delivery {
   readonly #held: HeldMessages
   readonly #heldFrames: FrameFinder
   readonly #ids: DeliveredIds
+  readonly #runLimits: RunLimits
   readonly #counts: ChannelCounts
   readonly #screening: Screening
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
@@ -80,6 +82,7 @@ export class Delivery {
     this.#held = state.held
     this.#heldFrames = new FrameFinder(state, FOR_HELD)
     this.#ids = state.ids
+    this.#runLimits = state.runLimits
     this.#counts = state.counts
     this.#screening = screening
     this.#wakeups = state.wakeups
@@ -170,6 +173,7 @@ export class Delivery {
       this.#recordPublishTimes(chunk.bytes, start, sequence, count, now)
     }
     const hasHeaders = chunk.hasHeaders(sequence)
+    if (hasHeaders) this.#runLimits.noteRun(sequence, count, chunk.bytes, start)
     if (hasHeaders !== (subscriber.takesHeaders === true)) {
       if (!deliverReframedInParts(subscriber, chunk, start, end, count, hasHeaders))
         deliverReframed(subscriber, chunk.bytes, start, end, hasHeaders)
@@ -256,7 +260,7 @@ export class Delivery {
       )
       redelivery.shift()
       if (!this.#admit(sequence, subscriber, verdict)) continue
-      run.copy(subscriber, bytes, start, hasHeaders)
+      this.#copy(sequence, subscriber, bytes, start, hasHeaders)
       this.#keep(sequence, subscriber, now)
     }
     this.#logLost()
@@ -320,7 +324,7 @@ export class Delivery {
     )
     if (verdict !== 'deliver' && this.#screening.roomTo(verdict) === 0) return false
     if (!this.#admit(sequence, subscriber, verdict)) return true
-    this.#run.copy(subscriber, bytes, offset, hasHeaders)
+    this.#copy(sequence, subscriber, bytes, offset, hasHeaders)
     this.#keep(sequence, subscriber, now)
     return true
   }
@@ -386,7 +390,7 @@ export class Delivery {
     )
     if (verdict !== 'deliver' && this.#screening.roomTo(verdict) === 0) return false
     if (!this.#admit(sequence, subscriber, verdict)) return true
-    this.#run.copy(subscriber, bytes, offset, hasHeaders)
+    this.#copy(sequence, subscriber, bytes, offset, hasHeaders)
     this.#keep(sequence, subscriber, now)
     index.take(sequence)
     return true
@@ -398,6 +402,18 @@ export class Delivery {
     if (verdict === 'deliver' || verdict === 'skip') this.#counts.handedOut.add(subscriber, 1)
     if (verdict !== 'deliver') this.#screening.reject(sequence, verdict)
     return verdict === 'deliver'
+  }
+
+  /** The limit is noted from the original, since the copy may lack the headers. */
+  #copy(
+    sequence: number,
+    subscriber: Subscriber,
+    bytes: Buffer,
+    offset: number,
+    hasHeaders: boolean,
+  ): void {
+    if (hasHeaders) this.#runLimits.noteRun(sequence, 1, bytes, offset)
+    this.#run.copy(subscriber, bytes, offset, hasHeaders)
   }
 
   /** Puts the message that was copied last in flight, and makes its frame part of the run. */

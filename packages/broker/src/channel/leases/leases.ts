@@ -108,9 +108,15 @@ export class Leases {
     return this.#host.gate.servesLeases && !this.#channel.isExiting
   }
 
-  /** How long renewals can keep a lease with this period after its delivery. */
+  /** How long renewals can keep a lease with this period, if its message has no limit of its own. */
   longestMs(periodMs: number): number {
     return Math.max(maxInFlightMs(this.#limits, this.#channel.settings.maxRunTimeMs), periodMs)
+  }
+
+  /** How long renewals can keep this lease after its delivery. Its first period is never cut short. */
+  #longestMsOf(sequence: number, { periodMs }: Holder): number {
+    const { maxRunTimeMs } = this.#channel.settings
+    return Math.max(this.#state.runLimits.limitOf(sequence, maxRunTimeMs), periodMs)
   }
 
   // ---- Responses and renewals -----------------------------------------------------------------------------------
@@ -222,7 +228,7 @@ export class Leases {
     this.#startIfSuspect(sequence)
     const deliveredAtMs = this.#state.window.deliveredAtOf(sequence)
     if (now - deliveredAtMs > PASSED_ON_WITHIN_MS) this.#state.messages.foundHandler(sequence)
-    const limitMs = deliveredAtMs + this.longestMs(holder.periodMs)
+    const limitMs = deliveredAtMs + this.#longestMsOf(sequence, holder)
     this.#state.times.moveDeadline(sequence, Math.min(now + holder.periodMs, limitMs))
     return 'done'
   }
@@ -369,7 +375,7 @@ export class Leases {
     const grant = this.#grantOf(sequence)
     // No holder can be blamed for a renewal that this node would not have taken.
     if (!this.isServed || this.#host.isStopping) this.#startPeriod(sequence)
-    else this.#endings.expired(sequence, grant, this.longestMs(grant.holder.periodMs))
+    else this.#endings.expired(sequence, grant, this.#longestMsOf(sequence, grant.holder))
   }
 
   /** Gives every lease a whole period, because its holder can reach the channel from now on. */

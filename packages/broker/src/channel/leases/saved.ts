@@ -39,7 +39,7 @@ export function saveLeases(
 export function restoreLeases(
   saved: SavedLeases,
   table: LeaseTable,
-  { messages }: ChannelState,
+  { messages, runLimits }: ChannelState,
   {
     now,
     wallOffsetMs,
@@ -58,6 +58,7 @@ export function restoreLeases(
         if (one.hasLeft)
           holder.departure ??= { atMs: now, wasAlone: false, wasSilent: false, wasClosing: true }
         messages.addLeased(sequence, table.grant(holder, token), attempts, deliveredAt)
+        runLimits.noteRestored(sequence)
       }
     }
   }

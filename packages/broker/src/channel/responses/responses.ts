@@ -2,16 +2,15 @@
 
 import { CLIENT_MAX_ATTEMPTS } from '../../settings/overrides.ts'
 import type { Clock } from '../../time/clock.ts'
-import { maxInFlightMs } from '../../settings/values/time-limits.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import type { Owner, Subscriber } from '../consumers/subscriber.ts'
 import { Completions } from '../leases/completions.ts'
 import type { Grant } from '../leases/holder.ts'
-import type { ChannelLimits } from '../host.ts'
 import type { Messages } from '../messages.ts'
 import type { ChannelState } from '../state.ts'
 import type { LatencyWindow } from '../stats/latency-window.ts'
 import type { ChannelCounts } from '../stats/stats.ts'
+import type { RunLimits } from '../time/run-limits.ts'
 import type { ReportedFailure, ResponseOutcome, RequeueKind } from '../../window/outcomes.ts'
 import { IN_FLIGHT } from '../../window/cells.ts'
 import type { WindowView } from '../../window/window.ts'
@@ -47,7 +46,7 @@ export class Responses {
   readonly #channelLog: RespondingLog
   readonly #ids: DeliveredIds
   readonly #clock: Clock
-  readonly #limits: ChannelLimits
+  readonly #runLimits: RunLimits
   readonly #window: WindowView
   readonly #messages: Messages
   readonly #counts: ChannelCounts
@@ -55,14 +54,14 @@ export class Responses {
 
   constructor(
     channelLog: RespondingLog,
-    shared: { readonly clock: Clock; readonly limits: ChannelLimits },
+    shared: { readonly clock: Clock },
     state: ChannelState,
     retries: Failures,
   ) {
     this.#channelLog = channelLog
     this.#ids = state.ids
     this.#clock = shared.clock
-    this.#limits = shared.limits
+    this.#runLimits = state.runLimits
     this.#window = state.window
     this.#messages = state.messages
     this.#counts = state.counts
@@ -174,7 +173,7 @@ export class Responses {
     const outcome = this.#checkOwner(subscriber, sequence)
     if (outcome !== 'done') return outcome
     // --msg-timeout may exceed --max-msg-timeout, and a TOUCH must not shorten it.
-    const limitMs = maxInFlightMs(this.#limits, this.#channelLog.settings.maxRunTimeMs)
+    const limitMs = this.#runLimits.limitOf(sequence, this.#channelLog.settings.maxRunTimeMs)
     const longestMs = Math.max(limitMs, subscriber.msgTimeoutMs)
     const cap = this.#window.deliveredAtOf(sequence) + longestMs
     this.#window.setDeadline(sequence, Math.min(this.#clock.now() + subscriber.msgTimeoutMs, cap))

@@ -1,5 +1,7 @@
 // A flag that the operator has set is a ceiling for the settings. Its default applies only where there is no setting.
 
+import { MAX_RUN_TIME_MS } from '@tsq/protocol'
+
 export const DEFAULT_MAX_MSG_TIMEOUT_MS = 900_000
 export const DEFAULT_MAX_REQ_TIMEOUT_MS = 3_600_000
 
@@ -24,6 +26,11 @@ export function maxRequeueMs(flags: TimeFlags, maxDelayMs = 0): number {
 /** How long TOUCH can keep a message in flight. */
 export function maxInFlightMs(flags: TimeFlags, maxRunTimeMs = 0): number {
   return limitOf(maxRunTimeMs, flags.maxMsgTimeoutMs, DEFAULT_MAX_MSG_TIMEOUT_MS)
+}
+
+/** The ceiling of a message's own `##max_run_time`. */
+export function maxOwnRunMs(flags: TimeFlags): number {
+  return maxInFlightMs(flags, MAX_RUN_TIME_MS)
 }
 
 function limitOf(settingMs: number, flagMs: number | undefined, defaultMs: number): number {

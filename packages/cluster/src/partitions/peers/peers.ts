@@ -97,6 +97,7 @@ export const FEATURES = [
   'routes',
   'id_locks',
   'opening',
+  'own_run_time',
 ] as const
 
 export function knowsLeases({ features }: Status): boolean {

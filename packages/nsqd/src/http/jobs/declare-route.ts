@@ -5,6 +5,7 @@ import {
   holdEndOf,
   maxDeferMs,
   maxInFlightMs,
+  maxOwnRunMs,
   maxRequeueMs,
   SettingsError,
   type TimeFlags,
@@ -112,6 +113,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
       max_delay: Math.floor(maxDeferMs(flags, maxDelayMs)),
       max_requeue_delay: Math.floor(maxRequeueMs(flags, maxDelayMs)),
       max_run_time: Math.floor(maxInFlightMs(flags, effective.forChannel(channel).maxRunTimeMs)),
+      ...(readsOwnRunTime(host, topic) && { max_own_run_time: Math.floor(maxOwnRunMs(flags)) }),
     },
     ...(effective.isPartitioned && {
       ids_across_keys: host.replication?.coordinator?.idRequests.areSupported === true,
@@ -123,6 +125,12 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
       ...warningsAfter(host, declaration.topic, channel, settings, true),
     ],
   }
+}
+
+/** Whether every node that may come to serve the topic's messages reads their `##max_run_time`. */
+function readsOwnRunTime({ replication }: DeclareHost, topic: TopicName): boolean {
+  if (replication?.isReplicated(topic) !== true) return true
+  return replication.coordinator?.peers.lacking('own_run_time').length === 0
 }
 
 /** The overrides with which a channel is created ahead of the declaration in the request's body. */

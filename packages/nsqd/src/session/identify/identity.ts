@@ -1,4 +1,4 @@
-import { type LeaseHolder, maxInFlightMs, maxRequeueMs } from '@tsq/broker'
+import { type LeaseHolder, maxInFlightMs, maxOwnRunMs, maxRequeueMs } from '@tsq/broker'
 import { DEFAULT_LEASE_GRACE_MS, isHolderId, ProtocolError } from '@tsq/protocol'
 
 import { requiresAuth } from '../../auth/options.ts'
@@ -155,6 +155,7 @@ export function negotiate(
     ...(identity.takesPartitionTags ? { partition_tags: true } : {}),
     ...(identity.takesFastHeartbeats ? { fast_heartbeats: true } : {}),
     ...(identity.declaredOnly ? { declared_only: identity.declaredOnly } : {}),
+    ...(identity.holder && { max_own_run_time: Math.floor(maxOwnRunMs(options)) }),
     ...(identity.holder && { leases: true, lease_grace: identity.holder.graceMs }),
     ...(identity.holder && sharesLeases(options) ? { shares_leases: true } : {}),
   }

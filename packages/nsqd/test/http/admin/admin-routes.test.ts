@@ -223,6 +223,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'manage_jobs',
       'keep_finished',
       'filter',
+      'own_run_time',
       'receive',
       'unregister',
       'cluster',
