@@ -52,7 +52,12 @@ export interface ServerInfo {
    *
    * @internal
    */
-  readonly leases?: { readonly graceMs: number; readonly isShared: boolean }
+  readonly leases?: {
+    readonly graceMs: number
+    readonly isShared: boolean
+    /** The ceiling of a message's own limit on run time; 0 if nsqd does not read that. */
+    readonly maxOwnRunMs: number
+  }
 }
 
 /** @internal */
@@ -99,7 +104,11 @@ export function readServerInfo(text: string): ServerInfo | undefined {
     ...(reply['fast_heartbeats'] === true ? { fastHeartbeats: true } : {}),
     ...(isObject(reply['limits']) ? { limits: readLimits(reply['limits']) } : {}),
     ...(reply['leases'] === true && {
-      leases: { graceMs: count('lease_grace', 1), isShared: reply['shares_leases'] === true },
+      leases: {
+        graceMs: count('lease_grace', 1),
+        isShared: reply['shares_leases'] === true,
+        maxOwnRunMs: count('max_own_run_time', 0),
+      },
     }),
   }
 }

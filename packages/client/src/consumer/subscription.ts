@@ -8,6 +8,7 @@ import {
   encodeRenew,
   encodeSub,
   MESSAGE_HEADER_BYTES,
+  NO_RUN_TIME,
   RESPONSE_LEASE,
   RESPONSE_MAX_ATTEMPTS,
   RESPONSE_RENEWED,
@@ -15,6 +16,8 @@ import {
   RESPONSE_SUBSCRIBED,
   RESPONSE_SUSPECT,
   RESPONSE_DEAD,
+  RUN_TIME_RULE,
+  runTimeAt,
   type RequeueFlag,
   type ChannelName,
   type TopicName,
@@ -446,10 +449,22 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
       const lease = this.#events.holder!.add(this.link, this.#token)
       const message = new Message(this, buffer, start, end, this.#lastReadAtMs, lease)
       lease.message = message
+      const ownMs = this.hasHeaders ? runTimeAt(buffer, start + MESSAGE_HEADER_BYTES) : NO_RUN_TIME
+      if (ownMs !== NO_RUN_TIME) this.#setOwnLimit(lease, ownMs)
       this.#events.holder!.checkDelivery(lease)
       if (this.#isSuspectNext) this.#onSuspect(lease)
       else this.#events.onMessage(message, this)
     }
+  }
+
+  /** Follows the header only as far as nsqd does, since nsqd decides how long the lease lasts. */
+  #setOwnLimit(lease: Lease, ownMs: number): void {
+    const limitMs = Math.min(ownMs, this.#connection.server!.leases!.maxOwnRunMs)
+    if (limitMs > 0) lease.ownRunMs = limitMs
+    else
+      this.#events.onWarning(
+        `a job's own max_run_time has no effect: it needs a later nsqd than 0.7.0, and ${RUN_TIME_RULE}`,
+      )
   }
 
   #onSuspect(lease: Lease): void {

@@ -11,7 +11,7 @@ import { objectArray } from '../../object-array.ts'
 import { isThenable } from '../../thenable.ts'
 import type { Batches } from './batches.ts'
 import { asyncStack } from './async-stack.ts'
-import { type LimitedRun, RunLimit } from './run-limit.ts'
+import { type LimitedRun, limitingOf, RunLimit } from './run-limit.ts'
 import type { Clock } from '../clock.ts'
 import type { Deliveries } from '../deliveries.ts'
 import type { Message } from '../message.ts'
@@ -154,6 +154,16 @@ export class Handlers {
     return this.#slots.flatMap(({ message, batch }) => (message ? [batch ?? [message]] : []))
   }
 
+  /** The longest known limit on run time of a running handler; 0 if there is none. */
+  get longestLimitMs(): number {
+    let longestMs = 0
+    for (const slot of this.#slots) {
+      const limitMs = slot.message === undefined ? 0 : limitingOf(slot).runLimitMs
+      if (limitMs < Infinity) longestMs = Math.max(longestMs, limitMs)
+    }
+    return longestMs
+  }
+
   stop(): void {
     this.#settings.batches?.reset()
   }
@@ -184,9 +194,9 @@ export class Handlers {
 
   #fail(slot: Slot): void {
     const messages = slot.batch ?? [slot.message!]
+    const error = limitingOf(slot).runLimitError()
     slot.message = undefined
     slot.batch = undefined
-    const error = messages[0]!.runLimitError()
     const failed = messages.find((one) => !one.hasResponded && !one.isFailureReported)
     for (const message of messages) {
       if (!message.hasResponded) message.isFailureReported = true

@@ -13,7 +13,8 @@ const SIGNAL_LEAD_MS = 20
 export interface LimitedRun {
   /** For a batch, its first message. Undefined between runs. */
   readonly message: Message | undefined
-  /** When that message was received, on the clock of {@link RunLimit}. */
+  readonly batch: readonly Message[] | undefined
+  /** When `message` was received, on the clock of {@link RunLimit}. */
   receivedAtMs: number
 }
 
@@ -54,8 +55,9 @@ export class RunLimit {
 
   /** @param realMs the time of `performance.now()`. */
   isOver(run: LimitedRun, realMs: number): boolean {
-    if (run.message!.heldLease?.hasReachedLimit === true) return true
-    const leadMs = run.message!.watcher?.signal.aborted === true ? SIGNAL_LEAD_MS : 0
+    const limiting = limitingOf(run)
+    if (limiting.heldLease?.hasReachedLimit === true) return true
+    const leadMs = limiting.watcher?.signal.aborted === true ? SIGNAL_LEAD_MS : 0
     return (this.#brokerClock?.now() ?? realMs) + leadMs >= endOf(run)
   }
 
@@ -69,6 +71,18 @@ export class RunLimit {
   }
 }
 
-function endOf({ message, receivedAtMs }: LimitedRun): number {
-  return receivedAtMs + message!.runLimitMs
+/** The message whose limit comes first. It ends the run of a whole batch. */
+export function limitingOf({ message, batch }: LimitedRun): Message {
+  let first = message!
+  if (batch === undefined) return first
+  for (const one of batch)
+    if (one.receivedAtMs + one.runLimitMs < first.receivedAtMs + first.runLimitMs) first = one
+  return first
+}
+
+function endOf(run: LimitedRun): number {
+  const limiting = limitingOf(run)
+  return (
+    run.receivedAtMs + (limiting.receivedAtMs - run.message!.receivedAtMs) + limiting.runLimitMs
+  )
 }

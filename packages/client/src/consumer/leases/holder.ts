@@ -254,7 +254,8 @@ export class Holder implements LeaseOwner {
   }
 
   blockError(lease: Lease): Error | undefined {
-    const { periodMs, maxRunMs } = lease.home
+    const { maxRunMs } = lease
+    const { periodMs } = lease.home
     const blockedMs = this.#time.blockedMs(performance.now())
     return blockedMs < Math.min(periodMs, maxRunMs) / 2 ? undefined : loopBlocked(lease, blockedMs)
   }
@@ -436,7 +437,7 @@ export class Holder implements LeaseOwner {
 
   /** When a lease ends unless it is renewed, or reaches `max_run_time`. */
   #endOf(lease: Lease, nowMs: number): number {
-    return Math.min(this.expiryOf(lease, nowMs), lease.message.receivedAtMs + lease.home.maxRunMs)
+    return Math.min(this.expiryOf(lease, nowMs), lease.message.receivedAtMs + lease.maxRunMs)
   }
 
   expiryOf({ home, message }: Lease, nowMs: number): number {
@@ -460,7 +461,7 @@ export class Holder implements LeaseOwner {
       // No run fails on an estimate, so nsqd is asked at every tick until its limit has come.
       if (lease.mayHaveReachedLimit(nowMs)) home.isUrgent = true
       // The handler is told a tick early rather than late, except at `max_run_time`.
-      const limitMs = message.receivedAtMs + home.maxRunMs
+      const limitMs = message.receivedAtMs + lease.maxRunMs
       const endMs = this.#endOf(lease, nowMs)
       if (nowMs < (endMs === limitMs ? endMs : endMs - this.#time.tickMs)) return
       const hasExpired = nowMs >= Math.min(message.touchedAtMs + home.periodMs, limitMs)
@@ -594,9 +595,9 @@ export class Holder implements LeaseOwner {
   }
 
   /** nsqd counts from the delivery, so its limit comes a little earlier. */
-  #isOverLimit({ message, home, hasReachedLimit }: Lease): boolean {
+  #isOverLimit({ message, maxRunMs, hasReachedLimit }: Lease): boolean {
     if (hasReachedLimit === true) return true
-    return performance.now() - message.receivedAtMs >= home.maxRunMs - this.#time.tickMs
+    return performance.now() - message.receivedAtMs >= maxRunMs - this.#time.tickMs
   }
 
   #reserve(): void {

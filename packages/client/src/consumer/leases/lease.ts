@@ -46,6 +46,8 @@ export class Lease implements HeldLease {
   // The next fields are added only when they are used.
   /** For how long its message may have waited in the socket, if it was read after a pause. */
   declare unreadMs?: number
+  /** Its message's own limit on run time, which replaces the channel's. */
+  declare ownRunMs?: number
   /** Set if nsqd has ended it at `max_run_time` before the holder's own clock got there. */
   declare hasReachedLimit?: true
   /** Set once `close()` has aborted its handler: the REQ that replaces the handler's result. */
@@ -83,8 +85,8 @@ export class Lease implements HeldLease {
    * includes the wait in the socket, of which the holder knows only an upper bound.
    */
   mayHaveReachedLimit(nowMs: number): boolean {
-    const { unreadMs, message, home } = this
-    return unreadMs !== undefined && nowMs - message.receivedAtMs + unreadMs >= home.maxRunMs
+    const { unreadMs, message, maxRunMs } = this
+    return unreadMs !== undefined && nowMs - message.receivedAtMs + unreadMs >= maxRunMs
   }
 
   /**
@@ -135,11 +137,11 @@ export class Lease implements HeldLease {
   }
 
   get maxMsgTimeoutMs(): number {
-    return this.home.maxRunMs
+    return this.maxRunMs
   }
 
   get maxRunMs(): number {
-    return this.home.maxRunMs
+    return this.ownRunMs ?? this.home.maxRunMs
   }
 
   get isClosed(): boolean {
