@@ -49,6 +49,11 @@ describe('a job', () => {
     ])
   })
 
+  it('shows its limit on run time in the largest units', () => {
+    assert.deepEqual(optionsOf({ '##max_run_time': '90000ms' }), [['maxRunTime', '1m30s']])
+    assert.deepEqual(optionsOf({ '##max_run_time': 'soon' }), [['maxRunTime', 'soon']])
+  })
+
   it('has an address that keeps any id', () => {
     const queue = { topic: 'mail', channel: 'a#ephemeral' }
     for (const id of ['..', 'a/b', '%2F', ' a+b ', '?a=b&run=c#d']) {

@@ -1,6 +1,7 @@
 // The words in which the pages of queues and jobs describe them. They follow the API of `Queue`.
 
 import { stringifyJson } from '@tsq/daemon/json'
+import { formatDuration as formatExactly, parseDuration } from '@tsq/protocol/values'
 import { formatCount, formatDuration, formatSpan } from '@tsq/ui/format'
 
 import type { JobCounts, JobFacts, JobState, QueueRow } from '../../../src/queue-api.ts'
@@ -31,6 +32,7 @@ const OPTIONS = new Map([
   ['##priority', 'priority'],
   ['##max_attempts', 'attempts'],
   ['##retry', 'retry'],
+  ['##max_run_time', 'maxRunTime'],
   ['##reuse', 'reuseId'],
   ['##ttl', 'ttl'],
 ])
@@ -86,8 +88,12 @@ export function optionsOf(
 ): [name: string, value: string][] {
   return Object.entries(headers)
     .filter(([name]) => OPTIONS.has(name) || !name.startsWith('##'))
-    .map(([name, value]) => [
-      OPTIONS.get(name) ?? name,
-      typeof value === 'string' ? value : stringifyJson(value),
-    ])
+    .map(([name, value]) => [OPTIONS.get(name) ?? name, optionText(name, value)])
+}
+
+function optionText(header: string, value: unknown): string {
+  if (typeof value !== 'string') return stringifyJson(value)
+  // The libraries write this one in milliseconds.
+  const ms = header === '##max_run_time' ? parseDuration(value) : undefined
+  return ms === undefined ? value : formatExactly(ms)
 }
