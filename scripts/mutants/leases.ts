@@ -3,6 +3,7 @@ import type { Mutant } from './mutant.ts'
 const SIMULATION = 'packages/nsqd/test/simulation/leases/leases.full.test.ts'
 const STAGED = 'packages/broker/test/channel/leases/leases.test.ts'
 const RESTARTS = 'packages/broker/test/channel/leases/restarts.test.ts'
+const MODEL = 'packages/broker/test/channel/leases/model.full.test.ts'
 const LEASES = 'broker/dist/src/channel/leases/leases.js'
 
 /** Bugs in the leases of one node. ADR 53 numbers the rules. */
@@ -27,6 +28,20 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     text: 'holder.periodMs, limitMs)',
     replacement: 'holder.periodMs)',
     caughtBy: STAGED,
+  },
+  {
+    name: "leases, rule 1: a restart forgets a message's own limit on run time",
+    file: 'broker/dist/src/channel/leases/saved.js',
+    text: 'runLimits.noteRestored(sequence);',
+    replacement: '',
+    caughtBy: MODEL,
+  },
+  {
+    name: 'leases, rule 1: a redelivered or held message loses its own limit on run time',
+    file: 'broker/dist/src/channel/delivery/delivery.js',
+    text: 'this.#runLimits.noteRun(sequence, 1, bytes, offset);',
+    replacement: ';',
+    caughtBy: MODEL,
   },
   {
     name: 'leases, rule 2: any token is accepted',

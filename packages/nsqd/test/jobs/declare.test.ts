@@ -55,7 +55,7 @@ test('the operator wins until the value is unset', async (t) => {
 test('declared limits hold for that topic alone', async (t) => {
   const { admin, nsqd } = await withAdmin(t)
   const { limits } = await admin.declare('t', 'c', { settings: LONG })
-  assert.deepEqual(Object.values(limits), [336 * HOUR, 336 * HOUR, 2 * HOUR])
+  assert.deepEqual(Object.values(limits), [336 * HOUR, 336 * HOUR, 2 * HOUR, 168 * HOUR])
   const publish = async (query: string) =>
     (await call(nsqd.httpAddress, 'POST', `/pub?topic=${query}`, 'x')).status
   const statuses = await Promise.all(['t&defer=14d', 't&defer=15d', 'u&defer=2h'].map(publish))
@@ -71,7 +71,7 @@ test('declared limits hold for that topic alone', async (t) => {
 test('a flag is the ceiling, even at its default value', async (t) => {
   const { admin } = await withAdmin(t, { maxReqTimeoutMs: HOUR, maxMsgTimeoutMs: HOUR / 4 })
   const { limits, settings, warnings } = await admin.declare('t', 'c', { settings: LONG })
-  assert.deepEqual(Object.values(limits), [HOUR, HOUR, HOUR / 4])
+  assert.deepEqual(Object.values(limits), [HOUR, HOUR, HOUR / 4, HOUR / 4])
   assert.equal(settings['retry'], '1m..1h')
   assert.equal(warnings.filter((text) => text.includes("by nsqd's --max-")).length, 3)
 })

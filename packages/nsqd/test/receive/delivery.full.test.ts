@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { summarize, type Subscriber } from '@tsq/broker'
-import type { ChannelName, TopicName } from '@tsq/protocol'
+import { type ChannelName, type TopicName, withHeaders } from '@tsq/protocol'
 import { Timeline } from '@tsq/testing/simulation'
 
 import { Stalls } from '../../src/flow/stalls.ts'
@@ -278,6 +278,31 @@ test("a worker's lost batch uses no attempt, but a run up to max_run_time does",
     await pass(1_000)
   }
   assert.deepEqual(seenIn(await receive()), ['lost/1', 'running/2'])
+})
+
+test("a job's own limit comes with it, and replaces the channel's for its renewals", async () => {
+  const { topic, worker, pass } = setUp({ max_attempts: 5, max_run_time: '20s' })
+  const { receive, send } = worker('w')
+  for (const limit of ['15s', '30000ms', 'soon']) {
+    const headers = Buffer.from(JSON.stringify({ '##max_run_time': limit }))
+    const message = withHeaders(headers, Buffer.from(limit))
+    topic.intake.publishWithHeaders(message, 0, message.length, 0)
+  }
+  await pass(0)
+  const reply = await receive()
+  assert.deepEqual(
+    [reply.run_limit_ms, ...reply.messages.map((message) => message.run_limit_ms)],
+    [20_000, 15_000, 30_000, undefined],
+  )
+  const kept = [0, 0, 0]
+  await pass(2_500)
+  for (let round = 0; round < 8; round++) {
+    const outcomes = outcomesIn(await send('/extend', { tokens: tokensIn(reply) }))
+    for (const [i, outcome] of outcomes.entries()) if (outcome === 'ok') kept[i]! += 5
+    await pass(5_000)
+  }
+  assert.deepEqual(kept, [15, 30, 20])
+  assert.deepEqual(seenIn(await receive()), ['15s/2', 'soon/2', '30000ms/2'])
 })
 
 test('a job without a handler is passed on for a day', async () => {

@@ -12,6 +12,8 @@ const STEP_MS = 1_000
 const PERIOD_MS = 6_500
 const GRACE_MS = 2_500
 const MAX_RUN_MS = 20_500
+/** The limits that a message may have of its own: below a period, and either side of the channel's. */
+const OWN_RUN_MS = [1_500, 8_500, 30_500]
 const HOLDERS = 3
 const SETTINGS = [{}, { order_by: 'json:/k' }, { fair_by: 'json:/k', max_per_key: 2 }] as const
 
@@ -28,6 +30,7 @@ class Scenario {
   readonly #settings: (typeof SETTINGS)[number]
   /** The attempts of each unsettled message, in the order of publishing. */
   readonly #attempts = new Map<string, number>()
+  readonly #ownRunMs = new Map<string, number>()
   readonly #leases = new Map<string, Lease>()
   readonly #seen: Leased[] = []
   /** The latest connection of each holder. */
@@ -67,7 +70,13 @@ class Scenario {
   #publish(): void {
     const body = JSON.stringify({ k: this.#random.below(3), n: ++this.#published })
     this.#attempts.set(body, 0)
-    this.broker.publish('t', body)
+    if (this.#random.chance(0.5)) {
+      this.broker.publish('t', body)
+      return
+    }
+    const ownMs = this.#random.pick(OWN_RUN_MS)
+    this.#ownRunMs.set(body, ownMs)
+    this.broker.publish('t', body, 0, { '##max_run_time': `${ownMs}ms` })
   }
 
   #advance(): void {
@@ -168,7 +177,8 @@ class Scenario {
     if ('fair_by' in this.#settings) assert.ok(ofSameKey(this.#leases, body).length < 2)
     this.#seen.push(leased)
     this.#attempts.set(body, attempts)
-    const [endMs, limitMs] = [this.#nowMs + PERIOD_MS, this.#nowMs + MAX_RUN_MS]
+    const runMs = Math.max(this.#ownRunMs.get(body) ?? MAX_RUN_MS, PERIOD_MS)
+    const [endMs, limitMs] = [this.#nowMs + PERIOD_MS, this.#nowMs + runMs]
     this.#leases.set(body, { ...leased, worker, endMs, limitMs, hasLeft: false })
   }
 
