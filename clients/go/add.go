@@ -3,7 +3,6 @@ package tsq
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
@@ -61,7 +60,10 @@ type NewJob[T any] struct {
 // A job is not added if one with its id is pending, or was added in the last hour. After
 // [ErrUnavailable] the job may be stored, and it is safe to add it again with the returned id.
 func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added, error) {
-	job, err := encodeJob(data, orZero(options))
+	if err := q.check(ctx); err != nil {
+		return Added{}, err
+	}
+	job, err := encodeJob(q.client, data, orZero(options))
 	if err != nil {
 		return Added{}, err
 	}
@@ -74,7 +76,10 @@ func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added,
 // If a request fails, some jobs may have been added. The results then still have every id, with
 // which it is safe to add the jobs again.
 func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, error) {
-	all, err := encodeJobs(jobs)
+	if err := q.check(ctx); err != nil {
+		return nil, err
+	}
+	all, err := encodeJobs(q.client, jobs)
 	if err != nil {
 		return nil, err
 	}
@@ -86,18 +91,18 @@ func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, erro
 	return resultsOf(all), err
 }
 
-func encodeJob(data any, options AddOptions) (*outgoing, error) {
+func encodeJob[T any](c *Client, data T, options AddOptions) (*outgoing, error) {
 	switch {
 	case options.Replace != "" && options.Replace != ReplaceWaiting && options.Replace != ReplaceAfterRun:
 		return nil, fmt.Errorf("tsq: Replace must be ReplaceWaiting or ReplaceAfterRun, but is %q", options.Replace)
 	case options.Replace != "" && options.ID == "":
 		return nil, errors.New("tsq: Replace needs an ID")
 	}
-	body, err := json.Marshal(data)
+	body, err := encodeData(c, data)
 	if err != nil {
-		return nil, fmt.Errorf("tsq: %w", err)
+		return nil, err
 	}
-	job, err := newOutgoing(body, options)
+	job, err := c.newOutgoing(body, options)
 	if err != nil {
 		return nil, err
 	}
@@ -110,10 +115,10 @@ func encodeJob(data any, options AddOptions) (*outgoing, error) {
 	return job, nil
 }
 
-func encodeJobs[T any](jobs []NewJob[T]) (all []*outgoing, err error) {
+func encodeJobs[T any](c *Client, jobs []NewJob[T]) (all []*outgoing, err error) {
 	all = make([]*outgoing, len(jobs))
 	for i, job := range jobs {
-		if all[i], err = encodeJob(job.Data, job.Options); err != nil {
+		if all[i], err = encodeJob(c, job.Data, job.Options); err != nil {
 			return nil, atIndex(err, i, 1)
 		}
 	}
@@ -154,8 +159,9 @@ func atIndex(err error, first, count int) error {
 // addSome adds the jobs of one request. first is the index at which they begin in their bulk.
 func (q *Queue[T]) addSome(ctx context.Context, jobs []*outgoing, first int) error {
 	if len(jobs) > 1 {
-		// nsqd 0.6.0 lacks the route, and nsqd or a proxy may have a low limit for requests.
-		if err := q.addBatch(ctx, jobs); !hasCode(err, "NOT_FOUND", "HTTP_404", "BODY_TOO_BIG", "HTTP_413") {
+		// nsqd 0.6.0 or a proxy may lack the route, and either may have a low limit for requests.
+		err := q.addBatch(ctx, jobs)
+		if errors.Is(err, ErrUnavailable) || !hasCode(err, "NOT_FOUND", "HTTP_404", "BODY_TOO_BIG", "HTTP_413") {
 			return atIndex(err, first, len(jobs))
 		}
 	}
@@ -175,7 +181,7 @@ func (q *Queue[T]) addOne(ctx context.Context, job *outgoing) error {
 	query.Set("declared", "true")
 	query.Set("existing", q.channel)
 	query.Set("answer", "id")
-	return q.client.call(ctx, nil, q.whileEnabled(settingsFor(job), func(ctx context.Context, n *node) error {
+	return q.client.call(ctx, nil, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) error {
 		reply, err := n.send(ctx, "POST", "/pub", query, job.body)
 		if err == nil {
 			job.confirm(string(reply) == "OK")
@@ -207,8 +213,12 @@ func (q *Queue[T]) addBatch(ctx context.Context, jobs []*outgoing) error {
 			Duplicate bool `json:"duplicate"`
 		} `json:"results"`
 	}
-	err := q.client.call(ctx, nil, q.whileEnabled(settingsFor(jobs...), func(ctx context.Context, n *node) error {
-		return n.sendJSON(ctx, "POST", "/pub/batch", query, map[string]any{"messages": messages}, &reply)
+	err := q.client.call(ctx, nil, q.whileAdding(jobs, func(ctx context.Context, n *node) error {
+		err := n.sendJSON(ctx, "POST", "/pub/batch", query, map[string]any{"messages": messages}, &reply)
+		if hasCode(err, "HTTP_404") {
+			asError(err).temporary = false // if nsqd is away, the single adds wait for it
+		}
+		return err
 	}))
 	if err != nil {
 		return err
@@ -227,7 +237,7 @@ func (q *Queue[T]) replace(ctx context.Context, job *outgoing) error {
 	if err != nil {
 		return err
 	}
-	query := q.messageQuery(scope, "publish_id", job.id)
+	query := q.messageQuery("publish_id", job.id)
 	query.Set("token", randomID())
 	job.setKeyAndDelay(query)
 	if job.replace == ReplaceAfterRun {
@@ -236,8 +246,8 @@ func (q *Queue[T]) replace(ctx context.Context, job *outgoing) error {
 	var reply struct {
 		Result AddStatus `json:"result"`
 	}
-	err = q.client.call(ctx, scope, q.whileEnabled(settingsFor(job), func(ctx context.Context, n *node) error {
-		return n.sendJSON(ctx, "POST", "/message/replace", query, jsonMessage{Body: string(job.body), Headers: job.headers}, &reply)
+	err = q.client.call(ctx, scope, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) error {
+		return n.sendJSON(ctx, "POST", "/message/replace", inScope(query, scope, n), jsonMessage{Body: string(job.body), Headers: job.headers}, &reply)
 	}))
 	if job.status = reply.Result; job.status == StatusDuplicate {
 		job.status = StatusReplaced // nsqd has seen the token in an earlier attempt of this call
@@ -254,7 +264,7 @@ func (q *Queue[T]) scopeOfPending(ctx context.Context, id string) (*node, error)
 	}
 	var failure error
 	for _, scope := range scopes {
-		query := q.messageQuery(scope, "publish_id", id)
+		query := q.messageQuery("publish_id", id)
 		query.Set("channel", q.channel)
 		status, err := q.lookUp(ctx, scope, query)
 		if status != nil && status.isPending() {

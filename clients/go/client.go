@@ -25,7 +25,6 @@ import (
 )
 
 const (
-	defaultURL   = "http://127.0.0.1:4151"
 	defaultLease = 15 * time.Second
 	maxCalls     = 64 // how many calls of one client send requests at the same time
 )
@@ -33,6 +32,7 @@ const (
 // Config says how to reach nsqd. The zero value reaches the one that "tsq up" starts.
 type Config struct {
 	// URLs are the HTTP addresses of nsqd nodes or load balancers; http://127.0.0.1:4151 by default.
+	// "host:port" means http, or https with CAFile or TLS, and "host" alone has nsqd's usual port.
 	URLs []string
 	// Secret is the login, as "name:password", or the secret for an auth server.
 	Secret string
@@ -59,7 +59,11 @@ type Client struct {
 	calls chan struct{}
 	log   *slog.Logger
 
-	declared sync.Map // of *declaredTopic, by name
+	declared   sync.Map // of *declaredTopic, by name
+	workers    sync.Map // the running ones, as keys
+	warned     sync.Map // see warnOnce
+	checked    sync.Map // see checkEffects
+	checkCount atomic.Int32
 
 	lease          time.Duration
 	callTimeout    time.Duration
@@ -71,10 +75,16 @@ type Client struct {
 func NewClient(config Config) (*Client, error) {
 	lease := cmp.Or(config.Lease, defaultLease)
 	if lease < time.Second {
-		return nil, fmt.Errorf("tsq: Lease must be at least 1s, but is %v", lease)
+		return nil, fmt.Errorf("tsq: Lease must be at least 1s, but is %s", shown(lease))
 	}
-	if config.Timeout < 0 {
-		return nil, fmt.Errorf("tsq: Timeout is negative: %v", config.Timeout)
+	if config.Timeout != 0 && config.Timeout < time.Millisecond {
+		return nil, fmt.Errorf("tsq: Timeout must be 0 for the default, or at least 1ms, but is %s", shown(config.Timeout))
+	}
+	if config.Transport != nil && isNil(config.Transport) {
+		return nil, fmt.Errorf("tsq: Transport is a nil %T; omit it for the library's own", config.Transport)
+	}
+	if config.Logger != nil && config.Logger.Handler() == nil {
+		return nil, errors.New("tsq: Logger has no handler; make it with slog.New")
 	}
 	secret := strings.TrimRight(config.Secret, "\r\n") // as it is read from a file
 	if strings.ContainsFunc(secret, unicode.IsControl) {
@@ -96,14 +106,13 @@ func NewClient(config Config) (*Client, error) {
 		requestTimeout: min(max(lease/5, time.Second), 10*time.Second),
 		interval:       min(lease/10, 5*time.Second),
 	}
-	if len(config.URLs) == 0 {
-		config.URLs = []string{defaultURL}
+	urls, err := parseAddresses(config.URLs, tlsConfig != nil)
+	if err != nil {
+		return nil, err
 	}
-	for _, address := range config.URLs {
-		n, err := newNode(address, secret, tlsConfig, c.requestTimeout, c.log)
-		if err != nil {
-			return nil, err
-		}
+	c.warnIfBare("Timeout", config.Timeout)
+	for _, address := range urls {
+		n := newNode(address, secret, tlsConfig, c.requestTimeout, c.log)
 		n.custom = config.Transport
 		c.nodes = append(c.nodes, n)
 	}
@@ -131,6 +140,15 @@ func (config Config) tlsConfig() (*tls.Config, error) {
 
 // Close closes the idle connections. It stops no worker; cancel the worker's context for that.
 func (c *Client) Close() {
+	if c == nil {
+		return
+	}
+	c.workers.Range(func(w, _ any) bool {
+		if !w.(*worker).isStopping() {
+			c.warnOnce("Close stops no worker; cancel the context of Work or Consume, and wait for it to return")
+		}
+		return true
+	})
 	for _, n := range c.nodes {
 		n.disconnect()
 	}
@@ -213,7 +231,7 @@ func (c *Client) isDown(origin *node) bool {
 type attempt func(ctx context.Context, n *node) error
 
 // call repeats an attempt until it succeeds, is refused, or the call's time is up.
-// If only is not nil, no other node is asked.
+// If only is not nil, no other node is asked, unless the nodes turn out to have become a cluster.
 func (c *Client) call(ctx context.Context, only *node, send attempt) error {
 	return c.callWith(ctx, only, c.requestTimeout, send)
 }
@@ -242,6 +260,9 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 		if hasCode(err, CodeTimeout) {
 			timeout += timeout / 2 // nsqd may be slow rather than gone
 		}
+		if only != nil {
+			only = cmp.Or(c.standIn(limited, only), only)
+		}
 		sleep(limited, c.pause(failures))
 	}
 	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
@@ -250,8 +271,21 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 	return err
 }
 
+// standIn returns a node that can answer for one that has failed, or nil. The nodes may have been
+// restarted with replication between two calls, which a new client would see at the same address.
+func (c *Client) standIn(ctx context.Context, failed *node) *node {
+	n := c.pick(c.nodes[0])
+	if n == failed || n.failing.Load() {
+		return nil
+	}
+	if n.learn(context.WithValue(ctx, timeoutKey{}, c.requestTimeout)) != nil || !n.isReplicated() {
+		return nil
+	}
+	return n
+}
+
 func (c *Client) mayRetry(err error) bool {
-	if hasCode(err, CodeBadCertificate, CodeNotSupported) {
+	if err != nil && asError(err).isOfAddress {
 		return slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.failing.Load() })
 	}
 	return errors.Is(err, ErrUnavailable)

@@ -26,7 +26,7 @@ const (
 	CodeTimeout         = "TIMEOUT"          // no response came in time
 	CodeBadResponse     = "BAD_RESPONSE"     // the response is not nsqd's
 	CodeBadCertificate  = "BAD_CERTIFICATE"  // the server's certificate is not trusted
-	CodeNotSupported    = "NOT_SUPPORTED"    // the address is not that of a recent nsqd
+	CodeNotSupported    = "NOT_SUPPORTED"    // the address is not nsqd's, or that nsqd lacks an option
 	CodeOutcomeUnknown  = "OUTCOME_UNKNOWN"  // a cancellation may have taken effect
 	CodeAuthFailed      = "AUTH_FAILED"      // the secret is wrong
 	CodeUnauthorized    = "UNAUTHORIZED"     // the user lacks a permission
@@ -45,18 +45,29 @@ type Error struct {
 	// Detail explains the error to people.
 	Detail string
 
-	temporary bool
-	results   []tokenResult // if nsqd has applied only some of the request's tokens
-	cause     error
+	temporary   bool
+	isOfAddress bool          // another address may work, although this one will not
+	results     []tokenResult // if nsqd has applied only some of the request's tokens
+	cause       error
 }
 
-func (e *Error) Error() string { return "tsq: " + e.Code + ": " + e.Detail }
+func (e *Error) Error() string {
+	if e == nil {
+		return "tsq: a nil *tsq.Error"
+	}
+	return "tsq: " + e.Code + ": " + e.Detail
+}
 
 // Unwrap returns the underlying network error, if any.
-func (e *Error) Unwrap() error { return e.cause }
+func (e *Error) Unwrap() error { return orZero(e).cause }
 
-// Is lets [errors.Is] match [ErrUnavailable].
-func (e *Error) Is(target error) bool { return e.temporary && target == ErrUnavailable }
+// Is lets [errors.Is] match [ErrUnavailable], and an Error that has only the same Code.
+func (e *Error) Is(target error) bool {
+	if other, ok := target.(*Error); ok && e != nil && other != nil {
+		return other.Code == e.Code && other.Detail == ""
+	}
+	return e != nil && e.temporary && target == ErrUnavailable
+}
 
 // asError returns the Error in err, or an empty one.
 func asError(err error) *Error {
@@ -71,14 +82,14 @@ func hasCode(err error, codes ...string) bool {
 
 // Reject wraps a handler's error so that the job becomes a dead letter, without further attempts.
 func Reject(err error) error {
-	if err == nil {
+	if isNil(err) {
 		err = errors.New("rejected")
 	}
 	return rejection{err}
 }
 
 // Postpone returns an error with which a handler has its job run again after the delay,
-// without using an attempt.
+// without using an attempt. With a delay of 0 or less, the job runs again at once.
 func Postpone(delay time.Duration) error { return postponement(max(delay, 0)) }
 
 type rejection struct{ error }
@@ -87,4 +98,6 @@ func (r rejection) Unwrap() error { return r.error }
 
 type postponement time.Duration
 
-func (p postponement) Error() string { return fmt.Sprint("postponed by ", time.Duration(p)) }
+const postponedBy = "postponed by "
+
+func (p postponement) Error() string { return fmt.Sprint(postponedBy, time.Duration(p)) }

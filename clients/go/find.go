@@ -55,6 +55,9 @@ type FoundJob[T any] struct {
 // Find looks a job up. It returns [ErrNotFound] only if every node was asked, and none knows the job.
 // For a job that may still be in the outbox, use [Queue.FindTx].
 func (q *Queue[T]) Find(ctx context.Context, id string) (*FoundJob[T], error) {
+	if err := q.checkByID(ctx, id); err != nil {
+		return nil, err
+	}
 	scopes, err := q.client.scopes(ctx)
 	if err != nil {
 		return nil, err
@@ -86,6 +89,9 @@ func (q *Queue[T]) Find(ctx context.Context, id string) (*FoundJob[T], error) {
 // Cancel removes a waiting or delayed job. It returns false if there is none; [Queue.Find] tells why.
 // For a job that may still be in the outbox, use [Queue.CancelTx].
 func (q *Queue[T]) Cancel(ctx context.Context, id string) (bool, error) {
+	if err := q.checkByID(ctx, id); err != nil {
+		return false, err
+	}
 	scopes, err := q.client.scopes(ctx)
 	if err != nil {
 		return false, err
@@ -118,7 +124,7 @@ func (q *Queue[T]) Cancel(ctx context.Context, id string) (bool, error) {
 func (q *Queue[T]) cancelCopies(ctx context.Context, nodes []*node, id string) {
 	for _, n := range nodes {
 		_ = n.try(ctx, q.client.requestTimeout, func(ctx context.Context, n *node) error {
-			_, err := n.send(ctx, "POST", "/message/cancel", q.messageQuery(n, "publish_id", id), nil)
+			_, err := n.send(ctx, "POST", "/message/cancel", q.messageQuery("publish_id", id), nil)
 			return err
 		})
 	}
@@ -126,7 +132,7 @@ func (q *Queue[T]) cancelCopies(ctx context.Context, nodes []*node, id string) {
 
 // status returns nil if the job is unknown.
 func (q *Queue[T]) status(ctx context.Context, scope *node, by, id string) (*messageStatus, error) {
-	query := q.messageQuery(scope, by, id)
+	query := q.messageQuery(by, id)
 	query.Set("channel", q.channel)
 	query.Set("max_bytes", strconv.Itoa(maxBodyBytes))
 	return q.lookUp(ctx, scope, query)
@@ -135,7 +141,7 @@ func (q *Queue[T]) status(ctx context.Context, scope *node, by, id string) (*mes
 func (q *Queue[T]) lookUp(ctx context.Context, scope *node, query url.Values) (*messageStatus, error) {
 	var status messageStatus
 	err := q.ask(ctx, scope, q.client.requestTimeout, func(ctx context.Context, n *node) error {
-		return n.sendJSON(ctx, "GET", "/message", query, nil, &status)
+		return n.sendJSON(ctx, "GET", "/message", inScope(query, scope, n), nil, &status)
 	})
 	if err != nil || !status.Stored && len(status.Channels) == 0 {
 		return nil, err
@@ -150,8 +156,8 @@ func (q *Queue[T]) cancel(ctx context.Context, scope *node, by, id string) (bool
 	var doubt error
 	// nsqd may wait for a silent node, and giving up would leave the outcome in doubt.
 	err := q.ask(ctx, scope, 3*q.client.requestTimeout, func(ctx context.Context, n *node) error {
-		err := n.sendJSON(ctx, "POST", "/message/cancel", q.messageQuery(scope, by, id), nil, &reply)
-		hadNoEffect := hasCode(err, CodeUnreachable, "INCOMPLETE", "UPGRADE_PENDING", "TOO_MANY_ATTEMPTS")
+		err := n.sendJSON(ctx, "POST", "/message/cancel", inScope(q.messageQuery(by, id), scope, n), nil, &reply)
+		hadNoEffect := hasCode(err, CodeUnreachable, "HTTP_404", "INCOMPLETE", "UPGRADE_PENDING", "TOO_MANY_ATTEMPTS")
 		if errors.Is(err, ErrUnavailable) && !hadNoEffect {
 			doubt = err
 		}
@@ -174,9 +180,13 @@ func (q *Queue[T]) ask(ctx context.Context, scope *node, timeout time.Duration, 
 	return err
 }
 
-func (q *Queue[T]) messageQuery(scope *node, by, id string) url.Values {
-	query := url.Values{"topic": {q.topic}, by: {id}}
-	if scope == nil {
+func (q *Queue[T]) messageQuery(by, id string) url.Values {
+	return url.Values{"topic": {q.topic}, by: {id}}
+}
+
+// inScope lets a node answer for its cluster, unless the call is about that very node.
+func inScope(query url.Values, scope, n *node) url.Values {
+	if query.Del("cluster"); n != scope {
 		query.Set("cluster", "true")
 	}
 	return query

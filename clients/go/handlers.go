@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
+	"strings"
 )
 
 // Handler handles a job whose data has not been decoded. Middleware is a function that wraps one.
@@ -19,11 +21,20 @@ func Handle[T any](handler func(context.Context, *Job[T]) error) Handler {
 	if handler == nil {
 		return nil
 	}
+	isHidden := hidesAllFields(reflect.TypeFor[T]())
 	return func(ctx context.Context, message *Message) error {
+		if message == nil {
+			return errors.New("tsq: the message is nil")
+		}
+		if isHidden && ctx != nil {
+			if w, ok := ctx.Value(workerKey{}).(*worker); ok {
+				w.client.warnOnce(fmt.Sprintf("the Data of a Job[%v] stays empty, since JSON sets only exported fields", reflect.TypeFor[T]()))
+			}
+		}
 		job := &Job[T]{Message: *message, Name: message.Headers["name"]}
 		// This is retried like any failure, since a newer worker may accept the data.
 		if err := json.Unmarshal(message.Body, &job.Data); err != nil {
-			return fmt.Errorf("cannot decode the job's JSON: %w", err)
+			return fmt.Errorf("cannot decode the job's JSON: %w%s", err, decodingAdvice(message.Body, &job.Data))
 		}
 		return handler(ctx, job)
 	}
@@ -35,10 +46,14 @@ func Handle[T any](handler func(context.Context, *Job[T]) error) Handler {
 // A job is finished if its handler returns nil. It is retried after a panic, and after an error
 // that is not from [Reject] or [Postpone]. The handler's context has the values of ctx, but is
 // cancelled only with [ErrLeaseLost] or [ErrShutdown]; see also [Stopping]. A handler that outlasts
-// the setting max_run_time, or ShutdownTimeout, is no longer waited for.
+// its job's MaxRunTime, or else the setting max_run_time, has failed, and is no longer waited for.
+// Nor is one that outlasts ShutdownTimeout.
 //
 // Work returns an error if nsqd refuses its first request. Later failures are logged and retried.
 func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[T]) error, options *WorkOptions) error {
+	if err := q.check(ctx); err != nil {
+		return err
+	}
 	if handler == nil {
 		return errNoHandler
 	}
@@ -48,6 +63,9 @@ func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[
 // WorkByName is like [Queue.Work], with a handler for each job name. A job with another name is
 // passed on to other workers without using an attempt, and becomes a dead letter after a day.
 func (q *Queue[T]) WorkByName(ctx context.Context, handlers Handlers, options *WorkOptions) error {
+	if err := q.check(ctx); err != nil {
+		return err
+	}
 	if len(handlers) == 0 {
 		return errors.New("tsq: there are no handlers")
 	}
@@ -55,6 +73,9 @@ func (q *Queue[T]) WorkByName(ctx context.Context, handlers Handlers, options *W
 	for name, handler := range handlers {
 		if handler == nil {
 			return fmt.Errorf("%w for the name %q", errNoHandler, name)
+		}
+		if strings.HasSuffix(name, "*") || strings.HasSuffix(name, ":") {
+			q.client.warnOnce("a name in Handlers is matched exactly, not as a prefix or a pattern; Work runs the jobs of every name", "name", name)
 		}
 	}
 	route := func(ctx context.Context, message *Message) error {
@@ -76,11 +97,17 @@ func (name unknownName) Error() string {
 	return fmt.Sprintf("this worker has no handler for a job named %.256q", string(name))
 }
 
-type stoppingKey struct{}
+// workerKey finds the worker in the context of its handler.
+type workerKey struct{}
 
 // Stopping returns a channel that is closed when the handler's worker begins to shut down. A long
 // handler can then save its progress and return [Postpone]. Outside a worker it is never closed.
 func Stopping(ctx context.Context) <-chan struct{} {
-	stopping, _ := ctx.Value(stoppingKey{}).(<-chan struct{})
-	return stopping
+	if ctx == nil {
+		return nil
+	}
+	if w, ok := ctx.Value(workerKey{}).(*worker); ok {
+		return w.running.Done()
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package tsq
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,8 +16,11 @@ type lease struct {
 	id, token  string
 	node       *node
 	isSuspect  bool
-	shortLimit time.Duration // a max_run_time below the lease time, which nsqd leaves to the worker
 	receivedAt time.Time
+	// deadline is a limit on run time that has a timer: the job's own, or a max_run_time below the
+	// lease time. Other jobs spare that cost, and are checked with each renewal.
+	deadline   time.Duration
+	isReported atomic.Bool // see reportTooLong
 
 	// ctx tells the handler to stop. nsqd may honour the token even then, as after a long outage.
 	ctx     context.Context
@@ -43,9 +47,13 @@ func (w *worker) checkTimes(l *lease) {
 	c := w.client
 	if l.ctx.Err() != nil {
 		_, isHeld := w.held[l]
-		if w.runLimit == 0 && !isHeld || w.runLimit > 0 && time.Since(l.receivedAt) >= w.runLimit {
-			w.abandon(l, tooLong)
+		if limit := w.limitOf(l); limit == 0 && !isHeld || limit > 0 && time.Since(l.receivedAt) >= limit {
+			w.endAtLimit(l)
 		}
+		return
+	}
+	if l.deadline == 0 && w.isPastLimit(l, 0) {
+		w.endAtLimit(l)
 		return
 	}
 	// The last renewal was up to an interval before nsqd stopped.
@@ -88,16 +96,18 @@ func (w *worker) renew(leases []*lease) tokenReply {
 			l.renewedAt = sentAt
 		case outcome == "lost":
 			delete(w.held, l)
+			if w.hasEndedAtLimit(l) {
+				w.endAtLimit(l)
+			}
 			w.lose(l, "it has expired or reached max_run_time, or its message is gone")
 		}
 	}
 	return reply
 }
 
-// learnRunLimit needs the lock.
 func (w *worker) learnRunLimit(reply tokenReply) {
 	if reply.RunLimitMs > 0 {
-		w.runLimit = time.Duration(reply.RunLimitMs) * time.Millisecond
+		w.runLimit.Store(reply.RunLimitMs * int64(time.Millisecond))
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -32,51 +31,29 @@ type node struct {
 	pool    atomic.Pointer[http.Transport]
 	custom  http.RoundTripper        // used instead of pool, if set
 	info    atomic.Pointer[nodeInfo] // set before the first attempt
+	isStale atomic.Bool              // from a failure, which may be a restart, until info is read again
 	failing atomic.Bool
 	probing atomic.Bool
 	streak  atomic.Int64 // see returnToFastPath
 	down    atomic.Bool  // from a sign that nsqd is not running, until it responds
 }
 
-type nodeInfo struct {
-	Features []string `json:"features"`
-	Peers    []string `json:"peers"` // nil without replication
-}
-
-func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duration, log *slog.Logger) (*node, error) {
-	parsed, err := url.Parse(address)
-	switch {
-	case strings.Contains(address, "@"):
-		return nil, errors.New("tsq: give the login as Secret, not in the URL")
-	case err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https":
-		return nil, fmt.Errorf("tsq: a URL must look like %s, not %q", defaultURL, address)
-	case tlsConfig != nil && parsed.Scheme != "https":
-		return nil, fmt.Errorf("tsq: TLS is configured, but %s is not an https URL", address)
-	}
-	n := &node{url: strings.TrimRight(address, "/"), header: http.Header{"User-Agent": {"tsq-go"}}, log: log}
+func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duration, log *slog.Logger) *node {
+	n := &node{url: address, header: http.Header{"User-Agent": {"tsq-go"}}, log: log}
 	if secret != "" {
 		n.header.Set("Authorization", "Bearer "+secret)
 	}
 	n.pool.Store(newTransport(tlsConfig, 2*timeout))
-	return n, nil
+	return n
 }
 
-func (n *node) isReplicated() bool { return n.info.Load().Peers != nil }
-
-// try makes one attempt. Before the first, it checks that this is an nsqd that ignores none of the
-// library's parameters.
+// try makes one attempt. It reads /info before the first, and after a failure.
 func (n *node) try(ctx context.Context, timeout time.Duration, send attempt) error {
 	ctx = context.WithValue(ctx, timeoutKey{}, timeout)
-	if n.info.Load() == nil {
-		var info nodeInfo
-		if err := n.sendJSON(ctx, "GET", "/info", nil, nil, &info); err != nil {
+	if n.info.Load() == nil || n.isStale.Load() {
+		if err := n.learn(ctx); err != nil {
 			return err
 		}
-		if !slices.Contains(info.Features, "queues") {
-			detail := n.url + " is not the HTTP port of an nsqd of tsq after 0.5.0"
-			return n.failed(&Error{Code: CodeNotSupported, Detail: detail})
-		}
-		n.info.Store(&info)
 	}
 	return send(ctx, n)
 }
@@ -92,7 +69,9 @@ func (n *node) sendJSON(ctx context.Context, method, path string, query url.Valu
 	if body, err = n.send(ctx, method, path, query, body); err != nil {
 		return err
 	}
-	if err := json.Unmarshal(body, reply); err != nil {
+	if err := json.Unmarshal(body, reply); err != nil && !json.Valid(body) {
+		return n.foreign(path, body)
+	} else if err != nil {
 		detail := fmt.Sprintf("%s%s: %v", n.url, path, err)
 		return n.failed(&Error{Code: CodeBadResponse, Detail: detail, temporary: true, cause: err})
 	}
@@ -120,8 +99,15 @@ func (n *node) send(ctx context.Context, method, path string, query url.Values, 
 	}
 	if status != http.StatusOK {
 		err := n.statusError(path, status, reply, len(body))
-		n.down.Store(hasCode(err, "EXITING", "HTTP_502", "HTTP_503"))
+		// Some proxies drop the route of a container that has stopped, and so respond with 404.
+		n.down.Store(hasCode(err, "EXITING", "HTTP_404", "HTTP_502", "HTTP_503"))
 		return nil, err
+	}
+	if !isReplyOfNsqd(path, reply) {
+		return nil, n.foreign(path, reply)
+	}
+	if path == "/info" {
+		return reply, nil // only its fields show whether it is nsqd's
 	}
 	n.down.Store(false)
 	n.returnToFastPath(path)
@@ -138,7 +124,7 @@ func (n *node) returnToFastPath(path string) {
 		if n.streak.Add(1) == settledAfter && n.custom == nil {
 			n.disconnect()
 		}
-	case "/info", "/channel/declare": // these are rare, unlike a lookup
+	case "/channel/declare", "/topic/settings": // these are rare, unlike a lookup
 		n.streak.Store(0)
 	}
 }
@@ -154,14 +140,32 @@ func (n *node) networkError(ctx context.Context, path string, cause error) error
 	case ctx.Err() != nil, cause == errSilent:
 		e.Code = CodeTimeout
 	case errors.As(cause, &certificate):
-		e.Code, e.temporary = CodeBadCertificate, false
+		e.Code, e.temporary, e.isOfAddress = CodeBadCertificate, false, true
+	// net/http quotes a response that it cannot parse.
+	case strings.Contains(cause.Error(), "E_BAD_PROTOCOL"):
+		return n.wrongAddress("is the TCP port of nsqd or nsqlookupd")
+	case errors.As(cause, &tls.RecordHeaderError{}) && n.info.Load() == nil:
+		return n.wrongAddress("has no TLS, so write http://, or use nsqd's HTTPS port, usually " + httpsPort + ". Without TLS")
 	case errors.As(cause, &operation) && operation.Op == "dial":
 		e.Code = CodeUnreachable
+	}
+	if e.Code == CodeDisconnected && n.info.Load() == nil {
+		e.Detail += fmt.Sprintf(" (nsqd's usual port is %s for http://, and %s for https://)", httpPort, httpsPort)
 	}
 	if isAbsent(cause) {
 		n.down.Store(true)
 	}
 	return n.failed(e)
+}
+
+// causeOfCode explains the codes that nsqd sends without a text, as NSQ does.
+var causeOfCode = map[string]string{
+	"MSG_EMPTY":           "a message's body must not be empty",
+	"MISSING_ARG_TOPIC":   nameRule,
+	"MISSING_ARG_CHANNEL": nameRule,
+	"INVALID_TOPIC":       nameRule,
+	"INVALID_ARG_TOPIC":   nameRule,
+	"INVALID_ARG_CHANNEL": nameRule,
 }
 
 func (n *node) statusError(path string, status int, body []byte, sentBytes int) error {
@@ -170,10 +174,12 @@ func (n *node) statusError(path string, status int, body []byte, sentBytes int) 
 		Detail  string        `json:"detail"`
 		Results []tokenResult `json:"results"`
 	}
-	if json.Unmarshal(body, &reply) != nil || reply.Message == "" {
-		reply.Message = fmt.Sprint("HTTP_", status) // a proxy's error page
+	isForeign := json.Unmarshal(body, &reply) != nil || !errorCode.MatchString(reply.Message)
+	if isForeign {
+		reply.Message, reply.Results = fmt.Sprint("HTTP_", status, " ", reply.Message), nil
 	}
 	code, cause, _ := strings.Cut(reply.Message, " ")
+	cause = cmp.Or(cause, causeOfCode[code])
 	if status == http.StatusRequestEntityTooLarge && cause == "" {
 		cause = fmt.Sprintf("the request has %d bytes; see nsqd's --max-msg-size, 1 MiB by default, and the limit of any proxy", sentBytes)
 	}
@@ -181,10 +187,13 @@ func (n *node) statusError(path string, status int, body []byte, sentBytes int) 
 		cause = cmp.Or(cause, "if nsqd has TLS, use https:// and its HTTPS port, usually 4152")
 	}
 	detail := cmp.Or(reply.Detail, cause, fmt.Sprint("status ", status))
+	if isForeign && !isAboutRequest(status) {
+		detail += ", which is not from nsqd"
+	}
 	e := &Error{Code: code, Detail: fmt.Sprintf("%s (%s%s)", detail, n.url, path), results: reply.Results}
 	isBusy := status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
 	// A full topic is reported at once, so that the application can slow down.
-	e.temporary = reply.Results != nil || isBusy && code != CodeTopicFull
+	e.temporary = reply.Results != nil || isBusy && code != CodeTopicFull || isForeign && !isAboutRequest(status)
 	if e.temporary {
 		return n.failed(e)
 	}
@@ -192,6 +201,7 @@ func (n *node) statusError(path string, status int, body []byte, sentBytes int) 
 }
 
 func (n *node) failed(e *Error) error {
+	n.isStale.Store(true)
 	if !n.failing.Swap(true) {
 		n.log.Warn("tsq: a request has failed", "error", e)
 	}

@@ -1,10 +1,8 @@
 package tsq
 
 import (
+	"cmp"
 	"context"
-	"database/sql"
-	"database/sql/driver"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -19,45 +17,16 @@ const cancellation = "a cancellation, on a topic without track_ids"
 
 var tableName = regexp.MustCompile(`^([a-z_][a-z\d_]{0,62}\.)?[a-z_][a-z\d_]{0,55}$`)
 
-// Tx is a PostgreSQL transaction, such as a [sql.Tx]. For one of pgx, see [Pgx].
-type Tx interface {
-	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
-}
-
-type scanner = interface{ Scan(dest ...any) error }
-
-// Pgx adapts a pgx.Tx.
-func Pgx[Tag any, Row scanner](tx interface {
-	Exec(ctx context.Context, query string, args ...any) (Tag, error)
-	QueryRow(ctx context.Context, query string, args ...any) Row
-}) Tx {
-	return pgxAdapter{
-		exec: func(ctx context.Context, query string, args ...any) error {
-			_, err := tx.Exec(ctx, query, args...)
-			return err
-		},
-		queryRow: func(ctx context.Context, query string, args ...any) scanner {
-			return tx.QueryRow(ctx, query, args...)
-		},
-	}
-}
-
-type pgxAdapter struct {
-	exec     func(context.Context, string, ...any) error
-	queryRow func(context.Context, string, ...any) scanner
-}
-
-func (a pgxAdapter) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
-	return driver.ResultNoRows, a.exec(ctx, query, args...)
-}
-
 // AddTx adds a job if a PostgreSQL transaction commits. The options may be nil.
 //
 // It inserts a row into the outbox, which "tsq outbox relay" publishes. Until then only
 // [Queue.FindTx] and [Queue.CancelTx] see the job. It does not wait for nsqd, and declares the queue
 // in the background.
 func (q *Queue[T]) AddTx(ctx context.Context, tx Tx, data T, options *AddOptions) (Added, error) {
-	job, err := encodeJob(data, orZero(options))
+	if err := q.check(ctx); err != nil {
+		return Added{}, err
+	}
+	job, err := encodeJob(q.client, data, orZero(options))
 	if err != nil {
 		return Added{}, err
 	}
@@ -67,7 +36,10 @@ func (q *Queue[T]) AddTx(ctx context.Context, tx Tx, data T, options *AddOptions
 
 // AddBulkTx is like [Queue.AddTx], for many jobs.
 func (q *Queue[T]) AddBulkTx(ctx context.Context, tx Tx, jobs []NewJob[T]) ([]Added, error) {
-	all, err := encodeJobs(jobs)
+	if err := q.check(ctx); err != nil {
+		return nil, err
+	}
+	all, err := encodeJobs(q.client, jobs)
 	if err != nil {
 		return nil, err
 	}
@@ -84,10 +56,11 @@ type CancelOptions struct {
 // CancelTx cancels a job, in the outbox or in nsqd, if a PostgreSQL transaction commits. A job that
 // has started by the time the relay applies that goes on. The options may be nil.
 func (q *Queue[T]) CancelTx(ctx context.Context, tx Tx, id string, options *CancelOptions) error {
-	if id == "" {
-		return errors.New("tsq: the id is empty")
+	if err := q.checkByID(ctx, id); err != nil {
+		return err
 	}
-	if err := q.checkOutbox(tx); err != nil {
+	tx, err := q.checkOutbox(tx)
+	if err = cmp.Or(err, checkLength("Key", orZero(options).Key)); err != nil {
 		return err
 	}
 	q.declareInBackground(nil)
@@ -96,14 +69,19 @@ func (q *Queue[T]) CancelTx(ctx context.Context, tx Tx, id string, options *Canc
 	return q.write(ctx, tx, statement, q.topic, cancellation, orZero(options).Key, id, headers.encode(), nil)
 }
 
-func (q *Queue[T]) checkOutbox(tx Tx) error {
-	if tx == nil {
-		return errors.New("tsq: the transaction is nil")
+// checkOutbox returns the transaction to use. It checks the queue's name too, since nsqd sees a row
+// only after its transaction has committed.
+func (q *Queue[T]) checkOutbox(tx Tx) (Tx, error) {
+	if tx = withoutBun(tx); tx == nil {
+		return nil, errNoTransaction
 	}
 	if !tableName.MatchString(q.outboxTable) {
-		return fmt.Errorf("tsq: OutboxTable must be name or schema.name in lower case, but is %q", q.outboxTable)
+		return nil, fmt.Errorf("tsq: OutboxTable must be name or schema.name in lower case, but is %q", q.outboxTable)
 	}
-	return nil
+	if len(q.topic) > 64 || !validName.MatchString(q.topic) {
+		return nil, fmt.Errorf("tsq: the queue cannot be named %q: %s", q.topic, nameRule)
+	}
+	return tx, nil
 }
 
 func (q *Queue[T]) quotedTable() string {
@@ -115,6 +93,9 @@ func (q *Queue[T]) insertOf(rows ...string) string {
 }
 
 func (q *Queue[T]) write(ctx context.Context, tx Tx, statement string, args ...any) error {
+	if isConnection(tx) {
+		q.client.warnOnce("a pool or a connection was passed as Tx, so a rollback may not undo the call; pass the transaction from Begin", "topic", q.topic)
+	}
 	if _, err := tx.ExecContext(ctx, statement, args...); err != nil {
 		return fmt.Errorf("tsq: cannot write to the outbox %s: %w", q.outboxTable, err)
 	}
@@ -122,7 +103,11 @@ func (q *Queue[T]) write(ctx context.Context, tx Tx, statement string, args ...a
 }
 
 func (q *Queue[T]) insert(ctx context.Context, tx Tx, jobs []*outgoing) error {
-	if err := q.checkOutbox(tx); err != nil {
+	tx, err := q.checkOutbox(tx)
+	for _, job := range jobs {
+		err = cmp.Or(err, checkLength("ID", job.id), checkLength("Key", job.key))
+	}
+	if err != nil {
 		return err
 	}
 	q.declareInBackground(settingsFor(jobs...))

@@ -26,6 +26,9 @@ func (r *storedRow) has(header string) bool {
 
 // FindTx is like [Queue.Find], but also finds a job that is still in the outbox. tx may be a pool.
 func (q *Queue[T]) FindTx(ctx context.Context, tx Tx, id string) (*FoundJob[T], error) {
+	if err := q.checkByID(ctx, id); err != nil {
+		return nil, err
+	}
 	// A row is deleted only after nsqd has its job, so in this order a job cannot be missed.
 	row, err := q.decidingRow(ctx, tx, id)
 	if err != nil {
@@ -45,7 +48,7 @@ func (q *Queue[T]) FindTx(ctx context.Context, tx Tx, id string) (*FoundJob[T], 
 
 // decidingRow returns nil if the id has no rows. A second add is a duplicate, and decides nothing.
 func (q *Queue[T]) decidingRow(ctx context.Context, tx Tx, id string) (deciding *storedRow, err error) {
-	if err := q.checkOutbox(tx); err != nil {
+	if tx, err = q.checkOutbox(tx); err != nil {
 		return nil, err
 	}
 	var rows []*storedRow

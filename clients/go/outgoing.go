@@ -9,31 +9,72 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
+	"unicode/utf8"
 )
+
+const (
+	maxIDBytes  = 256 // also of a key
+	maxPriority = 1 << 21
+)
+
+// optionForHeader has the headers by which other brokers take what is an option here.
+var optionForHeader = map[string]string{
+	"x-delay": "Delay", "##delay": "Delay", "x-priority": "Priority", "x-deduplication-header": "ID",
+	"x-max-retries": "Attempts", "##attempts": "Attempts", "##timeout": "MaxRunTime",
+	"x-message-ttl": `the header "##ttl", in milliseconds`,
+}
 
 // An outgoing message has had its options checked, and turned into what nsqd reads.
 type outgoing struct {
-	id, key  string
-	hasOwnID bool
-	body     []byte
-	headers  Headers
-	wait     time.Duration
-	at       time.Time
-	replace  Replace
-	status   AddStatus // set once it is stored
+	id, key    string
+	hasOwnID   bool
+	body       []byte
+	headers    Headers
+	wait       time.Duration
+	at         time.Time
+	replace    Replace
+	maxRunTime time.Duration
+	status     AddStatus // set once it is stored
 }
 
-func newOutgoing(body []byte, options PublishOptions) (*outgoing, error) {
-	if !options.At.IsZero() && options.Delay != 0 {
-		return nil, errors.New("tsq: give either Delay or At")
+func (c *Client) checkOptions(options *PublishOptions) error {
+	switch {
+	case !options.At.IsZero() && options.Delay != 0:
+		return errors.New("tsq: give either Delay or At")
+	case options.Attempts < 0 || options.Attempts > math.MaxUint16:
+		return fmt.Errorf("tsq: Attempts must be from 1, for no retry, to %d, but is %d", math.MaxUint16, options.Attempts)
+	// nsqd would accept the message, and ignore the invalid header.
+	case options.Priority < -maxPriority || options.Priority > maxPriority:
+		return fmt.Errorf("tsq: Priority must be from %d, which runs first, to %d, but is %d", -maxPriority, maxPriority, options.Priority)
+	case options.MaxRunTime != 0 && (options.MaxRunTime < minRunTime || options.MaxRunTime > maxRunTime):
+		return fmt.Errorf("tsq: MaxRunTime must be from 1s to 7 days, but is %s", shown(options.MaxRunTime))
+	// Its bytes would be replaced, so that different ids could become the same.
+	case !utf8.ValidString(options.ID):
+		return fmt.Errorf("tsq: ID must be text in UTF-8, but is %.64q; encode bytes with hex.EncodeToString", options.ID)
 	}
-	if options.Attempts < 0 || options.Attempts > math.MaxUint16 {
-		return nil, fmt.Errorf("tsq: Attempts must be from 1 to %d, but is %d", math.MaxUint16, options.Attempts)
+	c.warnIfBare("Delay", options.Delay)
+	isText := utf8.ValidString(options.Key) && utf8.ValidString(options.Name)
+	for name, value := range options.Headers {
+		isText = isText && utf8.ValidString(value)
+		if option := optionForHeader[strings.ToLower(name)]; option != "" {
+			c.warnOnce(fmt.Sprintf("nsqd does not act on %q in Headers; use %s", strings.ToLower(name), option))
+		}
+	}
+	if !isText {
+		c.warnOnce("Key, Name and Headers must be text in UTF-8, and other bytes are replaced; encode them with hex.EncodeToString")
+	}
+	return nil
+}
+
+func (c *Client) newOutgoing(body []byte, options PublishOptions) (*outgoing, error) {
+	if err := c.checkOptions(&options); err != nil {
+		return nil, err
 	}
 	m := &outgoing{
 		id: options.ID, key: options.Key, hasOwnID: options.ID != "", body: body, headers: Headers{},
-		wait: options.Delay, at: options.At, replace: options.Replace,
+		wait: options.Delay, at: options.At, replace: options.Replace, maxRunTime: options.MaxRunTime,
 	}
 	if !m.hasOwnID {
 		m.id = randomID()
@@ -62,7 +103,12 @@ func newOutgoing(body []byte, options PublishOptions) (*outgoing, error) {
 		if err := checkRetry(options.Retry); err != nil {
 			return nil, err
 		}
-		m.headers["##retry"] = retryRange(options.Retry)
+		if m.headers["##retry"] = retryRange(options.Retry); m.headers["##retry"] == "off" {
+			c.warnIfRetryIsOff(strings.TrimSpace(options.Retry), options.Attempts != 0)
+		}
+	}
+	if options.MaxRunTime != 0 {
+		m.headers[runTimeHeader] = formatDuration(options.MaxRunTime)
 	}
 	return m, nil
 }

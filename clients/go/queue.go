@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"fmt"
+	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -15,6 +17,7 @@ type QueueOptions struct {
 	// Channel is the channel that workers consume; "workers" by default.
 	Channel string
 	// Attempts is how many times a job runs before it becomes a dead letter; 5 by default.
+	// With 1 it is not retried.
 	Attempts int
 	// Retry is the first and the longest delay before a retry; "10s..1h" by default.
 	Retry string
@@ -54,8 +57,10 @@ type Queue[T any] struct {
 
 // queueState is what a queue has declared at one address.
 type queueState struct {
-	declared atomic.Bool
-	enabled  sync.Map // by the names of the settings that jobs have needed
+	declared    atomic.Bool
+	enabled     sync.Map // by the names of the settings that jobs have needed
+	ceiling     atomic.Pointer[runTimeCeiling]
+	ignoresKeys atomic.Bool
 }
 
 // NewQueue returns a queue, which its first call declares to nsqd. The options may be nil.
@@ -66,22 +71,45 @@ func NewQueue[T any](client *Client, name string, options *QueueOptions) *Queue[
 		topic:       name,
 		channel:     cmp.Or(given.Channel, "workers"),
 		outboxTable: cmp.Or(given.OutboxTable, "tsq_outbox"),
-		wanted:      declaration{Settings: Settings{}, Version: given.Version},
+		wanted:      declaration{Version: given.Version},
 		states:      map[*node]*queueState{},
 	}
-	maps.Copy(q.wanted.Settings, given.Settings)
-	named := Settings{"max_attempts": given.Attempts, "retry": given.Retry, "order_by": given.OrderBy}
-	maps.Copy(q.wanted.Settings, withoutZeros(named))
-	q.wanted.Schedules, q.needed, q.invalid = encodeSchedules(name, given.Schedules)
+	if client.check(context.Background()) != nil {
+		return q // each call reports that
+	}
 	for _, n := range client.nodes {
 		q.states[n] = &queueState{}
 	}
+	if q.wanted.Settings, q.invalid = client.queueSettings(given); q.invalid == nil {
+		q.wanted.Schedules, q.needed, q.invalid = client.encodeSchedules(name, given.Schedules)
+	}
 	return q
+}
+
+func (c *Client) queueSettings(given QueueOptions) (Settings, error) {
+	if given.Attempts < 0 || given.Attempts > math.MaxUint16 {
+		const unlimited = `for no limit, give Settings{"max_attempts": 0}`
+		return nil, invalidSetting("Attempts must be from 1, for no retry, to %d, but is %d; %s", math.MaxUint16, given.Attempts, unlimited)
+	}
+	if given.Version < 0 {
+		return nil, invalidSetting("Version must not be negative, but is %d", given.Version)
+	}
+	settings := withUnderscores(given.Settings)
+	for name, value := range withoutZeros(Settings{"max_attempts": given.Attempts, "retry": given.Retry, "order_by": given.OrderBy}) {
+		if other, isGiven := settings[name]; isGiven && fmt.Sprint(other) != fmt.Sprint(value) {
+			c.warnOnce(fmt.Sprintf("%q in Settings is ignored, since a field of QueueOptions takes precedence", name), "value", value)
+		}
+		settings[name] = value
+	}
+	return settings, c.checkSettings(settings, true)
 }
 
 // Declare creates the queue with its settings and schedules. Calling it is optional, since any
 // other call does so first. It lets a program find a wrong address or setting when it starts.
 func (q *Queue[T]) Declare(ctx context.Context) error {
+	if err := q.check(ctx); err != nil {
+		return err
+	}
 	return q.declareEverywhere(ctx, nil)
 }
 
@@ -95,6 +123,19 @@ func (q *Queue[T]) declareEverywhere(ctx context.Context, settings []string) err
 		err = errors.Join(err, q.client.call(ctx, scope, send))
 	}
 	return err
+}
+
+// whileAdding is like whileDeclared, and also sees to it that no option of the jobs is ignored.
+func (q *Queue[T]) whileAdding(jobs []*outgoing, send attempt) attempt {
+	return q.whileEnabled(settingsFor(jobs...), func(ctx context.Context, n *node) error {
+		if err := q.checkRunTimes(ctx, n, jobs); err != nil {
+			return err
+		}
+		if q.states[n].ignoresKeys.Load() && slices.ContainsFunc(jobs, func(job *outgoing) bool { return job.key != "" }) {
+			q.client.warnOnce(`a job's Key orders nothing without OrderBy: "key" in QueueOptions; to store a job once, give it an ID`, "topic", q.topic)
+		}
+		return send(ctx, n)
+	})
 }
 
 // whileEnabled is like whileDeclared, and also turns some settings on.
@@ -144,9 +185,11 @@ func (q *Queue[T]) declare(ctx context.Context, n *node) error {
 	}
 	reply, err := n.declare(ctx, query, wanted)
 	if err != nil {
-		return err
+		return explainScheduleError(err)
 	}
 	q.incarnation.Store(reply.Incarnation)
+	q.states[n].learnCeiling(n, reply)
+	q.states[n].ignoresKeys.Store(areOff(reply.Settings, "order_by", "fair_by"))
 	if err := q.enable(ctx, n, q.needed); err != nil {
 		return err
 	}

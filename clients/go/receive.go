@@ -23,15 +23,16 @@ type receiveRequest struct {
 type receiveReply struct {
 	tokenReply
 	Messages []struct {
-		Token     string  `json:"token"`
-		ID        string  `json:"id"`
-		PublishID string  `json:"publish_id"`
-		Key       string  `json:"key"`
-		Attempts  int     `json:"attempts"`
-		Suspect   bool    `json:"suspect"`
-		Headers   Headers `json:"headers"`
-		Text      string  `json:"body"`
-		Bytes     []byte  `json:"body_base64"`
+		Token      string  `json:"token"`
+		ID         string  `json:"id"`
+		PublishID  string  `json:"publish_id"`
+		Key        string  `json:"key"`
+		Attempts   int     `json:"attempts"`
+		Suspect    bool    `json:"suspect"`
+		RunLimitMs int64   `json:"run_limit_ms"` // the job's own
+		Headers    Headers `json:"headers"`
+		Text       string  `json:"body"`
+		Bytes      []byte  `json:"body_base64"`
 	} `json:"messages"`
 	Scope        string `json:"scope"`
 	MaxRunTimeMs int64  `json:"max_run_time_ms"`
@@ -85,9 +86,12 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 			token:      m.Token,
 			node:       n,
 			isSuspect:  m.Suspect,
-			shortLimit: time.Duration(reply.MaxRunTimeMs) * time.Millisecond,
+			deadline:   time.Duration(cmp.Or(m.RunLimitMs, reply.MaxRunTimeMs)) * time.Millisecond,
 			receivedAt: now,
 			renewedAt:  now,
+		}
+		if _, hasOwn := m.Headers[runTimeHeader]; hasOwn && m.RunLimitMs == 0 {
+			w.client.warnOnce("a job's own MaxRunTime has no effect: it needs a later nsqd than 0.7.0, and a duration from 1s to 7d", "topic", w.topic)
 		}
 		l.message = Message{ID: l.id, Key: m.Key, Attempts: m.Attempts, Headers: m.Headers, Body: m.Bytes}
 		if m.Bytes == nil {

@@ -13,21 +13,22 @@ var errLeaseEnded = errors.New("its lease had ended")
 
 // A response is a request to one of the routes that take tokens.
 type response struct {
-	path     string
-	isRepeat bool
-	Tokens   []string `json:"tokens"`
-	Delay    string   `json:"delay,omitempty"`
-	Reason   string   `json:"reason,omitempty"`
-	Error    string   `json:"error,omitempty"`
-	Stack    string   `json:"stack,omitempty"`
-	Stopping bool     `json:"stopping,omitempty,string"`
+	path      string
+	isRepeat  bool
+	isTooLong bool
+	Tokens    []string `json:"tokens"`
+	Delay     string   `json:"delay,omitempty"`
+	Reason    string   `json:"reason,omitempty"`
+	Error     string   `json:"error,omitempty"`
+	Stack     string   `json:"stack,omitempty"`
+	Stopping  bool     `json:"stopping,omitempty,string"`
 }
 
 var (
 	finish      = response{path: "/finish"}
 	giveBack    = response{path: "/postpone"}
 	interrupted = response{path: "/postpone", Reason: "interrupted"}
-	tooLong     = response{path: "/requeue", Error: errTooLong.Error()}
+	tooLong     = response{path: "/requeue", Error: errTooLong.Error(), isTooLong: true}
 )
 
 // postponeBriefly has a random delay, so that jobs return one by one, and to different workers.
@@ -150,6 +151,10 @@ func (w *worker) release(l *lease) {
 }
 
 func (w *worker) warnUnconfirmed(l *lease, reason error) {
+	if reason == errLeaseEnded && (l.isReported.Load() || w.hasEndedAtLimit(l)) {
+		w.reportTooLong(l)
+		return
+	}
 	w.log.Warn("tsq: a job may run again", "id", l.id, "reason", reason)
 }
 

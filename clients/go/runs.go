@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"strings"
 	"sync/atomic"
 	"time"
 )
 
-var errTooLong = errors.New("the handler ran longer than max_run_time")
+// handlerFailed is the log message of every failed attempt, so that one alert covers them all.
+const handlerFailed = "tsq: a handler has failed"
 
 // runningSuspect is a job that may have crashed its earlier workers. A process runs one at a time,
 // whichever queue it is from, so that the next crash points to one job.
@@ -73,8 +75,8 @@ func (w *worker) run(l *lease) response {
 	if !w.mayStart(l) {
 		return postponeBriefly()
 	}
-	if l.shortLimit > 0 {
-		ctx, release := context.WithDeadlineCause(l.ctx, l.receivedAt.Add(l.shortLimit), ErrLeaseLost)
+	if l.deadline > 0 {
+		ctx, release := context.WithDeadlineCause(l.ctx, l.receivedAt.Add(l.deadline), ErrLeaseLost)
 		defer release()
 		defer context.AfterFunc(ctx, func() {
 			w.mu.Lock()
@@ -101,17 +103,28 @@ func (w *worker) mayStart(l *lease) bool {
 
 func (w *worker) responseTo(l *lease, err error, stack string) response {
 	wasStopped := l.ctx.Err() != nil && l.watched.isWatched.Load()
-	if l.watched.Context.Err() == context.DeadlineExceeded {
-		err, wasStopped = errTooLong, false
+	if l.watched.Context.Err() == context.DeadlineExceeded || l.isReported.Load() {
+		if stack != "" {
+			w.log.Error("tsq: a handler has panicked after max_run_time", "id", l.id, "error", err, "stack", stack)
+		}
+		return tooLong
 	}
 	if err == nil && !wasStopped {
 		return finish
+	}
+	if err != nil && isNil(err) {
+		err = fmt.Errorf("the handler has returned a nil %T, which as an error is not nil; return a plain nil", err)
 	}
 	var delay postponement
 	var name unknownName
 	switch {
 	case errors.As(err, &delay):
-		return response{path: "/postpone", Delay: formatDuration(time.Duration(delay))}
+		w.client.warnIfBare("the delay of Postpone", time.Duration(delay))
+		if errors.As(err, &rejection{}) {
+			w.client.warnOnce("an error has both Reject and Postpone, so its job is postponed; return only one", "id", l.id)
+		}
+		// nsqd takes a delay of 0 for a job that no handler has seen.
+		return response{path: "/postpone", Delay: formatDuration(max(time.Duration(delay), time.Millisecond))}
 	case errors.As(err, &name):
 		w.nameWarning.Do(func() { w.log.Warn("tsq: " + name.Error() + ", so it passes such jobs on to other workers") })
 		return response{path: "/postpone", Reason: "unhandled", Error: name.Error()}
@@ -123,11 +136,14 @@ func (w *worker) responseTo(l *lease, err error, stack string) response {
 	if errors.As(err, &rejection{}) {
 		r.path = "/reject"
 	}
+	if strings.Contains(r.Error, postponedBy) {
+		w.client.warnOnce("an error has only the text of Postpone, so its job has failed; return Postpone's error, or wrap it with %w", "id", l.id)
+	}
 	log := w.log
 	if stack != "" {
 		log = log.With("stack", stack)
 	}
-	log.Error("tsq: a handler has failed", "id", l.id, "error", err)
+	log.Error(handlerFailed, "id", l.id, "error", err)
 	return r
 }
 
@@ -150,6 +166,9 @@ func (w *worker) endRun(l *lease, r response) bool {
 		return false
 	}
 	delete(w.runs, l)
+	if r.isTooLong {
+		w.reportTooLong(l)
+	}
 	l.cancel(nil)
 	runningSuspect.CompareAndSwap(l, nil)
 	w.busy--
@@ -173,9 +192,6 @@ func (w *worker) abandon(l *lease, r response) {
 		return
 	}
 	go w.serve()
-	if r.Error != "" {
-		w.log.Error("tsq: no longer waiting for a handler", "id", l.id, "error", r.Error)
-	}
 	if w.abandoned++; w.abandoned == w.maxAbandoned() && !w.isStopping() {
 		w.log.Error("tsq: too many handlers ignore their cancelled context, so this worker takes no jobs until one returns", "count", w.abandoned)
 	}

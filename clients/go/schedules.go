@@ -1,8 +1,10 @@
 package tsq
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -25,29 +27,63 @@ type Schedule struct {
 	Name, Key          string
 	Priority, Attempts int
 	Retry              string
+	MaxRunTime         time.Duration
+
+	// ID is the id of each job. With one, a run is skipped while a job with that id is pending.
+	ID string
 }
 
 // encodeSchedules returns the definitions that nsqd takes, and the settings that they need.
-func encodeSchedules(topic string, schedules map[string]Schedule) (json.RawMessage, []string, error) {
+func (c *Client) encodeSchedules(topic string, schedules map[string]Schedule) (json.RawMessage, []string, error) {
 	if schedules == nil {
 		return nil, nil, nil
 	}
 	definitions := map[string]Settings{}
 	var jobs []*outgoing
 	for name, s := range schedules {
-		job, err := encodeJob(s.Data, AddOptions{Priority: s.Priority, Attempts: s.Attempts, Retry: s.Retry})
-		if err != nil {
+		job, err := encodeJob(c, s.Data, AddOptions{
+			ID: s.ID, Name: s.Name, Key: s.Key, Priority: s.Priority, Attempts: s.Attempts, Retry: s.Retry, MaxRunTime: s.MaxRunTime,
+		})
+		if err = cmp.Or(err, s.checkTiming()); err != nil {
 			return nil, nil, fmt.Errorf("%w (schedule %q)", err, name)
 		}
 		jobs = append(jobs, job)
 		definitions[topic+"."+name] = withoutZeros(Settings{
 			"cron": s.Cron, "zone": s.Zone, "every": s.Every, "missed": s.Missed, "max_missed": s.MaxMissed,
 			"body": string(job.body), "job_name": s.Name, "key": s.Key,
-			"priority": s.Priority, "max_attempts": s.Attempts, "retry": s.Retry,
+			"priority": s.Priority, "max_attempts": s.Attempts, "retry": s.Retry, "max_run_time": s.MaxRunTime, "id": s.ID,
 		})
 	}
 	encoded, err := json.Marshal(definitions)
 	return encoded, settingsFor(jobs...), err
+}
+
+// checkTiming names the fields for what nsqd would refuse in its own terms, and for robfig/cron's syntax.
+func (s Schedule) checkTiming() error {
+	var problem string
+	switch cron := strings.TrimSpace(s.Cron); {
+	case s.Every < 0 || s.Every%time.Second != 0:
+		problem = "Every must be whole seconds, but is " + shown(s.Every)
+	case strings.HasPrefix(cron, "@every"):
+		problem = "Cron does not take @every; give the interval as Every"
+	case strings.HasPrefix(cron, "CRON_TZ=") || strings.HasPrefix(cron, "TZ="):
+		problem = "Cron does not take a time zone; give it as Zone"
+	case s.MaxMissed < 0:
+		problem = fmt.Sprint("MaxMissed must not be negative, but is ", s.MaxMissed)
+	default:
+		return nil
+	}
+	return &Error{Code: CodeInvalidSchedule, Detail: problem}
+}
+
+// explainScheduleError names the option that an older nsqd has refused as an unknown field.
+func explainScheduleError(err error) error {
+	for field, option := range map[string]string{"id": "ID", "max_run_time": "MaxRunTime"} {
+		if hasCode(err, CodeInvalidSchedule) && strings.Contains(asError(err).Detail, `unknown field "`+field+`"`) {
+			return lacksOption(option + " on a schedule")
+		}
+	}
+	return err
 }
 
 // keepsSchedules reports whether schedules are declared at an address. Nodes without replication

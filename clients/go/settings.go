@@ -20,16 +20,16 @@ var leadingDays = regexp.MustCompile(`^\d+d`)
 // Settings are settings of a topic and a channel by name, such as "max_attempts".
 // A duration is a [time.Duration], or a string with a unit such as "7d". A nil value restores
 // the default, which omitting a setting does not.
+//
+// A queue's "rate" is the most jobs that start in a period, in the whole queue. With "rate_scope"
+// set to "node", it applies to each nsqd instead.
 type Settings map[string]any
 
 // MarshalJSON gives each [time.Duration] a unit, since nsqd reads a number as milliseconds.
 func (s Settings) MarshalJSON() ([]byte, error) {
 	values := make(map[string]any, len(s))
 	for name, value := range s {
-		if pointer, ok := value.(*time.Duration); ok && pointer != nil {
-			value = *pointer // as from flag.Duration
-		}
-		if d, ok := value.(time.Duration); ok && d != 0 {
+		if d, ok := durationOf(value); ok && (d != 0 || name == "retry") {
 			value = formatDuration(d)
 		}
 		if text, ok := value.(string); ok && name == "retry" {
@@ -38,6 +38,23 @@ func (s Settings) MarshalJSON() ([]byte, error) {
 		values[name] = value
 	}
 	return json.Marshal(values)
+}
+
+func durationOf(value any) (time.Duration, bool) {
+	if pointer, ok := value.(*time.Duration); ok && pointer != nil {
+		return *pointer, true // as from flag.Duration
+	}
+	d, ok := value.(time.Duration)
+	return d, ok
+}
+
+// withUnderscores returns a copy with one spelling of each name, since nsqd also takes hyphens.
+func withUnderscores(settings Settings) Settings {
+	result := make(Settings, len(settings))
+	for name, value := range settings {
+		result[strings.ReplaceAll(name, "-", "_")] = value
+	}
+	return result
 }
 
 // withoutZeros removes the values that stand for omitted options.
@@ -82,5 +99,5 @@ func checkRetry(text string) error {
 	if retryRange(text) == "off" || minRetry <= shortest && shortest <= longest && longest <= maxRetry {
 		return nil
 	}
-	return fmt.Errorf(`tsq: Retry must be "off", a delay from 10ms such as "30s", or a range such as "1s..10m", but is %q`, text)
+	return fmt.Errorf("tsq: Retry cannot be %q: from 10ms, it %s", text, retryMeaning)
 }

@@ -15,6 +15,9 @@ type Headers map[string]string
 
 // UnmarshalJSON keeps the JSON text of a value that is not a string, which other clients may publish.
 func (h *Headers) UnmarshalJSON(data []byte) error {
+	if h == nil {
+		return errors.New("tsq: cannot decode into nil Headers")
+	}
 	if json.Unmarshal(data, (*map[string]string)(h)) == nil {
 		return nil
 	}
@@ -63,12 +66,22 @@ type PublishOptions struct {
 	Retry    string
 	// Replace lets a job take the place of the pending one with its ID. Only a queue takes it.
 	Replace Replace
+	// MaxRunTime overrides the setting max_run_time for this job, from 1 s to 7 days. When an attempt
+	// reaches it, the handler's context ends, and the attempt has failed.
+	MaxRunTime time.Duration
 }
 
 // Declare creates a topic and a channel, with settings that may be nil.
 // A channel gets only what is published after it exists, so call this before publishing.
 // The client repeats its declarations if it finds the topic deleted.
 func (c *Client) Declare(ctx context.Context, topic, channel string, settings Settings) error {
+	if err := c.check(ctx); err != nil {
+		return err
+	}
+	settings = withUnderscores(settings)
+	if err := c.checkSettings(settings, false); err != nil {
+		return err
+	}
 	scopes, err := c.scopes(ctx)
 	if err != nil {
 		return err
@@ -89,7 +102,10 @@ func (c *Client) Declare(ctx context.Context, topic, channel string, settings Se
 // Publish returns once nsqd has stored the message. The options may be nil.
 // A repeated request is stored once only if the topic has dedupe_by=id.
 func (c *Client) Publish(ctx context.Context, topic string, body []byte, options *PublishOptions) error {
-	message, err := newOutgoing(body, orZero(options))
+	if err := c.check(ctx); err != nil {
+		return err
+	}
+	message, err := c.newOutgoing(body, orZero(options))
 	if err != nil {
 		return err
 	}
@@ -99,7 +115,13 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, options
 	query := message.publishQuery(topic)
 	send := func(ctx context.Context, n *node) error {
 		_, err := n.send(ctx, "POST", "/pub", query, body)
+		if err == nil && options != nil {
+			c.checkEffects(ctx, n, topic, options)
+		}
 		return err
+	}
+	if message.maxRunTime != 0 {
+		send = withOwnRunTime(send)
 	}
 	if known := c.declaredTopic(topic); known != nil {
 		query.Set("existing", known.channelNames())
@@ -110,6 +132,9 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, options
 
 // Consume handles a channel's messages as [Queue.Work] does jobs. It creates a missing channel.
 func (c *Client) Consume(ctx context.Context, topic, channel string, handler func(context.Context, *Message) error, options *WorkOptions) error {
+	if err := c.check(ctx); err != nil {
+		return err
+	}
 	if handler == nil {
 		return errNoHandler
 	}
@@ -127,6 +152,9 @@ type declared struct {
 	Incarnation string   `json:"incarnation"`
 	Settings    Settings `json:"settings"`
 	Warnings    []string `json:"warnings"`
+	Limits      struct {
+		MaxOwnRunTimeMs int64 `json:"max_own_run_time"`
+	} `json:"limits"`
 }
 
 func (n *node) declare(ctx context.Context, query url.Values, wanted declaration) (declared, error) {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -62,6 +63,7 @@ type worker struct {
 	values      context.Context // for the handlers; never ends
 	inbox       chan *lease
 	changed     chan struct{}
+	runLimit    atomic.Int64 // max_run_time as a Duration; 0 with nsqd 0.6.0, which does not report it
 
 	scopeWarning, nameWarning sync.Once
 
@@ -76,7 +78,6 @@ type worker struct {
 	hasBacklog  bool                // whether that batch was full
 	finished    []*lease            // the leases that the next request will finish
 	flushTimer  *time.Timer         // finishes them if it does not come
-	runLimit    time.Duration       // max_run_time; 0 with nsqd 0.6.0, which does not report it
 }
 
 func (c *Client) work(ctx context.Context, from source, handler Handler, options WorkOptions) error {
@@ -85,8 +86,9 @@ func (c *Client) work(ctx context.Context, from source, handler Handler, options
 		return fmt.Errorf("tsq: Concurrency must be from 1 to %d, but is %d", maxConcurrency, concurrency)
 	}
 	if options.ShutdownTimeout != 0 && options.ShutdownTimeout < time.Millisecond {
-		return fmt.Errorf("tsq: ShutdownTimeout must be 0 or at least 1ms, but is %v", options.ShutdownTimeout)
+		return fmt.Errorf("tsq: ShutdownTimeout must be 0 for no limit, or at least 1ms, but is %s", shown(options.ShutdownTimeout))
 	}
+	c.warnIfBare("ShutdownTimeout", options.ShutdownTimeout)
 	values := context.WithoutCancel(ctx)
 	requests, giveUp := context.WithCancel(context.WithValue(values, workerIDKey{}, randomID()))
 	defer giveUp()
@@ -100,12 +102,14 @@ func (c *Client) work(ctx context.Context, from source, handler Handler, options
 		concurrency: concurrency,
 		running:     ctx,
 		requests:    requests,
-		values:      context.WithValue(values, stoppingKey{}, ctx.Done()),
 		inbox:       make(chan *lease, concurrency),
 		changed:     make(chan struct{}, 1),
 		held:        map[*lease]struct{}{},
 		runs:        map[*lease]struct{}{},
 	}
+	w.values = context.WithValue(values, workerKey{}, w)
+	c.workers.Store(w, true)
+	defer c.workers.Delete(w)
 	defer close(w.inbox)
 	for range concurrency {
 		go w.serve()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -20,6 +21,7 @@ const (
 	// pollTime is how long a /receive waits, so that a worker stops at once.
 	pollTime        = time.Millisecond
 	defaultAttempts = 5
+	maxRunTime      = 7 * 24 * time.Hour
 )
 
 type object = map[string]any
@@ -47,6 +49,9 @@ type fields struct {
 
 // RoundTrip serves the requests that the library sends.
 func (s *Server) RoundTrip(request *http.Request) (*http.Response, error) {
+	if s == nil || request == nil || request.URL == nil || request.Body == nil {
+		return nil, errors.New("tsqtest: RoundTrip needs a server from NewServer, and a request of the library")
+	}
 	defer request.Body.Close()
 	body, err := io.ReadAll(request.Body)
 	if err != nil {
@@ -82,8 +87,10 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 	defer s.mu.Unlock()
 	t := s.topic(cmp.Or(query.Get("topic"), given.Topic))
 	switch path {
-	case "/info", "/delivering":
-		return object{"features": []string{"queues"}}
+	case "/info":
+		return object{"features": []string{"queues", "own_run_time"}}
+	case "/delivering":
+		return []byte("OK")
 	case "/channel/declare":
 		if query.Has("queue") {
 			t.queueChannel = query.Get("channel")
@@ -91,7 +98,7 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 		if count, err := strconv.Atoi(fmt.Sprint(given.Settings["max_attempts"])); err == nil {
 			t.maxAttempts = count
 		}
-		return object{"settings": given.Defaults}
+		return object{"settings": given.Defaults, "limits": object{"max_own_run_time": maxRunTime.Milliseconds()}}
 	case "/pub":
 		if !s.add(t, given.message) {
 			return []byte("OK")
@@ -111,7 +118,7 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 	case "/message/cancel":
 		j := t.latest[query.Get("publish_id")]
 		if j == nil || !j.hasNotStarted() {
-			return object{}
+			return object{"cancelled": []string{}}
 		}
 		j.State = tsq.Cancelled
 		delete(t.latest, j.ID)
@@ -141,6 +148,7 @@ func (s *Server) add(t *topic, m message) bool {
 	j.Message, j.Name = tsq.Message{ID: m.ID, Key: m.Key, Headers: headers, Body: []byte(m.Body)}, headers["name"]
 	j.priority, _ = strconv.Atoi(headers["##priority"]) // each is 0 without its header
 	j.maxAttempts, _ = strconv.Atoi(headers["##max_attempts"])
+	j.MaxRunTime, _ = time.ParseDuration(headers["##max_run_time"])
 	s.enqueue(j, m.Defer)
 	t.jobs, t.latest[m.ID] = append(t.jobs, j), j
 	return true
@@ -199,6 +207,7 @@ func (s *Server) deliver(t *topic, count int) (messages []object) {
 		j.Attempts++
 		messages = append(messages, object{
 			"token": token, "publish_id": j.ID, "key": j.Key, "attempts": j.Attempts, "headers": j.Headers, "body_base64": j.Body,
+			"run_limit_ms": j.MaxRunTime.Milliseconds(),
 		})
 	}
 	return messages
@@ -228,6 +237,10 @@ func (s *Server) endRun(j *job, path string, given fields) {
 	case given.Reason == "unhandled":
 		j.Attempts--
 		s.enqueue(j, "1s")
+	// This is how the library asks for "at once", and a real clock would pass it by itself.
+	case path == "/postpone" && given.Delay == "1ms":
+		j.Attempts--
+		j.State = tsq.Waiting
 	case path == "/postpone":
 		j.Attempts--
 		s.enqueue(j, given.Delay)

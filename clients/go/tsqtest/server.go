@@ -1,13 +1,16 @@
 // Package tsqtest tests an application's use of tsq in memory, without nsqd.
 //
 // A [Server] has ids, delays, priorities, replacements, cancellations, attempts and dead jobs. It
-// retries a failed job at once, and a lease never expires. It applies no other setting, runs no
-// schedule, and lets only one channel of a topic be consumed. Test those against "tsq up".
+// retries a failed job at once, and a lease never expires. A job's MaxRunTime passes in real time.
+// It applies no other setting, runs no schedule, and lets only one channel of a topic be consumed.
+// Test those against "tsq up".
 package tsqtest
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -24,6 +27,8 @@ type Job struct {
 	Delay time.Duration
 	// Error is the last error of its handler.
 	Error string
+	// MaxRunTime is its own limit, or 0.
+	MaxRunTime time.Duration
 }
 
 type job struct {
@@ -55,17 +60,20 @@ type Server struct {
 
 // NewServer returns an empty server, which needs no closing.
 func NewServer() *Server {
-	return &Server{topics: map[string]*topic{}, leases: map[string]*job{}}
+	return &Server{}
 }
 
 // Client returns a client of the server. For other options, use the server as [tsq.Config.Transport].
 func (s *Server) Client() *tsq.Client {
-	client, _ := tsq.NewClient(tsq.Config{Transport: s}) // this configuration is valid
+	client, _ := tsq.NewClient(tsq.Config{Transport: s}) // nil for a nil server, whose calls say so
 	return client
 }
 
 // Jobs returns all that was added to a queue or a topic, in order and in any state.
 func (s *Server) Jobs(name string) (jobs []Job) {
+	if s == nil {
+		return nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, j := range s.topic(name).jobs {
@@ -76,6 +84,12 @@ func (s *Server) Jobs(name string) (jobs []Job) {
 
 // Advance moves the clock, so that delayed jobs become due.
 func (s *Server) Advance(d time.Duration) {
+	if s == nil || d < 0 || d < 100*time.Millisecond && d%time.Millisecond != 0 {
+		slog.Warn("tsqtest: Advance needs a server from NewServer, and a duration such as 5 * time.Second", "duration", d)
+	}
+	if s == nil {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now += d
@@ -91,6 +105,12 @@ func (s *Server) Advance(d time.Duration) {
 // Drain calls work, which runs a worker of the named queue. It ends that call's context once no job
 // is waiting or running, and returns its error. It also fails if jobs are left.
 func (s *Server) Drain(ctx context.Context, name string, work func(context.Context) error) error {
+	if s == nil || ctx == nil || work == nil {
+		return errors.New("tsqtest: Drain needs a server from NewServer, a context and a function, and one is nil")
+	}
+	if len(s.Jobs(name)) == 0 {
+		slog.Warn("tsqtest: Drain has nothing to do, since no job was added under this name", "name", name)
+	}
 	isActive := func(j Job) bool { return j.State == tsq.Waiting || j.State == tsq.Running }
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -108,6 +128,9 @@ func (s *Server) Drain(ctx context.Context, name string, work func(context.Conte
 }
 
 func (s *Server) topic(name string) *topic {
+	if s.topics == nil {
+		s.topics, s.leases = map[string]*topic{}, map[string]*job{}
+	}
 	if s.topics[name] == nil {
 		s.topics[name] = &topic{latest: map[string]*job{}}
 	}

@@ -12,6 +12,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
@@ -26,8 +27,9 @@ var config struct {
 	Topic, Secret, CA, Cert, Key string
 	Names                        []string
 	Schedules                    map[string]struct {
-		Cron, Every, Name string
-		Data              any
+		Cron, Every, Name, ID string
+		MaxRunTimeMs          time.Duration
+		Data                  any
 	}
 	ShutdownMs         time.Duration
 	LeaseMs, TimeoutMs time.Duration
@@ -36,19 +38,23 @@ var config struct {
 
 type testJob struct {
 	To, Error, Reject, Panic string
-	Crash                    bool
-	Ms, BlockMs, PostponeMs  time.Duration
+	Crash, PostponeOnce      bool
+	Ms, BlockMs              time.Duration
+	PostponeMs               *time.Duration
 }
+
+// postponed has the To of the jobs that this process has postponed.
+var postponed sync.Map
 
 type command struct {
 	tsq.AddOptions
-	Call, Hex, Channel string
-	Data               any
-	Settings           tsq.Settings
-	DelayMs            time.Duration
-	Replace            any
-	Jobs               []command
-	AtMs               int64
+	Call, Hex, Channel    string
+	Data                  any
+	Settings              tsq.Settings
+	DelayMs, MaxRunTimeMs time.Duration
+	Replace               any
+	Jobs                  []command
+	AtMs                  int64
 }
 
 func say(event, subject string, details object) {
@@ -77,8 +83,10 @@ func runJob(ctx context.Context, job *tsq.Job[testJob]) error {
 		return fmt.Errorf("wrapped: %w", tsq.Reject(errors.New(data.Reject)))
 	case data.Panic != "":
 		panic(data.Panic)
-	case data.PostponeMs > 0:
-		return tsq.Postpone(data.PostponeMs * time.Millisecond)
+	case data.PostponeMs != nil:
+		if _, isRepeat := postponed.Swap(data.To, true); !isRepeat || !data.PostponeOnce {
+			return tsq.Postpone(*data.PostponeMs * time.Millisecond)
+		}
 	}
 	return nil
 }
@@ -109,6 +117,7 @@ func show(_ context.Context, m *tsq.Message) error {
 func (c command) options() *tsq.AddOptions {
 	options := c.AddOptions
 	options.Delay = c.DelayMs * time.Millisecond
+	options.MaxRunTime = c.MaxRunTimeMs * time.Millisecond
 	if c.AtMs != 0 {
 		options.At = time.UnixMilli(c.AtMs)
 	}
@@ -208,7 +217,9 @@ func queueOptions() *tsq.QueueOptions {
 	}
 	for name, s := range config.Schedules {
 		every, _ := time.ParseDuration(s.Every) // 0 if there is none
-		options.Schedules[name] = tsq.Schedule{Cron: s.Cron, Every: every, Name: s.Name, Data: s.Data}
+		options.Schedules[name] = tsq.Schedule{
+			Cron: s.Cron, Every: every, Name: s.Name, Data: s.Data, ID: s.ID, MaxRunTime: s.MaxRunTimeMs * time.Millisecond,
+		}
 	}
 	return &options
 }

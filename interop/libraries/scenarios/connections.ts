@@ -86,7 +86,6 @@ export const CONNECTIONS: Scenarios = {
     for (const [config, error] of [
       [{ ...login, secret: 'app:wrong' }, /AUTH_FAILED/],
       [{ ...login, urls: [stage.url] }, /not an https URL/],
-      [{ urls: [stage.nsqd.httpAddress] }, /must look like http/],
       [{ settings: { 'dedupe-by': 'body' } }, /INVALID_SETTING/],
     ] as const) {
       const worker = stage.worker(config)

@@ -1,0 +1,170 @@
+package tsq_test
+
+import (
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	tsq "tsq.invalid/tsq.git/clients/go"
+	"tsq.invalid/tsq.git/clients/go/tsqtest"
+)
+
+// quick retries within milliseconds.
+var quick = tsq.Config{Lease: time.Second, Timeout: time.Minute}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+func TestSpellingsOfAnAddress(t *testing.T) {
+	for given, want := range map[string]string{
+		"mq:80": "http://mq:80", "mq:80/": "http://mq:80", " HTTP://mq:80/\n": "http://mq:80", "//mq:80": "http://mq:80",
+		"mq": "http://mq:4151", "http://mq": "http://mq", "https://mq/tsq/": "https://mq/tsq", "mq:80, other:80": "http://mq:80",
+		":80": "http://127.0.0.1:80", "80": "http://127.0.0.1:80", "::1": "http://[::1]:4151", "[::1]": "http://[::1]:4151",
+		"[::1]:80": "http://[::1]:80", "10.0.0.1": "http://10.0.0.1:4151",
+	} {
+		s := tsqtest.NewServer()
+		var first string
+		transport := roundTripper(func(r *http.Request) (*http.Response, error) {
+			if first == "" {
+				first = r.URL.String()
+			}
+			r.URL.Path = strings.TrimPrefix(r.URL.Path, "/tsq")
+			return s.RoundTrip(r)
+		})
+		client := must(tsq.NewClient(tsq.Config{URLs: []string{given}, Transport: transport}))
+		equal(t, client.Publish(background, "t", []byte("1"), nil), nil)
+		equal(t, first, want+"/info")
+	}
+	for given, want := range map[string]string{
+		"redis://:secret@mq:6379/0": "redis://", "amqp://guest:secret@mq": "4151", "tcp://mq:4150": "4151", "http://ann:secret@mq": "Secret",
+		"ann:secret://@mq": "Secret", "": "empty", "http://": "must look like", "mq:http": "must look like", "mq:80?topic=a": "must look like",
+	} {
+		_, err := tsq.NewClient(tsq.Config{URLs: []string{given}})
+		says(t, err, want)
+		equal(t, strings.Contains(err.Error(), "secret"), false)
+	}
+}
+
+func TestAWrongPortIsNamedAtOnce(t *testing.T) {
+	respond := func(status int, body string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			io.WriteString(w, body)
+		}
+	}
+	for want, serve := range map[string]http.HandlerFunc{
+		"nsqlookupd": respond(200, `{"version":"1.3.0"}`),
+		"NSQ":        respond(200, `{"version":"1.3.0","tcp_port":4150}`),
+		"web UI":     respond(404, `{"message":"NOT_FOUND"}`),
+		"no TLS":     respond(200, ""),
+		"TCP port": func(w http.ResponseWriter, _ *http.Request) {
+			conn, _, _ := w.(http.Hijacker).Hijack()
+			defer conn.Close()
+			io.WriteString(conn, "\x00\x00\x00\x12\x00\x00\x00\x01E_BAD_PROTOCOL")
+		},
+	} {
+		server := httptest.NewServer(serve)
+		defer server.Close()
+		if want == "no TLS" {
+			server.URL = strings.Replace(server.URL, "http", "https", 1)
+		}
+		err := must(tsq.NewClient(tsq.Config{URLs: []string{server.URL}, Logger: silent})).Publish(background, "t", []byte("1"), nil)
+		says(t, err, want)
+		says(t, err, "4151")
+		equal(t, []bool{errors.Is(err, &tsq.Error{Code: tsq.CodeNotSupported}), errors.Is(err, tsq.ErrUnavailable)}, []bool{true, false})
+	}
+}
+
+func TestAResponseThatIsNotNsqdsIsUnavailable(t *testing.T) {
+	for body, status := range map[string]int{
+		"404 page not found": 404, `{"message":"no Route matched"}`: 404, "<html>Moved</html>": 302, "<html>Not Allowed</html>": 405,
+		"<html>Back soon</html>": 200, `{"status":"maintenance","version":"2"}`: 200, "": 200, "null": 200,
+	} {
+		t.Run(body, func(t *testing.T) {
+			s := newStage(t, nil)
+			s.connect(quick, nil)
+			// The first request for each route is intercepted.
+			isSeen := map[string]bool{}
+			s.intercept = func(url string) (int, string) {
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				if path, _, _ := strings.Cut(url, "?"); !isSeen[path] {
+					isSeen[path] = true
+					return status, body
+				}
+				return 0, ""
+			}
+			equal(t, must(s.queue.Add(background, 1, &tsq.AddOptions{ID: "a"})).Status, tsq.StatusAdded)
+			equal(t, must(s.queue.Add(background, 2, &tsq.AddOptions{ID: "a", Replace: tsq.ReplaceWaiting})).Status, tsq.StatusReplaced)
+			equal(t, *must(s.queue.Find(background, "a")).Data, 2)
+			equal(t, must(s.queue.Cancel(background, "a")), true)
+			s.add(2)
+			stop := s.start(tsq.WorkOptions{}, succeed)
+			s.await(2, tsq.Finished)
+			stop()
+
+			lasting := &stage{T: t, intercept: func(string) (int, string) { return status, body }}
+			lasting.connect(tsq.Config{Timeout: 50 * time.Millisecond}, nil)
+			equal(t, errors.Is(lasting.queue.Declare(background), tsq.ErrUnavailable), true)
+		})
+	}
+}
+
+func TestAProxysRefusalOfTheRequestIsNotRepeated(t *testing.T) {
+	s := newStage(t, nil)
+	for i, status := range []int{400, 401, 413} {
+		s.intercept = func(string) (int, string) { return status, "<html>" }
+		equal(t, errors.Is(s.queue.Declare(background), tsq.ErrUnavailable), false)
+		equal(t, s.sent("/"), i+1)
+	}
+}
+
+func TestANameThatDoesNotResolveIsRetried(t *testing.T) {
+	s, failures := tsqtest.NewServer(), 2
+	config := quick
+	config.Logger, config.Transport = silent, roundTripper(func(r *http.Request) (*http.Response, error) {
+		if failures--; failures >= 0 {
+			return nil, &net.OpError{Op: "dial", Err: &net.DNSError{Name: "nsqd", IsNotFound: true}}
+		}
+		return s.RoundTrip(r)
+	})
+	equal(t, must(tsq.NewClient(config)).Publish(background, "t", []byte("1"), nil), nil)
+	equal(t, len(s.Jobs("t")), 1)
+}
+
+func TestNodesThatBecomeAClusterAnswerForOneThatIsDown(t *testing.T) {
+	s := newStage(t, nil)
+	config := quick
+	config.URLs = []string{"a", "b"}
+	s.connect(config, nil)
+	equal(t, s.queue.Declare(background), nil)
+	var askedCluster atomic.Bool
+	s.intercept = func(url string) (int, string) {
+		switch {
+		case strings.HasPrefix(url, "b:"):
+			return 502, ""
+		case strings.HasSuffix(url, "/info"):
+			return 200, `{"features":["queues"],"peers":[]}`
+		case strings.Contains(url, "/message?channel=workers&cluster=true"):
+			askedCluster.Store(true)
+		}
+		return 0, ""
+	}
+	_, err := s.queue.Find(background, "none")
+	equal(t, []any{err, askedCluster.Load()}, []any{tsq.ErrNotFound, true})
+}
+
+func TestANodeWithoutReplicationAnswersForNoOther(t *testing.T) {
+	s := newStage(t, nil)
+	s.connect(tsq.Config{URLs: []string{"a", "b"}, Lease: time.Second}, nil)
+	s.intercept = func(url string) (int, string) { return map[byte]int{'b': 502}[url[0]], "" }
+	_, err := s.queue.Find(background, "none")
+	equal(t, errors.Is(err, tsq.ErrUnavailable), true)
+}

@@ -1,0 +1,169 @@
+package tsq_test
+
+// What the walk cannot tell: whether a guess is refused or only warned of, and that right calls are silent.
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/big"
+	"strings"
+	"testing"
+	"time"
+
+	tsq "tsq.invalid/tsq.git/clients/go"
+)
+
+func TestDataIsRefusedOnlyIfAllOfItWouldBeLost(t *testing.T) {
+	type node struct {
+		Empty struct{}
+		Next  *node `json:"-"`
+		cache hidden
+	}
+	ring := &node{cache: hidden{"x"}}
+	ring.Next = ring
+	for want, all := range map[string][]any{
+		"refused": {hidden{"ann"}, errors.New("no"), &tsq.AddOptions{}, func() {}},
+		"warned":  {hidden{}, []byte("{}"), `{"a":1}`, struct{ Cause error }{errors.New("no")}},
+		"silent": {
+			nil, struct{}{}, map[string]int{}, json.RawMessage("{}"), "{", ring, struct{ Mail }{}, "\ufffd",
+			[]any{struct{}{}, time.Now(), big.NewInt(1)},
+		},
+	} {
+		for _, data := range all {
+			t.Run(fmt.Sprintf("%T", data), func(t *testing.T) {
+				s := newStage(t, nil)
+				queue := tsq.NewQueue[any](s.client, "q", nil)
+				_, err := queue.AddBulk(background, []tsq.NewJob[any]{{Data: data}, {Data: data}})
+				outcomes := map[string]string{"true 0 0": "refused", "false 2 1": "warned", "false 2 0": "silent"}
+				equal(t, outcomes[fmt.Sprint(err != nil, len(s.server.Jobs("q")), s.log.count("level="))], want)
+			})
+		}
+	}
+}
+
+func TestAHandlersTypeThatDoesNotFitIsExplained(t *testing.T) {
+	s := newStage(t, nil)
+	twice := &tsq.Message{Body: must(json.Marshal([]byte(`{"to":"ann"}`)))}
+	says(t, tsq.Handle(func(context.Context, *tsq.Job[Mail]) error { return nil })(background, twice), "json.RawMessage(payload)")
+	says(t, tsq.Handle(func(context.Context, *tsq.Job[[]byte]) error { return nil })(background, &tsq.Message{Body: []byte("{}")}), "job.Body")
+	queue := tsq.NewQueue[hidden](s.client, "q", nil)
+	equal(t, s.client.Publish(background, "q", []byte(`{"to":"ann"}`), nil), nil)
+	work := func(ctx context.Context) error {
+		return queue.Work(ctx, func(context.Context, *tsq.Job[hidden]) error { return nil }, nil)
+	}
+	equal(t, s.server.Drain(background, "q", work), nil)
+	equal(t, s.log.count("stays empty"), 1)
+}
+
+func TestRetryFalseIsRefusedUnlessTheAttemptsAreStated(t *testing.T) {
+	s := newStage(t, nil)
+	declare := func(options tsq.QueueOptions) error {
+		return tsq.NewQueue[int](s.client, "q", &options).Declare(background)
+	}
+	says(t, declare(tsq.QueueOptions{Retry: "false"}), "Attempts: 1")
+	says(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"retry": false}}), "Attempts: 1")
+	says(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"retry": 3}}), "max_attempts")
+	says(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"timeout": time.Minute}}), "max_run_time")
+	equal(t, s.sent("/channel/declare"), 0)
+	equal(t, declare(tsq.QueueOptions{Retry: "false", Attempts: 1}), nil)
+	equal(t, declare(tsq.QueueOptions{Retry: "0s"}), nil)
+	equal(t, s.log.without(), "")
+	equal(t, declare(tsq.QueueOptions{Retry: "off"}), nil)
+	equal(t, s.client.Declare(background, "t", "c", tsq.Settings{"retry": false}), nil)
+	equal(t, s.log.count("Attempts: 1"), 1)
+}
+
+func TestAPostponementByNothingRunsAgainAtOnce(t *testing.T) {
+	for _, delay := range []time.Duration{0, -time.Hour} {
+		t.Run(delay.String(), func(t *testing.T) {
+			s, runs := newStage(t, &tsq.QueueOptions{Attempts: 1}), 0
+			s.add(1)
+			defer s.start(tsq.WorkOptions{}, func(context.Context, *tsq.Job[int]) error {
+				if runs++; runs == 1 {
+					return fmt.Errorf("busy: %w", tsq.Postpone(delay))
+				}
+				return nil
+			})()
+			s.await(1, tsq.Finished)
+			equal(t, []any{s.sent(`"delay":"1ms"`), s.server.Jobs("q")[0].Attempts, s.log.without()}, []any{1, 1, ""})
+		})
+	}
+}
+
+func TestAnErrorThatMeansSomethingElseIsExplained(t *testing.T) {
+	for want, err := range map[string]error{
+		"wrap it with %w":    fmt.Errorf("busy: %v", tsq.Postpone(time.Minute)),
+		"return a plain nil": (*json.SyntaxError)(nil),
+	} {
+		t.Run(want, func(t *testing.T) {
+			s := newStage(t, &tsq.QueueOptions{Attempts: 1})
+			s.add(1)
+			defer s.start(tsq.WorkOptions{}, func(context.Context, *tsq.Job[int]) error { return err })()
+			s.await(1, tsq.Dead)
+			equal(t, s.log.count(want), 1)
+		})
+	}
+}
+
+func TestAnOptionThatNoChannelActsOnWarnsOnce(t *testing.T) {
+	s := newStage(t, nil)
+	s.intercept = func(url string) (int, string) {
+		if !strings.Contains(url, "/topic/settings") {
+			return 0, ""
+		}
+		return 200, `{"settings":{"priorities":"no","message_retries":"no","dedupe_by":"id"},"channels":{"a":{},"b":{"priorities":"yes"}}}`
+	}
+	for range 2 {
+		equal(t, s.client.Publish(background, "t", []byte("1"), &tsq.PublishOptions{ID: "a", Priority: 1, Attempts: 2}), nil)
+	}
+	equal(t, []int{s.sent("/topic/settings"), s.log.count("level="), s.log.count("message_retries")}, []int{1, 1, 1})
+}
+
+func TestCloseWarnsOfARunningWorker(t *testing.T) {
+	s := newStage(t, nil)
+	s.add(1)
+	stop := s.start(tsq.WorkOptions{}, succeed)
+	s.await(1, tsq.Finished)
+	s.client.Close()
+	stop()
+	equal(t, s.log.count("Close stops no worker"), 1)
+}
+
+// A database keeps the arguments of the last statement.
+type database struct {
+	driver.Conn
+	args []driver.NamedValue
+}
+
+func (d *database) Connect(context.Context) (driver.Conn, error) { return d, nil }
+func (d *database) Driver() driver.Driver                        { return nil }
+func (d *database) Begin() (driver.Tx, error)                    { return d, nil }
+func (d *database) Commit() error                                { return nil }
+func (d *database) Rollback() error                              { return nil }
+
+func (d *database) ExecContext(_ context.Context, _ string, args []driver.NamedValue) (driver.Result, error) {
+	d.args = args
+	return driver.ResultNoRows, nil
+}
+
+func TestKindsOfTransaction(t *testing.T) {
+	s, d := newStage(t, nil), &database{}
+	pool := sql.OpenDB(d)
+	tx := must(pool.Begin())
+	for _, given := range []tsq.Tx{tx, bunTx{tx}, &bunTx{tx}, struct{ bunTx }{bunTx{tx}}} {
+		d.args = nil
+		must(s.queue.AddTx(background, given, 1, nil))
+		equal(t, []any{len(d.args), s.log.without()}, []any{6, ""})
+	}
+	_, err := tsq.NewQueue[int](s.client, "email:send", nil).AddTx(background, tx, 1, nil)
+	says(t, err, "letters, digits")
+	equal(t, tx.Commit(), nil)
+	for range 2 {
+		must(s.queue.AddTx(background, pool, 1, nil))
+	}
+	equal(t, s.log.count("pass the transaction"), 1)
+}

@@ -1,0 +1,116 @@
+package tsq
+
+// What is behind an address, and whether a response is nsqd's.
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+type nodeInfo struct {
+	Features []string `json:"features"`
+	Peers    []string `json:"peers"` // nil without replication
+	TCPPort  int      `json:"tcp_port"`
+}
+
+func (n *node) isReplicated() bool { return n.info.Load().Peers != nil }
+
+// learn reads /info, and checks that this is an nsqd that ignores none of the library's parameters.
+func (n *node) learn(ctx context.Context) error {
+	var body json.RawMessage
+	err := n.sendJSON(ctx, "GET", "/info", nil, nil, &body)
+	if hasCode(err, "NOT_FOUND") && strings.Count(n.url, "/") > 2 {
+		return n.wrongAddress("has a path that nsqd does not serve, or is tsq's web UI")
+	} else if hasCode(err, "NOT_FOUND") {
+		return n.wrongAddress("is tsq's web UI")
+	} else if err != nil {
+		return err
+	}
+	var info nodeInfo
+	var fields map[string]any
+	if json.Unmarshal(body, &info) != nil || json.Unmarshal(body, &fields) != nil {
+		return n.foreign("/info", body)
+	}
+	switch {
+	case slices.Contains(info.Features, "queues"):
+		// After a failure, only the success of another request shows that the node has recovered.
+		if n.info.Swap(&info) == nil {
+			n.failing.Store(false)
+			n.down.Store(false)
+		}
+		n.isStale.Store(false)
+		n.streak.Store(0)
+		return nil
+	case info.TCPPort != 0 || info.Features != nil:
+		return n.wrongAddress("is the nsqd of NSQ, or of tsq up to 0.5.0, but the library needs tsq 0.6.0 or later")
+	case len(fields) == 1 && fields["version"] != nil:
+		return n.wrongAddress("is an nsqlookupd")
+	}
+	return n.foreign("/info", body)
+}
+
+// has asks again before it denies a feature, since nsqd may have been upgraded between two calls.
+func (n *node) has(ctx context.Context, feature string) (bool, error) {
+	if slices.Contains(n.info.Load().Features, feature) {
+		return true, nil
+	}
+	err := n.learn(ctx)
+	return slices.Contains(n.info.Load().Features, feature), err
+}
+
+func (n *node) wrongAddress(what string) error {
+	return n.failed(&Error{Code: CodeNotSupported, Detail: n.url + " " + what + "; " + useHTTPPort, isOfAddress: true})
+}
+
+// foreign is the error for a status 200 from something else, such as a proxy's page for maintenance.
+func (n *node) foreign(path string, body []byte) error {
+	n.down.Store(true)
+	detail := fmt.Sprintf("%s%s: the response is not nsqd's: %.60q", n.url, path, body)
+	return n.failed(&Error{Code: CodeBadResponse, Detail: detail, temporary: true})
+}
+
+// fieldOfReply has, for each route, a field that nsqd always sends.
+var fieldOfReply = map[string][]byte{
+	"/channel/declare": []byte(`"settings"`),
+	"/topic/settings":  []byte(`"settings"`),
+	"/pub/batch":       []byte(`"results"`),
+	"/message":         []byte(`"channels"`),
+	"/message/cancel":  []byte(`"cancelled"`),
+	"/message/replace": []byte(`"result"`),
+	"/receive":         []byte(`"messages"`),
+	"/finish":          []byte(`"results"`),
+	"/extend":          []byte(`"results"`),
+	"/requeue":         []byte(`"results"`),
+	"/postpone":        []byte(`"results"`),
+	"/reject":          []byte(`"results"`),
+}
+
+// isReplyOfNsqd judges a response with status 200 by its body, since a proxy may drop any header.
+func isReplyOfNsqd(path string, body []byte) bool {
+	switch path {
+	case "/pub":
+		return string(body) == "OK" || messageID.Match(body)
+	case "/delivering":
+		return string(body) == "OK"
+	}
+	return bytes.Contains(body, fieldOfReply[path])
+}
+
+// errorCode tells nsqd's errors from those of gateways, which also send JSON with a message.
+var errorCode = regexp.MustCompile(`^[A-Z][A-Z\d_]+( |$)`)
+
+// isAboutRequest reports whether a proxy's status blames the request, so that no repeat would help.
+func isAboutRequest(status int) bool {
+	switch status {
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusProxyAuthRequired,
+		http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusRequestHeaderFieldsTooLarge:
+		return true
+	}
+	return false
+}

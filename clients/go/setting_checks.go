@@ -1,0 +1,153 @@
+package tsq
+
+// nsqd validates settings. These checks add what it cannot know: Go's types, and the library's names.
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// maxCheckedTopics limits the memory and the requests that checkEffects costs a client.
+const maxCheckedTopics = 1000
+
+const retryMeaning = `is the delay before a retry, such as "30s" or "1s..10m", and "0s" retries at once. ` +
+	`For no retry give Attempts: 1, which is the setting max_attempts`
+
+// otherNames has what to write for the names of other tools, and for options that are no settings.
+// A key lists names in lower case and without separators.
+var otherNames = map[string]string{
+	"timeout timelimit softtimelimit jobtimeout tasktimeout deadline":        `the limit on a job's run time is "max_run_time", or MaxRunTime in AddOptions`,
+	"attempts retries maxretry maxretries retrycount xdeliverylimit":         `write "max_attempts", which also counts the first run`,
+	"backoff retrydelay retrytimeout retrybackoff defaultrequeuedelay":       `write "retry", such as "1s..10m"`,
+	"concurrency workers maxworkers maxinflight prefetch prefetchcount qos":  "give Concurrency in WorkOptions",
+	"msgtimeout visibilitytimeout lease":                                     "give Lease in Config; the library renews it while a handler runs",
+	"ratelimit limiter limit":                                                `write "rate", such as "10/s"`,
+	"unique uniquefor uniquettl uniqueopts dedupe deduplication":             `give each job an ID in AddOptions; "dedupe_for" is how long it stays taken, and a topic needs "dedupe_by"`,
+	"retention resultsexpirein removeoncomplete completedjobretentionperiod": `write "keep_finished" for records of jobs, or "retain_for" for a topic's history`,
+	"priority strictpriority xmaxpriority":                                   `give Priority in AddOptions; a topic also needs "priorities"`,
+	"delay processin processat scheduledat eta":                              "give Delay or At in AddOptions",
+	"xmessagettl expiration expires":                                         `write "ttl", such as "1h"`,
+	"xmaxlength maxlength":                                                   `write "max_depth"`,
+	"xdeadletterexchange deadletter deadletterqueue dlq":                     `with "max_attempts", a channel keeps its own dead letters`,
+	"durable persistent":                                                     "omit it, since every topic is stored on disk",
+	"ordered fifo":                                                           `write "order_by": "key", and give each job a Key`,
+	"cron every periodic periodicjobs":                                       "give Schedules in QueueOptions",
+}
+
+func invalidSetting(format string, args ...any) error {
+	return &Error{Code: CodeInvalidSetting, Detail: fmt.Sprintf(format, args...)}
+}
+
+// checkSettings takes settings whose names have underscores.
+func (c *Client) checkSettings(settings Settings, isQueue bool) error {
+	for name, value := range settings {
+		plain := " " + strings.ToLower(strings.ReplaceAll(name, "_", "")) + " "
+		for names, advice := range otherNames {
+			if strings.Contains(" "+names+" ", plain) {
+				return invalidSetting("Settings has no %q: %s", name, advice)
+			}
+		}
+		if _, err := json.Marshal(value); err != nil {
+			return invalidSetting("%q in Settings must be a string, a number, a bool or a time.Duration, but is a %T", name, value)
+		}
+		if d, ok := durationOf(value); ok {
+			c.warnIfBare(fmt.Sprintf("%q in Settings", name), d)
+		}
+	}
+	return c.checkRetrySetting(settings["retry"], settings["max_attempts"] != nil, isQueue)
+}
+
+// checkRetrySetting catches a value that is meant to turn retries off, or to count them. nsqd reads
+// false as "no delay", so a failing job would use all its attempts at once.
+func (c *Client) checkRetrySetting(value any, hasAttempts, isQueue bool) error {
+	if _, isDuration := durationOf(value); isDuration || isNil(value) {
+		return nil
+	}
+	encoded, _ := json.Marshal(value) // checkSettings has tried that
+	text := strings.ToLower(strings.Trim(string(encoded), `" `))
+	isFalse := slices.Contains([]string{"false", "no", "f", "n"}, text)
+	switch {
+	case text == "off" || text == "0" || isFalse && (hasAttempts || !isQueue):
+		c.warnIfRetryIsOff(text, hasAttempts)
+	case !strings.ContainsFunc(text, unicode.IsDigit) || !strings.ContainsFunc(text, unicode.IsLetter):
+		return invalidSetting("Retry cannot be %s: it %s", encoded, retryMeaning)
+	}
+	return nil
+}
+
+// warnIfRetryIsOff trusts a program that states its attempts to know that there will be retries.
+func (c *Client) warnIfRetryIsOff(text string, hasAttempts bool) {
+	if _, err := time.ParseDuration(text); !hasAttempts && (err != nil || text == "0") {
+		c.warnOnce("a failed job or message is retried at once, since Retry "+retryMeaning, "retry", text)
+	}
+}
+
+// An effect is what an option of a message needs from its topic: one of some settings.
+type effect struct {
+	option   string
+	settings []string
+	isGiven  func(*PublishOptions) bool
+}
+
+var effects = []effect{
+	{"ID", []string{"dedupe_by"}, func(o *PublishOptions) bool { return o.ID != "" }},
+	{"Key", []string{"order_by", "fair_by"}, func(o *PublishOptions) bool { return o.Key != "" }},
+	{"Priority", []string{"priorities"}, func(o *PublishOptions) bool { return o.Priority != 0 }},
+	{"Attempts", []string{"message_retries"}, func(o *PublishOptions) bool { return o.Attempts != 0 }},
+	{"Retry", []string{"message_retries"}, func(o *PublishOptions) bool { return o.Retry != "" }},
+}
+
+type effectKey struct{ topic, option string }
+
+// checkEffects warns of options that no channel of a topic acts on. It asks nsqd after the first
+// publish with each, since an operator or another program may have given the settings. The message
+// is stored by then, so a failure here is no failure of the call.
+func (c *Client) checkEffects(ctx context.Context, n *node, topic string, options *PublishOptions) {
+	var view struct {
+		Settings Settings            `json:"settings"`
+		Channels map[string]Settings `json:"channels"`
+	}
+	for _, e := range effects {
+		if !e.isGiven(options) || c.checkCount.Load() >= maxCheckedTopics {
+			continue
+		}
+		if _, isChecked := c.checked.LoadOrStore(effectKey{topic, e.option}, true); isChecked {
+			continue
+		}
+		if view.Settings == nil {
+			c.checkCount.Add(1)
+			if n.sendJSON(ctx, "GET", "/topic/settings", url.Values{"topic": {topic}}, nil, &view) != nil {
+				return
+			}
+		}
+		isIgnored := areOff(view.Settings, e.settings...)
+		for _, own := range view.Channels {
+			for _, name := range e.settings {
+				isIgnored = isIgnored && (own[name] == nil || areOff(own, name))
+			}
+		}
+		if isIgnored {
+			c.warnIgnored(e, topic)
+		}
+	}
+}
+
+func (c *Client) warnIgnored(e effect, topic string) {
+	c.warnOnce(fmt.Sprintf("nsqd stores the option %s, but acts on it only with the setting %s", e.option, strings.Join(e.settings, " or ")), "topic", topic)
+}
+
+// areOff is false for a setting whose value is unknown.
+func areOff(settings Settings, names ...string) bool {
+	for _, name := range names {
+		if text, _ := settings[name].(string); text != "off" && text != "no" {
+			return false
+		}
+	}
+	return true
+}
