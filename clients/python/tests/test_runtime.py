@@ -165,7 +165,7 @@ def test_bad_arguments_are_refused(url):
     with pytest.raises(ValueError):
         queue.add(1, delay=datetime.now())
     with pytest.raises(TypeError):
-        queue.add(1, delay="1h")
+        queue.add(1, delay=[1])
     with pytest.raises(TypeError):
         queue.work(None)
 

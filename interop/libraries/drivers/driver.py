@@ -14,6 +14,16 @@ from typing import Any
 
 import tsq
 
+
+def with_times(given: dict[str, Any]) -> dict[str, Any]:
+    for field, option in ("delayMs", "delay"), ("maxRunTimeMs", "max_run_time"):
+        if field in given:
+            given[option] = timedelta(milliseconds=given.pop(field))
+    if "atMs" in given:
+        given["delay"] = datetime.fromtimestamp(given.pop("atMs") / 1000, timezone.utc)
+    return given
+
+
 language, config = sys.argv[1], json.loads(sys.argv[2])
 topic = config["topic"]
 tls = config.get("ca")
@@ -24,7 +34,10 @@ connection = {"url": config["urls"], "secret": config.get("secret"), "tls": tls}
 for option in "lease", "timeout":
     if f"{option}Ms" in config:
         connection[option] = timedelta(milliseconds=config[f"{option}Ms"])
-schedules = {name: tsq.Schedule(**one) for name, one in config.get("schedules", {}).items()}
+schedules = {
+    name: tsq.Schedule(**with_times(one)) for name, one in config.get("schedules", {}).items()
+}
+postponed: set[str] = set()
 is_async = language == "asyncio"
 client: Any = (tsq.AsyncClient if is_async else tsq.Client)(**connection)
 queue: Any = (tsq.AsyncQueue if is_async else tsq.Queue)(
@@ -74,7 +87,9 @@ def end(job: tsq.Job) -> None:
         raise tsq.Reject(job.data["reject"])
     if "panic" in job.data:
         sys.exit(job.data["panic"])
-    if "postponeMs" in job.data:
+    if "postponeMs" in job.data and job.data["to"] not in postponed:
+        if job.data.get("postponeOnce"):
+            postponed.add(job.data["to"])
         raise tsq.Postpone(job.data["postponeMs"] / 1000)
 
 
@@ -115,27 +130,19 @@ class RecordingCursor:
         self.statements.append({"text": text % "$1", "values": values})
 
 
-def with_delay(given: dict[str, Any]) -> dict[str, Any]:
-    if "delayMs" in given:
-        given["delay"] = timedelta(milliseconds=given.pop("delayMs"))
-    if "atMs" in given:
-        given["delay"] = datetime.fromtimestamp(given.pop("atMs") / 1000, timezone.utc)
-    return given
-
-
 def describe(added: tsq.Added, given: dict[str, Any]) -> object:
     return asdict(added) | ({"status": added.status} if "replace" in given else {})
 
 
 def perform(call: str, **given: Any) -> object:
-    given = with_delay(given)
+    given = with_times(given)
     if call == "add":
         return describe(result_of(queue.add(**given)), given)
     if call == "addInTransaction":
         result_of(queue.add(**given, transaction=(cursor := RecordingCursor())))
         return cursor.statements
     if call == "addBulk":
-        results = result_of(queue.add_bulk(tsq.NewJob(**with_delay(one)) for one in given["jobs"]))
+        results = result_of(queue.add_bulk(tsq.NewJob(**with_times(one)) for one in given["jobs"]))
         return [describe(*pair) for pair in zip(results, given["jobs"], strict=True)]
     if call == "cancel":
         return result_of(queue.cancel(**given))

@@ -5,6 +5,10 @@ thread-safe. `AsyncQueue` and `AsyncClient` have the same methods for asyncio. `
 backend for `django.tasks`, and `tsq.testing` replaces nsqd in tests.
 """
 
+import sys
+from typing import TYPE_CHECKING
+
+from ._arguments.foreign import MODULE_ATTRIBUTES as _ADVICE
 from ._client import AsyncClient, Client
 from ._errors import Postpone, RefusedError, Reject, TsqError, UnavailableError
 from ._models import Added, AddStatus, FoundJob, Job, JobState, Message, NewJob, Schedule
@@ -29,3 +33,13 @@ __all__ = [
     "TsqError",
     "UnavailableError",
 ]
+
+if not TYPE_CHECKING:
+
+    def __getattr__(name):
+        problem = f"module 'tsq' has no attribute {name!r}"
+        if name not in _ADVICE:
+            raise AttributeError(problem)
+        # `from tsq import …` would replace the text of an AttributeError, which `hasattr` needs.
+        is_import = sys._getframe(1).f_code.co_name == "_handle_fromlist"
+        raise (ImportError if is_import else AttributeError)(f"{problem}; {_ADVICE[name]}")

@@ -4,22 +4,28 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from functools import partial
 
+from ._arguments.calls import explained
+from ._arguments.data import check_encoder, encode_data
+from ._arguments.foreign import CLIENT_ATTRIBUTES
+from ._arguments.values import check_name
 from ._calls import fake
 from ._calls.channel import Channel
 from ._calls.declaration import format_settings
 from ._calls.outgoing import outgoing
 from ._calls.topic import ClientChannel, DeclaredTopic
 from ._errors import TsqError
+from ._http.address import DEFAULT_URL
 from ._http.closing import AsyncClosing, Closing
-from ._http.node import DEFAULT_URL, Node, Tls
-from ._http.transport import DEFAULT_LEASE, Transport, timeout_of
-from ._http.waiting import AsyncWaiter, Waiter, run
-from ._models import Duration, Encoder, Message, NewJob, Settings, encode_json, read_message
+from ._http.node import Node, Tls
+from ._http.transport import DEFAULT_LEASE, Transport, enqueue_timeout_of
+from ._http.waiting import AsyncWaiter, Waiter, check_blocking_worker, run_blocking
+from ._models import Duration, Encoder, Message, NewJob, Settings, read_message
 from ._worker.handlers import Around, Handlers
 from ._worker.session import Session
 from ._worker.signals import Stop
 
 
+@explained(CLIENT_ATTRIBUTES)
 class _BaseClient:
     def __init__(
         self,
@@ -42,11 +48,13 @@ class _BaseClient:
             timeout: How long a call is repeated while nsqd is unavailable; two leases by default.
             encoder: A subclass of `json.JSONEncoder`, such as `DjangoJSONEncoder`.
         """
+        check_encoder(encoder)
         self._transport = Transport(url, secret, tls, lease, timeout)
         self._declared: dict[str, DeclaredTopic] = {}
         self._encoder = encoder
 
     async def _publish(self, waiter: Waiter, name: str, given: NewJob) -> None:
+        check_name(name, "topic", "orders")
         message = outgoing(given, _encode(given.data, self._encoder))
         if fake.servers:
             fake.servers[-1]._topic(name).append(message)
@@ -67,6 +75,7 @@ class _BaseClient:
             raise
 
     async def _declare(self, waiter: Waiter, topic: str, name: str, given: Settings | None) -> None:
+        _check_names(topic, name)
         settings = format_settings(given)
         if fake.servers:
             return
@@ -79,6 +88,7 @@ class _BaseClient:
         self._declared.setdefault(topic, first).remember(name, settings)
 
 
+@explained()
 class Client(_BaseClient, Closing):
     """Publishes to and consumes any topic. It may be shared by threads, and survives a fork."""
 
@@ -88,7 +98,7 @@ class Client(_BaseClient, Closing):
         A channel gets only what is published after it exists, so call this before publishing.
         The client repeats its declarations if it finds the topic deleted.
         """
-        run(self._declare(Waiter(), topic, channel, settings))
+        run_blocking(self._declare(Waiter(), topic, channel, settings))
 
     def publish(
         self,
@@ -100,15 +110,17 @@ class Client(_BaseClient, Closing):
         delay: Duration | datetime | None = None,
         priority: int = 0,
         headers: Mapping[str, str] | None = None,
+        enqueue_timeout: Duration | None = None,
         timeout: Duration | None = None,
     ) -> None:
         """Publish bytes or a string as they are, or any other value as JSON.
 
-        The options and errors are those of `Queue.add`. A repeated request is stored once only if
-        the topic has `dedupe_by=id`.
+        The options and errors are those of `Queue.add`, and `timeout` means `enqueue_timeout`. A
+        repeated request is stored once only if the topic has `dedupe_by=id`.
         """
         given = NewJob(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
-        run(self._publish(Waiter(call_timeout=timeout_of(timeout)), topic, given))
+        waiter = Waiter(call_timeout=enqueue_timeout_of(enqueue_timeout, timeout))
+        run_blocking(self._publish(waiter, topic, given))
 
     def consume(
         self,
@@ -125,13 +137,16 @@ class Client(_BaseClient, Closing):
         max_jobs_per_child: int | None = None,
     ) -> None:
         """Handle a channel's messages as `Queue.work` does jobs. Creates a missing channel."""
+        _check_names(topic, channel)
         source = ClientChannel(self._transport, topic, channel, self._declared)
         handlers = Handlers(topic, read_message, handler, around)
+        check_blocking_worker(handlers.are_coroutines and not processes)
         Session(source, handlers, concurrency, shutdown_timeout, processes, max_jobs_per_child).run(
             stop, signals
         )
 
 
+@explained()
 class AsyncClient(_BaseClient, AsyncClosing):
     """`Client` for asyncio. It is not bound to an event loop."""
 
@@ -149,11 +164,13 @@ class AsyncClient(_BaseClient, AsyncClosing):
         delay: Duration | datetime | None = None,
         priority: int = 0,
         headers: Mapping[str, str] | None = None,
+        enqueue_timeout: Duration | None = None,
         timeout: Duration | None = None,
     ) -> None:
         """Publish a message. See `Client.publish`."""
         given = NewJob(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
-        await self._publish(AsyncWaiter(call_timeout=timeout_of(timeout)), topic, given)
+        waiter = AsyncWaiter(call_timeout=enqueue_timeout_of(enqueue_timeout, timeout))
+        await self._publish(waiter, topic, given)
 
     async def consume(
         self,
@@ -168,12 +185,18 @@ class AsyncClient(_BaseClient, AsyncClosing):
         around: Around[Message] | None = None,
     ) -> None:
         """Handle a channel's messages as `AsyncQueue.work` does jobs."""
+        _check_names(topic, channel)
         source = ClientChannel(self._transport, topic, channel, self._declared)
         handlers = Handlers(topic, read_message, handler, around)
         await Session(source, handlers, concurrency, shutdown_timeout).run_async(stop, signals)
 
 
+def _check_names(topic: str, channel: str) -> None:
+    check_name(topic, "topic", "orders")
+    check_name(channel, "channel", "billing")
+
+
 def _encode(body: object, encoder: Encoder | None) -> bytes:
     if isinstance(body, bytes | bytearray | memoryview):
         return bytes(body)
-    return (body if isinstance(body, str) else encode_json(body, encoder)).encode()
+    return (body if isinstance(body, str) else encode_data(body, "body", encoder)).encode()

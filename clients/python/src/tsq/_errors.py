@@ -1,10 +1,14 @@
 """The exceptions that the library raises, and those with which a handler responds."""
 
 from collections.abc import Sequence
+from datetime import datetime
 
-from ._models import Duration, seconds_of
+from ._arguments.calls import explained
+from ._arguments.durations import seconds_until, signed_seconds_of, warn_if_timestamp
+from ._models import Duration
 
 
+@explained()
 class TsqError(Exception):
     """A call has failed. `code` is nsqd's error code, such as `TOPIC_FULL`, or the library's."""
 
@@ -29,17 +33,33 @@ class RefusedError(TsqError):
     """The request was refused, and repeating it at once would not help."""
 
 
+class MissingOptionError(RefusedError):
+    """nsqd is too old for an option of a job or a schedule. The code is `NOT_SUPPORTED`."""
+
+
 class UnavailableError(TsqError):
     """No node has confirmed the request in time. It may have taken effect."""
 
 
+@explained()
 class Reject(Exception):
     """Raise this in a handler to make the job a dead letter, without further attempts."""
 
+    def __init__(self, *reason: object) -> None:
+        super().__init__(*reason)
 
+
+@explained()
 class Postpone(Exception):
-    """Raise this in a handler to run the job again after `delay`, without using an attempt."""
+    """Raise this in a handler to run the job again after `delay`, without using an attempt.
 
-    def __init__(self, delay: Duration) -> None:
+    `delay` may also be a time. With 0, or a time that has passed, the job runs again at once.
+    """
+
+    def __init__(self, delay: Duration | datetime) -> None:
         super().__init__(delay)
-        self.seconds = seconds_of(delay, "delay")
+        if isinstance(delay, datetime):
+            self.seconds = seconds_until(delay, "delay")
+        else:
+            self.seconds = max(signed_seconds_of(delay, "delay"), 0)
+            warn_if_timestamp(self.seconds)

@@ -5,9 +5,14 @@ import math
 from base64 import b64decode
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, timedelta, timezone, tzinfo
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
+
+from ._arguments import foreign
+from ._arguments.calls import explained
+from ._arguments.durations import format_duration as format_duration
+from ._arguments.durations import seconds_of as seconds_of
 
 # The default keeps a plain `Job` or `Queue` valid. Only type checkers need to know of it.
 if TYPE_CHECKING:
@@ -17,10 +22,10 @@ if TYPE_CHECKING:
 else:
     Data = TypeVar("Data")
 
-Duration = timedelta | float
-"""A `timedelta`, or a number of seconds."""
+Duration = timedelta | float | str
+"""A `timedelta`, a number of seconds, or text such as `"90s"` or `"1h30m"`."""
 
-Retry = str | Duration | tuple[Duration, Duration]
+Retry = Duration | tuple[Duration, Duration]
 """The first and the longest delay before a retry, as `"10s..1h"` or a pair, or one fixed delay."""
 
 JobState = Literal[
@@ -36,7 +41,8 @@ JobState = Literal[
     "outbox",
 ]
 AddStatus = Literal["added", "duplicate", "replaced", "running", "outbox"]
-Settings = Mapping[str, Retry | datetime | None]
+Setting = Retry | datetime | dict[str, int] | None
+Settings = Mapping[str, Setting]
 Encoder = type[json.JSONEncoder]
 Json = dict[str, Any]
 
@@ -102,6 +108,7 @@ class Delivery:
         self._notices.is_stopping = value
 
 
+@explained(foreign.MESSAGE_ATTRIBUTES)
 @dataclass
 class Message(Delivery):
     """A message of a topic."""
@@ -113,6 +120,7 @@ class Message(Delivery):
         return json.loads(self.body)
 
 
+@explained(foreign.JOB_ATTRIBUTES)
 @dataclass
 class Job(Delivery, Generic[Data]):
     """A job of a queue. To test a handler, call it with `Job(data)`."""
@@ -120,7 +128,14 @@ class Job(Delivery, Generic[Data]):
     data: Data
     name: str | None = None
 
+    if not TYPE_CHECKING:
+        __iter__ = None  # Otherwise the next method would make it iterable.
 
+        def __getitem__(self, key):
+            raise TypeError(f"a handler gets the Job, not its data; write job.data[{key!r}]")
+
+
+@explained()
 @dataclass
 class NewJob(Generic[Data]):
     """A job for `Queue.add_bulk`. The fields are the arguments of `Queue.add`."""
@@ -135,9 +150,11 @@ class NewJob(Generic[Data]):
     name: str | None = None
     attempts: int | None = None
     retry: Retry | None = None
+    max_run_time: Duration | None = None
     replace: bool | Literal["after"] = False
 
 
+@explained()
 @dataclass
 class Schedule:
     """A job that nsqd adds again and again. Give either `cron` or `every`."""
@@ -146,19 +163,23 @@ class Schedule:
     """`{{due}}` in a string is replaced by the due time."""
     _: KW_ONLY
     cron: str | None = None
-    zone: str | None = None
+    zone: str | tzinfo | None = None
     """The time zone of `cron`, such as `Europe/Berlin`; UTC by default."""
-    every: Duration | str | None = None
+    every: Duration | None = None
+    id: str | None = None
+    """The id of each job. A tick is skipped while a job with this id is pending."""
     name: str | None = None
     key: str | None = None
     priority: int = 0
     attempts: int | None = None
     retry: Retry | None = None
+    max_run_time: Duration | None = None
     missed: Literal["once", "skip", "all"] | None = None
     """Which of the times that nsqd has missed get a job; the latest by default."""
     max_missed: int | None = None
 
 
+@explained(foreign.RESULT_ATTRIBUTES)
 @dataclass(frozen=True, init=False)
 class Added:
     """The result of adding a job."""
@@ -181,6 +202,7 @@ class Added:
         return f"Added(id={self.id!r}, duplicate={self.duplicate}, status={self.status!r})"
 
 
+@explained(foreign.RESULT_ATTRIBUTES)
 @dataclass(frozen=True, slots=True)
 class FoundJob:
     """What nsqd knows of a job. A field is None if it is unknown."""
@@ -197,19 +219,6 @@ class FoundJob:
     attempts: int | None
     due: datetime | None
     error: str | None
-
-
-def seconds_of(duration: Duration, name: str) -> float:
-    seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
-    if not isinstance(seconds, int | float):
-        raise TypeError(f"{name} must be a timedelta or a number of seconds, not {duration!r}")
-    if not 0 <= seconds < math.inf:
-        raise ValueError(f"{name} must be finite and not negative, but is {duration!r}")
-    return seconds
-
-
-def format_duration(seconds: float) -> str:
-    return f"{math.ceil(seconds * 1000)}ms"
 
 
 # Other languages cannot read NaN.

@@ -2,18 +2,24 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Generic, Literal, overload
+from typing import TYPE_CHECKING, Any, Generic, Literal, overload
 
+from ._arguments.calls import explained
+from ._arguments.data import check_encoder, encode_data
+from ._arguments.foreign import QUEUE_ATTRIBUTES
+from ._arguments.job import attempts_of, check_retry_intent
+from ._arguments.values import check_id, check_name, check_text, describe, id_of, integer_of
 from ._calls import fake
-from ._calls.declaration import format_schedules, format_settings
+from ._calls.declaration import format_schedules, format_settings, settings_of
 from ._calls.jobs import Jobs
 from ._calls.outbox import DEFAULT_TABLE, Outbox
 from ._calls.outgoing import outgoing
 from ._calls.queue_channel import QueueChannel
+from ._http.address import DEFAULT_URL
 from ._http.closing import AsyncClosing, Closing
-from ._http.node import DEFAULT_URL, Tls
-from ._http.transport import DEFAULT_LEASE, Transport, timeout_of
-from ._http.waiting import AsyncWaiter, Waiter, run
+from ._http.node import Tls
+from ._http.transport import DEFAULT_LEASE, Transport, enqueue_timeout_of
+from ._http.waiting import AsyncWaiter, Waiter, check_blocking_worker, run_blocking
 from ._models import (
     Added,
     Data,
@@ -25,9 +31,9 @@ from ._models import (
     Retry,
     Schedule,
     Settings,
-    encode_json,
     read_job,
 )
+from ._runtime import warn_once
 from ._worker.handlers import Around, Handler, Handlers
 from ._worker.session import Session
 from ._worker.signals import Stop
@@ -36,8 +42,10 @@ if TYPE_CHECKING:
     from .testing import _FakeTopic
 
 _Cancelled = bool | Literal["outbox"]
+_MAX_VERSION = 2**53 - 1
 
 
+@explained(QUEUE_ATTRIBUTES)
 class _BaseQueue:
     def __init__(
         self,
@@ -69,23 +77,35 @@ class _BaseQueue:
             attempts: How many times a job runs before it becomes a dead letter; 5 by default.
             retry: The first and the longest delay before a retry; `10s..1h` by default.
             order_by: With `key`, jobs with the same key run one at a time and in order.
-            settings: Other settings of the topic and the channel, such as `rate`. A duration is a
-                `timedelta`, a number of seconds, or text such as `"1h"`.
+            settings: Other settings of the topic and the channel, such as `max_run_time`, or
+                `rate`, which is the most jobs that start in a period, in the whole queue. A
+                duration is a `timedelta`, a number of seconds, or text such as `"1h"`.
             schedules: Recurring jobs, by name. Those that were declared earlier and are missing
                 here are deleted.
             version: A program changes nothing that one with a higher version has declared.
             outbox_table: The table of `tsq outbox create`, for jobs in a transaction.
         """
-        if attempts is not None and attempts < 1:
-            raise ValueError("attempts must be at least 1; the setting max_attempts=0 has no limit")
-        declared = dict(settings or {})
+        check_name(name, "name", "mail")
+        check_name(channel, "channel", "workers")
+        check_encoder(encoder)
+        if order_by:
+            check_text(order_by, "order_by", "key")
+        version = integer_of(version or 0, "version", 0, _MAX_VERSION)
+        attempts = None if attempts is None else attempts_of(attempts)
+        declared = settings_of(settings)
         for setting, value in ("max_attempts", attempts), ("retry", retry), ("order_by", order_by):
             if value is not None and declared.setdefault(setting, value) != value:
                 raise ValueError(f"{setting} is given both as an argument and in settings")
+        own = {setting.replace("-", "_"): value for setting, value in declared.items()}
+        check_retry_intent(own.get("retry"), own.get("max_attempts"))
         self.name = name
+        self._runs_once = own.get("max_attempts") == 1
+        self._has_only_call_timeout = timeout is not None and "max_run_time" not in own
         self._transport = Transport(url, secret, tls, lease, timeout)
         self._encoder = encoder
-        definitions = None if schedules is None else format_schedules(name, schedules, encoder)
+        definitions = None
+        if schedules is not None:
+            definitions = format_schedules(name, schedules, encoder, self._runs_once)
         self._channel = QueueChannel(
             self._transport, name, channel, format_settings(declared), definitions, version
         )
@@ -98,22 +118,51 @@ class _BaseQueue:
     async def _add(
         self, waiter: Waiter, jobs: Iterable[NewJob], transaction: object
     ) -> list[Added]:
+        if not isinstance(jobs, Iterable):
+            rule = "jobs must be a list such as [NewJob(data), NewJob(data)]"
+            raise TypeError(f"{rule}, not {describe(jobs)}")
         checked = []
         for job in jobs:
             if not isinstance(job, NewJob):
-                raise TypeError(f"each job must be a tsq.NewJob(data), not a {type(job).__name__}")
-            checked.append(outgoing(job, encode_json(job.data, self._encoder).encode()))
+                advice = "write add_bulk([NewJob(data) for data in items])"
+                raise TypeError(f"each of jobs must be a tsq.NewJob, not {describe(job)}; {advice}")
+            check_retry_intent(job.retry, job.attempts or self._runs_once or None)
+            checked.append(outgoing(job, encode_data(job.data, "data", self._encoder).encode()))
         return await self._jobs.add(waiter, checked, transaction)
 
     async def _cancel(
         self, waiter: Waiter, id: str, transaction: object, key: str | None
     ) -> _Cancelled:
+        id = id_of(id)
+        check_id(key or None, "key")
         if transaction is None:
             return await self._jobs.cancel(waiter, id)
         await self._jobs.cancel_in(waiter, transaction, id, key)
         return "outbox"
 
+    def _handlers(self, handler: Handler[Job[Any]], around: Around[Job[Any]] | None) -> Handlers:
+        if self._has_only_call_timeout:
+            advice = 'to limit how long they run, give settings={"max_run_time": "10m"}'
+            warn_once(f"a queue's timeout limits its calls to nsqd, not its jobs; {advice}")
+        return Handlers(self.name, read_job, handler, around)
 
+
+def _limits(enqueue_timeout: Duration | None, timeout: Duration | None) -> dict[str, Any]:
+    """The arguments for `add_bulk`, which a subclass may override without `enqueue_timeout`."""
+    if enqueue_timeout is None:
+        return {"timeout": timeout}
+    return {"timeout": timeout, "enqueue_timeout": enqueue_timeout}
+
+
+def _call_timeout(enqueue_timeout: Duration | None, timeout: Duration | None) -> float | None:
+    seconds = enqueue_timeout_of(enqueue_timeout, timeout)
+    if timeout is not None:
+        advice = "write max_run_time= for that, or enqueue_timeout= for the call"
+        warn_once(f"timeout= limits only the call that adds a job, not how long it runs; {advice}")
+    return seconds
+
+
+@explained()
 class Queue(_BaseQueue, Closing, Generic[Data]):
     """A queue of jobs, shared with the queues of that name in Node and Go.
 
@@ -132,8 +181,10 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
         name: str | None = None,
         attempts: int | None = None,
         retry: Retry | None = None,
+        max_run_time: Duration | None = None,
         replace: bool | Literal["after"] = False,
         transaction: object = None,
+        enqueue_timeout: Duration | None = None,
         timeout: Duration | None = None,
     ) -> Added:
         """Add a job, and return once nsqd has stored it.
@@ -150,12 +201,16 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
             name: The kind of job, by which a worker chooses its handler.
             attempts: Replaces the queue's `attempts` for this job.
             retry: Replaces the queue's `retry` for this job.
+            max_run_time: How long each attempt may run, from 1 s to 7 days. It replaces the queue's
+                setting of that name.
             replace: Replace the waiting or delayed job with this id. If that is running, nothing
                 changes, but with `"after"` the new job runs after it. In a `transaction`, `True`
                 adds the new job beside the running one.
             transaction: A PostgreSQL connection, cursor or session of psycopg, asyncpg, Django or
                 SQLAlchemy. The job is written to the outbox, and runs only if that commits.
-            timeout: Replaces the queue's `timeout`, so that a web request can fail quickly.
+            enqueue_timeout: How long this call may take, so that a web request can fail quickly.
+                It replaces the queue's `timeout`.
+            timeout: The former name of `enqueue_timeout`. It logs a warning.
 
         Raises:
             RefusedError: For example with the code `TOPIC_FULL` or `AUTH_FAILED`.
@@ -171,33 +226,38 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
             name=name,
             attempts=attempts,
             retry=retry,
+            max_run_time=max_run_time,
             replace=replace,
         )
-        return self.add_bulk([job], transaction=transaction, timeout=timeout)[0]
+        limits = _limits(enqueue_timeout, timeout)
+        return self.add_bulk([job], transaction=transaction, **limits)[0]
 
     def add_bulk(
         self,
         jobs: Iterable[NewJob[Data]],
         *,
         transaction: object = None,
+        enqueue_timeout: Duration | None = None,
         timeout: Duration | None = None,
     ) -> list[Added]:
-        """Add many jobs in order, with one request for up to 1,000. `timeout` applies to each.
+        """Add many jobs in order, with one request for up to 1,000.
 
-        A call that fails may have added some. It is safe to add all with the error's `ids`.
+        `enqueue_timeout` applies to each request. A call that fails may have added some jobs. It is
+        safe to add all with the error's `ids`.
         """
-        return run(self._add(Waiter(call_timeout=timeout_of(timeout)), jobs, transaction))
+        waiter = Waiter(call_timeout=_call_timeout(enqueue_timeout, timeout))
+        return run_blocking(self._add(waiter, jobs, transaction))
 
     def declare(self) -> None:
         """Declare the queue with its settings and schedules now, instead of at its first use."""
-        run(self._jobs.declare(Waiter()))
+        run_blocking(self._jobs.declare(Waiter()))
 
     def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
         """Look a job up. Returns None only if every node was asked, and none knows it.
 
         A job that is still in the outbox is found only with a `transaction`, as `add` takes it.
         """
-        return run(self._jobs.find(Waiter(), id, transaction))
+        return run_blocking(self._jobs.find(Waiter(), id_of(id), transaction))
 
     @overload
     def cancel(self, id: str) -> bool: ...
@@ -211,7 +271,7 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
         start before the relay applies it. An ordered queue in a cluster needs the job's `key` for
         that while a node runs nsqd 0.6.0.
         """
-        return run(self._cancel(Waiter(), id, transaction, key))
+        return run_blocking(self._cancel(Waiter(), id, transaction, key))
 
     def work(
         self,
@@ -246,13 +306,15 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
         Raises:
             RefusedError: nsqd has refused the first request. Later failures are logged and retried.
         """
-        handlers = Handlers(self.name, read_job, handler, around)
+        handlers = self._handlers(handler, around)
+        check_blocking_worker(handlers.are_coroutines and not processes)
         session = Session(
             self._channel, handlers, concurrency, shutdown_timeout, processes, max_jobs_per_child
         )
         session.run(stop, signals)
 
 
+@explained()
 class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
     """`Queue` for asyncio. It is not bound to an event loop."""
 
@@ -268,8 +330,10 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
         name: str | None = None,
         attempts: int | None = None,
         retry: Retry | None = None,
+        max_run_time: Duration | None = None,
         replace: bool | Literal["after"] = False,
         transaction: object = None,
+        enqueue_timeout: Duration | None = None,
         timeout: Duration | None = None,
     ) -> Added:
         """Add a job. See `Queue.add`."""
@@ -283,19 +347,23 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
             name=name,
             attempts=attempts,
             retry=retry,
+            max_run_time=max_run_time,
             replace=replace,
         )
-        return (await self.add_bulk([job], transaction=transaction, timeout=timeout))[0]
+        limits = _limits(enqueue_timeout, timeout)
+        return (await self.add_bulk([job], transaction=transaction, **limits))[0]
 
     async def add_bulk(
         self,
         jobs: Iterable[NewJob[Data]],
         *,
         transaction: object = None,
+        enqueue_timeout: Duration | None = None,
         timeout: Duration | None = None,
     ) -> list[Added]:
         """Add many jobs. See `Queue.add_bulk`."""
-        return await self._add(AsyncWaiter(call_timeout=timeout_of(timeout)), jobs, transaction)
+        waiter = AsyncWaiter(call_timeout=_call_timeout(enqueue_timeout, timeout))
+        return await self._add(waiter, jobs, transaction)
 
     async def declare(self) -> None:
         """Declare the queue now. See `Queue.declare`."""
@@ -303,7 +371,7 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
 
     async def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
         """Look a job up. See `Queue.find`."""
-        return await self._jobs.find(AsyncWaiter(), id, transaction)
+        return await self._jobs.find(AsyncWaiter(), id_of(id), transaction)
 
     @overload
     async def cancel(self, id: str) -> bool: ...
@@ -332,6 +400,6 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
         Cancelling it also stops the worker, and waits for the running jobs. Inside another
         program, such as a web server, pass `signals=False`.
         """
-        handlers = Handlers(self.name, read_job, handler, around)
+        handlers = self._handlers(handler, around)
         session = Session(self._channel, handlers, concurrency, shutdown_timeout)
         await session.run_async(stop, signals)

@@ -9,6 +9,14 @@ from typing import Generic, TypeVar
 T = TypeVar("T")
 
 log = logging.getLogger("tsq")
+_warned: set[str] = set()
+
+
+def warn_once(text: str) -> None:
+    """Log a mistake in the program. The text is kept, so it must not vary from job to job."""
+    if text not in _warned:
+        _warned.add(text)
+        log.warning("%s", text)
 
 
 class PerProcess(Generic[T]):

@@ -15,10 +15,12 @@ from contextvars import Context
 from dataclasses import dataclass
 from datetime import datetime, timezone
 
+from ._arguments.calls import explained
+from ._arguments.values import check_name
 from ._calls import fake
 from ._calls.outgoing import Outgoing
 from ._errors import Postpone, Reject
-from ._http.waiting import Waiter
+from ._http.waiting import Waiter, is_on_event_loop
 from ._models import (
     Added,
     AddStatus,
@@ -33,6 +35,7 @@ from ._models import (
     read_message,
     seconds_of,
 )
+from ._runtime import warn_once
 from ._worker.handlers import Around, Handler, Handlers, Remainder, unwrap
 
 __all__ = ["FakeServer"]
@@ -41,31 +44,40 @@ _DEDUPE_FOR = 3600
 _MAX_RUNS = 10_000
 
 
+@explained({})
 class FakeServer:
     """Within `with`, it gets the calls of every queue and client, and keeps their jobs in memory.
 
-    It knows ids, delays, priorities, `replace`, `find` and `cancel`. It has no settings, schedules
-    or retries, and a job with a `transaction` is added at once.
+    It knows ids, delays, priorities, `replace`, `find` and `cancel`. It has no settings, schedules,
+    retries or limits on run time, and a job with a `transaction` is added at once.
     """
 
     def __init__(self) -> None:
         self._now = time.time()
         self._topics: dict[str, _FakeTopic] = {}
+        self._was_entered = False
 
     def __enter__(self) -> "FakeServer":
+        self._was_entered = True
         fake.servers.append(self)
         return self
 
     def __exit__(self, *_: object) -> None:
         fake.servers.remove(self)
 
+    async def __aenter__(self) -> "FakeServer":
+        return self.__enter__()
+
+    async def __aexit__(self, *_: object) -> None:
+        self.__exit__()
+
     def jobs(self, queue: str) -> list[Job]:
         """The waiting and delayed jobs of a queue, in the order in which they were added."""
-        return [read_job(entry.received()) for entry in self._topic(queue).pending()]
+        return [read_job(entry.received()) for entry in self._pending(queue, "queue")]
 
     def messages(self, topic: str) -> list[Message]:
         """The messages that were published to a topic."""
-        return [read_message(entry.received()) for entry in self._topic(topic).pending()]
+        return [read_message(entry.received()) for entry in self._pending(topic, "topic")]
 
     def advance(self, duration: Duration) -> None:
         """Move the server's clock, which otherwise stands still."""
@@ -81,6 +93,8 @@ class FakeServer:
             with self._running(entry):
                 context = Context()
                 if remainder := context.run(handlers.call, entry.received(), Notices()):
+                    if is_on_event_loop():
+                        raise RuntimeError("inside an event loop, write: await server.run_async(…)")
                     context.run(asyncio.run, _complete(remainder))
 
     async def run_async(
@@ -96,9 +110,15 @@ class FakeServer:
     def _topic(self, name: str) -> "_FakeTopic":
         return self._topics.setdefault(name, _FakeTopic(self))
 
+    def _pending(self, name: str, parameter: str) -> "list[_Entry]":
+        check_name(name, parameter, "mail")
+        if not self._was_entered:
+            warn_once("a FakeServer gets calls only within `with FakeServer() as server:`")
+        return self._topic(name).pending()
+
     def _due(self, queue: str) -> "Iterator[_Entry]":
         for _ in range(_MAX_RUNS):
-            if not (due := [one for one in self._topic(queue).pending() if one.due <= self._now]):
+            if not (due := [one for one in self._pending(queue, "queue") if one.due <= self._now]):
                 return
             yield min(due, key=lambda one: (int(one.job.headers.get("##priority", 0)), one.due))
         raise RuntimeError(f"{queue} still has jobs that are due, after {_MAX_RUNS} runs")

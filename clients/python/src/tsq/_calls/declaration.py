@@ -1,98 +1,127 @@
 """Turns settings and schedules into nsqd's syntax."""
 
-import re
 from collections.abc import Mapping
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, timedelta, timezone, tzinfo
 
-from .._models import (
-    Encoder,
-    Json,
-    Retry,
-    Schedule,
-    Settings,
-    encode_json,
+from .._arguments.data import encode_data
+from .._arguments.durations import (
+    DAY,
+    MAX_DELAY,
+    MAX_RUN_TIME,
     format_duration,
+    run_time_of,
     seconds_of,
+    seconds_until,
 )
+from .._arguments.job import attempts_of, check_retry_intent, format_retry, priority_of
+from .._arguments.values import check_id, check_text, describe, dict_of, integer_of
+from .._models import Encoder, Json, Schedule, Setting, Settings
 from .._runtime import log
 
-_DAY = 86_400
+_MAX_MISSED = 1000
 _MAX_SECONDS = {
-    "alert_after": 3650 * _DAY,
-    "dedupe_for": _DAY,
-    "keep_dead_for": 3650 * _DAY,
-    "max_delay": 3650 * _DAY,
-    "max_run_time": 7 * _DAY,
-    "retain_for": 3650 * _DAY,
-    "ttl": 3650 * _DAY,
+    "alert_after": MAX_DELAY,
+    "dedupe_for": DAY,
+    "keep_dead_for": MAX_DELAY,
+    "max_delay": MAX_DELAY,
+    "max_run_time": MAX_RUN_TIME,
+    "retain_for": MAX_DELAY,
+    "ttl": MAX_DELAY,
 }
 """For these settings, a number means seconds. nsqd would read it as milliseconds."""
 
 
+def settings_of(settings: Settings | None) -> Json:
+    given = dict_of(settings, "settings", '{"rate": "10/m"}')
+    for name in given:
+        check_text(name, "each name in settings", "rate")
+    return given
+
+
 def format_settings(settings: Settings | None) -> Json:
-    return {name: _format_setting(name, value) for name, value in (settings or {}).items()}
+    return {name: _format_setting(name, value) for name, value in settings_of(settings).items()}
 
 
-def _format_setting(name: str, value: Retry | datetime | None) -> object:
-    if value is None or isinstance(value, bool | dict):
+def _format_setting(name: str, value: Setting) -> object:
+    if name == "retry" and value is not None:
+        return format_retry(value)
+    if value is None or isinstance(value, bool | str):
+        return value
+    if isinstance(value, dict):
+        encode_data(value, f"{name} in settings")
         return value
     if isinstance(value, datetime):
-        if value.tzinfo is None:
-            raise ValueError(f"a datetime for {name} needs a time zone")
+        seconds_until(value, name)  # Refuses a time without a zone.
         return value.astimezone(timezone.utc).isoformat("T", "milliseconds").replace("+00:00", "Z")
-    if name == "retry":
-        return format_retry(value)
-    if isinstance(value, str):
-        return value
     if not isinstance(value, timedelta | int | float):
-        raise TypeError(f"{name} must be a string, a number or a timedelta, not {value!r}")
+        forms = "a string, a number or a timedelta"
+        raise TypeError(f"{name} in settings must be {forms}, not {describe(value)}")
     limit = _MAX_SECONDS.get(name.replace("-", "_"))
+    # Release 0.6.0 passed a number on as milliseconds, and such a program must still start.
+    if limit and not isinstance(value, timedelta) and value > limit and value % 1000 == 0:
+        advice = "so it is read as milliseconds; give a timedelta"
+        log.warning("%s=%s is above the limit of %d seconds, %s", name, value, limit, advice)
+        return value
     if isinstance(value, timedelta) or limit:
-        seconds = seconds_of(value, name)
-        # Release 0.6.0 passed a number on as milliseconds, and such a program must still start.
-        if limit and seconds > limit and seconds % 1000 == 0 and not isinstance(value, timedelta):
-            advice = "so it is read as milliseconds; give a timedelta"
-            log.warning("%s=%s is above the limit of %d seconds, %s", name, value, limit, advice)
-            return value
-        return format_duration(seconds) if seconds else 0
+        return format_duration(seconds) if (seconds := seconds_of(value, name)) else 0
     return value
 
 
-def format_retry(retry: Retry) -> str:
-    if retry in ("off", "0", 0, timedelta(0)):
-        return "off"
-    if isinstance(retry, str):
-        is_one_delay = re.search(r"\d", retry) and not re.search(r"\.\.|…", retry)
-        return f"{retry}..{retry}" if is_one_delay else retry
-    delays = retry if isinstance(retry, tuple | list) else (retry, retry)
-    return "..".join(format_duration(seconds_of(delay, "retry")) for delay in delays)
-
-
 def format_schedules(
-    topic: str, schedules: Mapping[str, Schedule], encoder: Encoder | None
+    topic: str, schedules: Mapping[str, Schedule], encoder: Encoder | None, runs_once: bool = False
 ) -> Json:
-    return {f"{topic}.{name}": _definition(name, one, encoder) for name, one in schedules.items()}
+    """`runs_once` is whether the queue has `attempts=1`."""
+    example = '{"nightly": Schedule(data, cron="0 2 * * *")}'
+    if not hasattr(schedules, "items"):
+        raise TypeError(f"schedules must be a dict such as {example}, not {describe(schedules)}")
+    definitions = {}
+    for name, one in schedules.items():
+        if not isinstance(one, Schedule):
+            problem = f"schedule {name!r} must be a tsq.Schedule, not {describe(one)}"
+            raise TypeError(f"{problem}; write schedules={example}")
+        if (one.cron is None) == (one.every is None):
+            raise ValueError(f"schedule {name!r} needs either cron or every, as in {example}")
+        try:
+            check_retry_intent(one.retry, one.attempts or runs_once or None)
+            definitions[f"{topic}.{name}"] = _definition(one, encoder)
+        except (TypeError, ValueError) as error:
+            error.args = (f"schedule {name!r}: {error}",)
+            raise
+    return definitions
 
 
-def _definition(name: str, schedule: Schedule, encoder: Encoder | None) -> Json:
-    if not isinstance(schedule, Schedule):
-        raise TypeError(f"schedule {name!r} must be a tsq.Schedule, not {schedule!r}")
-    if (schedule.cron is None) == (schedule.every is None):
-        raise ValueError(f"schedule {name!r} needs either cron or every")
-    every = schedule.every
-    if every is not None and not isinstance(every, str):
-        every = format_duration(seconds_of(every, "every"))
+def _definition(schedule: Schedule, encoder: Encoder | None) -> Json:
+    zone = str(schedule.zone) if isinstance(schedule.zone, tzinfo) else schedule.zone
+    for name, value, example in (
+        ("cron", schedule.cron, "0 2 * * *"),
+        ("zone", zone, "Europe/Berlin"),
+        ("name", schedule.name, "report"),
+    ):
+        if value is not None:
+            check_text(value, name, example)
+    if schedule.missed not in (None, "once", "skip", "all"):
+        raise ValueError(f'missed must be "once", "skip" or "all", not {describe(schedule.missed)}')
+    check_id(schedule.id, "id")
+    check_id(schedule.key, "key")
     fields = {
-        "body": encode_json(schedule.data, encoder),
+        "body": encode_data(schedule.data, "data", encoder),
         "cron": schedule.cron,
-        "zone": schedule.zone and str(schedule.zone),
-        "every": every,
+        "zone": zone,
+        "every": schedule.every,
+        "id": schedule.id,
         "job_name": schedule.name,
         "key": schedule.key,
-        "priority": schedule.priority or None,
-        "max_attempts": schedule.attempts,
-        "retry": None if schedule.retry is None else format_retry(schedule.retry),
+        "priority": priority_of(schedule.priority) or None,
         "missed": schedule.missed,
-        "max_missed": schedule.max_missed,
     }
+    if schedule.every is not None and not isinstance(schedule.every, str):
+        fields["every"] = format_duration(seconds_of(schedule.every, "every"))
+    if schedule.attempts is not None:
+        fields["max_attempts"] = attempts_of(schedule.attempts)
+    if schedule.retry is not None:
+        fields["retry"] = format_retry(schedule.retry)
+    if schedule.max_run_time is not None:
+        fields["max_run_time"] = format_duration(run_time_of(schedule.max_run_time))
+    if schedule.max_missed is not None:
+        fields["max_missed"] = integer_of(schedule.max_missed, "max_missed", 1, _MAX_MISSED)
     return {field: value for field, value in fields.items() if value is not None}

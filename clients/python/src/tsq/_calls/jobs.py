@@ -42,6 +42,8 @@ class Jobs:
         try:
             if len(jobs) == 1:
                 return [await self._add_one(waiter, jobs[0])]
+            if run_time := _longest_run_time(jobs):  # An older nsqd is to store none of them.
+                await self._channel.call(waiter, Node.info, run_time=run_time)
             for batch, entries in _batches(jobs):
                 count = len(batch)
                 # A single job may be too large for a batch.
@@ -68,6 +70,7 @@ class Jobs:
             waiter,
             lambda node, waiter: node.send("POST", "/pub", waiter, query, job.body),
             needs=settings_for(job.headers),
+            run_time=job.max_run_time or 0,
         )
         return job.result("duplicate" if reply == b"OK" else "added")
 
@@ -83,6 +86,7 @@ class Jobs:
                     "POST", "/pub/batch", waiter, self._target, body
                 ),
                 needs=settings_for(name for job in jobs for name in job.headers),
+                run_time=_longest_run_time(jobs),
             )
         except RefusedError as error:
             if error.code not in _NO_BATCHES:
@@ -109,13 +113,14 @@ class Jobs:
             lambda node, waiter: node.send_json("POST", "/message/replace", waiter, query, body),
             scope,
             needs=settings_for(job.headers),
+            run_time=job.max_run_time or 0,
         )
         # `duplicate` means that an earlier request of this call has been applied.
         return job.result("replaced" if reply["result"] == "duplicate" else reply["result"])
 
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
         # A row is deleted only after nsqd has its job, so in this order a job cannot be missed.
-        row = None if transaction is None else await self._outbox.find(waiter, transaction, str(id))
+        row = None if transaction is None else await self._outbox.find(waiter, transaction, id)
         if row is not None and row.state == "outbox":
             return row
         scopes = await self._transport.scopes(waiter)
@@ -132,7 +137,7 @@ class Jobs:
         failure = None
         for scope in scopes:
             try:
-                status = await self._status(waiter, scope, {"publish_id": str(id)}, max_bytes)
+                status = await self._status(waiter, scope, {"publish_id": id}, max_bytes)
                 if status is None and _is_message_id(id):
                     status = await self._status(waiter, scope, {"id": id}, max_bytes)
             except UnavailableError as error:
@@ -151,7 +156,7 @@ class Jobs:
         self, waiter: Waiter, transaction: object, id: str, key: str | None
     ) -> None:
         self._channel.declare_soon(frozenset())
-        await self._outbox.cancel(waiter, transaction, str(id), key)
+        await self._outbox.cancel(waiter, transaction, id, key)
 
     async def cancel(self, waiter: Waiter, id: str) -> bool:
         scopes = await self._transport.scopes(waiter)
@@ -168,7 +173,7 @@ class Jobs:
         return False
 
     async def _cancel_by_either_id(self, waiter: Waiter, scope: Node | None, id: str) -> bool:
-        if await self._cancel(waiter, scope, {"publish_id": str(id)}):
+        if await self._cancel(waiter, scope, {"publish_id": id}):
             return True
         # Cancelling by nsqd's id needs a further permission, so it is not tried blindly.
         exists = _is_message_id(id) and await self._status(waiter, scope, {"id": id}, 1) is not None
@@ -179,7 +184,7 @@ class Jobs:
 
         The job has been found, so each node gets one attempt, and its failure is only logged.
         """
-        query = {"topic": self._channel.topic, "publish_id": str(id)}
+        query = {"topic": self._channel.topic, "publish_id": id}
         waiter.timeout = self._transport.request_timeout
         for node in filter(None, scopes):
             with suppress(TsqError):
@@ -241,6 +246,10 @@ def _batches(jobs: list[Outgoing]) -> Iterator[tuple[list[Outgoing], list[bytes]
         entries.append(entry)
         size += len(entry)
     yield batch, entries
+
+
+def _longest_run_time(jobs: list[Outgoing]) -> float:
+    return max((job.max_run_time or 0 for job in jobs), default=0)
 
 
 def _cluster(scope: Node | None) -> dict[str, str]:

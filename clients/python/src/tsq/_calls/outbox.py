@@ -20,6 +20,7 @@ _TABLE = re.compile(r"([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,55}")
 _MAX_ID_BYTES = 256
 _DEFAULT_MAX_BODY_BYTES = 2**20
 _STATEMENT_CHARACTERS = 4 * 2**20
+_OTHER_DRIVERS = {"aiosqlite", "MySQLdb", "pymysql", "redis", "sqlite3"}
 _CANCELLATION = "a cancellation, on a topic without track_ids"
 """The body of a row that cancels a job. A queue's topic never delivers it."""
 
@@ -40,7 +41,7 @@ WHERE topic = job ->> 'topic' AND id = job ->> 'id'"""
 
 class Outbox:
     def __init__(self, topic: str, table: str) -> None:
-        if not _TABLE.fullmatch(table):
+        if not isinstance(table, str) or not _TABLE.fullmatch(table):
             rule = 'name or schema.name, in lower-case letters, digits and "_"'
             raise ValueError(f"outbox_table must be {rule}, not {table!r}")
         self._topic = topic
@@ -112,6 +113,8 @@ class Outbox:
             return statement.format(table=self._table, parameter=parameter)
 
         packages = {base.__module__.partition(".")[0] for base in type(transaction).__mro__}
+        if others := packages & _OTHER_DRIVERS:
+            raise TypeError(f"transaction must belong to PostgreSQL, not to {others.pop()}")
         if "asyncpg" in packages:
             return await _completed(waiter, transaction.fetchrow(text("$1"), value))
         if "sqlalchemy" in packages:

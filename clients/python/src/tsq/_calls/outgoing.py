@@ -1,15 +1,23 @@
 """Checks the arguments of an add or a publish, and turns them into a message."""
 
-import time
 import uuid
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
 
-from .._models import Added, AddStatus, Json, NewJob, encode_json, format_duration, seconds_of
-from .declaration import format_retry
+from .._arguments.data import encode_data
+from .._arguments.durations import (
+    format_duration,
+    run_time_of,
+    seconds_of,
+    seconds_until,
+    warn_if_timestamp,
+)
+from .._arguments.job import attempts_of, check_job_name, format_retry, priority_of
+from .._arguments.values import check_id, describe, dict_of
+from .._models import Added, AddStatus, Json, NewJob, encode_json
+from .._runtime import warn_once
 
-_MAX_ATTEMPTS = 65_535
 _SETTING_FOR = {
     "##priority": "priorities",
     "##max_attempts": "message_retries",
@@ -32,6 +40,7 @@ class Outgoing:
 
     Without it, a repeated request could bring back a job that was cancelled after the first.
     """
+    max_run_time: float | None
 
     def placement(self) -> dict[str, str]:
         fields = {} if self.key is None else {"key": self.key}
@@ -58,41 +67,47 @@ class Outgoing:
     def result(self, status: AddStatus) -> Added:
         if status == "duplicate" and self.token is None:
             status = "added"  # Only an earlier request of this call can have had a random id.
+        elif status == "running":
+            advice = 'with replace="after", the new job runs after it'
+            warn_once(f"replace=True has added nothing, since the job with its id runs; {advice}")
         return Added(self.id, status == "duplicate", status)
 
 
 def outgoing(job: NewJob, body: bytes) -> Outgoing:
-    for name, value in ("id", job.id), ("key", job.key):
-        if value is not None and not (isinstance(value, str) and value):
-            raise ValueError(f"{name} must be a string that is not empty, not {value!r}")
+    check_id(job.id, "id")
+    check_id(job.key, "key")
     if job.replace not in (True, False, "after"):
-        raise ValueError(f'replace must be True, False or "after", not {job.replace!r}')
+        raise ValueError(f'replace must be True, False or "after", not {describe(job.replace)}')
     if job.replace and job.id is None:
         raise ValueError("replace needs an id")
-    headers = dict(job.headers or {})
+    headers = _headers_of(job)
+    delay = run_time = None
+    if isinstance(job.delay, datetime):
+        if delay := seconds_until(job.delay, "delay"):
+            headers["##due"] = str(round(job.delay.timestamp() * 1000))
+    elif job.delay is not None:
+        warn_if_timestamp(delay := seconds_of(job.delay, "delay"))
+    if job.max_run_time is not None:
+        run_time = run_time_of(job.max_run_time)
+        headers["##max_run_time"] = format_duration(run_time)
+    unique = str(uuid.uuid4())
+    token = job.id and unique
+    return Outgoing(body, job.id or unique, job.key, delay, headers, job.replace, token, run_time)
+
+
+def _headers_of(job: NewJob) -> dict[str, str]:
+    if headers := dict_of(job.headers, "headers", '{"source": "shop"}'):
+        encode_data(headers, "headers")
     if job.name is not None:
+        check_job_name(job.name)
         headers["name"] = job.name
-    if job.priority:
-        headers["##priority"] = format(job.priority)
+    if job.priority and (priority := priority_of(job.priority)):
+        headers["##priority"] = str(priority)
     if job.attempts is not None:
-        if not isinstance(job.attempts, int) or not 1 <= job.attempts <= _MAX_ATTEMPTS:
-            raise ValueError(f"attempts must be an integer from 1 to {_MAX_ATTEMPTS}")
-        headers["##max_attempts"] = f"{job.attempts:d}"
+        headers["##max_attempts"] = str(attempts_of(job.attempts))
     if job.retry is not None:
         headers["##retry"] = format_retry(job.retry)
-    delay = job.delay
-    if isinstance(delay, datetime):
-        if delay.tzinfo is None:
-            raise ValueError("a datetime for delay needs a time zone")
-        due = delay.timestamp()
-        delay = max(due - time.time(), 0)
-        if delay > 0:
-            headers["##due"] = str(round(due * 1000))
-    seconds = None if delay is None else seconds_of(delay, "delay")
-    unique = str(uuid.uuid4())
-    return Outgoing(
-        body, job.id or unique, job.key, seconds, headers, job.replace, job.id and unique
-    )
+    return headers
 
 
 def settings_for(headers: Iterable[str]) -> frozenset[str]:

@@ -1,18 +1,19 @@
 """Keeps a queue's settings and schedules declared."""
 
 import math
+import re
 import threading
 import time
 from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
-from .._errors import RefusedError, TsqError, UnavailableError
+from .._errors import MissingOptionError, RefusedError, TsqError, UnavailableError
 from .._http.node import Node
 from .._http.transport import Attempt, Transport
 from .._http.waiting import Waiter, run
 from .._models import Json
-from .._runtime import PerProcess, log
+from .._runtime import PerProcess, log, warn_once
 from .channel import Channel
 from .outgoing import settings_for
 
@@ -21,6 +22,7 @@ Needs = frozenset[str]
 """Settings that have a cost, so that only the first job that needs one turns it on."""
 
 _UNDECLARED = ("IDS_NOT_TRACKED", "INVALID_ARG_PUBLISH_ID", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
+_NEWER_FIELD = re.compile(r'unknown field "(id|max_run_time)"')
 
 
 class QueueChannel(Channel):
@@ -46,6 +48,33 @@ class QueueChannel(Channel):
         self._incarnation: str | None = None
         self._declared: dict[Node, Needs] = {}
         self._declaring: PerProcess[set[Needs]] = PerProcess(set)
+        self._run_time_limits: dict[Node, tuple[Json, float | None]] = {}
+        """The longest `max_run_time` of a job, with the `/info` that was current at that time."""
+
+    async def declare(self, node: Node, waiter: Waiter, declaration: Json, **query: str) -> Json:
+        try:
+            declared = await super().declare(node, waiter, declaration, **query)
+        except RefusedError as error:
+            if error.code == "INVALID_SCHEDULE" and (field := _NEWER_FIELD.search(error.detail)):
+                detail = f"nsqd lacks the schedule option {field[1]}"
+                advice = f"upgrade it to a release after 0.7.0 ({node.url})"
+                raise MissingOptionError("NOT_SUPPORTED", f"{detail}: {advice}") from None
+            raise
+        limit_ms = declared.get("limits", {}).get("max_own_run_time")
+        self._run_time_limits[node] = node.known_info, limit_ms and limit_ms / 1000
+        return declared
+
+    async def _check_run_time(self, node: Node, waiter: Waiter, seconds: float) -> None:
+        """Refuse a job's own `max_run_time` if nsqd would store it without any effect."""
+        info, limit = self._run_time_limits.get(node, ({}, None))
+        if limit is None or info is not node.known_info:  # nsqd may have been replaced since.
+            await self.declare(node, waiter, {})
+            _, limit = self._run_time_limits[node]
+        if limit is None:
+            detail = "max_run_time on a job needs a later nsqd than 0.7.0, on every node"
+            raise MissingOptionError("NOT_SUPPORTED", f"{detail} ({node.url})")
+        if seconds > limit:
+            warn_once(f"a job's max_run_time is limited to {limit:g} s by nsqd's --max-msg-timeout")
 
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
         send = partial(super().receive, fields=fields | {"declared": "true"}, worker=worker)
@@ -76,9 +105,18 @@ class QueueChannel(Channel):
         only: Node | None = None,
         patience: int = 1,
         needs: Needs = frozenset(),
+        run_time: float = 0,
     ) -> T:
-        """Like `Transport.call`, at a node where the queue is declared."""
-        attempt = partial(self._while_declared, send, needs)
+        """Like `Transport.call`, at a node where the queue is declared.
+
+        `run_time` is the longest `max_run_time` among the jobs of the call.
+        """
+
+        async def check_and_send(node: Node, waiter: Waiter) -> T:
+            await self._check_run_time(node, waiter, run_time)
+            return await send(node, waiter)
+
+        attempt = partial(self._while_declared, check_and_send if run_time else send, needs)
         return await self.transport.call(waiter, attempt, only, patience)
 
     async def declare_now(self, waiter: Waiter) -> None:

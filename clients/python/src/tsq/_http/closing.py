@@ -2,35 +2,46 @@
 
 from typing import TYPE_CHECKING
 
+from .._arguments.calls import explained
 from .transport import Transport
 
 if TYPE_CHECKING:
     from typing_extensions import Self
 
 
-class Closing:
-    _transport: Transport
+class _Scoped:
+    """Closing waits for nothing, so `with` and `async with` both work."""
 
-    def close(self) -> None:
-        """Close the connections. This is optional, stops no worker, and later calls reconnect."""
-        self._transport.close()
+    _transport: Transport
 
     def __enter__(self) -> "Self":
         return self
 
+    async def __aenter__(self) -> "Self":
+        return self
+
+
+@explained()
+class Closing(_Scoped):
+    def close(self) -> None:
+        """Close the connections. This is optional, stops no worker, and later calls reconnect."""
+        self._transport.close()
+
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
 
-class AsyncClosing:
-    _transport: Transport
 
+@explained()
+class AsyncClosing(_Scoped):
     async def close(self) -> None:
         """Close the connections. This is optional, stops no worker, and later calls reconnect."""
         self._transport.close()
 
-    async def __aenter__(self) -> "Self":
-        return self
+    def __exit__(self, *_: object) -> None:
+        self._transport.close()
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()

@@ -11,17 +11,19 @@ from urllib.parse import quote, urlsplit
 from .._errors import RefusedError, TsqError, UnavailableError
 from .._models import Json
 from .._runtime import PerProcess, log, printable
+from . import origin
 from .connection import Pool
-from .response import BadResponse
+from .response import BadResponse, TcpProtocol
 from .waiting import Waiter
 
 Tls = ssl.SSLContext | str | os.PathLike[str]
 Trust = ssl.SSLContext | str | None
 """A context, or the text of CA certificates, or None for those of the system."""
 
-DEFAULT_URL = "http://127.0.0.1:4151"
+_NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
+"""OpenSSL's reasons for a response in plain text, before and since its release 3.2."""
 _UNRESERVED = re.compile(r"[A-Za-z0-9._-]*")
-_DOWN_CODES = ("EXITING", "HTTP_502", "HTTP_503")
+_DOWN_CODES = ("EXITING", "HTTP_404", "HTTP_502", "HTTP_503")
 
 
 class TokensPending(UnavailableError):
@@ -35,37 +37,46 @@ class Node:
 
     def __init__(self, url: str, tls: Trust, headers: Mapping[str, str]) -> None:
         parts = urlsplit(url)
-        if "@" in url:
-            raise ValueError('give the login as secret="name:password", not in the URL')
-        if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0:
-            raise ValueError(f"url must look like {DEFAULT_URL}, not {url!r}")
         is_secure = parts.scheme == "https"
         if tls is not None and not is_secure:
             raise ValueError(f"tls is given, but {url} is not an https URL")
-        self.url = url.rstrip("/")
+        self.url = url
         self.is_healthy = True
         self.is_down = False
         """Whether nsqd is known not to run, in which case its leases do not expire either."""
         self.probe_at = 0.0
         self.known_info: Json = {}
+        """The latest response to `/info`. It outlasts a failure, during which leases need it."""
+        self._may_have_restarted = False
         host, port = (
-            parts.hostname.encode("idna").decode(),
+            (parts.hostname or "").encode("idna").decode(),
             parts.port or (443 if is_secure else 80),
         )
         authority = parts.netloc if parts.netloc.isascii() else f"{host}:{port}"
-        self._prefix = quote(parts.path.rstrip("/"), safe="/%")
+        self._prefix = quote(parts.path, safe="/%")
         self._head = "".join(f"{k}: {v}\r\n" for k, v in {"Host": authority, **headers}.items())
         self._pool = PerProcess(lambda: Pool(host, port, _context_of(tls) if is_secure else None))
 
     async def info(self, waiter: Waiter) -> Json:
-        """Check once that this is an nsqd that ignores none of the library's parameters."""
-        if not self.known_info:
+        """What nsqd says of itself. After a failure it may have restarted, and is asked again."""
+        if self.known_info and not self._may_have_restarted:
+            return self.known_info
+        return await self.read_info(waiter)
+
+    async def read_info(self, waiter: Waiter) -> Json:
+        """Check that this is an nsqd that ignores none of the library's parameters."""
+        try:
             info = await self.send_json("GET", "/info", waiter)
-            if "queues" not in info.get("features", ()):
-                detail = f"{self.url} is not the HTTP port of an nsqd of tsq after 0.5.0"
-                raise self._failed(RefusedError("NOT_SUPPORTED", detail))
-            self.known_info = info
-        return self.known_info
+        except RefusedError as error:
+            if error.code != "NOT_FOUND":
+                raise
+            what = "the web UI, or has a path that nsqd lacks" if self._prefix else "the web UI"
+            raise self._wrong_port(f"{what}; {origin.RIGHT_PORT}") from None
+        if "queues" not in info.get("features", ()):
+            daemon = origin.other_daemon(info)
+            raise self._not_from_nsqd("/info") if daemon is None else self._wrong_port(daemon)
+        self.known_info, self._may_have_restarted = info, False
+        return info
 
     async def send_json(
         self,
@@ -78,9 +89,10 @@ class Node:
     ) -> Json:
         """Like `send`, with a JSON object in each direction."""
         body = json.dumps(fields).encode() if isinstance(fields, dict) else fields or b""
-        reply = _object_in(await self.send(method, path, waiter, query, body, worker))
-        if not reply:
-            raise self._failed(UnavailableError("BAD_RESPONSE", f"no JSON from {self.url}{path}"))
+        reply = _object_in(await self._request(method, path, waiter, query, body, worker))
+        if not origin.is_nsqd_json(path, reply):
+            raise self._not_from_nsqd(path)
+        self.is_healthy, self.is_down = True, False
         return reply
 
     async def send(
@@ -93,6 +105,21 @@ class Node:
         worker: str | None = None,
     ) -> bytes:
         """Send one request. `UnavailableError` means that it is worth repeating."""
+        reply = await self._request(method, path, waiter, query, body, worker)
+        if not origin.is_nsqd_text(path, reply):
+            raise self._not_from_nsqd(path)
+        self.is_healthy, self.is_down = True, False
+        return reply
+
+    async def _request(
+        self,
+        method: str,
+        path: str,
+        waiter: Waiter,
+        query: Mapping[str, str] | None,
+        body: bytes,
+        worker: str | None,
+    ) -> bytes:
         target = self._prefix + path
         if query:
             target += "?" + _encode_query(query)
@@ -108,6 +135,8 @@ class Node:
         except ssl.SSLCertVerificationError as cause:
             raise self._failed(RefusedError("BAD_CERTIFICATE", f"{self.url}: {cause}")) from cause
         except OSError as cause:
+            if isinstance(cause, ssl.SSLError) and getattr(cause, "reason", None) in _NOT_TLS:
+                raise self._wrong_port(f"a port without TLS; {origin.RIGHT_PORT}") from cause
             self.is_down |= isinstance(cause, ConnectionRefusedError | socket.gaierror)
             detail = f"cannot connect to {self.url}: {cause}"
             raise self._failed(UnavailableError("UNREACHABLE", detail)) from cause
@@ -121,6 +150,8 @@ class Node:
             raise self._failed(UnavailableError("TIMEOUT", detail)) from None
         except OSError as cause:
             raise self._failed(UnavailableError("DISCONNECTED", f"{url}: {cause}")) from cause
+        except TcpProtocol as cause:
+            raise self._wrong_port(f"the TCP port of {cause.daemon}; {origin.RIGHT_PORT}") from None
         except BadResponse as cause:
             raise self._failed(UnavailableError("BAD_RESPONSE", f"{url}: {cause}")) from cause
         finally:
@@ -134,14 +165,20 @@ class Node:
                 limits = "nsqd's --max-msg-size, 1 MiB by default, and the limit of any proxy"
                 fields.setdefault("detail", f"the request has {len(body)} bytes; see {limits}")
             raise self._error_of(url, status, fields)
-        self.is_healthy, self.is_down = True, False
         return reply
 
     def disconnect(self) -> None:
         self._pool.get().clear()
 
     def _error_of(self, url: str, status: int, reply: Json) -> TsqError:
-        code, _, cause = printable(str(reply.get("message", f"HTTP_{status}"))).partition(" ")
+        if origin.is_nsqd_error(reply):
+            code, _, cause = printable(reply["message"]).partition(" ")
+            is_temporary = status >= 500 or status in (408, 429)
+        else:
+            code, cause = f"HTTP_{status}", str(reply.get("message", ""))
+            is_temporary = status not in origin.ABOUT_THE_REQUEST
+            if is_temporary and not cause:
+                cause = f"status {status}, which is not nsqd's response"
         if code in ("TLS_REQUIRED", "HTTP_400") and url.startswith("http:"):
             cause = cause or "if nsqd has TLS, use https:// and its HTTPS port, usually 4152"
         detail = printable(f"{reply.get('detail') or cause or f'status {status}'} ({url})")
@@ -151,11 +188,24 @@ class Node:
             pending.results = reply["results"]
             return self._failed(pending)
         # A full topic is reported at once, so that the application can slow down.
-        if (status >= 500 or status in (408, 429)) and code != "TOPIC_FULL":
+        if is_temporary and code != "TOPIC_FULL":
             return self._failed(UnavailableError(code, detail))
         return RefusedError(code, detail)
 
+    def _not_from_nsqd(self, path: str) -> TsqError:
+        """A proxy has responded with status 200, as for a maintenance page."""
+        self.is_down = True
+        detail = f"the response from {self.url}{path} is not nsqd's"
+        return self._failed(UnavailableError("BAD_RESPONSE", detail))
+
+    def _wrong_port(self, what: str) -> TsqError:
+        """An address that has been nsqd's is not mistyped, so nsqd may return there."""
+        if self.known_info:
+            return self._failed(UnavailableError("BAD_RESPONSE", f"{self.url} is now {what}"))
+        return self._failed(RefusedError("NOT_SUPPORTED", f"{self.url} is {what}"))
+
     def _failed(self, error: TsqError) -> TsqError:
+        self._may_have_restarted = True
         if self.is_healthy:
             log.warning("a request has failed: %s", str(error))
         self.is_healthy = False

@@ -14,6 +14,14 @@ class BadResponse(Exception):
     """The peer does not speak HTTP."""
 
 
+class TcpProtocol(BadResponse):
+    """The peer speaks NSQ's TCP protocol."""
+
+    def __init__(self, frame: bytearray) -> None:
+        # Only nsqd puts the frame's type between the size and the text.
+        self.daemon = "nsqd" if frame[4] == 0 else "nsqlookupd"
+
+
 class HttpResponse(NamedTuple):
     status: int
     body: bytes
@@ -66,6 +74,8 @@ class ResponseReader:
 
     async def _until(self, end: bytes) -> bytes:
         while (index := self._buffer.find(end)) < 0:
+            if self._buffer.startswith(b"\0\0") and b"E_BAD_PROTOCOL" in self._buffer:
+                raise TcpProtocol(self._buffer)
             if len(self._buffer) > _MAX_HEAD_BYTES:
                 raise BadResponse("headers too long")
             await self._fill()

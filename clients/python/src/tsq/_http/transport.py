@@ -9,10 +9,13 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
-from .._errors import TsqError, UnavailableError
-from .._models import Duration, seconds_of
+from .._arguments.durations import seconds_of
+from .._arguments.values import describe
+from .._errors import MissingOptionError, TsqError, UnavailableError
+from .._models import Duration, Json
 from .._runtime import PerProcess, start_thread
-from .node import Node, Tls
+from .address import urls_of
+from .node import Node, Tls, Trust
 from .waiting import CallLimit, Waiter, run, too_many_calls
 
 T = TypeVar("T")
@@ -23,11 +26,47 @@ _HEAD_START = 0.5
 """How long the first address has for its first response, before the others are asked too."""
 
 
-def timeout_of(timeout: Duration | None) -> float | None:
-    seconds = None if timeout is None else seconds_of(timeout, "timeout")
+def timeout_of(timeout: Duration | None, name: str = "timeout") -> float | None:
+    seconds = None if timeout is None else seconds_of(timeout, name)
     if seconds == 0:
-        raise ValueError("timeout must be positive")
+        raise ValueError(f"{name} must be positive")
     return seconds
+
+
+def enqueue_timeout_of(enqueue_timeout: Duration | None, timeout: Duration | None) -> float | None:
+    """The limit of one call, which has two names."""
+    if timeout is None:
+        return timeout_of(enqueue_timeout, "enqueue_timeout")
+    if enqueue_timeout is not None:
+        raise TypeError("timeout also means enqueue_timeout; a job's own limit is max_run_time")
+    return timeout_of(timeout)
+
+
+def _authorization_of(secret: object) -> str:
+    """The value is never shown."""
+    if not isinstance(secret, str):
+        advice = "; read a file with read_text()" if isinstance(secret, bytes | os.PathLike) else ""
+        kind = type(secret).__name__
+        raise TypeError(f'secret must be a string such as "name:password", not a {kind}{advice}')
+    secret = secret.rstrip("\r\n")  # As it is read from a file.
+    if not secret or not secret.isprintable():
+        raise ValueError("secret must be one line of text")
+    return f"Bearer {secret}"
+
+
+def _trust_of(tls: Tls | None) -> Trust:
+    if tls is None or isinstance(tls, ssl.SSLContext):
+        return tls
+    rule = "tls must be the path of a CA certificate, or an ssl.SSLContext"
+    if not isinstance(tls, str | os.PathLike):
+        raise TypeError(f"{rule}, not {describe(tls)}; an https:// url alone turns TLS on")
+    # Read now, since a server may drop its privileges. Each process makes its own context.
+    try:
+        ssl.create_default_context(cafile=tls)  # Refuses a file without a certificate.
+    except OSError as error:
+        error.strerror = f"{rule}, but {describe(os.fspath(tls))} gives: {error.strerror}"
+        raise
+    return Path(tls).read_text("ascii", "ignore") if tls else ""
 
 
 class Transport:
@@ -51,18 +90,9 @@ class Transport:
 
         self.headers = headers = {"User-Agent": "tsq-python"}
         if secret is not None:
-            secret = secret.rstrip("\r\n")  # As it is read from a file.
-            if not secret or not secret.isprintable():
-                raise ValueError("secret must be one line of text")
-            headers["Authorization"] = f"Bearer {secret}"
-        if isinstance(tls, str | os.PathLike):
-            # Read now, since a server may drop its privileges. Each process makes its own context.
-            ssl.create_default_context(cafile=tls)  # Refuses a file without a certificate.
-            tls = Path(tls).read_text("ascii", "ignore") if tls else ""
-        self.tls = tls
-        self.nodes = [Node(one, tls, headers) for one in ([url] if isinstance(url, str) else url)]
-        if not self.nodes:
-            raise ValueError("url must have at least one address")
+            headers["Authorization"] = _authorization_of(secret)
+        self.tls = _trust_of(tls)
+        self.nodes = [Node(one, self.tls, headers) for one in urls_of(url, tls is not None)]
         self._current = self.nodes[0]
         self._calls = PerProcess(CallLimit)
 
@@ -132,13 +162,15 @@ class Transport:
             pause = min(2 * pause, self.interval)
 
     def may_retry(self, error: TsqError) -> bool:
+        if isinstance(error, MissingOptionError):
+            return False
         if error.code in ("BAD_CERTIFICATE", "NOT_SUPPORTED"):
             return any(node.is_healthy for node in self.nodes)
         return isinstance(error, UnavailableError)
 
     async def scopes(self, waiter: Waiter) -> list[Node | None]:
         """Whom to ask so that every node is covered. None stands for any node of a cluster."""
-        if len(self.nodes) == 1 or "peers" in await self.call(waiter, Node.info):
+        if len(self.nodes) == 1 or "peers" in await self.call(waiter, _info_on_peers):
             return [None]
         return [*self.starting_at(self.pick())]
 
@@ -182,3 +214,8 @@ class Transport:
             raise too_many_calls()
 
         return await waiter.in_turn(self._calls.get(), seconds, repeat)
+
+
+async def _info_on_peers(node: Node, waiter: Waiter) -> Json:
+    """Nodes may have been restarted as a cluster between two calls, so that no request failed."""
+    return node.known_info if "peers" in node.known_info else await node.read_info(waiter)

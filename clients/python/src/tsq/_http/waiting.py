@@ -16,6 +16,7 @@ from typing import Any, TypeVar, cast
 from weakref import WeakValueDictionary
 
 from .._errors import UnavailableError
+from .._runtime import warn_once
 
 T = TypeVar("T")
 
@@ -31,6 +32,29 @@ def run(call: Coroutine[Any, Any, T]) -> T:
         return cast(T, end.value)
     call.close()
     raise RuntimeError("a blocking call has tried to use an event loop")
+
+
+def is_on_event_loop() -> bool:
+    return asyncio._get_running_loop() is not None
+
+
+def check_blocking_worker(needs_own_loop: bool) -> None:
+    if needs_own_loop and is_on_event_loop():
+        advice = "await the same method of AsyncQueue or AsyncClient"
+        raise RuntimeError(f"a blocking worker cannot run coroutines in an event loop; {advice}")
+    warn_if_on_event_loop()
+
+
+def warn_if_on_event_loop() -> None:
+    if is_on_event_loop():
+        advice = "use AsyncQueue or AsyncClient there, whose methods are awaited"
+        warn_once(f"a call of Queue or Client blocks the running event loop; {advice}")
+
+
+def run_blocking(call: Coroutine[Any, Any, T]) -> T:
+    """Like `run`, for a call that the application makes."""
+    warn_if_on_event_loop()
+    return run(call)
 
 
 def is_ready(sock: socket.socket, to_write: bool, seconds: float) -> bool:

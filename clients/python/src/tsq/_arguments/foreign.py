@@ -1,0 +1,312 @@
+"""What to write for the names of Celery, RQ, Dramatiq, Huey, arq, BullMQ, pika and Kafka."""
+
+import re
+from collections.abc import Collection, Mapping
+from difflib import get_close_matches
+from typing import NamedTuple
+
+
+class _Option(NamedTuple):
+    name: str
+    aliases: str
+    form: str
+    """What its value is."""
+    home: str
+    """Where it is given, for a call that lacks it."""
+
+
+def _by_name(advice: Mapping[str, str]) -> dict[str, str]:
+    return {name: text for names, text in advice.items() for name in names.split()}
+
+
+_JOB = "Queue.add()"
+_CONNECTION = "Queue() or Client()"
+_WORKER = "Queue.work() or Client.consume()"
+
+# An alias may stand for several options. The first that the call has is named.
+_OPTIONS = [
+    _Option(
+        "delay",
+        "countdown eta at run_at run_after when due defer defer_by defer_until delay_ms"
+        " delay_seconds seconds minutes hours days until schedule_at scheduled_at wait",
+        "a timedelta, a number of seconds, or a datetime with a time zone",
+        "Queue.add() or Client.publish()",
+    ),
+    _Option(
+        "attempts",
+        "max_retries retries max_attempts max_tries tries retry_count num_retries retry_limit",
+        "the number of runs, which is one more than that of retries",
+        "Queue() or Queue.add()",
+    ),
+    _Option(
+        "retry",
+        "backoff retry_backoff retry_backoff_max retry_delay default_retry_delay retry_policy"
+        " min_backoff max_backoff retry_interval retry_intervals",
+        'the first and the longest delay before a retry, such as "10s..1h"',
+        "Queue() or Queue.add()",
+    ),
+    _Option(
+        "id",
+        "task_id job_id message_id unique unique_id unique_key dedupe dedupe_id deduplication"
+        " deduplication_id idempotency_key",
+        "a string; a job is not added while another with that id is pending",
+        _JOB,
+    ),
+    _Option(
+        "max_run_time",
+        "timeout time_limit soft_time_limit job_timeout task_timeout default_timeout"
+        " task_time_limit max_runtime run_time timeout_ms deadline",
+        "how long a job may run, as a timedelta or in seconds",
+        "Queue.add() or Schedule(), or in a queue's settings",
+    ),
+    _Option("timeout", "timeout_ms socket_timeout connect_timeout", "in seconds", _CONNECTION),
+    _Option("topic", "exchange queue queue_name routing_key subject", "its name", "Client's calls"),
+    _Option("channel", "queue group group_id consumer_group", "its name", "Queue()"),
+    _Option(
+        "name",
+        "task task_name job_name func function f actor actor_name type kind",
+        "a string, by which a worker chooses its handler",
+        _JOB,
+    ),
+    _Option("data", "args kwargs payload body message value params", "one value for JSON", _JOB),
+    _Option("body", "data payload message value msg json", "bytes, text or a value for JSON", _JOB),
+    _Option(
+        "key",
+        "group group_id partition_key ordering_key message_group_id tenant",
+        "the key for the queue's order_by and fair_by",
+        _JOB,
+    ),
+    _Option("headers", "meta metadata properties attributes", "a dict of strings", _JOB),
+    _Option("priority", "at_front lifo urgent", "an integer, of which the lowest runs first", _JOB),
+    _Option("replace", "overwrite upsert debounce replace_existing", 'True or "after"', _JOB),
+    _Option("transaction", "tx session conn connection db using", "a database connection", _JOB),
+    _Option(
+        "url",
+        "connection conn broker broker_url host hosts port address addresses urls nodes redis"
+        " redis_url redis_settings nsqd nsqd_http_address nsqd_tcp_addresses lookupd"
+        " lookupd_http_addresses bootstrap_servers server servers base_url endpoint",
+        'nsqd\'s HTTP address, such as "http://127.0.0.1:4151", or a list of them',
+        _CONNECTION,
+    ),
+    _Option(
+        "secret",
+        "password username user token auth auth_secret credentials api_key",
+        'the login as "name:password"',
+        _CONNECTION,
+    ),
+    _Option(
+        "tls",
+        "ssl ssl_context ssl_options verify ca cafile ca_file ca_certs cert",
+        "the path of a CA certificate or an ssl.SSLContext, for an https URL",
+        _CONNECTION,
+    ),
+    _Option(
+        "lease",
+        "visibility_timeout lock_duration msg_timeout ack_wait heartbeat lease_ms",
+        "how long a job stays with a worker that has died, in seconds",
+        _CONNECTION,
+    ),
+    _Option(
+        "encoder",
+        "serializer json_encoder value_serializer job_serializer",
+        "a subclass of json.JSONEncoder",
+        _CONNECTION,
+    ),
+    _Option("order_by", "ordered fifo", 'such as "key"', "Queue()"),
+    _Option(
+        "schedules",
+        "schedule repeat cron cron_jobs crontab every interval beat_schedule periodic",
+        'such as {"nightly": Schedule(data, cron="0 2 * * *")}',
+        "Queue()",
+    ),
+    _Option("cron", "pattern crontab schedule hour minute", 'such as "0 2 * * *"', "Schedule()"),
+    _Option("every", "interval run_every period seconds minutes", "a timedelta", "Schedule()"),
+    _Option("zone", "tz timezone time_zone tzinfo", 'such as "Europe/Berlin"', "Schedule()"),
+    _Option(
+        "handler",
+        "callback on_message_callback on_message message_handler processor func function"
+        " functions fn handlers target",
+        "a function that takes the job, or a dict of them by name",
+        _WORKER,
+    ),
+    _Option(
+        "concurrency",
+        "workers num_workers max_workers threads worker_threads max_jobs prefetch prefetch_count"
+        " max_in_flight pool_size parallel",
+        "how many jobs run at a time",
+        _WORKER,
+    ),
+    _Option("processes", "pool fork prefork", "True for child processes", "Queue.work()"),
+    _Option(
+        "max_jobs_per_child",
+        "max_tasks_per_child maxtasksperchild",
+        "with processes=True",
+        "Queue.work()",
+    ),
+    _Option(
+        "shutdown_timeout",
+        "close_timeout close_timeout_ms grace_period graceful_timeout",
+        "how long a stopping worker waits for its jobs, in seconds",
+        _WORKER,
+    ),
+    _Option("stop", "stop_event signal until", "a threading.Event or asyncio.Event", _WORKER),
+    _Option(
+        "around",
+        "middleware hooks on_success on_failure on_error on_job_start on_job_end",
+        "which takes a job and returns a context manager",
+        _WORKER,
+    ),
+]
+
+_NO_RESULTS = "tsq stores no results, so let the handler save its own"
+_NO_CHAINS = "tsq has no chains, so add the next job in the handler"
+_FAILING = "raise an exception to retry a job, or Reject to make it a dead letter"
+_DECLARING = "declare(topic, channel) creates both, and each channel gets a copy of every message"
+
+
+def _setting(name: str, example: str) -> str:
+    return f'that is a setting: give Queue() or Client.declare() settings={{"{name}": {example}}}'
+
+
+_OTHER_OPTIONS = _by_name(
+    {
+        "expires expiration expire expires_in ttl max_age": _setting("ttl", '"1h"'),
+        "rate rate_limit limiter throttle": _setting("rate", '"10/m"'),
+        "max_depth maxsize max_size max_length": _setting("max_depth", "1000"),
+        "fair_by": _setting("fair_by", '"key"'),
+        "max_per_key": _setting("max_per_key", "1"),
+        "filter": _setting("filter", '"json:/type in order.*"'),
+        "dedupe_by": _setting("dedupe_by", '"id"'),
+        "dedupe_for": _setting("dedupe_for", '"1h"'),
+        "partitions": _setting("partitions", "6"),
+        "keep_finished remove_on_complete result_ttl": _setting("keep_finished", '"7d"'),
+        "keep_dead_for remove_on_fail failure_ttl": _setting("keep_dead_for", '"7d"'),
+        "backend result_backend ignore_result store_results keep_result": _NO_RESULTS,
+        "depends_on link link_error parent chain": _NO_CHAINS,
+        "queue queue_name": "a job goes to the Queue on which add() is called",
+        "exchange routing_key exchange_type": "a message goes to a topic, and to all its channels",
+        "auto_ack no_ack acks_late ack": "a job is acknowledged when its handler returns",
+        "autoretry_for retry_on throws retry_when requeue": _FAILING,
+        "durable persistent delivery_mode": "leave it out, since every message is stored on disk",
+        "burst": "a worker runs until a signal comes, or until the event in stop= is set",
+        "options opts job_options default_job_options": "give each option as a keyword argument",
+    }
+)
+
+_UI = "use the command tsq or the web UI for that"
+
+QUEUE_ATTRIBUTES = _by_name(
+    {
+        "delay apply_async enqueue enqueue_call enqueue_job send send_task put push submit"
+        " publish add_job defer": "write add(data), with name= for the kind of job",
+        "enqueue_in enqueue_at send_with_options": "write add(data, delay=…)",
+        "enqueue_many add_many add_all add_jobs": "write add_bulk([NewJob(data), …])",
+        "task actor job register": 'give the functions to work({"name": function}), and write'
+        ' add(data, name="name")',
+        "process run start consume worker listen subscribe get pop dequeue": "write work(handler)",
+        "fetch_job get_job job_status status get_job_state": "write find(id)",
+        "remove revoke delete abort cancel_job": "write cancel(id)",
+        "schedule cron periodic_task repeat upsert_job_scheduler": "give Queue()"
+        ' schedules={"nightly": Schedule(data, cron="0 2 * * *")}, or add() a delay=',
+        "on": "a queue has no events; work() takes around=, and failures go to the logger tsq",
+        "stop shutdown": "give work() an event as stop=, and set that",
+        "connect ready wait_until_ready": "it connects by itself, or at once with declare()",
+        "count size qsize jobs get_jobs get_job_counts counts stats pause resume empty purge drain"
+        " clean obliterate retry retry_jobs promote": _UI,
+    }
+)
+CLIENT_ATTRIBUTES = _by_name(
+    {
+        "basic_publish send produce pub put emit": "write publish(topic, body)",
+        "basic_consume start_consuming subscribe listen receive poll basic_get work on": "write"
+        " consume(topic, channel, handler)",
+        "queue_declare exchange_declare queue_bind create_topic create_channel": _DECLARING,
+        "channel connect flush": "a client connects by itself, and publish() waits for nsqd",
+        "basic_qos": "give consume() a concurrency=",
+        "basic_ack": "a message is acknowledged when its handler returns",
+        "add enqueue queue delay apply_async": 'jobs belong to a queue: Queue("mail").add(data)',
+    }
+)
+_DELIVERY = {
+    "ack finish done complete": "return from the handler to finish it",
+    "nack retry requeue fail": "raise an exception to retry it, or Postpone(seconds) to run it"
+    " later without using an attempt",
+    "reject discard": "raise Reject(reason) to make it a dead letter",
+    "postpone defer move_to_delayed": "raise Postpone(seconds)",
+    "touch extend extend_lock heartbeat": "the worker renews its lease by itself",
+    "attempts_made retries job_try tries redelivered": "use attempts, which counts from 1",
+    "job_id task_id message_id delivery_tag": "use id",
+    "progress update_progress update_state result": _NO_RESULTS,
+    "meta properties": "use headers",
+}
+JOB_ATTRIBUTES = _by_name(_DELIVERY | {"args kwargs payload body json value get": "use data"})
+MESSAGE_ATTRIBUTES = _by_name(_DELIVERY | {"data payload value text get": "use body or json()"})
+RESULT_ATTRIBUTES = _by_name(
+    {
+        "get result wait return_value returnvalue wait_until_finished": _NO_RESULTS,
+        "status state ready get_status get_state successful is_finished refresh": "the queue's"
+        " find(id) returns the current state and completed",
+        "revoke cancel remove abort delete": "call the queue's cancel(id)",
+        "job_id task_id message_id": "use id",
+    }
+)
+MODULE_ATTRIBUTES = _by_name(
+    {
+        "Worker": "write Queue(name).work(handler)",
+        "Celery Huey task shared_task actor job": "write Queue(name), then add(data) and"
+        " work(handler); Django's tasks use tsq.django",
+        "Producer Publisher Writer publish": "write Client(url).publish(topic, body)",
+        "Consumer Subscriber Reader": "write Client(url).consume(topic, channel, handler)",
+        "Connection BlockingConnection connect create_pool": "Queue and Client take a url=",
+        "Retry": "give attempts= and retry= to a queue or a job, or raise Postpone(seconds)",
+        "UnrecoverableError": "raise Reject(reason)",
+        "crontab cron": 'write Schedule(data, cron="0 2 * * *")',
+        "chain group chord FlowProducer": _NO_CHAINS,
+        "FakeServer": "import it from tsq.testing",
+        "Admin": _UI,
+    }
+)
+
+
+def advice_for_option(given: str, known: Collection[str]) -> str:
+    """What to write for an option that is not among the `known` ones of a call."""
+    name = _snake_case(given)
+    meant = [one for one in _OPTIONS if name == one.name or name in one.aliases.split()]
+    for option in meant:
+        if option.name in known:
+            return f"write {option.name}=, {option.form}"
+    if name in known:
+        return f"write {name}="
+    if name in _OTHER_OPTIONS:
+        return _OTHER_OPTIONS[name]
+    if meant:
+        option = meant[0]
+        if "settings" in known and option.name in _SETTINGS:
+            return _setting(*_SETTINGS[option.name])
+        return f"give {option.name}= to {option.home}: {option.form}"
+    if close := get_close_matches(name, known, 1, 0.75):
+        return f"write {close[0]}="
+    return f"it takes {', '.join(known) or 'none'}"
+
+
+_SETTINGS = {
+    "attempts": ("max_attempts", "5"),
+    "max_run_time": ("max_run_time", '"10m"'),
+    "order_by": ("order_by", '"key"'),
+    "retry": ("retry", '"10s..1h"'),
+}
+"""The options that are also settings."""
+
+
+def advice_for_attribute(given: str, advice: Mapping[str, str], known: Collection[str]) -> str:
+    name = _snake_case(given)
+    if name in advice:
+        return advice[name]
+    if close := get_close_matches(name, known, 1, 0.75):
+        return f"use {close[0]}"
+    return f"it has {', '.join(known)}"
+
+
+def _snake_case(name: str) -> str:
+    """Also drops the underscore with which arq's options begin."""
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", "_", name).lower().strip("_")

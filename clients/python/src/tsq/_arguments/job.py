@@ -1,0 +1,89 @@
+"""Reads the options that a job, a schedule and a queue have in common."""
+
+import re
+from datetime import timedelta
+
+from .._runtime import warn_once
+from .durations import MAX_DELAY, format_duration, parse_duration, seconds_of
+from .values import describe, integer_of
+
+_MAX_ATTEMPTS = 65_535
+_MAX_PRIORITY = 2**21
+_MIN_RETRY = 0.01
+_OFF = re.compile(r"(?i)\s*(?:off|no|false|n|f|0)\s*")
+_RANGE_DOTS = re.compile(r"\.\.(?:\s*\.)*|…")
+_RETRY_RULE = (
+    'retry must be a delay from 10 ms such as "30s", or the first and the longest such as '
+    '"10s..1h"; attempts= sets the number of runs'
+)
+
+
+def attempts_of(attempts: object) -> int:
+    advice = "; it counts the first run, and a queue's setting max_attempts=0 has no limit"
+    return integer_of(attempts, "attempts", 1, _MAX_ATTEMPTS, advice)
+
+
+def priority_of(priority: object) -> int:
+    """nsqd counts anything but an integer in its range as 0."""
+    advice = "; the lowest runs first, so write priority=-1 for an urgent job"
+    if priority is True:
+        raise ValueError(f"priority must be an integer, not True{advice}")
+    return integer_of(priority or 0, "priority", -_MAX_PRIORITY, _MAX_PRIORITY, advice)
+
+
+def check_job_name(name: object) -> None:
+    if isinstance(name, int | float):
+        warn_once("a job's name should be a string, since a worker finds its handler by that")
+    elif name is not None and not isinstance(name, str):
+        advice = 'a worker maps it to a function, as in work({"welcome": send_welcome})'
+        raise TypeError(f"name must be a string, not {describe(name)}; {advice}")
+
+
+def check_retry_intent(retry: object, attempts: object) -> None:
+    """`retry` is only the delay, but other libraries count or prevent retries under that name.
+
+    Whoever gives `attempts` as well knows the difference.
+    """
+    if retry is None or attempts == 1:
+        return
+    without_delay = "only removes the delay before a retry; to run a job once, write attempts=1"
+    if retry is False:
+        problem = f'retry=False {without_delay}. To retry at once, write retry="off" and attempts='
+        if attempts is None:
+            raise ValueError(problem)
+        warn_once(problem)
+    elif retry is True:
+        warn_once("retry=True means a delay of 1 second; a failed job is retried without it too")
+    elif attempts is None and _is_off(retry):
+        warn_once(f'retry=0 or "off" {without_delay}')
+    elif attempts is None and isinstance(retry, int):
+        advice = 'write attempts= for the number of runs, or a delay such as retry="30s"'
+        warn_once(f"a number for retry is a delay in seconds, not a count; {advice}")
+
+
+def format_retry(retry: object) -> str:
+    """Invalid text is refused here, since nsqd would ignore it in a job's header."""
+    if _is_off(retry):
+        return "off"
+    is_text = isinstance(retry, str)
+    if isinstance(retry, str):
+        given = _RANGE_DOTS.split(retry)
+    else:
+        given = list(retry) if isinstance(retry, tuple | list) else [retry]
+    try:
+        delays = [
+            parse_duration(one) or 0 if is_text else seconds_of(one, "retry") for one in given
+        ]
+    except TypeError:
+        raise TypeError(f"{_RETRY_RULE}. It is {describe(retry)}") from None
+    if len(delays) not in (1, 2) or not _MIN_RETRY <= delays[0] <= delays[-1] <= MAX_DELAY:
+        raise ValueError(f"{_RETRY_RULE}. It is {retry!r}")
+    if is_text:
+        return f"{given[0]}..{given[-1]}"
+    return f"{format_duration(delays[0])}..{format_duration(delays[-1])}"
+
+
+def _is_off(retry: object) -> bool:
+    if isinstance(retry, str):
+        return _OFF.fullmatch(retry) is not None
+    return retry in (0, timedelta(0))
