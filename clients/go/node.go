@@ -145,7 +145,7 @@ func (n *node) networkError(ctx context.Context, path string, cause error) error
 	case strings.Contains(cause.Error(), "E_BAD_PROTOCOL"):
 		return n.wrongAddress("is the TCP port of nsqd or nsqlookupd")
 	case errors.As(cause, &tls.RecordHeaderError{}) && n.info.Load() == nil:
-		return n.wrongAddress("has no TLS, so write http://, or use nsqd's HTTPS port, usually " + httpsPort + ". Without TLS")
+		return n.wrongAddress("has no TLS, which nsqd usually serves on port " + httpsPort)
 	case errors.As(cause, &operation) && operation.Op == "dial":
 		e.Code = CodeUnreachable
 	}
@@ -160,6 +160,7 @@ func (n *node) networkError(ctx context.Context, path string, cause error) error
 
 // causeOfCode explains the codes that nsqd sends without a text, as NSQ does.
 var causeOfCode = map[string]string{
+	CodeInvalidDelay:      "Delay or At is too far ahead; see the setting max_delay",
 	"MSG_EMPTY":           "a message's body must not be empty",
 	"MISSING_ARG_TOPIC":   nameRule,
 	"MISSING_ARG_CHANNEL": nameRule,

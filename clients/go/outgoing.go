@@ -58,6 +58,11 @@ func (c *Client) checkOptions(options *PublishOptions) error {
 	isText := utf8.ValidString(options.Key) && utf8.ValidString(options.Name)
 	for name, value := range options.Headers {
 		isText = isText && utf8.ValidString(value)
+		if name == "##priority" || name == "##max_attempts" {
+			if _, err := strconv.ParseFloat(value, 64); err != nil {
+				c.warnOnce(fmt.Sprintf("nsqd ignores %q in Headers unless it is an integer; use Priority or Attempts", name), "value", value)
+			}
+		}
 		if option := optionForHeader[strings.ToLower(name)]; option != "" {
 			c.warnOnce(fmt.Sprintf("nsqd does not act on %q in Headers; use %s", strings.ToLower(name), option))
 		}

@@ -60,6 +60,9 @@ func (c *Client) checkSettings(settings Settings, isQueue bool) error {
 			c.warnIfBare(fmt.Sprintf("%q in Settings", name), d)
 		}
 	}
+	if settings["max_attempts"] == any(false) {
+		c.warnOnce(`"max_attempts": false in Settings retries without a limit; for no retry, give 1`)
+	}
 	return c.checkRetrySetting(settings["retry"], settings["max_attempts"] != nil, isQueue)
 }
 

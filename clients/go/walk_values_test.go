@@ -85,10 +85,10 @@ func inputsFor(t *testing.T, place, field string, kind reflect.Type) []input {
 		return []input{
 			{}, {tsq.Settings{"rate": "5/s"}, effect}, {tsq.Settings{"timeout": "1m"}, message}, {tsq.Settings{"MaxRetry": 3}, message},
 			{tsq.Settings{"rate": func() {}}, message}, {tsq.Settings{"retain_for": time.Duration(7)}, message},
-			{tsq.Settings{"retry": (*time.Duration)(nil)}, effect},
+			{tsq.Settings{"retry": (*time.Duration)(nil)}, effect}, {tsq.Settings{"max_attempts": false}, message},
 		}
 	case *tsq.Headers:
-		return []input{{}, {tsq.Headers{"a": "b"}, effect}, {tsq.Headers{"x-delay": "5000"}, message}}
+		return []input{{}, {tsq.Headers{"a": "b"}, effect}, {tsq.Headers{"x-delay": "5000"}, message}, {tsq.Headers{"##priority": "high"}, message}}
 	case *tsq.Handlers:
 		return []input{{nil, message}, {tsq.Handlers{"": nil}, message}}
 	case *tsq.Tx:
