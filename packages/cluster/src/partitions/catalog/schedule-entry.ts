@@ -13,12 +13,15 @@ export interface Definition {
   readonly body: string
   /** The `##key` header of its messages. */
   readonly key?: string | undefined
+  /** The `##id` header of its messages. A due time is skipped while a message with it is pending. */
+  readonly id?: string | undefined
   /** The `name` header of its messages. */
   readonly jobName?: string | undefined
-  /** The headers `##priority`, `##max_attempts` and `##retry` of its messages. */
+  /** The headers `##priority`, `##max_attempts`, `##retry` and `##max_run_time` of its messages. */
   readonly priority?: number | undefined
   readonly maxAttempts?: number | undefined
   readonly retry?: string | undefined
+  readonly maxRunTime?: string | undefined
   readonly cron?: string | undefined
   readonly zone?: string | undefined
   readonly everyMs?: number | undefined
@@ -65,6 +68,10 @@ export interface ScheduleEntry {
   /** The first and the last of the due times that were skipped most recently. */
   skipped?: readonly [number, number] | undefined
   skipCount: number
+  /** How many due times were skipped because the id was pending, and the last of them. */
+  overlaps?: readonly [count: number, lastMs: number] | undefined
+  /** The latest `requests` that were refused for that reason. */
+  refusedRequests?: readonly number[] | undefined
   /** Why the last run failed. */
   error?: string | undefined
 }
@@ -75,10 +82,12 @@ const DEFINITION = json.object<Definition>({
   topic: ['topic', topic],
   body: ['body', json.string],
   key: ['key', json.optional(json.string)],
+  id: ['id', json.optional(json.string)],
   jobName: ['jobName', json.optional(json.string)],
   priority: ['priority', json.optional(json.number)],
   maxAttempts: ['maxAttempts', json.optional(json.number)],
   retry: ['retry', json.optional(json.string)],
+  maxRunTime: ['maxRunTime', json.optional(json.string)],
   cron: ['cron', json.optional(json.string)],
   zone: ['zone', json.optional(json.string)],
   everyMs: ['everyMs', json.optional(json.number)],
@@ -114,6 +123,8 @@ export const SCHEDULES: EntryKind<ScheduleEntry> = {
     runCount: ['runCount', json.number],
     skipped: ['skipped', json.optional(json.pair(json.number, json.number))],
     skipCount: ['skipCount', json.number],
+    overlaps: ['overlaps', json.optional(json.pair(json.number, json.number))],
+    refusedRequests: ['refusedRequests', json.optional(json.array(json.number))],
     error: ['error', json.optional(json.string)],
   }),
   empty: (name) => ({
@@ -131,6 +142,8 @@ export const SCHEDULES: EntryKind<ScheduleEntry> = {
     runCount: 0,
     skipped: undefined,
     skipCount: 0,
+    overlaps: undefined,
+    refusedRequests: undefined,
     error: undefined,
   }),
 }
