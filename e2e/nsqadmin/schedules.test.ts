@@ -33,6 +33,7 @@ describe('schedules in a browser', () => {
     await page.getByLabel('Topic').fill('reports')
     await page.getByLabel('Cron pattern or interval').fill('0 4 29 2 *')
     await page.getByLabel('Time zone').fill('Europe/Berlin')
+    await page.getByLabel('Skip while this id is pending').fill('report')
     await page.getByLabel('Body').fill('<b>{{due}}</b>')
     await view.button('Save').click()
     await row
@@ -51,6 +52,7 @@ describe('schedules in a browser', () => {
 
     await view.button('Edit leap').click()
     assert.equal(await page.getByLabel('Body').inputValue(), '<b>{{due}}</b>')
+    assert.equal(await page.getByLabel('Skip while this id is pending').inputValue(), 'report')
     await view.inspect('schedules')
     assert.deepEqual(errors, [])
     await page.getByLabel('Cron pattern or interval').fill('61 * * * *')

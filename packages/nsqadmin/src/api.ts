@@ -480,10 +480,12 @@ export interface ScheduleRequest {
   readonly topic: string
   readonly body?: string | undefined
   readonly key?: string | undefined
+  readonly id?: string | undefined
   readonly job_name?: string | undefined
   readonly priority?: number | undefined
   readonly max_attempts?: number | undefined
   readonly retry?: string | undefined
+  readonly max_run_time?: string | undefined
   /** With false, an existing schedule of this name is an error. */
   readonly replace?: boolean | undefined
   readonly cron?: string | undefined
@@ -503,6 +505,8 @@ export interface ScheduleRow extends ScheduleRequest {
   readonly next: readonly number[]
   readonly last?: number | undefined
   readonly runs: number
+  /** The due times that were skipped because a message with its id was pending: how many, and the last. */
+  readonly overlaps?: { readonly count: number; readonly last: number } | undefined
   readonly error?: string | undefined
 }
 

@@ -71,11 +71,13 @@ export type ScheduleTable = {
   /** Anything but a string is encoded as JSON. */
   readonly body: string | object
   readonly key?: string
+  readonly id?: string
   readonly node?: string
   readonly job_name?: string
   readonly priority?: number
   readonly max_attempts?: number
   readonly retry?: string
+  readonly max_run_time?: string
   readonly cron?: string
   readonly zone?: string
   readonly every?: string

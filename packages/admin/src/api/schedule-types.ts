@@ -7,6 +7,8 @@ export interface ScheduleDefinition {
   readonly body: string | object
   /** The key of its messages. On a channel with `order_by=key`, a run then waits until the previous one is settled. */
   readonly key?: string | undefined
+  /** The id of its messages. On a topic with `track_ids`, a due time is skipped while a message with this id is pending. */
+  readonly id?: string | undefined
   /** The header `name` of its messages, by which a `Queue` chooses their handler. */
   readonly jobName?: string | undefined
   /** The priority of its messages, for a channel with `priorities`. The lowest goes first. */
@@ -15,6 +17,8 @@ export interface ScheduleDefinition {
   readonly maxAttempts?: number | undefined
   /** Replaces the setting `retry` likewise: a range such as `1s..10m`, or `off`. */
   readonly retry?: string | undefined
+  /** Replaces the setting `max_run_time` for its messages: a duration from `1s` to `7d`. */
+  readonly maxRunTime?: string | undefined
   /** Five fields, or six with the second first: `0 2 * * *`. */
   readonly cron?: string | undefined
   /** The IANA time zone of `cron`; UTC by default. */
@@ -49,6 +53,8 @@ export interface Schedule extends Omit<ScheduleDefinition, 'body'> {
   readonly requested: number
   /** The missed due times that were skipped last. */
   readonly skipped: { readonly from: string; readonly to: string } | undefined
+  /** The due times that were skipped because a message with `id` was pending: how many, and the last. */
+  readonly overlaps?: { readonly count: number; readonly last: string } | undefined
   /** Why it cannot publish now. */
   readonly error: string | undefined
 }

@@ -22,6 +22,9 @@ export const SCHEDULE_DEFINITION_FIELDS = {
     'The body of the message to publish. `{{due}}` and `{{due_ms}}` in it are replaced by the due time.',
   ),
   key: exactText("The key of the schedule's messages."),
+  id: exactText(
+    "The id of the schedule's messages. On a topic with `track_ids`, a due time is skipped while a message with this id is pending.",
+  ),
   job_name: exactText(
     "The header `name` of the schedule's messages, by which a `Queue` chooses their handler.",
   ),
@@ -35,6 +38,7 @@ export const SCHEDULE_DEFINITION_FIELDS = {
     { minimum: 1, maximum: 65_535 },
   ),
   retry: text('Replaces the setting `retry` likewise: a range such as `1s..10m`, or `off`.'),
+  max_run_time: text('Replaces the setting `max_run_time` for them: a duration from `1s` to `7d`.'),
   cron: text(
     'A cron expression with five fields, or with six if the first is the second. A schedule has either `cron` or `every`.',
   ),
@@ -72,6 +76,14 @@ export const SCHEDULE = object(
   },
   {
     ...SCHEDULE_DEFINITION_FIELDS,
+    overlaps: object(
+      { count: integer(), last: text() },
+      {},
+      {
+        description:
+          'The due times that were skipped because a message with `id` was pending: their `count`, and the `last`.',
+      },
+    ),
     changed: boolean(
       'In the response to `PUT`: false if the schedule had this definition already.',
     ),

@@ -5,7 +5,7 @@ import { type ChannelName, HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protoco
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { Holes, type Range } from '../log/holes.ts'
 import { FOR_PUBLISH, FOR_RETURN } from '../compaction/disk-reserve.ts'
-import { encodeCancellation, type RecordKind } from '../dedupe/directives.ts'
+import { encodeCancellation, isSet, type RecordKind, REUSE } from '../dedupe/directives.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
 import { PendingIds } from '../dedupe/pending-ids.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
@@ -425,10 +425,14 @@ export class Intake extends Appender {
       saver.saveState()
       throw error
     }
-    const body = hasHeaders
-      ? message.subarray(HEADERS_LENGTH_BYTES + message.readUInt16BE(0))
-      : message
-    this.#duplicates?.remember(body, sequence)
+    const body = hasHeaders ? HEADERS_LENGTH_BYTES + message.readUInt16BE(0) : 0
+    if (hasHeaders && isSet(REUSE, message, HEADERS_LENGTH_BYTES, body)) {
+      // It takes its `##id` over from an earlier message, as it does when the log is read again.
+      this.#duplicates?.firstOfWithHeaders(message, 0, message.length)
+      this.#duplicates?.stored(sequence)
+    } else {
+      this.#duplicates?.remember(message.subarray(body), sequence)
+    }
     this.#remember(sequence, message, hasHeaders)
     return sequence
   }

@@ -95,7 +95,8 @@ export function parseDefinition(given: Given, maxMsgSize: number, nowMs: number)
     refuse(`unknown field ${shown(name)}: ${hint}`)
   }
   const values = {
-    ...(set['key'] !== undefined && { key: parseKey(set['key']) }),
+    ...(set['key'] !== undefined && { key: parseKeyOrId('key', set['key']) }),
+    ...(set['id'] !== undefined && { id: parseKeyOrId('id', set['id']) }),
     ...(set['job_name'] !== undefined && { jobName: parseJobName(set['job_name']) }),
     ...parseJobOptions(set, invalid),
   }
@@ -119,16 +120,16 @@ function parseTopic(given: unknown): TopicName {
   return topic
 }
 
-function parseKey(given: unknown): string {
-  const headers = Buffer.from(JSON.stringify({ '##key': given }))
+function parseKeyOrId(field: 'key' | 'id', given: unknown): string {
+  const headers = Buffer.from(JSON.stringify({ [`##${field}`]: given }))
   try {
     checkHeaders(headers, 0, headers.length)
   } catch {
-    invalid('key', given, 'must be a string of 1 to 256 bytes')
+    invalid(field, given, 'must be a string of 1 to 256 bytes')
   }
   // It would be the same text in every run, which its author cannot have meant.
   if ((given as string).search(PLACEHOLDER) !== -1)
-    invalid('key', given, 'only the body has placeholders')
+    invalid(field, given, 'only the body has placeholders')
   return given as string
 }
 

@@ -2,14 +2,20 @@
 
 import { CHANNEL_SETTINGS, type Topic } from '@tsq/broker'
 import type { Definition } from '@tsq/cluster/catalog'
-import { MAX_PRIORITY } from '@tsq/protocol'
+import {
+  formatDuration,
+  MAX_PRIORITY,
+  parseRunTime,
+  RUN_TIME_HEADER,
+  RUN_TIME_RULE,
+} from '@tsq/protocol'
 
 /** What a node must have to keep an optional field of a schedule. */
-export type FieldFeature = 'schedule_keys' | 'job_options'
+export type FieldFeature = 'schedule_keys' | 'schedule_ids' | 'job_options' | 'own_run_time'
 
 export type HeaderValues = Pick<
   Definition,
-  'key' | 'jobName' | 'priority' | 'maxAttempts' | 'retry'
+  'key' | 'id' | 'jobName' | 'priority' | 'maxAttempts' | 'retry' | 'maxRunTime'
 >
 
 interface HeaderField {
@@ -25,6 +31,7 @@ interface HeaderField {
 const feature = 'job_options'
 export const HEADER_FIELDS: readonly HeaderField[] = [
   { property: 'key', name: 'key', header: '##key', feature: 'schedule_keys' },
+  { property: 'id', name: 'id', header: '##id', feature: 'schedule_ids' },
   { property: 'jobName', name: 'job_name', header: 'name', feature },
   { property: 'priority', name: 'priority', header: '##priority', feature, setting: 'priorities' },
   {
@@ -35,6 +42,12 @@ export const HEADER_FIELDS: readonly HeaderField[] = [
     setting: 'message_retries',
   },
   { property: 'retry', name: 'retry', header: '##retry', feature, setting: 'message_retries' },
+  {
+    property: 'maxRunTime',
+    name: 'max_run_time',
+    header: RUN_TIME_HEADER,
+    feature: 'own_run_time',
+  },
 ]
 
 const MAX_ATTEMPTS = 65_535
@@ -45,10 +58,12 @@ export function headersOf(values: HeaderValues): Buffer | undefined {
   const entries = HEADER_FIELDS.filter(({ property }) => values[property] !== undefined).map(
     ({ property, header }) => [header, String(values[property])],
   )
+  // Every run has the same id, which the last one must not keep for `dedupe_for`.
+  if (values.id !== undefined) entries.push(['##reuse', 'true'])
   return entries.length > 0 ? Buffer.from(JSON.stringify(Object.fromEntries(entries))) : undefined
 }
 
-/** Returns the fields `priority`, `max_attempts` and `retry` in canonical form. */
+/** Returns the fields `priority`, `max_attempts`, `max_run_time` and `retry` in canonical form. */
 export function parseJobOptions(
   given: Readonly<Record<string, unknown>>,
   invalid: (field: string, value: unknown, rule: string) => never,
@@ -61,8 +76,15 @@ export function parseJobOptions(
   }
   const priority = integer('priority', -MAX_PRIORITY, MAX_PRIORITY) ?? 0
   const maxAttempts = integer('max_attempts', 1, MAX_ATTEMPTS)
-  const values = { ...(priority !== 0 && { priority }), ...(maxAttempts && { maxAttempts }) }
-  const { retry } = given
+  const { retry, max_run_time: runTime } = given
+  const runTimeMs = parseRunTime(runTime)
+  if (runTime !== undefined && runTimeMs === undefined)
+    invalid('max_run_time', runTime, `must be ${RUN_TIME_RULE}`)
+  const values = {
+    ...(priority !== 0 && { priority }),
+    ...(maxAttempts && { maxAttempts }),
+    ...(runTimeMs && { maxRunTime: formatDuration(runTimeMs) }),
+  }
   if (retry === undefined) return values
   const read =
     typeof retry === 'string' ? RETRY.read(retry, { maxReqTimeoutMs: undefined }) : undefined
@@ -71,7 +93,7 @@ export function parseJobOptions(
   return { ...values, retry: String(RETRY.write(read)) }
 }
 
-/** Warns of each field that no channel of the topic reads on this node. */
+/** Warns of each field that the topic and its channels do not read on this node. */
 export function unreadFieldWarnings(
   schedule: Readonly<Record<string, unknown>>,
   topic: Topic | undefined,
@@ -81,7 +103,14 @@ export function unreadFieldWarnings(
     [undefined, ...topic.channels.keys()].some(
       (channel) => topic.settings.view(channel).settings[setting] === 'yes',
     )
-  return HEADER_FIELDS.filter(
+  const unread = HEADER_FIELDS.filter(
     ({ name, setting }) => schedule[name] !== undefined && setting !== undefined && !isOn(setting),
   ).map(({ name, setting }) => `${name} has no effect until the channel has ${setting}=yes`)
+  return [...unread, ...untrackedIdWarning(schedule['id'], topic)]
+}
+
+export function untrackedIdWarning(id: unknown, topic: Topic | undefined): string[] {
+  const values = id === undefined ? undefined : topic?.settings.forTopic()
+  if (id === undefined || (values?.trackIds === true && values.dedupeBy !== 'off')) return []
+  return ['id skips no run until the topic has dedupe_by=id and track_ids=yes']
 }

@@ -13,12 +13,15 @@ import { HEADERS_LENGTH_BYTES, type TopicName } from '@tsq/protocol'
 
 import type { ScheduledMessage } from './definition.ts'
 import type { FieldFeature } from './headers.ts'
+import { isPendingElsewhere } from './overlap.ts'
 
 /** This node's access to the logs of a shard. Its methods throw once the tenure has ended. */
 export interface LogAccess extends Tenure {
   find(topic: TopicName): TopicPart | undefined
   /** Creates the log if necessary. @throws why the message cannot be published there now. */
   open(topic: TopicName, message: ScheduledMessage): Promise<TopicPart>
+  /** Whether a message with this id is pending in another partition. @throws if that is unknown. */
+  isPendingElsewhere(topic: TopicName, id: string): Promise<boolean>
 }
 
 export interface Logs {
@@ -45,6 +48,7 @@ export function localLogs(broker: Broker, address: () => string): Logs {
       topic.openPublisher()
       return topic.own
     },
+    isPendingElsewhere: async () => false,
   }
   return {
     isWriter: () => true,
@@ -114,7 +118,14 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
       broker.internalTopic(name).openPublisher()
       return part
     }
-    return { shard, key: leader.localCopy.key, term: leader.term, find, open }
+    return {
+      shard,
+      key: leader.localCopy.key,
+      term: leader.term,
+      find,
+      open,
+      isPendingElsewhere: (topic, id) => isPendingElsewhere(coordinator, topic, id, shard),
+    }
   }
 
   function ownerOf(shard: number): ReturnType<Logs['ownerOf']> {

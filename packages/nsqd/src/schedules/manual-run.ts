@@ -1,8 +1,7 @@
 import type { ScheduleEntry } from '@tsq/cluster/catalog'
 
 import { ScheduleError } from './error.ts'
-
-const MAX_REQUESTS = 100
+import { MAX_REQUESTS } from './limits.ts'
 
 interface Write {
   readonly dueMs: number
@@ -25,7 +24,8 @@ export class ManualRun {
   addTo(entry: ScheduleEntry, nowMs: number): boolean {
     for (const { dueMs, runCount } of this.#unanswered) {
       const runsSince = entry.runCount - runCount
-      if (entry.requests.includes(dueMs) || (runsSince > 0 && entry.lastDueMs === dueMs)) {
+      const isKnown = entry.requests.includes(dueMs) || entry.refusedRequests?.includes(dueMs)
+      if (isKnown || (runsSince > 0 && entry.lastDueMs === dueMs)) {
         this.dueMs = dueMs
         return false
       }
@@ -33,7 +33,8 @@ export class ManualRun {
     }
     if (entry.requests.length >= MAX_REQUESTS)
       throw new ScheduleError('SCHEDULE_CONFLICT', `${MAX_REQUESTS} runs are waiting already`)
-    this.dueMs = Math.max(Math.floor(nowMs), (entry.requests.at(-1) ?? 0) + 1)
+    const latestMs = Math.max(entry.requests.at(-1) ?? 0, entry.refusedRequests?.at(-1) ?? 0)
+    this.dueMs = Math.max(Math.floor(nowMs), latestMs + 1)
     this.#latest = { dueMs: this.dueMs, runCount: entry.runCount }
     entry.requests = [...entry.requests, this.dueMs]
     return true

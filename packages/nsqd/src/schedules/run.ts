@@ -4,7 +4,8 @@
 // 2. Publish the message together with a mark that has this id.
 // 3. Settle: if the log has the mark, advance the entry. Otherwise withdraw the claim, and the due time is planned again.
 //
-// After a crash, the log's next writer does step 3. See ADR 26.
+// After a crash, the log's next writer does step 3. A run whose id is pending leaves out step 2, and is
+// settled as skipped. See ADR 26.
 
 import type { AckWaiter, Clock, Logger, TopicPart } from '@tsq/broker'
 import { advance, type Catalog, changed, type Run, type ScheduleEntry } from '@tsq/cluster/catalog'
@@ -12,6 +13,7 @@ import type { TopicName } from '@tsq/protocol'
 
 import { messageOf, type ScheduledMessage } from './definition.ts'
 import type { LogAccess, Logs } from './logs.ts'
+import { idOf, isPendingIn, skipOverlap } from './overlap.ts'
 import { type Plan, planOf } from './plan.ts'
 
 const MAX_ERROR_LENGTH = 300
@@ -27,6 +29,12 @@ export interface RunContext {
 interface Claim {
   readonly run: Run
   readonly message: ScheduledMessage
+}
+
+/** Why a run has published nothing, if its publisher knows that. */
+interface Outcome {
+  readonly error?: string
+  readonly isOverlap?: boolean
 }
 
 /** The shard whose leader takes the schedule's next step. */
@@ -51,7 +59,7 @@ export async function step(context: RunContext, name: string): Promise<boolean> 
   const access = plan && logs.access(shardOf(logs, entry, plan.dueMs ?? nowMs))
   if (access === undefined) return false
   if (entry.run === undefined) await runNext(context, name, access)
-  else await settle(context, name, access, entry.run, undefined)
+  else await settle(context, name, access, entry.run, {})
   return catalog.get(name) !== entry
 }
 
@@ -59,13 +67,20 @@ async function runNext(context: RunContext, name: string, access: LogAccess): Pr
   const claimed = await claim(context, name, access)
   if (claimed === undefined) return
   const { run, message } = claimed
+  const id = idOf(message)
+  let isOverlap: boolean
   try {
-    await publish(await access.open(run.topic, message), name, claimed)
+    const isElsewhere = id !== undefined && (await access.isPendingElsewhere(run.topic, id))
+    const part = await access.open(run.topic, message)
+    // Nothing may be awaited between this check and the publish.
+    isOverlap = isElsewhere || (id !== undefined && isPendingIn(part, id))
+    if (!isOverlap) await publish(part, name, claimed)
   } catch (error) {
-    await settle(context, name, access, run, (error as Error).message).catch(() => undefined)
+    const outcome = { error: (error as Error).message }
+    await settle(context, name, access, run, outcome).catch(() => undefined)
     throw error
   }
-  await settle(context, name, access, run, undefined)
+  await settle(context, name, access, run, { isOverlap })
 }
 
 async function claim(
@@ -119,7 +134,7 @@ async function settle(
   name: string,
   access: LogAccess,
   run: Run,
-  error: string | undefined,
+  { error, isOverlap = false }: Outcome,
 ): Promise<void> {
   // A deposed leader's log lacks what its successor has stored.
   if (run.key === access.key && run.term > access.term) return
@@ -134,6 +149,7 @@ async function settle(
     entry.run = undefined
     entry.error = isStored ? undefined : error?.slice(0, MAX_ERROR_LENGTH)
     if (isStored) advance(entry, run, nowMs)
+    else if (isOverlap) skipOverlap(entry, run, nowMs)
     return changed(entry, nowMs)
   })
   marks?.forget(name, run.id)

@@ -220,7 +220,7 @@ export class Schedules {
     return this.#view(selector)
   }
 
-  /** Asks the owner to publish one more message, and waits a few seconds for that. */
+  /** Asks the owner to publish one more message, and waits a few seconds for that. It is refused while its id is pending. */
   async run(selector: Selector): Promise<ScheduleView> {
     const { catalog, clock } = this.#context
     const request = new ManualRun()
@@ -242,6 +242,11 @@ export class Schedules {
       this.#waiters.add(check)
       check()
     })
+    const { refusedRequests, definition } = catalog.get(selector.name)!
+    if (refusedRequests?.includes(request.dueMs) === true) {
+      const message = `schedule ${selector.name} was not run: its message with the id ${JSON.stringify(definition?.id)} is still pending`
+      throw new ScheduleError('SCHEDULE_CONFLICT', message)
+    }
     return this.#view(selector)
   }
 

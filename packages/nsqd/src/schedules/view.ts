@@ -21,7 +21,7 @@ export function viewOf(
   logs: Logs,
   failure: string | undefined,
 ): ScheduleView {
-  const { definition, afterMs, lastDueMs, skipped } = entry
+  const { definition, afterMs, lastDueMs, skipped, overlaps } = entry
   const { topic, body, key, cron, zone, everyMs, missed, maxMissed } = definition!
   const next = nextTimes(entry, NEXT_COUNT)
   const { address, problem } = logs.ownerOf(shardOf(logs, entry, next[0] ?? afterMs))
@@ -31,10 +31,12 @@ export function viewOf(
     topic,
     body,
     key,
+    id: definition!.id,
     job_name: definition!.jobName,
     priority: definition!.priority,
     max_attempts: definition!.maxAttempts,
     retry: definition!.retry,
+    max_run_time: definition!.maxRunTime,
     cron,
     zone,
     every: everyMs === undefined ? undefined : formatDuration(everyMs),
@@ -48,6 +50,7 @@ export function viewOf(
     runs: entry.runCount,
     requested: entry.requests.length,
     skipped: skipped === undefined ? null : { from: iso(skipped[0]), to: iso(skipped[1]) },
+    overlaps: overlaps && { count: overlaps[0], last: iso(overlaps[1]) },
     error: problem ?? failure ?? entry.error ?? null,
     warnings: warnings.length > 0 ? warnings : undefined,
   }

@@ -287,3 +287,48 @@ test('an ambiguous definition is refused if it is new, and otherwise runs with a
   assert.equal((await again.wait(again.schedules.get(JOB))).warnings?.length, 2)
   assert.deepEqual(again.stored(), ['new'])
 })
+
+const TRACKED = { topics: [{ match: 't', dedupe_by: 'id', track_ids: 'yes', dedupe_for: '1h' }] }
+
+test('a schedule with an id skips its runs while the last message waits or is in flight', async () => {
+  const node = await Node.start(undefined, undefined, TRACKED)
+  await node.set({ every: '1m', id: 'poll' })
+  await node.pass(3 * MINUTE_MS)
+  const consumer = node.broker.consume()
+  await node.pass(10)
+  await assert.rejects(node.wait(node.schedules.run(JOB)), { code: 'SCHEDULE_CONFLICT' })
+  const { runs, requested, overlaps, next } = await node.wait(node.schedules.get(JOB))
+  assert.deepEqual(
+    [runs, requested, overlaps, next[0]],
+    [1, 0, { count: 2, last: '2027-10-30T12:03:00.000Z' }, '2027-10-30T12:04:00.000Z'],
+  )
+  // The id is free at once, although `dedupe_for` has not passed.
+  consumer.finishAll()
+  assert.equal((await node.wait(node.schedules.run(JOB))).runs, 2)
+  consumer.finishAll()
+  await node.pass(MINUTE_MS)
+  assert.equal((await node.wait(node.schedules.get(JOB))).runs, 3)
+})
+
+for (const missed of ['once', 'skip', 'all']) {
+  test(`a pending id outlasts a crash at any call to the disk and downtime, with missed=${missed}`, async () => {
+    const node = await Node.start(undefined, undefined, TRACKED)
+    await node.set({ every: '1m', id: 'poll', missed })
+    const states: MemoryFiles[] = []
+    node.onCall = () => void states.push(node.disk.afterKill())
+    await node.pass(2 * MINUTE_MS + 10)
+    assert.ok(states.length > 15)
+    for (const [i, disk] of states.entries()) {
+      const next = await Node.start(disk, node.clock.wallMs() + 5 * MINUTE_MS, TRACKED)
+      await next.pass(2 * MINUTE_MS)
+      assert.equal(next.stored().length, 1, `state ${i}`)
+    }
+  })
+}
+
+test('an id skips nothing on a topic that does not track ids', async () => {
+  const node = await Node.start(undefined, undefined, { topics: [{ match: 't', dedupe_by: 'id' }] })
+  await node.set({ every: '1m', id: 'poll' })
+  await node.pass(2 * MINUTE_MS)
+  assert.deepEqual(node.stored(), ['12:01', '12:02'])
+})

@@ -15,10 +15,12 @@ const FIELDS: Readonly<Record<string, keyof ScheduleDefinition>> = {
   every: 'every',
   body: 'body',
   key: 'key',
+  id: 'id',
   job_name: 'jobName',
   priority: 'priority',
   max_attempts: 'maxAttempts',
   retry: 'retry',
+  max_run_time: 'maxRunTime',
   missed: 'missed',
   max_missed: 'maxMissed',
 }

@@ -34,6 +34,10 @@ export const set = defineVerb({
       'key',
       "ordering key of the schedule's messages; with order_by=key, runs then do not overlap",
     ),
+    id: option(
+      'id',
+      'id of its messages; with track_ids=yes, a run is skipped while the last one is pending',
+    ),
     jobName: option('job-name', 'name of its jobs, by which a Queue chooses their handler'),
     priority: integer({
       flag: 'priority',
@@ -55,6 +59,10 @@ export const set = defineVerb({
     retry: option(
       'retry',
       'backoff of its messages, such as 1s..10m or off, for a channel with message_retries=yes',
+    ),
+    maxRunTime: option(
+      'max-run-time',
+      'limit on the run time of each attempt of its messages, such as 10m',
     ),
     missed: option(
       'missed',
@@ -85,14 +93,15 @@ export const set = defineVerb({
   ],
   run(call) {
     const { name, topic, body } = call.args
-    const { key, jobName, maxAttempts, retry, cron, zone, every, maxMissed } = call.options
+    const { id, jobName, maxAttempts, retry, maxRunTime } = call.options
+    const { key, cron, zone, every, maxMissed } = call.options
     if ((cron === undefined) === (every === undefined)) {
       throw new UsageError('give either --cron or --every')
     }
     const missed = call.options.missed as ScheduleDefinition['missed']
     // An older nsqd refuses the field.
     const priority = call.options.priority || undefined
-    const job = { jobName, priority, maxAttempts, retry }
+    const job = { id, jobName, priority, maxAttempts, retry, maxRunTime }
     return onCluster(
       call,
       (admin) =>
@@ -148,7 +157,7 @@ export const run = acting(
   'runSchedule',
   ({ requested, error }) =>
     requested === 0 ? 'published' : `requested, and not published yet${error ? `: ${error}` : ''}`,
-  'The message is due now, and is published even if the schedule is paused. Later due times stay as they are.',
+  "The message is due now, and is published even if the schedule is paused. Later due times stay as they are. It fails while a message with the schedule's id is pending.",
 )
 
 export const remove = defineVerb({
@@ -206,10 +215,12 @@ function locationOf({ replicated, owner }: Schedule): string {
   return replicated ? 'in the cluster' : `on ${owner} only`
 }
 
-function stateOf({ paused, error, next: [next], zone }: Schedule): string {
+function stateOf({ paused, error, next: [next], zone, last = '', overlaps }: Schedule): string {
   if (error !== undefined) return `failing: ${error}`
   if (paused) return 'paused'
-  return next === undefined ? 'never due again' : `next run ${inZone(next, zone)}`
+  if (next === undefined) return 'never due again'
+  const isSkipping = overlaps !== undefined && overlaps.last > last
+  return `next run ${inZone(next, zone)}${isSkipping ? '; skipped the last, as its id was pending' : ''}`
 }
 
 /** Swedish dates are in the order of ISO 8601. */
@@ -218,16 +229,18 @@ function inZone(time: string, zone = 'UTC'): string {
 }
 
 function detailsOf(schedule: Schedule): string[] {
-  const { zone, last, skipped, missed, maxMissed, next, error, requested } = schedule
+  const { zone, last, skipped, overlaps, missed, maxMissed, next, error, requested } = schedule
   const rows = [
     ['schedule', `${schedule.name}${schedule.configured ? ' (from a configuration file)' : ''}`],
     ['topic', schedule.topic],
     ['body', schedule.body],
     ['key', schedule.key],
+    ['id', schedule.id],
     ['job name', schedule.jobName],
     ['priority', schedule.priority?.toString()],
     ['attempts', schedule.maxAttempts?.toString()],
     ['retry', schedule.retry],
+    ['run time', schedule.maxRunTime],
     ['when', timingOf(schedule)],
     ['missed', maxMissed === undefined ? missed : `${missed}, up to ${maxMissed}`],
     ['stored', locationOf(schedule)],
@@ -235,6 +248,11 @@ function detailsOf(schedule: Schedule): string[] {
     ['runs', `${schedule.runs}${requested > 0 ? `, and ${requested} requested` : ''}`],
     ['last', last && inZone(last, zone)],
     ['skipped', skipped && `${inZone(skipped.from, zone)} to ${inZone(skipped.to, zone)}`],
+    [
+      'overlaps',
+      overlaps &&
+        `${overlaps.count} skipped while the id was pending, last ${inZone(overlaps.last, zone)}`,
+    ],
     ['error', error],
     ['next', schedule.paused ? 'paused' : undefined],
     ...next.map((time, i) => [i === 0 ? 'next' : '', inZone(time, zone)]),

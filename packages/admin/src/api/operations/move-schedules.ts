@@ -52,7 +52,7 @@ export async function moveSchedule(
 
 function definitionOf(schedule: ScheduleBody): string {
   const { body, key, job_name, cron, zone, every, missed, max_missed } = schedule
-  const { priority, max_attempts, retry } = schedule
-  const job = { job_name, priority, max_attempts, retry }
+  const { id, priority, max_attempts, retry, max_run_time } = schedule
+  const job = { id, job_name, priority, max_attempts, retry, max_run_time }
   return JSON.stringify({ body, key, ...job, cron, zone, every, missed, max_missed })
 }

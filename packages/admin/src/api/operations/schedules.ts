@@ -10,7 +10,12 @@ import { type AdminRequest, describeFailures, statsParams } from '../transport.t
 import type { AdminResult, NodeFailure, TotalResult } from '../types.ts'
 
 const FIELDS =
-  'topic body key jobName priority maxAttempts retry cron zone every missed maxMissed'.split(' ')
+  'topic body key id jobName priority maxAttempts retry maxRunTime cron zone every missed maxMissed'.split(
+    ' ',
+  )
+
+/** How nsqd 0.7.0 and earlier refuse the fields that came later. */
+const NEWER_FIELD = /unknown field "(id|max_run_time)"/
 
 /** A set of schedules: a node's own, or its cluster's. */
 interface Store {
@@ -36,11 +41,13 @@ export async function setSchedule(
 ): Promise<TotalResult<ScheduleChange>> {
   const unknown = Object.keys(definition).find((field) => !FIELDS.includes(field))
   if (unknown !== undefined) invalid(`unknown field "${unknown}": expected ${FIELDS.join(', ')}`)
-  const { topic, body, jobName, maxAttempts, maxMissed, ...rest } = definition
+  const { topic, body, jobName, maxAttempts, maxRunTime, maxMissed, ...rest } = definition
   // JSON would turn NaN and Infinity into null, which means the default.
   if (Number.isNaN(maxMissed)) invalid('invalid maxMissed: NaN')
   for (const [field, value] of Object.entries({ priority: rest.priority, maxAttempts }))
     if (!Number.isFinite(value ?? 0)) invalid(`invalid ${field}: ${value}`)
+  for (const [field, value] of Object.entries({ id: rest.id, maxRunTime }))
+    if (typeof (value ?? '') !== 'string') invalid(`invalid ${field}: must be a string`)
   const text = typeof body === 'string' ? body : JSON.stringify(body)
   const request = {
     method: 'PUT',
@@ -51,6 +58,7 @@ export async function setSchedule(
       body: text,
       job_name: jobName,
       max_attempts: maxAttempts,
+      max_run_time: maxRunTime,
       max_missed: maxMissed,
     }),
   } as const
@@ -224,10 +232,21 @@ async function send<T extends object>(
     const store = byNode.get(node)!
     return parse(await operation.transport.request(node, requestOf(store)), store)
   })
+  checkFieldsKnown(operation)
   const result = operation.result(nodes)
   if (nodes.length === 0) throw errorOf(result.failed[0]!, result)
   const { node: _, ...total } = nodes[0]!
   return { ...(total as T), ...result }
+}
+
+/** @throws {AdminError} `NOT_SUPPORTED` if a node has refused a schedule because it is too old for a field. */
+export function checkFieldsKnown({ failed }: Operation): void {
+  for (const { node, code, message } of failed) {
+    const field = code === 'INVALID_SCHEDULE' ? NEWER_FIELD.exec(message)?.[1] : undefined
+    if (field === undefined) continue
+    const text = `nsqd ${node} lacks the schedule option ${field}: upgrade it to a release after 0.7.0`
+    throw new AdminError('NOT_SUPPORTED', text)
+  }
 }
 
 function errorOf({ node, code, message }: NodeFailure, result: AdminResult): AdminError {
@@ -249,10 +268,12 @@ function scheduleOf(
     topic,
     body,
     key,
+    ...(schedule.id && { id: schedule.id }),
     ...(schedule.job_name && { jobName: schedule.job_name }),
     ...(schedule.priority && { priority: schedule.priority }),
     ...(schedule.max_attempts && { maxAttempts: schedule.max_attempts }),
     ...(schedule.retry && { retry: schedule.retry }),
+    ...(schedule.max_run_time && { maxRunTime: schedule.max_run_time }),
     cron,
     zone,
     every,
@@ -267,6 +288,7 @@ function scheduleOf(
     runs: schedule.runs,
     requested: schedule.requested,
     skipped: schedule.skipped ?? undefined,
+    ...(schedule.overlaps && { overlaps: schedule.overlaps }),
     error: schedule.error || undefined,
   }
 }

@@ -82,6 +82,7 @@ export const FEATURES = [
   'fair_by',
   'schedules',
   'schedule_keys',
+  'schedule_ids',
   'restore',
   'when_expired',
   'jobs',

@@ -19,10 +19,12 @@ const FIELDS = [
   'topic',
   'body',
   'key',
+  'id',
   'job_name',
   'priority',
   'max_attempts',
   'retry',
+  'max_run_time',
   'replace',
   'cron',
   'zone',
@@ -43,10 +45,12 @@ export function scheduleRoutes(context: WriteContext): Route[] {
         ...rowOf(schedule),
         body: schedule.body,
         key: schedule.key,
+        id: schedule.id,
         job_name: schedule.jobName,
         priority: schedule.priority,
         max_attempts: schedule.maxAttempts,
         retry: schedule.retry,
+        max_run_time: schedule.maxRunTime,
       }
     }),
     changeRoute(gatekeeper, 'PUT', PATH, 'operator', (actor) => set(context, actor)),
@@ -77,7 +81,7 @@ async function list({ admin }: WriteContext): Promise<Schedules> {
 
 function rowOf(schedule: Schedule): ScheduleRow {
   const { name, topic, cron, zone, every, missed, maxMissed, owner, error, last } = schedule
-  const { paused, configured, replicated, runs } = schedule
+  const { paused, configured, replicated, runs, overlaps } = schedule
   return {
     name,
     topic,
@@ -93,6 +97,7 @@ function rowOf(schedule: Schedule): ScheduleRow {
     next: schedule.next.map((time) => Date.parse(time)),
     last: last === undefined ? undefined : Date.parse(last),
     runs,
+    overlaps: overlaps && { count: overlaps.count, last: Date.parse(overlaps.last) },
     error,
   }
 }
@@ -102,6 +107,7 @@ function set({ admin, actions }: WriteContext, actor: Actor): Promise<ActionResu
   const {
     job_name: jobName,
     max_attempts: maxAttempts,
+    max_run_time: maxRunTime,
     max_missed: maxMissed,
     replace = true,
     ...given
@@ -120,6 +126,7 @@ function set({ admin, actions }: WriteContext, actor: Actor): Promise<ActionResu
     body: given['body'],
     jobName,
     maxAttempts,
+    maxRunTime,
     maxMissed,
   } as ScheduleDefinition
   return actions.run(actor, { name: 'set_schedule', topic, detail: name, isPrivate: true }, () =>

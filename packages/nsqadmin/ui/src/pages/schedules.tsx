@@ -37,10 +37,13 @@ const COLUMNS: readonly Column<ScheduleRow>[] = [
     id: 'name',
     label: 'Schedule',
     sortBy: ({ name }) => name,
-    cell: ({ name, paused, error }) => (
+    cell: ({ name, paused, error, overlaps, last = 0 }) => (
       <>
         {name} <PausedLabel isPaused={paused} />
         {error === undefined ? undefined : <Badge tone="bad">failing</Badge>}
+        {overlaps !== undefined && overlaps.last > last ? (
+          <Badge tone="warn">last run skipped</Badge>
+        ) : undefined}
       </>
     ),
   },
@@ -73,7 +76,16 @@ const COLUMNS: readonly Column<ScheduleRow>[] = [
     label: 'Runs',
     isNumber: true,
     sortBy: ({ runs }) => runs,
-    cell: ({ runs }) => formatCount(runs),
+    cell: ({ runs, overlaps }) => (
+      <>
+        {formatCount(runs)}
+        {overlaps === undefined ? undefined : (
+          <div title={`Its id was still pending, last at ${withZone(overlaps.last)}`}>
+            {formatCount(overlaps.count)} skipped
+          </div>
+        )}
+      </>
+    ),
   },
   {
     id: 'owner',

@@ -24,6 +24,7 @@ export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
   const [maxMissed, setMaxMissed] = useState(schedule.max_missed ?? 100)
   const [body, setBody] = useState(schedule.body ?? '')
   const [key, setKey] = useState(schedule.key ?? '')
+  const [id, setId] = useState(schedule.id ?? '')
   const isInterval = /^(\d[\d.]* ?[a-z]+ ?)+$/.test(when.trim())
   const saving = useMutation({
     mutationFn: () =>
@@ -33,10 +34,12 @@ export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
         missed,
         replace: schedule.name !== undefined,
         ...(key !== '' && { key }),
+        ...(id !== '' && { id }),
         job_name: schedule.job_name,
         priority: schedule.priority,
         max_attempts: schedule.max_attempts,
         retry: schedule.retry,
+        max_run_time: schedule.max_run_time,
         ...(isInterval ? { every: when.trim() } : { cron: when, zone }),
         ...(missed === 'all' && { max_missed: maxMissed }),
       }),
@@ -69,6 +72,9 @@ export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
           )}
           <Field label="Key (optional)">
             <TextInput value={key} onText={setKey} />
+          </Field>
+          <Field label="Skip while this id is pending">
+            <TextInput value={id} onText={setId} placeholder="optional" />
           </Field>
           <Field label="Missed runs">
             <select

@@ -42,7 +42,7 @@ export const SCHEDULES = {
   'POST /schedule/run': {
     summary: "Publish a schedule's message now",
     notes:
-      'Waits up to 5 s for the message to be published. If `requested` in the response is not 0, the message is published later.',
+      "Waits up to 5 s for the message to be published. If `requested` in the response is not 0, the message is published later. While a message with the schedule's `id` is pending, nothing is published, and the response is `SCHEDULE_CONFLICT`.",
     ...onSchedule,
     optional: { ...onSchedule.optional, ...requestId },
   },
