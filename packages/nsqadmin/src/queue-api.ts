@@ -33,6 +33,8 @@ export interface QueueRow extends JobCounts {
   readonly topic_paused: boolean
   /** When its hold ends; null without one. */
   readonly held_until: number | null
+  /** When its rate lets the next waiting job start; null unless jobs are waiting for that. */
+  readonly rate_limited_until: number | null
 }
 
 /** `GET /api/summary/queues`, served from the last sample. */

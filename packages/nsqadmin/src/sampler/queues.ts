@@ -22,17 +22,21 @@ export function queueSummaries(sample: Sample, departed: readonly string[]): Que
     ...departed,
   ]
   const holds = holdsIn(reports)
+  const rateWaits = rateWaitsIn(reports)
   const leaderless = new Set<string>()
   const queues = queueNames(sample).map(({ topic, channel }): QueueRow => {
     const partitions = partitionsOf(reports, topic)
     // Only its leader reports a partition's depth. A node that leads none has none of the jobs.
     const isLed = partitions.every(({ depth }) => depth !== null)
     if (!isLed) leaderless.add(`some partitions of ${topic} were not counted`)
+    const totals = totalsOf(sample.state, { topic, channel })
+    const rateWait = totals.waiting > 0 ? rateWaits.get(`${topic}/${channel}`) : undefined
     return {
-      ...totalsOf(sample.state, { topic, channel }),
+      ...totals,
       finished: keptIn(reports, recordTopicName(topic, channel)),
       dead: keptIn(reports, deadTopicName(topic, channel)) ?? 0,
       held_until: holds.get(`${topic}/${channel}`) ?? null,
+      rate_limited_until: rateWait ?? null,
       complete: partitions.length > 0 ? isLed : gaps.length === 0,
     }
   })
@@ -54,7 +58,7 @@ function queueNames({ nodes }: Sample): QueueName[] {
 function totalsOf(
   state: ClusterState,
   { topic, channel }: QueueName,
-): Omit<QueueRow, 'finished' | 'dead' | 'held_until' | 'complete'> {
+): Omit<QueueRow, 'finished' | 'dead' | 'held_until' | 'rate_limited_until' | 'complete'> {
   const ofTopic = state.topics.get(topic)
   const stats = ofTopic?.channels.get(channel)?.shown ?? new QueueStats()
   return {
@@ -85,6 +89,18 @@ function holdsIn(reports: readonly NodeReport[]): Map<string, number> {
     for (const { channel, until } of flow.timed_pauses ?? []) {
       const name = `${flow.topic_name}/${channel}`
       ends.set(name, Math.max(ends.get(name) ?? 0, Date.parse(until)))
+    }
+  }
+  return ends
+}
+
+/** When a used-up rate next allows a delivery, by `topic/channel`. Nodes with a share each may differ, and the first counts. */
+function rateWaitsIn(reports: readonly NodeReport[]): Map<string, number> {
+  const ends = new Map<string, number>()
+  for (const flow of reports.flatMap((report) => report.flow ?? [])) {
+    for (const { channel, until } of flow.rate_waits ?? []) {
+      const name = `${flow.topic_name}/${channel}`
+      ends.set(name, Math.min(ends.get(name) ?? Infinity, Date.parse(until)))
     }
   }
   return ends

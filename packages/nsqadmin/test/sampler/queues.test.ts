@@ -46,6 +46,21 @@ void suite('the summary of queues', () => {
     assert.deepEqual([queue?.waiting, queue?.topic_paused, queue?.complete], [7, true, true])
   })
 
+  void test('says until when jobs wait for the rate, if any are waiting', () => {
+    const untilOf = (...topics: object[]) => {
+      const sample = sampleOf(topics, topics)
+      for (const [i, { topics: ofNode }] of sample.nodes.entries()) {
+        const rate_waits = [
+          { channel: 'workers', until: new Date(9_000 - i * 1_000).toISOString() },
+        ]
+        ofNode.take({ start_time: 1, topics, flow: [{ topic_name: 'mail', rate_waits }] }, 0)
+      }
+      return queueSummaries(sample, []).queues[0]!.rate_limited_until
+    }
+    assert.equal(untilOf(MAIL), 8_000)
+    assert.equal(untilOf(topic('mail', { channel_name: 'workers', declared: true })), null)
+  })
+
   void test('counts records as finished jobs, and not as backlog', () => {
     const records = topic(recordTopicName('mail', 'workers')!, { channel_name: 'kept', depth: 50 })
     const sample = sampleOf([MAIL, records], [records])

@@ -8,6 +8,7 @@ import { ClientRisks } from './client-risks.ts'
 import { Discards } from './discards.ts'
 import { Filters } from './filters.ts'
 import { Pointers } from './pointers.ts'
+import { rateWaitsOf } from './rate-waits.ts'
 import { Refusals } from './refusals.ts'
 import { Stalls } from './stalls.ts'
 import { timedPausesOf } from './timed-pauses.ts'
@@ -68,6 +69,7 @@ export class FlowMonitor {
     const stalls = this.#stalls.sample(topic, nowMs)
     const waits = this.#waits.sample(topic, this.#broker.clock.wallMs())
     const pauses = timedPausesOf(topic, this.#broker.clock.wallMs())
+    const rateWaits = rateWaitsOf(topic, this.#broker.clock.wallMs())
     const discards = this.#discards.sample(topic, nowMs)
     const pointers = this.#pointers.sample(topic, nowMs)
     const fields = this.#filters.sample(topic, nowMs)
@@ -76,6 +78,7 @@ export class FlowMonitor {
       ...(stalls.length > 0 && { stalls }),
       ...(waits.length > 0 && { waits }),
       ...(pauses.length > 0 && { timed_pauses: pauses }),
+      ...(rateWaits.length > 0 && { rate_waits: rateWaits }),
       ...(discards.length > 0 && { discards }),
       ...(pointers.length > 0 && { unmatched_pointers: pointers }),
       ...(fields.length > 0 && { missing_filter_fields: fields }),

@@ -127,6 +127,10 @@ const TIMED_PAUSE = object({
   set_by: setBy,
   scope: text('Where it is set: on the `topic` or the `channel`.'),
 })
+const RATE_WAIT = object({
+  channel: text(),
+  until: text('When the rate allows the next delivery.'),
+})
 const UNMATCHED = object(
   {
     channel,
@@ -165,6 +169,10 @@ export const FLOW = object(
     ),
     waits: list(WAIT, 'The channels that have the setting `alert_after`.'),
     timed_pauses: list(TIMED_PAUSE, 'The channels whose `hold_until` is in the future.'),
+    rate_waits: list(
+      RATE_WAIT,
+      'The channels that have used up their `rate` for now, whether or not messages are waiting.',
+    ),
     discards: list(
       DISCARD,
       'Messages that were discarded in the last hour, or lost since the node started.',

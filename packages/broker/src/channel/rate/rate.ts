@@ -58,6 +58,12 @@ export class Rate implements RateLimit, AlarmTarget {
     return room
   }
 
+  /** How long until a message may be delivered; 0 if one may be now. */
+  get waitMs(): number {
+    const fullMs = ((1 - ROUNDING - this.#tokens) * 1_000) / this.#perSecond
+    return Math.max(this.#countedMs + fullMs - this.#clock.now(), 0)
+  }
+
   take(count: number): void {
     this.#tokens -= count
   }
@@ -149,6 +155,19 @@ export class Quota implements RateLimit, AlarmTarget {
     if (this.#used < this.#count) return this.#count - this.#used
     this.#alarms.set(this, slices[0]!.lastMs + this.#periodMs)
     return 0
+  }
+
+  /** How long until a message may be delivered; 0 if one may be now. */
+  get waitMs(): number {
+    let used = this.#used
+    let freeMs = -Infinity
+    // After the quota was lowered, more than one slice may have to expire.
+    for (const { lastMs, count } of this.#slices) {
+      if (used < this.#count) break
+      used -= count
+      freeMs = lastMs + this.#periodMs
+    }
+    return Math.max(freeMs - this.#clock.now(), 0)
   }
 
   take(count: number): void {

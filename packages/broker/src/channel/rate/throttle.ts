@@ -46,6 +46,14 @@ export class Throttle {
     return this.#settings.holdUntilMs > this.#context.clock.wallMs()
   }
 
+  /**
+   * How long until `rate` allows a delivery; 0 if it does now. With `rate_scope=cluster` the keeper
+   * knows that, and another node knows a quota's use as of its last request.
+   */
+  get rateWaitMs(): number {
+    return this.#rate?.waitMs ?? 0
+  }
+
   /** Counts the deliveries that a log has made on another node. */
   takeOver(usage: QuotaUsage): void {
     this.quota?.raiseTo(usage)

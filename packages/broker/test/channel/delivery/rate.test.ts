@@ -188,3 +188,25 @@ test('without replication, a rate for the cluster is divided by rate_nodes', () 
   ]
   assert.deepEqual(all.map(deliveredInAMinute), [60, 3, 2, 10])
 })
+
+test('a channel tells how long its rate makes it wait', () => {
+  const broker = withSettings({ rate: '4/h' })
+  const { throttle } = broker.c
+  const consumer = broker.consume()
+  for (let i = 0; i < 4; i++) {
+    assert.equal(throttle.rateWaitMs, 0)
+    broker.pub('a')
+    broker.run()
+    consumer.finishAll()
+    broker.advance(600_000)
+  }
+  const minutes = (): number => Math.round(throttle.rateWaitMs / 60_000)
+  assert.equal(minutes(), 20)
+  broker.t.changeSettings({ rate: '2/h' })
+  assert.equal(minutes(), 40)
+
+  broker.t.changeSettings({ rate: 0.1 })
+  broker.pub('b', 'c')
+  broker.advance(4_000)
+  assert.equal(Math.round(throttle.rateWaitMs / 1_000), 6)
+})

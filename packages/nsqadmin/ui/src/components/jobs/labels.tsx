@@ -20,6 +20,11 @@ export function StateLabel({ job }: { readonly job: JobFacts }) {
   return <Badge tone={tone}>{stateText(job)}</Badge>
 }
 
+/** With a high rate, the next job has started before the page shows its time. */
+function rateWaitText(untilMs: number, nowMs: number): string {
+  return `waits for its rate${untilMs > nowMs ? ` until ${formatDate(untilMs)}` : ''}`
+}
+
 /** Everything that keeps a queue's jobs from running. */
 export function QueueLabels({ queue }: { readonly queue: QueueRow }) {
   return (
@@ -28,6 +33,9 @@ export function QueueLabels({ queue }: { readonly queue: QueueRow }) {
       {queue.topic_paused ? <Badge tone="warn">topic paused</Badge> : undefined}
       {queue.held_until === null ? undefined : (
         <Badge tone="warn">held until {formatDate(queue.held_until)}</Badge>
+      )}
+      {queue.rate_limited_until === null ? undefined : (
+        <Badge tone="warn">{rateWaitText(queue.rate_limited_until, Date.now())}</Badge>
       )}
       {queue.complete && queue.client_count === 0 ? <Badge>no workers</Badge> : undefined}
     </>
