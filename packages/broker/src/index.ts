@@ -73,10 +73,15 @@ export type { Topic } from './topic/topic.ts'
 
 // Topic and channel settings.
 export type { Setting, SettingLimits, RawValue } from './settings/values/kinds.ts'
-export { MAX_PARTITIONS } from './settings/table.ts'
+export { type ChannelValues, MAX_PARTITIONS } from './settings/table.ts'
 export { checkRule, TopicRules } from './settings/rules.ts'
 export type { TopicRule } from './settings/rules.ts'
-export { checkFilterable, checkProtectable, effectWarnings } from './settings/effects.ts'
+export {
+  attemptsWarning,
+  checkFilterable,
+  checkProtectable,
+  effectWarnings,
+} from './settings/effects.ts'
 export { maySkip, protectorOf } from './topic/protection.ts'
 export {
   CHANNEL_SETTINGS,

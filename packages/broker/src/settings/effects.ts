@@ -4,7 +4,7 @@
 import { formatDuration, isEphemeralName, parseDuration } from '@tsq/protocol'
 
 import { isDeadLetterTopic, isKeptTopic, KEPT } from '../base/dead-letter-names.ts'
-import { type SettingOverrides, SettingsError } from './overrides.ts'
+import { CLIENT_MAX_ATTEMPTS, type SettingOverrides, SettingsError } from './overrides.ts'
 import type { ChannelValues, TopicValues } from './table.ts'
 import { maxDeferMs, maxInFlightMs, type TimeFlags } from './values/time-limits.ts'
 
@@ -13,40 +13,44 @@ export interface SettingsScope {
   /** The topic's name, or a pattern of the configuration file. */
   readonly name: string
   readonly topic: TopicValues
-  readonly channel: ChannelValues
+  /** The channels that the change is for, or what a new one would have. At least one. */
+  readonly channels: readonly ChannelValues[]
   readonly flags: TimeFlags
-  /** Whether something other than the change provides the node count for `rate_scope=cluster`. */
+  /** Whether `rate_scope=cluster` has its node count, or needs none. */
   readonly knowsNodeCount: boolean
 }
 
-/** Warns only about the settings that `change` names, so that an unrelated change is quiet. */
+/**
+ * Warns only about the settings that `change` names, so that an unrelated change is quiet. A setting
+ * lacks its effect only if it does so on every channel, while a loss on one channel is enough.
+ */
 export function effectWarnings(change: SettingOverrides, scope: SettingsScope): string[] {
-  const { name, topic, channel, flags, knowsNodeCount } = scope
+  const { name, topic, channels, knowsNodeCount } = scope
   const names = (...settings: string[]): boolean => settings.some((one) => one in change)
-  const isLimited = channel.maxDepth.messages < Infinity || channel.maxDepth.bytes < Infinity
   const checks: readonly (readonly [applies: boolean, text: string])[] = [
     [
       names('fair_by', 'max_per_key', 'fair_weights') &&
-        channel.fairBy === 'off' &&
-        (channel.maxPerKey > 0 || channel.fairWeights.length > 0),
+        channels.every(({ fairBy }) => fairBy === 'off') &&
+        channels.some(({ maxPerKey, fairWeights }) => maxPerKey > 0 || fairWeights.length > 0),
       'max_per_key and fair_weights have no effect without fair_by',
     ],
     [
       names('max_depth', 'when_full') &&
         isDeadLetterTopic(name) &&
-        isLimited &&
-        channel.whenFull === 'refuse',
+        channels.some(
+          ({ maxDepth, whenFull }) =>
+            whenFull === 'refuse' && (maxDepth.messages < Infinity || maxDepth.bytes < Infinity),
+        ),
       'max_depth does not refuse dead letters; set when_full=drop_oldest to limit them',
     ],
     [
       names('force_retry', 'retry') &&
-        channel.forceRetry &&
-        channel.retry === 'off' &&
-        !channel.messageRetries,
+        channels.some(({ forceRetry }) => forceRetry) &&
+        channels.every((one) => !one.forceRetry || (one.retry === 'off' && !one.messageRetries)),
       'force_retry has no effect without retry',
     ],
     [
-      change['rate_scope'] === 'cluster' && !knowsNodeCount && !names('rate_nodes'),
+      change['rate_scope'] === 'cluster' && !knowsNodeCount,
       'the topic is not replicated, so rate_scope=cluster needs the number of nodes in rate_nodes',
     ],
     [
@@ -54,27 +58,51 @@ export function effectWarnings(change: SettingOverrides, scope: SettingsScope): 
       'track_ids has no effect without dedupe_by',
     ],
     [
-      names('keep_finished') && channel.keepFinished !== 'off' && isEphemeralName(name),
+      names('keep_finished') &&
+        channels.some(({ keepFinished }) => keepFinished !== 'off') &&
+        isEphemeralName(name),
       'keep_finished has no effect on an ephemeral topic',
     ],
   ]
   return [
+    ...attemptsWarning(change, channels),
     ...checks.filter(([applies]) => applies).map(([, text]) => text),
-    ...ceilingWarnings(change, flags),
+    ...ceilingWarnings(change, scope),
   ]
 }
 
-/** Names the flags that keep these values from having their full effect. */
-function ceilingWarnings(change: SettingOverrides, flags: TimeFlags): string[] {
+/** Warns if the change leaves a channel with more attempts than NSQ's clients make, and shows them the count. */
+export function attemptsWarning(
+  change: SettingOverrides,
+  channels: readonly Pick<ChannelValues, 'maxAttempts' | 'maxReportedAttempts'>[],
+): string[] {
+  const isRaised = Number(change['max_attempts']) > CLIENT_MAX_ATTEMPTS
+  if (!isRaised && !('max_reported_attempts' in change)) return []
+  const exposed = channels.find(
+    ({ maxAttempts, maxReportedAttempts: highest }) =>
+      maxAttempts > CLIENT_MAX_ATTEMPTS && (highest === 0 || highest > CLIENT_MAX_ATTEMPTS),
+  )
+  if (exposed === undefined) return []
+  return [
+    `max_attempts=${exposed.maxAttempts}: go-nsq and pynsq finish a message unprocessed after ${CLIENT_MAX_ATTEMPTS} attempts by default, so it is lost instead of dead-lettered. Use ${CLIENT_MAX_ATTEMPTS} or less, or raise the clients' limit, or set max_reported_attempts=${CLIENT_MAX_ATTEMPTS}`,
+  ]
+}
+
+/** Names the flags that keep these values from having their full effect. Another value may hide one. */
+function ceilingWarnings(
+  change: SettingOverrides,
+  { topic, channels, flags }: SettingsScope,
+): string[] {
   const delayFlag = flags.maxDeferTimeoutMs === undefined ? 'max-req-timeout' : 'max-defer-timeout'
+  const runTimeMs = Math.max(...channels.map(({ maxRunTimeMs }) => maxRunTimeMs))
   const ceilings = [
-    ['max_delay', delayFlag, maxDeferMs],
-    ['max_run_time', 'max-msg-timeout', maxInFlightMs],
+    ['max_delay', topic.maxDelayMs, delayFlag, maxDeferMs],
+    ['max_run_time', runTimeMs, 'max-msg-timeout', maxInFlightMs],
   ] as const
-  return ceilings.flatMap(([name, flag, limitOf]) => {
+  return ceilings.flatMap(([name, effectiveMs, flag, limitOf]) => {
     const wantedMs = parseDuration(String(change[name])) ?? 0
     const limitMs = limitOf(flags, wantedMs)
-    if (wantedMs <= limitMs) return []
+    if (Math.min(wantedMs, effectiveMs) <= limitMs) return []
     return `${name}=${change[name]} is limited to ${formatDuration(limitMs)} by nsqd's --${flag}`
   })
 }

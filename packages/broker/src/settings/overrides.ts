@@ -145,7 +145,8 @@ export function parseSettingsJson(text: string): unknown {
 }
 
 /**
- * Warns about valid values that may not do what the user expects.
+ * Warns about valid values that may not be read as the user expects. What depends on other settings is
+ * in `effects.ts`.
  *
  * @param given by name, as the user wrote them.
  */
@@ -153,15 +154,7 @@ export function warningsOf(given: Readonly<Record<string, unknown>>): string[] {
   const rows = Object.entries(given).map(
     ([spelling, raw]) => [allRows.get(spelling.replaceAll('-', '_')), raw] as const,
   )
-  const hidesAttempts = rows.some(([row, raw]) => {
-    const highest = row === channelTable.maxReportedAttempts ? Number(raw) : 0
-    return highest > 0 && highest <= CLIENT_MAX_ATTEMPTS
-  })
-  return rows.flatMap(([row, raw]) =>
-    row === undefined || (hidesAttempts && row === channelTable.maxAttempts)
-      ? []
-      : (warningFor(row, raw) ?? []),
-  )
+  return rows.flatMap(([row, raw]) => (row === undefined ? [] : (warningFor(row, raw) ?? [])))
 }
 
 function warningFor(row: Setting<unknown>, raw: unknown): string | undefined {
@@ -180,8 +173,7 @@ function warningFor(row: Setting<unknown>, raw: unknown): string | undefined {
   if (row.kind === 'duration' && typeof raw !== 'string') {
     return `${setting} has no unit and is read as milliseconds: ${formatDuration(value)}. Write "${value}s" for seconds`
   }
-  if (row !== channelTable.maxAttempts || value <= CLIENT_MAX_ATTEMPTS) return undefined
-  return `${setting}: go-nsq and pynsq finish a message unprocessed after ${CLIENT_MAX_ATTEMPTS} attempts by default, so it is lost instead of dead-lettered. Use ${CLIENT_MAX_ATTEMPTS} or less, or raise the clients' limit, or set max_reported_attempts=${CLIENT_MAX_ATTEMPTS}`
+  return undefined
 }
 
 /** Applies a patch. A null value removes the override. */

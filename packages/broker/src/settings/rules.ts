@@ -51,7 +51,7 @@ export class TopicRules {
     return effectWarnings(overrides, {
       name: match,
       topic: topicValues(all, limits),
-      channel: channelValues(all, limits),
+      channels: [channelValues(all, limits)],
       flags: limits,
       knowsNodeCount: this.#hasReplication || 'rate_nodes' in all,
     })

@@ -7,6 +7,7 @@ import { NO_DEAD_LIMITS, withDeadLimits } from './dead-limits.ts'
 import { refuseNewer } from '../base/newer-format.ts'
 import { type SettingsCopy, type SharedPauses, sharedPausesIn } from './copy.ts'
 import { DECLARED, HOLD_UNTIL, holdEndOf, splitDeclared } from './declared.ts'
+import { attemptsWarning } from './effects.ts'
 import type { RawValue } from './values/kinds.ts'
 import type { TopicRules } from './rules.ts'
 import {
@@ -453,6 +454,9 @@ export class TopicSettings {
     // Written by hand, so an entry that makes no sense is a typo and not from a newer release.
     if (this.ignored.length > 0) this.#fileDamaged('it has invalid entries')
     this.#warnings.push(...[file.topic, ...Object.values(file.channels)].flatMap(warningsOf))
+    this.#warnings.push(...attemptsWarning(this.#topic, [this.forChannel()]))
+    for (const [name, own] of this.#channels)
+      this.#warnings.push(...attemptsWarning(own, [this.forChannel(name as ChannelName)]))
   }
 
   #fileDamaged(reason: string): void {

@@ -22,10 +22,12 @@ import {
 } from '@tsq/cluster'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
+import { untrackedIdWarning } from '../schedules/headers.ts'
 import type { Schedules } from '../schedules/schedules.ts'
 import { DeclaredRecord, INITIAL, withInitial } from './declared-record.ts'
 import { merge, type Scope, type Values, type Wanted } from './merge.ts'
 import { outsideWarning } from './outside-warning.ts'
+import { areOfQueue, needsRateScope, WHOLE_QUEUE } from './rate-scope.ts'
 import { declareSchedules, type WantedSchedules } from './schedules.ts'
 import { isForTopic, select } from './scopes.ts'
 import { isVersioned, SCHEDULES, versionOf, withVersion } from './versions.ts'
@@ -70,6 +72,7 @@ export class Declaration {
   #wasTopicDeclared = false
   /** Whether `partitions` is more than a default. Only then does a later declaration try it again. */
   #statesPartitions = false
+  #isOfQueue = false
   /** The incarnation that the client has named, if this node did not know it at first. */
   #unknownIncarnation: string | undefined
   /** Whether a write has shown that the declaration is a repeat after all. */
@@ -206,6 +209,7 @@ export class Declaration {
 
   /** The overrides with which to create the channel, so that it has them before this declaration is applied. */
   initialValues(given: Wanted): Values {
+    this.#isOfQueue ||= areOfQueue(given.settings)
     const wantsPartitions =
       this.#isReplicated && Boolean({ ...given.defaults, ...given.settings }['partitions'])
     const { change } = this.#planChannel(
@@ -250,11 +254,20 @@ export class Declaration {
     return Object.fromEntries(Object.entries(own).filter(([name]) => !implied.includes(name)))
   }
 
+  /** Decided for each write, since a new node may learn of the queue's earlier rate only from the catalog. */
+  #withRateScope(wanted: Wanted): Wanted {
+    if (!this.#isOfQueue || !needsRateScope(this.topic, this.#channel, wanted)) return wanted
+    // The catalog refuses the setting while a node runs 0.4.0, and the queue must start all the same.
+    const peers = this.#isReplicated ? this.#host.replication!.coordinator?.peers : undefined
+    if (peers?.lacking('job_options').length) return wanted
+    return { ...wanted, defaults: { ...wanted.defaults, ...WHOLE_QUEUE } }
+  }
+
   #planChannel(wanted: Wanted): Plan {
     const { settings } = this.topic
     const ofTopic = settings.view().own
     const { own } = settings.view(this.#channel)
-    const [allowed, warnings] = this.#withoutNarrowing(wanted)
+    const [allowed, warnings] = this.#withoutNarrowing(this.#withRateScope(wanted))
     const plan = this.#merge(allowed, {
       own: this.#chosenOverrides,
       inherited: (name) => ofTopic[name] ?? settings.configured(name),
@@ -271,6 +284,7 @@ export class Declaration {
   async applySettings(given: Wanted, isDryRun = false): Promise<void> {
     const stated = Object.keys(given.settings)
     this.#statesPartitions = stated.includes('partitions')
+    this.#isOfQueue = areOfQueue(given.settings)
     this.#earlier = this.#stored.exists ? this.#stored.versions : undefined
     this.#wasTopicDeclared = DECLARED in this.topic.settings.view().own
     if (!this.#isReplicated && given.settings['partitions'])
@@ -371,6 +385,9 @@ export class Declaration {
 
   async applySchedules(schedules: Schedules, wanted: WantedSchedules): Promise<void> {
     if (this.#wasRepeat) return
+    for (const [name, { id }] of Object.entries(wanted))
+      for (const text of untrackedIdWarning(id ?? undefined, this.topic))
+        this.warnings.push(`schedule ${name}: ${text}`)
     if (this.#version > 0) await this.#recordVersion([SCHEDULES])
     await declareSchedules(schedules, this.#name, wanted, {
       warnings: this.warnings,

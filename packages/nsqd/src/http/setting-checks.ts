@@ -1,6 +1,7 @@
 // The checks that every route applies to a change of settings.
 
 import {
+  type ChannelValues,
   checkFilterable,
   checkProtectable,
   checkSettings,
@@ -15,7 +16,7 @@ import {
 } from '@tsq/broker'
 import { featureFor } from '@tsq/cluster'
 import { HttpError, nearest } from '@tsq/daemon'
-import type { ChannelName } from '@tsq/protocol'
+import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 import { typographyHint } from '@tsq/protocol/values'
 
 import type { AdminHost } from './params.ts'
@@ -57,6 +58,22 @@ export function checkChange(
   }
 }
 
+/** The channels whose settings a change is for. Without any, `undefined` stands for a new one. */
+function channelsUnder(
+  { name, channels }: Topic,
+  channel: ChannelName | undefined,
+): (ChannelName | undefined)[] {
+  if (channel !== undefined) return [channel]
+  if (isDeadLetterTopic(name)) return [KEPT]
+  const durable = [...channels.keys()].filter((one) => !isEphemeralName(one))
+  return durable.length > 0 ? durable : [undefined]
+}
+
+/** The settings in effect on each channel that a change is for. */
+export function settingsUnder(topic: Topic, channel: ChannelName | undefined): ChannelValues[] {
+  return channelsUnder(topic, channel).map((name) => topic.settings.forChannel(name))
+}
+
 /**
  * Names the values of an applied change that lack their effect, here or on an older node.
  *
@@ -71,9 +88,13 @@ export function warningsAfter(
 ): string[] {
   const { name, settings, isReplicated } = topic
   const flags = broker.topicRules.limits
-  const ofChannel = settings.forChannel(channel ?? (isDeadLetterTopic(name) ? KEPT : undefined))
+  const channels = settingsUnder(topic, channel)
+  const hasNodeCount = (one: ChannelName | undefined): boolean => {
+    const { own, from } = settings.view(one)
+    return 'rate_nodes' in own || 'rate_nodes' in from
+  }
   const needed: [setting: string, feature: Feature][] = []
-  if (FAIRNESS.some((one) => one in values) && ofChannel.fairBy !== 'off')
+  if (FAIRNESS.some((one) => one in values) && channels.some(({ fairBy }) => fairBy !== 'off'))
     needed.push(['fair_by', 'fair_by'])
   if (values['when_expired'] === 'dead_letter') needed.push(['when_expired', 'when_expired'])
   for (const [setting, value] of Object.entries(values)) {
@@ -92,9 +113,10 @@ export function warningsAfter(
     ...effectWarnings(values, {
       name,
       topic: settings.forTopic(),
-      channel: ofChannel,
+      channels,
       flags,
-      knowsNodeCount: knowsNodeCount || isReplicated,
+      knowsNodeCount:
+        knowsNodeCount || isReplicated || channelsUnder(topic, channel).every(hasNodeCount),
     }),
     ...needed.flatMap(([setting, feature]) =>
       (peers?.lacking(feature) ?? []).map(

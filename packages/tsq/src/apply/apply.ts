@@ -2,6 +2,7 @@
 
 import { Admin, type AdminOptions } from '@tsq/admin/api'
 
+import { warnOfAttempts } from './attempts.ts'
 import { makeChanges, repartitions } from './changes.ts'
 import { checkPlan, fitToCluster, isReadOnly } from './checks.ts'
 import { type Loss, lossesOf, lossLine, withoutLoss } from './losses.ts'
@@ -29,6 +30,7 @@ export async function prepare(
 ): Promise<CheckedPlan> {
   const { topology, notes } = await fitToCluster(cluster, file)
   const plan = await makePlan(cluster, topology)
+  await warnOfAttempts(cluster, topology, plan)
   if (isDryRun && (await isReadOnly(cluster, plan))) {
     notes.push(
       'the changes were not checked for refusals or losses, which needs the permission "declare"',
@@ -92,8 +94,6 @@ export async function applyAtStart(options: AdminOptions, topology: Topology): P
 
 /** nsqd repeats some of the file's warnings, without their place. */
 export function allWarnings(cluster: RunningCluster, { warnings }: Topology): string[] {
-  const further = [...cluster.warnings].filter(
-    (text) => !warnings.some((one) => one.endsWith(text)),
-  )
-  return [...warnings, ...further]
+  const all = [...warnings, ...cluster.warnings]
+  return all.filter((text) => !all.some((one) => one.endsWith(`] ${text}`)))
 }

@@ -3,14 +3,15 @@ import { hasGuaranteedBacklog } from '../../responses/merging.ts'
 import { DECLARED } from '../../responses/settings.ts'
 import { statsIn } from '../../responses/stats/index.ts'
 import type { Declaration, Declared } from '../job-types.ts'
-import type { OnNode, Operation } from '../operation.ts'
+import type { Operation } from '../operation.ts'
 import { statsParams } from '../transport.ts'
 import type { AdminResult, TotalResult } from '../types.ts'
 import { excuseAbsent } from './absent-nodes.ts'
+import { divideRate, isInCatalog } from './divide-rate.ts'
 import { refusePartialWidening } from './filters.ts'
 import { createChannel } from './positions.ts'
 import { requireOnAll, takeRefusals } from './refusals.ts'
-import { nodesForSchedules } from './schedules.ts'
+import { checkFieldsKnown, nodesForSchedules } from './schedules.ts'
 import { portableSettings } from './settings.ts'
 
 export async function declare(
@@ -67,6 +68,7 @@ export async function declare(
     operation.warnings.push(...declared.warnings)
     return declaredOf(declared)
   })
+  checkFieldsKnown(operation)
   await divideRate(operation, { topic, channel }, nodes)
   if (nodes.length > 0 && nodes.every(isInCatalog)) excuseAbsent(operation)
   if (nodes.some(({ settings }) => Number(settings['partitions']) > 0)) operation.excuseMissed()
@@ -125,6 +127,7 @@ export async function startDeclared(
     }),
   } as const
   await trial.each(able, (node) => trial.transport.request(node, request))
+  checkFieldsKnown(trial)
   if (takeRefusals(step, trial)) return step.result([])
 
   const isSupported = [...features.values()].every((list) => list.includes('create_with'))
@@ -133,35 +136,6 @@ export async function startDeclared(
   // Another instance of the application was faster there.
   step.takeFailed('CHANNEL_EXISTS')
   return step.result(nodes)
-}
-
-function isInCatalog({ incarnation }: { readonly incarnation?: string | undefined }): boolean {
-  return incarnation?.startsWith('catalog.') === true
-}
-
-/** Nodes that do not replicate cannot count a rate together, so each is told how many they are. */
-async function divideRate(
-  operation: Operation,
-  params: { readonly topic: string; readonly channel: string },
-  nodes: readonly OnNode<Declared>[],
-): Promise<void> {
-  const down = operation.failed.filter(({ kind }) => kind === 'nsqd').length
-  const seesAll = operation.transport.lookupds.length > 0 && operation.failed.length === 0
-  const counts = new Map<string, number>()
-  for (const { node, settings, incarnation } of nodes) {
-    const isReplicated = isInCatalog({ incarnation })
-    const count = isReplicated ? 1 : nodes.length + down
-    const known = Number(settings['rate_nodes'])
-    const isOutdated = count > known || (count < known && (seesAll || isReplicated))
-    if (settings['rate_scope'] === 'cluster' && isOutdated) counts.set(node, count)
-  }
-  await operation.each([...counts.keys()], async (node) => {
-    const body = JSON.stringify({ settings: { rate_nodes: counts.get(node) } })
-    const request = { method: 'PUT', path: '/channel/declare', params, body } as const
-    operation.warnings.push(
-      ...readAs(DECLARED, await operation.transport.request(node, request)).warnings,
-    )
-  })
 }
 
 async function statsOf(

@@ -15,6 +15,7 @@ import type {
   TopicSettingsOptions,
 } from '../types.ts'
 import { excuseIfInCatalog } from './absent-nodes.ts'
+import { divideOperatorsRate } from './divide-rate.ts'
 import { refusePartialWidening } from './filters.ts'
 import { isRefusal, requireOnAll, takeRefusals } from './refusals.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
@@ -64,6 +65,7 @@ export async function changeSettings(
   const nodes = await putUnlessRefused(operation, able, params, body)
   if (nodes.length === 0 && operation.failed.some(isRefusal)) return operation.result([])
   operation.expectTarget(nodes, topic, channel)
+  if (change['rate']) await divideOperatorsRate(operation, topic, channel, nodes)
   const changed = nodes.map(({ node }) => node)
   const copies = await spreadSettings(operation, {
     topic,

@@ -1,5 +1,6 @@
 import type { ResponseBody } from '@tsq/admin/responses'
 import {
+  type ChannelValues,
   DECLARED,
   decodeDeclared,
   HOLD_UNTIL,
@@ -16,10 +17,11 @@ import { parseTime } from '@tsq/protocol/values'
 import { catalogWarnings, changeTopic } from './cluster-changes.ts'
 import { widensFilter } from '../../declare/widening.ts'
 import { checkFilterChange, previewOf } from './filter-changes.ts'
+import { declareRateScope } from './first-rate.ts'
 import { checkInitial, createChannels, permittedChannels } from './initial-settings.ts'
 import { invalidArg } from '../spec/parameter.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
-import { checkChange, settingsIn, warningsAfter } from '../setting-checks.ts'
+import { checkChange, settingsIn, settingsUnder, warningsAfter } from '../setting-checks.ts'
 import { outsideWarning } from '../../declare/outside-warning.ts'
 import { checkPartitionable } from './partitioning.ts'
 
@@ -82,6 +84,14 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         if (pending !== undefined && !mustNotWait) await pending
         if (opened?.isExiting === true) throw new HttpError(404, 'TOPIC_NOT_FOUND')
         if (channel !== undefined) channelOf(opened!, channel)
+        // A rate that only this node of a cluster gets cannot be counted together with the others.
+        const isForQueue =
+          opened !== undefined &&
+          (!opened.isReplicated ||
+            opened.router !== undefined ||
+            changing.cluster(request) === true)
+        const unscoped =
+          isForQueue && values['rate'] ? await declareRateScope(nsqd, opened, channel, values) : []
         await changeTopic(nsqd, request, { kind: 'set', channel, values, initial }, () => {
           const target = opened ?? openTopic(nsqd, name)
           change(target, withCatalogValues(request, values, channel), channel)
@@ -90,6 +100,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const topic = opened ?? openTopic(nsqd, name)
         if (channel === undefined && values[HOLD_UNTIL]) await endDeclaredHolds(request, topic)
         const warnings = [...warningsOf(given), ...warningsAfter(nsqd, topic, channel, values)]
+        warnings.push(...unscoped)
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.logger.warn(scope + text, { about: 'request' })
         if (values['partitions'])
@@ -97,7 +108,12 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const isLocal = changing.cluster(request) === false
         if (isLocal && topic.isReplicated && topic.router === undefined)
           warnings.push(NOT_IN_CATALOG)
-        warnings.push(...pastHoldWarning(values, broker.clock.wallMs()), ...unsavedWarning(topic))
+        const pastHold = pastHoldWarning(
+          values,
+          settingsUnder(topic, channel),
+          broker.clock.wallMs(),
+        )
+        warnings.push(...pastHold, ...unsavedWarning(topic))
         return { ...settingsView(topic, channel), warnings }
       },
     },
@@ -209,7 +225,14 @@ function shown(overrides: Values): Values {
   return others
 }
 
-function pastHoldWarning({ hold_until: until }: Values, nowMs: number): string[] {
+function pastHoldWarning(
+  { hold_until: until }: Values,
+  channels: readonly ChannelValues[],
+  nowMs: number,
+): string[] {
   const isPast = (parseTime(String(until)) ?? Infinity) <= nowMs
-  return isPast ? [`hold_until=${until} is in the past, so nothing is held`] : []
+  if (!isPast) return []
+  const isHeld = channels.some(({ holdUntilMs }) => holdUntilMs > nowMs)
+  const effect = isHeld ? 'it holds nothing; another hold is still in effect' : 'nothing is held'
+  return [`hold_until=${until} is in the past, so ${effect}`]
 }

@@ -1,0 +1,127 @@
+// A queue's rate is the whole queue's, unless it had one per node or someone has chosen a scope.
+
+import assert from 'node:assert/strict'
+import { test, type TestContext } from 'node:test'
+
+import { REQUIRED } from '@tsq/admin/queue-settings'
+import type { ChannelName, TopicName } from '@tsq/protocol'
+import { SEED } from '@tsq/testing'
+
+import { Declaration } from '../../src/declare/declaration.ts'
+import { consumerOn } from '../cluster/remote/support.ts'
+import { TOPIC } from '../cluster/simulation/clients.ts'
+import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
+import { CHANNEL, publishTo } from '../cluster/support.ts'
+import { call } from '../support/http.ts'
+import { runNsqd } from '../support/nsqd.ts'
+import { adminOf, withAdmin } from './support.ts'
+
+async function queueOn(t: TestContext, options = {}) {
+  const { admin, nsqd } = await withAdmin(t, options)
+  const declare = async (settings: object, channel = 'c') => {
+    const declared = await admin.declare('t', channel, { settings: { ...settings, ...REQUIRED } })
+    return declared.settings['rate_scope']
+  }
+  const scope = async (channel = 'c') =>
+    (await admin.channelSettings('t', channel)).nodes[0]!.settings['rate_scope']
+  return { admin, nsqd, declare, scope }
+}
+
+test("a queue's first rate is the whole queue's, and a later declaration changes nothing", async (t) => {
+  const { admin, declare, scope } = await queueOn(t)
+  assert.equal(await declare({}), 'node')
+  assert.equal(await declare({ rate: '10/h' }), 'cluster')
+  const again = await admin.declare('t', 'c', { settings: { rate: '10/h', ...REQUIRED } })
+  assert.deepEqual([again.changed, again.warnings], [false, []])
+  assert.equal(await declare({}), 'cluster')
+  assert.equal(await declare({ rate: 5, rate_scope: 'node' }), 'node')
+  assert.equal(await declare({ rate: 6 }), 'node')
+  for (let i = 0; i < 2; i++) assert.equal(await declare({ rate: 6, rate_scope: null }), 'cluster')
+  await admin.setTopicSettings('t', { rate_scope: 'node' })
+  assert.equal(await scope(), 'node')
+})
+
+test('so is that of a queue from Python or Go, and of one that starts at a position', async (t) => {
+  const { admin, nsqd, scope } = await queueOn(t)
+  const target = '/channel/declare?topic=t&channel=c&queue=true&cluster=true'
+  await call(nsqd.httpAddress, 'PUT', target, '{"settings":{"rate":"10/h"}}')
+  await admin.declare('t', 'late', { from: 'beginning', settings: { rate: 5, ...REQUIRED } })
+  assert.deepEqual([await scope(), await scope('late')], ['cluster', 'cluster'])
+})
+
+test('a rate that was per node stays so', async (t) => {
+  const { admin, declare, scope } = await queueOn(t)
+  // This leaves what nsqd 0.7.0 stored for a queue with a rate.
+  await admin.declare('t', 'c', { settings: { rate: 5 } })
+  for (const settings of [{ rate: 5 }, { rate: 9 }, { rate: 9, rate_scope: null }])
+    assert.equal(await declare(settings), 'node')
+  await admin.setChannelSettings('t', 'c', { rate: 0 })
+  assert.equal(await declare({ rate: 9 }), 'node')
+  await admin.setChannelSettings('t', 'c', { rate: 2 })
+  assert.equal(await scope(), 'node')
+  assert.equal(await declare({ rate: 9, rate_scope: 'cluster' }), 'cluster')
+})
+
+test("the configuration's rate or scope stays as it is, and so does an ephemeral channel", async (t) => {
+  for (const rule of [{ rate: 5 }, { rate_scope: 'node' }]) {
+    const { admin } = await queueOn(t, { topics: [{ match: 't', ...rule }] })
+    const declared = await admin.declare('t', 'c', { settings: { rate: 5, ...REQUIRED } })
+    assert.deepEqual([declared.settings['rate_scope'], declared.warnings], ['node', []])
+  }
+  assert.equal(await (await queueOn(t)).declare({ rate: 5 }, 'c#ephemeral'), 'node')
+})
+
+for (const channel of ['c', undefined]) {
+  test(`an operator's rate for the ${channel ? 'channel' : 'topic'} of a queue is divided among nodes without replication`, async (t) => {
+    const admin = adminOf(t, [await runNsqd(t), await runNsqd(t)])
+    await admin.declare('t', 'c', { settings: { max_attempts: 3, ...REQUIRED } })
+    await admin.createChannel('t', 'plain')
+    const { warnings } = await (channel === undefined
+      ? admin.setTopicSettings('t', { rate: '10/h' })
+      : admin.setChannelSettings('t', channel, { rate: '10/h' }))
+    await admin.setChannelSettings('t', 'plain', { rate: '10/h' })
+    const scopes = async (name: string) =>
+      (await admin.channelSettings('t', name)).nodes.map(
+        ({ settings }) => `${settings['rate_scope']} ${settings['rate_nodes']}`,
+      )
+    assert.deepEqual(warnings, [])
+    assert.deepEqual(await scopes('c'), ['cluster 2', 'cluster 2'])
+    assert.deepEqual(await scopes('plain'), ['node 1', 'node 1'])
+    await admin.declare('t', 'c', { settings: { rate_scope: 'node', ...REQUIRED } })
+    assert.deepEqual(await scopes('c'), ['node 2', 'node 2'])
+  })
+}
+
+test('a declared rate is divided among nodes without replication', async (t) => {
+  const admin = adminOf(t, [await runNsqd(t), await runNsqd(t)])
+  await admin.declare('t', 'c', { settings: { rate: '10/h', ...REQUIRED } })
+  for (const { settings } of (await admin.channelSettings('t', 'c')).nodes)
+    assert.deepEqual([settings['rate_scope'], settings['rate_nodes']], ['cluster', '2'])
+})
+
+for (const partitions of [6, 0]) {
+  test(`three replicated nodes start ten jobs under 10/h, with ${partitions} partitions`, async () => {
+    // The node that counts is the oldest, which need not be the one that got the declaration.
+    for (const declaring of [0, 2]) {
+      const cluster = await SimulatedCluster.start(SEED)
+      const { timeline, nodes } = cluster
+      const declaration = new Declaration(
+        nodes[declaring]!,
+        TOPIC as TopicName,
+        CHANNEL as ChannelName,
+      )
+      const settings = { rate: '10/h', ...REQUIRED }
+      await timeline.wait(declaration.applySettings({ settings, defaults: { partitions } }))
+      await timeline.pass(2_000)
+      for (let id = 0; id < 60; id++)
+        assert.ok(await publishTo(cluster, nodes[id % 3]!, { id, key: id }))
+      const consumers = nodes.map((node) => consumerOn(node, { ready: 20, finishes: true }))
+      await timeline.pass(10_000)
+      assert.equal(consumers.flatMap(({ received }) => received).length, 10)
+      for (const { broker } of nodes) {
+        const { rateWaitMs } = broker.find(TOPIC)!.channels.get(CHANNEL)!.throttle
+        assert.ok(rateWaitMs > 3_580_000 && rateWaitMs < 3_600_000, `${rateWaitMs}`)
+      }
+    }
+  })
+}
