@@ -297,7 +297,10 @@ func (c *Client) scopes(ctx context.Context) ([]*node, error) {
 	if len(c.nodes) == 1 {
 		return scopes, nil
 	}
-	err := c.call(ctx, nil, func(_ context.Context, n *node) error {
+	err := c.call(ctx, nil, func(ctx context.Context, n *node) error {
+		if err := n.refresh(ctx); err != nil {
+			return err
+		}
 		if !n.isReplicated() {
 			i := slices.Index(c.nodes, n)
 			scopes = slices.Concat(c.nodes[i:], c.nodes[:i])

@@ -55,13 +55,22 @@ func (n *node) learn(ctx context.Context) error {
 	return n.foreign("/info", body)
 }
 
-// has asks again before it denies a feature, since nsqd may have been upgraded between two calls.
+// refresh reads /info again after a failure. Whatever decides by it calls this first. A repeated
+// publish or a renewal does not, so that it depends on no second request.
+func (n *node) refresh(ctx context.Context) error {
+	if !n.isStale.Load() {
+		return nil
+	}
+	return n.learn(ctx)
+}
+
+// has also asks again before it denies a feature, since nsqd may have been upgraded between two calls.
 func (n *node) has(ctx context.Context, feature string) (bool, error) {
-	if slices.Contains(n.info.Load().Features, feature) {
+	if !n.isStale.Load() && slices.Contains(n.info.Load().Features, feature) {
 		return true, nil
 	}
 	err := n.learn(ctx)
-	return slices.Contains(n.info.Load().Features, feature), err
+	return err == nil && slices.Contains(n.info.Load().Features, feature), err
 }
 
 func (n *node) wrongAddress(what string) error {

@@ -31,7 +31,7 @@ type node struct {
 	pool    atomic.Pointer[http.Transport]
 	custom  http.RoundTripper        // used instead of pool, if set
 	info    atomic.Pointer[nodeInfo] // set before the first attempt
-	isStale atomic.Bool              // from a failure, which may be a restart, until info is read again
+	isStale atomic.Bool              // from a failure, which may be a restart, until info is read again; see refresh
 	failing atomic.Bool
 	probing atomic.Bool
 	streak  atomic.Int64 // see returnToFastPath
@@ -47,10 +47,10 @@ func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duratio
 	return n
 }
 
-// try makes one attempt. It reads /info before the first, and after a failure.
+// try makes one attempt. It reads /info before the first.
 func (n *node) try(ctx context.Context, timeout time.Duration, send attempt) error {
 	ctx = context.WithValue(ctx, timeoutKey{}, timeout)
-	if n.info.Load() == nil || n.isStale.Load() {
+	if n.info.Load() == nil {
 		if err := n.learn(ctx); err != nil {
 			return err
 		}

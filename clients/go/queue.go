@@ -179,6 +179,9 @@ func (q *Queue[T]) declare(ctx context.Context, n *node) error {
 	if incarnation, _ := q.incarnation.Load().(string); incarnation != "" {
 		query.Set("repeat", incarnation) // keeps what newer code has declared in the meantime
 	}
+	if err := n.refresh(ctx); err != nil {
+		return err
+	}
 	wanted := q.wanted
 	if !q.client.keepsSchedules(n) {
 		wanted.Schedules = nil

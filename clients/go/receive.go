@@ -52,6 +52,9 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 	}
 	var reply receiveReply
 	send := func(ctx context.Context, n *node) error {
+		if err := n.refresh(ctx); err != nil {
+			return err
+		}
 		return n.sendJSON(ctx, "POST", "/receive", nil, request, &reply)
 	}
 	if w.whileDeclared != nil {

@@ -40,6 +40,9 @@ func (q *Queue[T]) checkRunTimes(ctx context.Context, n *node, jobs []*outgoing)
 	if wanted == 0 {
 		return nil
 	}
+	if err := n.refresh(ctx); err != nil {
+		return err
+	}
 	var longest time.Duration
 	if known := q.states[n].ceiling.Load(); known != nil && known.info == n.info.Load() {
 		longest = known.longest

@@ -78,6 +78,15 @@ func TestAnOlderNsqdIsToldByTheOptionThatItLacks(t *testing.T) {
 	must(s.queue.Add(background, 0, &limited))
 	equal(t, s.client.Publish(background, "t", []byte("1"), &limited), nil)
 
+	// After a failure, nsqd may be an older one again.
+	s.rewrite = strings.NewReplacer("own_run_time", "other")
+	s.intercept = func(string) (int, string) {
+		s.intercept = nil
+		return 502, ""
+	}
+	_, single = s.queue.Add(background, 0, &limited)
+	says(t, single, "NOT_SUPPORTED")
+
 	for field, option := range map[string]string{"id": "ID", "max_run_time": "MaxRunTime"} {
 		s.intercept = func(string) (int, string) {
 			return 400, `{"message":"INVALID_SCHEDULE","detail":"unknown field \"` + field + `\": expected topic"}`
