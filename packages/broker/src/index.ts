@@ -91,6 +91,7 @@ export {
   SettingsError,
   warningsOf,
 } from './settings/overrides.ts'
+export { adviceOnName } from './settings/advice.ts'
 export { FORMER_SETTINGS_FILE } from './settings/former-settings.ts'
 export { isValidSettingsFile, SETTINGS_FILE, TopicSettings } from './settings/topic-settings.ts'
 export {

@@ -8,12 +8,18 @@ import {
   MESSAGE_BODY_OFFSET,
   MESSAGE_ID_BYTES,
 } from '@tsq/protocol'
+import { pointerMeantBy } from '@tsq/protocol/values'
 
 import { type Failure, FAILURES } from '../channel/responses/failures.ts'
 import { Matcher } from '../channel/filter/matcher.ts'
 import { JsonValue } from '../json/json-value.ts'
 import type { FoundFrame } from '../log/reading/log-reader.ts'
-import { type Filter, filterOrProblem, type FilterValue } from '../settings/values/filter.ts'
+import {
+  type Filter,
+  filterOrProblem,
+  type FilterValue,
+  formatFilter,
+} from '../settings/values/filter.ts'
 import { isPointer, pointerHint } from '../settings/values/kinds.ts'
 import { ValueFinder } from '../json/value-finder.ts'
 
@@ -54,9 +60,16 @@ function unquoted(text: string): string {
 
 /** Describes the expected syntax for text that {@link parseWhere} rejects, including any limit that it exceeds. */
 export function expectedWhere(text: string): string {
-  const problem = / in\b/i.test(text) ? filterOrProblem(text) : undefined
+  const isLikeFilter = / in\b/i.test(text) || (/[\s<>]/.test(text) && !text.includes('='))
+  const problem = isLikeFilter ? filterOrProblem(text) : undefined
   if (typeof problem === 'string') return `${WHERE} or a filter: ${problem}`
-  return `${WHERE}${pointerHint(text.split('=', 1)[0]!) || ', such as json:/customer/id=c7'}`
+  // A header, or the name of a job, with `=`.
+  const filter = /^(?:name\b|header:)/i.test(text) ? filterOrProblem(text) : ''
+  if (typeof filter !== 'string') return `${WHERE} or a filter without "=": ${formatFilter(filter)}`
+  const field = text.split('=', 1)[0]!
+  const meant = /^[\w.]+=/.test(text) ? pointerMeantBy(field) : undefined
+  const example = meant === undefined ? 'json:/customer/id=c7' : `${meant}=…`
+  return `${WHERE}${pointerHint(field) || `, such as ${example}`}`
 }
 
 /** Returns undefined for an unknown failure reason. */

@@ -2,6 +2,7 @@
 
 import { formatDuration, typographyHint } from '@tsq/protocol'
 
+import { adviceOnName, adviceOnValue, warningOnFalse } from './advice.ts'
 import { DECLARED, declaredRow } from './declared.ts'
 import {
   hasAmbiguousPoint,
@@ -43,11 +44,14 @@ export class SettingsError extends Error {
     this.unknown = unknown
   }
 
-  /** Lists the problems, with the setting that `nearest` suggests for each misspelled one. */
+  /** Lists the problems, with what to write for another tool's name, or what `nearest` suggests for a misspelled one. */
   explain(nearest: (name: string, candidates: string[]) => string | undefined): string[] {
     const hints = this.unknown.map((name) => {
+      const advice = adviceOnName(name)
+      if (advice !== undefined) return `${name}: unknown, ${advice}`
       const likely = nearest(name, [...allRows.keys()])
-      return likely === undefined ? `${name}: unknown` : `${name}: unknown, did you mean ${likely}?`
+      if (likely !== undefined) return `${name}: unknown, did you mean ${likely}?`
+      return `${name}: unknown ("tsq topic set --help" lists the settings)`
     })
     return [...this.problems, ...hints]
   }
@@ -110,7 +114,8 @@ function shown(raw: unknown): string {
 
 function problemOf(row: Setting<unknown>, raw: unknown): string {
   const problem = typeof raw === 'string' ? row.problem?.(raw) : undefined
-  return problem ?? `must be ${row.allowed}${hintFor(row, raw)}`
+  const hint = hintFor(row, raw) || adviceOnValue(row.name, row.allowed, raw)
+  return problem ?? `must be ${row.allowed}${hint}`
 }
 
 /** Names the likely cause of an invalid value. */
@@ -159,6 +164,8 @@ export function warningsOf(given: Readonly<Record<string, unknown>>): string[] {
 
 function warningFor(row: Setting<unknown>, raw: unknown): string | undefined {
   const value = row.read(raw, { maxReqTimeoutMs: Infinity })
+  const onFalse = warningOnFalse(row.name, raw)
+  if (onFalse !== undefined) return onFalse
   if (value === undefined || value === 0) return undefined
   const setting = `${row.name}=${typeof raw === 'string' ? raw : shown(raw)}`
   const ambiguity = ambiguityOf(row, raw)

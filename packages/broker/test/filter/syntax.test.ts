@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { filterWarnings } from '@tsq/protocol/values'
 import { Random, SEED } from '@tsq/testing'
 
-import { parseWhere } from '../../src/peek/filter.ts'
-import { checkSettings } from '../../src/settings/overrides.ts'
+import { expectedWhere, parseWhere } from '../../src/peek/filter.ts'
+import { checkSettings, warningsOf } from '../../src/settings/overrides.ts'
 import { checkRule } from '../../src/settings/rules.ts'
 import { filterOrProblem, formatFilter, parseFilter } from '../../src/settings/values/filter.ts'
 
@@ -54,6 +55,63 @@ test('a bad filter is refused with its position', () => {
   for (const [typed, problem] of cases) assert.throws(() => canonical(typed), problem)
 })
 
+test("a filter in another language's syntax works, or its refusal names the right spelling", () => {
+  for (const [typed, stored] of [
+    ['json:/n == [1,2]', 'json:/n in 1,2'],
+    ['json:/n IN (1, 2)', 'json:/n in 1,2'],
+    ["json:/a === 'x' && json:/b !== 'y'", 'json:/a in x and json:/b not in y'],
+  ]) {
+    assert.equal(canonical(typed), stored)
+    assert.deepEqual(warningsOf({ filter: typed }), [])
+  }
+  for (const [typed, advice] of Object.entries({
+    'type = a': 'write json:/type',
+    '$.customer.id == 7': 'write json:/customer/id',
+    'data.items[0].sku = a': 'write json:/items/0/sku',
+    'json:$.type in a': 'such as json:/type',
+    'headers.region = eu': 'write header:region',
+    'order.#': 'json:/type in order.*',
+    '#': 'write off',
+    '{"type":"a"}': 'such as json:/type in a,b',
+    'not json:/a = b': '"not in"',
+    'json:/n >= 5': 'list the values',
+    'json:/n => 5': 'list the values',
+    'json:/n BETWEEN 1 AND 5': 'list the values',
+    'json:/n in 1 to 5': 'list the values',
+    'json:/n in [1 .. 5]': 'list the values',
+    'json:/n in {1,2}': 'a,b or [a,b]',
+    'json:/n <> 5': 'write !=',
+    "json:/a LIKE 'order%'": 'in order.*',
+    'json:/a =~ ^order': 'in order.*',
+    'json:/a IS NULL': 'write "not in *"',
+    'json:/a is not None': 'write "in *"',
+    'json:/paid': '"= true"',
+    'json:/a in refund.#': 'write refund.*',
+    'json:/a in refund.>': 'write refund.*',
+    'json:/a = refund%': 'write refund*',
+    'json:/a = 1, json:/b = 2': 'join conditions with "and"',
+    'json:/a = 1 & json:/b = 2': 'join conditions with "and"',
+  })) {
+    const isAdvised = ({ message }: Error) => message.includes(advice)
+    assert.throws(() => canonical(typed), isAdvised, typed)
+  }
+  assert.match(expectedWhere('json:/n > 5'), /list the values/)
+  assert.match(expectedWhere('customer.id=7'), /json:\/customer\/id=…$/)
+  assert.match(expectedWhere('name=welcome'), /name in welcome$/)
+})
+
+test('a word of another language stays a word, with a warning unless it is quoted', () => {
+  for (const [word, advice] of [
+    ['True', /write true/],
+    ['1..5', /write 1,2,3,4,5/],
+  ] as const) {
+    assert.deepEqual(parseFilter(`json:/a in ${word}`)[0]!.values, [{ text: word, kind: 'any' }])
+    assert.match(warningsOf({ filter: `json:/a = ${word}` }).join(), advice)
+    assert.equal(canonical(`json:/a = "${word}"`), `json:/a in ${word}`)
+    assert.deepEqual(warningsOf({ filter: `json:/a = "${word}"` }), [])
+  }
+})
+
 test('any text is refused, or has a canonical form with the same meaning', () => {
   const random = new Random(SEED)
   const pieces = [
@@ -85,6 +143,8 @@ test('any text is refused, or has a canonical form with the same meaning', () =>
     if (typeof filter === 'string') continue
     accepted += 1
     assert.deepEqual(parseFilter(formatFilter(filter)), filter, text)
+    // The warnings read the text by themselves, and must get past whatever the parser accepts.
+    assert.match(filterWarnings(`${text} and json:/z = True`).join(), /write true/, text)
   }
   assert.ok(accepted > 500)
 })

@@ -42,7 +42,7 @@ test('a refused pointer names the limit or the syntax', () => {
     [`json:/${'a'.repeat(256)}`]: 'has 257 bytes, and the limit is 256',
     'json:/a~b': 'as ~0',
     'json:customer.id': 'such as json:/customer/id',
-    '$.id': 'such as json:/customer/id',
+    '$.id': 'such as json:/id',
   })) {
     assert.throws(
       () => checkSettings({ order_by: pointer }, 'topic', LIMITS),

@@ -92,8 +92,12 @@ export async function applyAtStart(options: AdminOptions, topology: Topology): P
   return [...allWarnings(cluster, topology), ...omitted, ...leftOver]
 }
 
-/** nsqd repeats some of the file's warnings, without their place. */
+/**
+ * nsqd repeats some of the file's warnings, without their place. It gets a filter in canonical form, which lacks the
+ * quotes that mark a value as literal, so only the file's warnings about a filter count.
+ */
 export function allWarnings(cluster: RunningCluster, { warnings }: Topology): string[] {
-  const all = [...warnings, ...cluster.warnings]
+  const fromNodes = [...cluster.warnings].filter((text) => !/^(?:\[\S+\] )?filter=/.test(text))
+  const all = [...warnings, ...fromNodes]
   return all.filter((text) => !all.some((one) => one.endsWith(`] ${text}`)))
 }

@@ -1,6 +1,7 @@
 // The topology file: reads it, and checks everything that can be checked without a server.
 
 import {
+  adviceOnName,
   checkFilterable,
   checkSettings,
   parsePosition,
@@ -172,7 +173,7 @@ class TopologyReader {
     for (const [key, value] of Object.entries(table)) {
       if (value instanceof Date) values.push([key, value.toISOString()])
       else if (isTable(value) && !isSetting(key))
-        this.#problem([...path, key], `unknown table: ${hintFor(path, key)}`)
+        this.#problem([...path, key], `unknown table: ${hintFor(path, key)}${asSetting(path, key)}`)
       else values.push([key, value])
     }
     return Object.fromEntries(values)
@@ -220,4 +221,10 @@ function hintFor(path: Path, key: string): string {
   return isTopic
     ? `write ${headerOf([...path, 'channels', 'NAME'])} for a channel, or ${dotted}`
     : dotted
+}
+
+/** TOML reads Kafka's `retention.ms = 1` as a table, like BullMQ's `backoff = { … }`. */
+function asSetting(path: Path, key: string): string {
+  const advice = path[0] === 'topics' ? adviceOnName(key) : undefined
+  return advice === undefined ? '' : `. As a setting, ${advice}`
 }

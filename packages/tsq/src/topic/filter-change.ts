@@ -1,8 +1,10 @@
 // `tsq channel set` says what a filter would skip before it sets one.
 
 import { type Admin, AdminError, describeFilterPreview } from '@tsq/admin/api'
+import { filterWarnings } from '@tsq/protocol/values'
 
 import { problemsOf } from '../common/nodes.ts'
+import { printable } from '../common/output.ts'
 import { confirm, isInteractive } from '../common/safety.ts'
 
 interface FilterCall {
@@ -28,6 +30,8 @@ export async function confirmFilter(
   const isComplete = preview?.ok === true && preview.departed === undefined
   if (isComplete && preview.skipped + preview.unchecked === 0) return
   if (preview !== undefined) problemsOf(preview).forEach(warn)
+  // They may explain the count. Otherwise they are printed with the result of the change.
+  if (!options.yes) for (const text of filterWarnings(filter)) warn(printable(`warning: ${text}`))
   const counted =
     preview === undefined ? 'the filter may skip waiting messages' : describeFilterPreview(preview)
   const effect = `${topic}/${channel}: ${counted}${isComplete ? '' : '; not every node was counted'}`

@@ -40,6 +40,7 @@ test('each mistake is named with its table', () => {
     '[topics.a]\nmax-depth = 1\nmax_depth = 2': /given twice/,
     '[topics.a.channels.b]\nfrom = 7': /from=7: must be/,
     '[topics.a.channels.b]\nretain_for = "1d"': /only be set on a topic/,
+    '[topics.a]\nretention.ms = 1': /As a setting, write retain_for/,
     '[topics.a]\nrat = 1\n[topics.b]\nttl = "x"': /did you mean rate[^]*\[topics.b\] ttl/,
     '[topics.a]\norder_by = "json:/\ufffd"': /line 2: .*UTF-8/,
     '[schedules.s]\ntopic = "t"\nbody = "x"': /\[schedules.s\] give either cron or every/,

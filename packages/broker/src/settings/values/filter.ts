@@ -7,8 +7,15 @@
 //
 // A pointer may be quoted, and a list of values may stand in brackets.
 
-import { typographyHint } from '@tsq/protocol'
+import { filterWarnings, typographyHint } from '@tsq/protocol/values'
 
+import {
+  endAdvice,
+  fieldAdvice,
+  operatorAdvice,
+  valueAdvice,
+  wildcardAdvice,
+} from './filter-advice.ts'
 import { isOff, pointerHint, type RawValue, type Setting } from './kinds.ts'
 
 export interface FilterValue {
@@ -92,18 +99,19 @@ class Parser {
     if (this.#rest === '') return conditions
     if (/^(?:or\b|\|)/i.test(this.#rest))
       this.#fail('there is no "or"; list the values of a field with commas')
-    return this.#fail('expected ",", "and" or the end; quote a value that has spaces or symbols')
+    return this.#fail(`expected ",", "and" or the end${endAdvice(this.#rest)}`)
   }
 
   #condition(): Condition {
     const field = this.#field()
     const isNegated = this.#token(/^(?:not\s+in\b|!==?)/i)
     if (!isNegated && !this.#token(/^(?:in\b|={1,3}(?!~))/i))
-      this.#fail('expected "in" or "not in"')
+      this.#fail(`expected "in" or "not in"${operatorAdvice(this.#rest)}`)
     const hasBracket = this.#token(/^[([]/)
     const values = [this.#value()]
     while (this.#token(/^,/)) values.push(this.#value())
-    if (hasBracket && !this.#token(/^[)\]]/)) this.#fail('expected "," or a closing bracket')
+    if (hasBracket && !this.#token(/^[)\]]/))
+      this.#fail(`expected "," or a closing bracket${this.#rest && endAdvice(this.#rest)}`)
     return { field, isNegated, values }
   }
 
@@ -113,7 +121,7 @@ class Parser {
     if (this.#take(/^header:/i) !== undefined)
       return HEADER_FIELD + (this.#take(/^[\w#-]+/) ?? this.#fail('expected the name of a header'))
     if (this.#take(/^json:/i) === undefined)
-      this.#fail('expected json:/path, header:<name> or name')
+      this.#fail(`expected json:/path, header:<name> or name${fieldAdvice(this.#rest)}`)
     const field = JSON_FIELD + (this.#quoted() ?? this.#take(PLAIN_POINTER) ?? '')
     const hint = pointerHint(field)
     return hint === '' ? field : this.#fail(`invalid pointer${hint}`, start)
@@ -129,9 +137,12 @@ class Parser {
     const text = quoted ?? this.#take(WORD)
     const isPrefix = this.#take(/^\*/) !== undefined
     if (/^[*#>%?]/.test(this.#rest) || (isPrefix && WORD.test(this.#rest)))
-      this.#fail('the only wildcard is a * at the end of a value; quote other symbols', start)
+      this.#fail(
+        `the only wildcard is a * at the end of a value${wildcardAdvice(this.#text.slice(start))}`,
+        start,
+      )
     if (isPrefix) return { text: text ?? '', kind: 'prefix' }
-    if (text === undefined) this.#fail('expected a value')
+    if (text === undefined) this.#fail(`expected a value${valueAdvice(this.#rest)}`)
     return { text, kind: quoted !== undefined && JSON_LITERAL.test(text) ? 'string' : 'any' }
   }
 
@@ -251,6 +262,7 @@ export const filter: Setting<Filter> = {
     return typeof result === 'string' ? undefined : result
   },
   write: formatFilter,
+  caution: (_value, raw) => filterWarnings(String(raw)).join('. ') || undefined,
   problem(raw) {
     const result = filterOrProblem(raw)
     return typeof result === 'string' ? result : undefined

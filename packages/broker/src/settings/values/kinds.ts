@@ -1,6 +1,7 @@
 // The types of settings. Each factory function builds one row of the table in `table.ts`.
 
 import { parseBoolean, parseDuration, parseNumber, parseSize, type ValueKind } from '@tsq/protocol'
+import { pointerMeantBy, pointerWarning } from '@tsq/protocol/values'
 
 import type { TimeFlags } from './time-limits.ts'
 import { formatSize, formatSpan } from './units.ts'
@@ -140,6 +141,8 @@ export function source(
       return row.words.find((word) => word === wordOf(raw))
     },
     write: (value) => value,
+    caution: (value) =>
+      value.startsWith('json:') ? pointerWarning(value.slice('json:'.length)) : undefined,
   }
 }
 
@@ -150,7 +153,10 @@ export function isPointer(text: string): boolean {
 /** For the end of an error: why text that looks like a JSON pointer is refused. Otherwise empty. */
 export function pointerHint(text: string): string {
   if (!/^json:|^[/$]/i.test(text)) return ''
-  if (!text.startsWith('json:/')) return ' (write a JSON pointer such as json:/customer/id)'
+  if (!text.startsWith('json:/')) {
+    const meant = pointerMeantBy(text.replace(/^json[:.]/i, '')) ?? 'json:/customer/id'
+    return ` (write a JSON pointer such as ${meant})`
+  }
   if (!POINTER.test(text)) return ' (write "~" in a name as ~0, and "/" as ~1)'
   const bytes = Buffer.byteLength(text) - 'json:'.length
   if (bytes > MAX_POINTER_BYTES)
