@@ -55,11 +55,13 @@ function serviceProblems(service: Service, argv: readonly string[], config: stri
   }[input.program]
   const result =
     withRules?.() ??
-    resolveOptions(service.options, { ...input, builtIn: { config: service.hasConfig ?? false } })
+    resolveOptions(service.options, {
+      ...input,
+      builtIn: { config: service.hasConfig ?? false },
+      takesArguments: service.args !== undefined,
+    })
   if (result.kind === 'error') return [result.message]
-  if (result.kind !== 'options') return []
-  const ignored = service.args === undefined ? result.positional : []
-  return [...result.warnings, ...ignored.map((word) => `ignored argument ${word}`)]
+  return result.kind === 'options' ? [...result.warnings] : []
 }
 
 /** The errors and warnings for a command line. `config` is the content of any `--config` file. */
@@ -96,7 +98,7 @@ test('mistakes in a printed command line are noticed', async () => {
     'nsqd data',
     'nsqadmin',
     'cat x | /opt/tsq/bin/to_nsq --topik=a',
-    'npx tsq channel seek orders > out',
+    'npx tsq topic set orders > out',
     'tsq chanel list',
     'tsq feeds --no-such-flag',
   ]) {

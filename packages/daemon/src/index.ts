@@ -29,7 +29,7 @@ export type { OptionRules, OptionsOf, OptionTable } from './options/table.ts'
 export { helpText, referenceMarkdown } from './options/help.ts'
 export { environmentName } from './options/environment.ts'
 export { isSpecificAddress } from './options/near-miss.ts'
-export { nearest, suggestion } from './options/nearest.ts'
+export { nearest, suggestion } from '@tsq/protocol'
 export { resolveOptions } from './options/resolve.ts'
 export { formatToml, parseToml } from './options/toml.ts'
 

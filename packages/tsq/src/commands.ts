@@ -3,6 +3,7 @@
 import type { Command, CommandEntry } from '@tsq/daemon/command'
 
 import * as daemons from './drop-ins/daemons.ts'
+import { vocabulary } from './vocabulary.ts'
 
 const local = from(() => import('./up/commands.ts'))
 const cluster = from(() => import('./cluster/verbs.ts'))
@@ -39,7 +40,7 @@ const feeds = from(() => import('@tsq/feeds'))
 const nsqadmin = from(() => import('@tsq/nsqadmin'))
 
 export const commands: readonly CommandEntry[] = [
-  row('tsq', 'a message platform compatible with NSQ'),
+  { ...row('tsq', 'a message platform compatible with NSQ'), vocabulary },
   ...under('Try it on this machine', [
     row('tsq up', 'run a supervised cluster on this machine', local('up')),
     row('tsq down', 'stop the cluster of "tsq up"', local('down')),
@@ -56,21 +57,26 @@ export const commands: readonly CommandEntry[] = [
     row('tsq replace', 'replace a message that has not been delivered yet', replace('replace')),
     row('tsq dead', 'manage the dead letters of a channel'),
     row('tsq dead list', 'list dead letters', dead('list')),
-    row('tsq dead return', 'return dead letters to their channel', dead('returnLetters')),
+    row('tsq dead return', 'return dead letters to their channel', dead('returnLetters'), 'retry'),
     row('tsq dead drop', 'discard dead letters', dead('drop')),
     row('tsq schedule', 'publish messages on a timetable'),
     row('tsq schedule set', 'create or replace a schedule', schedule('set')),
     row('tsq schedule list', 'list schedules with their next runs', schedule('list')),
     row('tsq schedule show', 'show a schedule', schedule('show')),
     row('tsq schedule pause', 'stop publishing', schedule('pause')),
-    row('tsq schedule unpause', 'resume publishing', schedule('unpause')),
+    row('tsq schedule unpause', 'resume publishing', schedule('unpause'), 'resume'),
     row('tsq schedule run', 'publish the message now', schedule('run')),
     row('tsq schedule delete', 'delete a schedule', schedule('remove')),
     row('tsq outbox', 'publish from PostgreSQL transactions'),
     row('tsq outbox create', 'create the outbox table', outbox('create')),
     row('tsq outbox relay', 'publish the committed rows of the outbox', outboxService('relay')),
     row('tsq outbox status', 'show the backlog and the rows that were set aside', outbox('status')),
-    row('tsq outbox retry', 'return rows that were set aside to the outbox', outbox('retry')),
+    row(
+      'tsq outbox retry',
+      'return rows that were set aside to the outbox',
+      outbox('retry'),
+      'return',
+    ),
     row('tsq outbox drop', 'discard rows that were set aside', outbox('drop')),
   ]),
   ...under('Manage a cluster', [
@@ -91,7 +97,7 @@ export const commands: readonly CommandEntry[] = [
     row('tsq topic delete', 'delete a topic with its channels and messages', topic('remove')),
     row('tsq topic empty', 'discard messages that no channel has received yet', topic('empty')),
     row('tsq topic pause', 'stop passing messages to the channels', topic('pause')),
-    row('tsq topic unpause', 'resume passing messages to the channels', topic('unpause')),
+    row('tsq topic unpause', 'resume passing messages to the channels', topic('unpause'), 'resume'),
     row('tsq topic show', 'show the effective settings', settings('showTopic')),
     row('tsq topic set', 'override settings', settings('setTopic')),
     row('tsq topic unset', 'remove overrides', settings('unsetTopic')),
@@ -101,7 +107,7 @@ export const commands: readonly CommandEntry[] = [
     row('tsq channel delete', 'delete a channel with its backlog', channel('remove')),
     row('tsq channel empty', 'discard the backlog', channel('empty')),
     row('tsq channel pause', 'stop delivering to consumers', channel('pause')),
-    row('tsq channel unpause', 'resume delivering to consumers', channel('unpause')),
+    row('tsq channel unpause', 'resume delivering to consumers', channel('unpause'), 'resume'),
     row('tsq channel seek', 'move a channel to replay or skip messages', position('seek')),
     row('tsq channel copy', 'create a channel with the backlog of another', position('copy')),
     row('tsq channel show', 'show the effective settings', settings('showChannel')),
@@ -181,8 +187,8 @@ export const commands: readonly CommandEntry[] = [
 
 type Load = () => Promise<Command>
 
-function row(name: string, summary: string, load?: Load): CommandEntry {
-  return { name, summary, ...(load && { load }) }
+function row(name: string, summary: string, load?: Load, alias?: string): CommandEntry {
+  return { name, summary, ...(load && { load }), ...(alias !== undefined && { alias }) }
 }
 
 /** Lists commands under a heading in `tsq --help`. Their verbs are listed in their own help. */

@@ -5,6 +5,29 @@ export class UsageError extends Error {
   override readonly name = 'UsageError'
 }
 
+/** There are too few arguments. */
+export class MissingArgumentError extends UsageError {}
+
+/** An argument is invalid, or one too many. */
+export class ArgumentError extends UsageError {
+  readonly word: string
+
+  constructor(message: string, word: string) {
+    super(message)
+    this.word = word
+  }
+}
+
+/** A command line that has failed, after its flags were read. */
+export interface Failure {
+  readonly error: Error
+  /** The command's name, such as `tsq dead list`. */
+  readonly command: string
+  /** Its arguments as they were typed. */
+  readonly words: readonly string[]
+  readonly options: Readonly<Record<string, unknown>>
+}
+
 export interface Argument<V> {
   readonly doc: string
   readonly isOptional?: boolean
@@ -13,6 +36,8 @@ export interface Argument<V> {
   readonly words?: readonly string[]
   /** Removes its words from the front of the list. @throws {UsageError} */
   take(words: string[], name: string): V
+  /** What to add to the error of a verb, if this argument may be its cause. It must not throw. */
+  readonly advise?: (failure: Failure) => Promise<string | undefined> | string | undefined
 }
 
 /** Arguments by name, in command-line order. */
@@ -30,10 +55,10 @@ export function argument<V = string>(
     doc,
     take(words, name) {
       const word = words.shift()
-      if (word === undefined) throw new UsageError(`missing <${name}>: ${doc}`)
+      if (word === undefined) throw new MissingArgumentError(`missing <${name}>: ${doc}`)
       const value = parse === undefined ? (word as V) : parse(word)
       if (value !== undefined) return value
-      throw new UsageError(`invalid ${name} ${JSON.stringify(word)}: expected ${doc}`)
+      throw new ArgumentError(`invalid ${name} ${JSON.stringify(word)}: expected ${doc}`, word)
     },
   }
 }
@@ -64,6 +89,7 @@ export function parseArguments(
 ): Record<string, unknown> {
   const words = [...given]
   const values = Object.entries(table).map(([name, one]) => [name, one.take(words, name)] as const)
-  if (words.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(words[0])}`)
+  if (words.length > 0)
+    throw new ArgumentError(`unexpected argument ${JSON.stringify(words[0])}`, words[0]!)
   return Object.fromEntries(values)
 }

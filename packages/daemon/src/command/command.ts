@@ -35,6 +35,8 @@ export interface Verb<
   readonly isDestructive?: boolean
   /** Its output has no bound, so it exits when the reader is gone. Other verbs finish their work. */
   readonly isStreaming?: boolean
+  /** What to write instead of a flag that it lacks, if none of its flags and arguments is likely. */
+  readonly adviceOnFlag?: (name: string) => string | undefined
   /** Exit code 1 if it returns false or throws, 2 if it throws a `UsageError`. */
   run(invocation: Invocation<T, A>): Promise<boolean | void> | boolean | void
 }
@@ -57,7 +59,19 @@ export interface CommandEntry {
   readonly summary: string
   /** What its parent's help lists it under; `Commands` by default. */
   readonly heading?: string
+  /** Another last word that runs it too, because the web UI or a library uses that word. */
+  readonly alias?: string
+  /** Only in the first row. */
+  readonly vocabulary?: Vocabulary
   readonly load?: () => Promise<Command>
+}
+
+/** The words of other tools, for the error about an unknown command. Each key and each synonym is a list with spaces. */
+export interface Vocabulary {
+  /** The words of the command table that they may stand for, the most likely first. */
+  readonly synonyms: Readonly<Record<string, string>>
+  /** What to do instead, where no command does it. */
+  readonly advice: Readonly<Record<string, string>>
 }
 
 /** Infers the types that `run` receives from the declared flags and arguments. */

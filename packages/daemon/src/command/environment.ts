@@ -2,7 +2,7 @@ import { CONNECTION_FLAG } from '../connection/option.ts'
 import { maskSecretsIn } from '../log/mask-secrets.ts'
 import { type Environment, environmentName } from '../options/environment.ts'
 import { UsageError } from './arguments.ts'
-import type { Verb } from './command.ts'
+import type { CommandEntry, Verb } from './command.ts'
 import { currentIo } from './io.ts'
 
 /** Options in this group can be set for all commands at once, as `TSQ_CLI_<FLAG>`. */
@@ -43,6 +43,15 @@ export function environmentOf(
   }
   if (verb.isDestructive) refuseIgnoredVariables(name, verb, given, addresses, env)
   return env
+}
+
+/** Variables have the verb's own name, also if it is run by its alias. */
+export function aliasVariableProblems({ name, alias }: CommandEntry): string[] {
+  if (alias === undefined) return []
+  const prefix = environmentName(name.replace(/\S+$/, alias), '')
+  return Object.keys(currentIo().env)
+    .filter((variable) => variable.startsWith(prefix))
+    .map((one) => `${one} is not read; write ${one.replace(prefix, environmentName(name, ''))}`)
 }
 
 /** Ignoring a variable that was meant to restrict or direct a destructive verb would destroy more than was asked. */

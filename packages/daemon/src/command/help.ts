@@ -64,7 +64,12 @@ export function commandHelp(
 
 /** One section for each heading, with the columns aligned across all. */
 function commandSections(children: readonly (readonly [string, CommandEntry])[]): string[] {
-  const lines = alignColumns(children.map(([word, { summary }]) => [word, summary]))
+  const lines = alignColumns(
+    children.map(([word, { summary, alias }]) => [
+      word,
+      alias === undefined ? summary : `${summary}; also "${alias}"`,
+    ]),
+  )
   const headings = children.map(([, { heading = 'Commands' }]) => heading)
   return [...new Set(headings)].map((heading) =>
     section(

@@ -3,17 +3,29 @@
 import { named } from '@tsq/protocol/system-errors'
 
 import { standardLog } from '../log/standard-streams.ts'
-import { nearest } from '../options/nearest.ts'
 import { resolveOptions } from '../options/resolve.ts'
 import { nameProcess } from '../process/process-name.ts'
 import { checkShortWrites } from '../process/standard-output.ts'
-import { parseArguments, UsageError } from './arguments.ts'
+import {
+  ArgumentError,
+  type Failure,
+  MissingArgumentError,
+  parseArguments,
+  UsageError,
+} from './arguments.ts'
 import { childrenOf, type Command, type CommandEntry, type Service, type Verb } from './command.ts'
-import { environmentOf } from './environment.ts'
+import { aliasVariableProblems, environmentOf } from './environment.ts'
 import { commandHelp, synopsis, visibleOptions } from './help.ts'
 import { type Io, withIo } from './io.ts'
 import { flagName, isHelpFlag, splitLine, type SplitLine } from './split.ts'
+import {
+  argumentWarnings,
+  mistypedVerbWarnings,
+  unknownFlagAdvice,
+  wordAdvice,
+} from './stray-words.ts'
 import { print } from './terminal.ts'
+import { commandAdvice, commandsMeant, didYouMean } from './unknown-command.ts'
 
 /**
  * @param table its first row is the program itself.
@@ -33,20 +45,26 @@ async function dispatch(
   given: readonly string[],
   io: Io,
 ): Promise<void> {
-  const { entry, argv } = await findCommand(table, table[0]!, given)
+  const found = await findCommand(table, table[0]!, given)
+  const { entry, argv } = found
   const command = await entry.load?.()
   const start = (service: Service, words: readonly string[]): Promise<void> => {
     if (io !== process) throw new Error(`${entry.name} needs a process of its own`)
     return service.main(words)
   }
-  if (command !== undefined && 'dropIn' in command) return start(command, argv)
   const warn = (text: string): void => void io.stderr.write(`${entry.name}: ${text}\n`)
+  if (command !== undefined) mistypedVerbWarnings(table, entry.name, argv[0]).forEach(warn)
+  if (command !== undefined && 'dropIn' in command) return start(command, argv)
   const line = split(command, argv)
   // `tsq chanel --help` is a mistyped command, not a request for the help of `tsq`.
   const isHelp = line.flags.some(isHelpFlag) && (command !== undefined || line.words.length === 0)
   if (command !== undefined && 'main' in command && !isHelp) {
     const words = command.args === undefined ? [] : line.words
-    if (words.length < line.words.length) warn(`ignoring arguments: ${line.words.join(' ')}`)
+    if (words.length === line.words.length) argumentWarnings(command, line).forEach(warn)
+    else
+      warn(
+        `ignoring arguments: ${line.words.join(' ')}${wordAdvice(command, line, line.words[0]!)}`,
+      )
     return start(command, words.length === 0 ? line.flags : [...line.flags, '--', ...words])
   }
   const verb = command !== undefined && 'run' in command ? command : undefined
@@ -54,14 +72,12 @@ async function dispatch(
   handleOutputErrors(io, verb, warn)
   try {
     if (isHelp) print(commandHelp(table, entry, command))
-    else if (verb === undefined) throw unknownCommand(table, entry.name, line.words[0])
-    else if ((await runVerb(entry.name, verb, line, warn, log)) === false) io.exitCode = 1
+    else if (verb === undefined) refuseCommand(table, entry, line, io)
+    else if ((await runVerb(table, found, verb, line, warn, log)) === false) io.exitCode = 1
   } catch (error) {
     warn(error instanceof Error ? named(error).message : String(error))
     io.exitCode = error instanceof UsageError ? 2 : 1
-    if (!(error instanceof UsageError)) return
-    const usage = verb ? `Usage: ${synopsis(entry.name, verb)}` : `\n${commandHelp(table, entry)}`
-    io.stderr.write(`${usage}\n`)
+    if (error instanceof UsageError) io.stderr.write(`Usage: ${synopsis(entry.name, verb)}\n`)
   }
 }
 
@@ -69,19 +85,31 @@ function split(command: Command | undefined, argv: readonly string[]): SplitLine
   return splitLine(command ? { ...command.options, ...visibleOptions(command) } : {}, argv)
 }
 
+interface Found {
+  readonly entry: CommandEntry
+  /** The rest of the command line. */
+  readonly argv: readonly string[]
+  readonly isAliased?: boolean
+}
+
 async function findCommand(
   table: readonly CommandEntry[],
   entry: CommandEntry,
   argv: readonly string[],
-): Promise<{ entry: CommandEntry; argv: readonly string[] }> {
+): Promise<Found> {
   const [first = '', ...rest] = argv
-  const child = childrenOf(table, entry.name).get(first)
+  const children = childrenOf(table, entry.name)
+  const child = children.get(first)
   if (child !== undefined) return findCommand(table, child, rest)
+  const aliased = [...children.values()].find(({ alias }) => alias === first)
+  if (aliased !== undefined) return { entry: aliased, argv: rest, isAliased: true }
   if (first === 'help' && !entry.load) return findCommand(table, entry, [...rest, '--help'])
   if (!first.startsWith('-')) return { entry, argv }
   // Flags come before the verb. Only the verb's own options tell a flag's value from a word.
   for (const below of table.filter(({ name }) => name.startsWith(`${entry.name} `)).toReversed()) {
-    const path = below.name.slice(entry.name.length + 1).split(' ')
+    const own = below.name.slice(entry.name.length + 1).split(' ')
+    const isAliased = below.alias !== undefined && !argv.includes(own.at(-1)!)
+    const path = isAliased ? own.with(-1, below.alias) : own
     const command = path.every((word) => argv.includes(word)) ? await below.load?.() : undefined
     if (command === undefined) continue
     const leading = argv.includes('--') ? argv.slice(0, argv.indexOf('--')) : argv
@@ -89,26 +117,47 @@ async function findCommand(
     if (path.some((word, i) => words[i] !== word)) continue
     return {
       entry: below,
+      isAliased,
       argv: [...words.slice(path.length), ...flags, ...argv.slice(leading.length)],
     }
   }
   return { entry, argv }
 }
 
-function unknownCommand(table: readonly CommandEntry[], group: string, word?: string): UsageError {
-  const likely = nearest(word ?? '', childrenOf(table, group).keys())
-  if (word === undefined || likely === word) return new UsageError('missing or unknown command')
-  const hint = likely === undefined ? '' : `; did you mean "${group} ${likely}"?`
-  return new UsageError(`unknown command ${JSON.stringify(word)}${hint}`)
+function refuseCommand(
+  table: readonly CommandEntry[],
+  group: CommandEntry,
+  { flags, words }: SplitLine,
+  io: Io,
+): void {
+  const [word] = words
+  const isCommand = (one: string): boolean => childrenOf(table, group.name).has(one)
+  const isMissing = word === undefined || isCommand(word)
+  const problem = isMissing
+    ? 'missing or unknown command'
+    : `unknown command ${JSON.stringify(word)}`
+  // The value of an unknown flag is taken for the command. Kafka's tools write the verb as a flag.
+  const advice =
+    flags.length > 0 && words.slice(1).some(isCommand) && !isMissing
+      ? '; write the flags after the command'
+      : commandAdvice(table, group.name, words.length > 0 ? words : flags.map(flagName))
+  // The whole help would push the advice off the screen.
+  const usage =
+    advice === '' ? `\n${commandHelp(table, group)}` : `Usage: ${synopsis(group.name, undefined)}`
+  io.stderr.write(`${group.name}: ${problem}${advice}\n${usage}\n`)
+  io.exitCode = 2
 }
 
-function runVerb(
-  name: string,
+async function runVerb(
+  table: readonly CommandEntry[],
+  { entry, isAliased }: Found,
   verb: Verb,
-  { flags, words, doubtful }: SplitLine,
+  line: SplitLine,
   warn: (text: string) => void,
   log: (text: string) => void,
-): ReturnType<Verb['run']> {
+): Promise<boolean | void> {
+  const { name } = entry
+  const { flags, words, doubtful } = line
   const reportIgnored = (text: string): void => {
     if (verb.isDestructive) throw new UsageError(text)
     warn(text)
@@ -121,11 +170,19 @@ function runVerb(
   }
   const env = environmentOf(name, verb, flags.map(flagName), warn)
   const builtIn = { config: false, version: false }
-  const resolved = resolveOptions(verb.options, { program: name, argv: flags, env, builtIn })
+  const resolved = resolveOptions(verb.options, {
+    program: name,
+    argv: flags,
+    env,
+    builtIn,
+    adviceOnFlag: (flag) => unknownFlagAdvice(name, verb, flag),
+  })
   if (resolved.kind !== 'options') {
     throw new UsageError(resolved.kind === 'error' ? resolved.message : '--help takes no value')
   }
   resolved.warnings.forEach(warn)
+  // Ignoring one that restricts a destructive verb would destroy more than was asked.
+  if (isAliased) aliasVariableProblems(entry).forEach(reportIgnored)
   ignore(verb.ignored ?? [], 'on this command')
   for (const { flag, isList } of Object.values(verb.options)) {
     const values = new Set(given(flag).map((word) => word.replace(/^[^=]*/, '')))
@@ -137,12 +194,44 @@ function runVerb(
       throw new UsageError(`--${flag} needs a value`)
     }
   }
-  const unknown = verb.isDestructive ? doubtful.find((word) => word.includes('=')) : undefined
-  if (unknown !== undefined) throw new UsageError(`unknown flag -${flagName(unknown)}`)
-  const args = parseArguments(verb.args ?? {}, words)
-  for (const word of doubtful) warn(`"${word}" is not a flag and is used as an argument`)
+  const unknown = doubtful.find((word) => /^-[a-z].*=/.test(word))
+  if (verb.isDestructive && unknown !== undefined)
+    throw new UsageError(`unknown flag -${flagName(unknown)}${wordAdvice(verb, line, unknown)}`)
+  const options = resolved.values
   const isGiven = (one: string): boolean => given(verb.options[one]!.flag).length > 0
-  return verb.run({ options: resolved.values, args, warn: log, ignore, isGiven })
+  try {
+    const args = parseArguments(verb.args ?? {}, words)
+    argumentWarnings(verb, line).forEach(warn)
+    return await verb.run({ options, args, warn: log, ignore, isGiven })
+  } catch (error) {
+    if (!(error instanceof Error)) throw error
+    const advice = await adviceOn({ error, command: name, words, options }, table, verb, line)
+    if (advice !== '') error.message += advice
+    throw error
+  }
+}
+
+/** The end of a verb's error, if its arguments may be the cause. */
+async function adviceOn(
+  failure: Failure,
+  table: readonly CommandEntry[],
+  verb: Verb,
+  line: SplitLine,
+): Promise<string> {
+  const { error, command, words } = failure
+  if (error instanceof ArgumentError) {
+    // The word that does not belong may have taken the place of an argument.
+    const advice = [error.word, ...line.afterBoolean.keys(), ...line.doubtful]
+    return advice.map((word) => wordAdvice(verb, line, word)).find(Boolean) ?? ''
+  }
+  for (const argument of Object.values(verb.args ?? {})) {
+    const advice = await argument.advise?.(failure)
+    if (advice !== undefined) return `; ${advice}`
+  }
+  // `tsq list topics` is `tsq list` without its channel.
+  const [, first, second] = command.split(' ')
+  if (!(error instanceof MissingArgumentError) || second !== undefined) return ''
+  return didYouMean(commandsMeant(table, [first!, ...words]))
 }
 
 /** A verb may run for days, so what it writes to standard error meanwhile is a log. */

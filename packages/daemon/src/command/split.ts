@@ -1,4 +1,6 @@
-import { nearest } from '../options/nearest.ts'
+import { nearest } from '@tsq/protocol'
+
+import { flagIn } from '../options/flags.ts'
 import type { OptionTable } from '../options/table.ts'
 
 export interface SplitLine {
@@ -7,7 +9,12 @@ export interface SplitLine {
   readonly words: readonly string[]
   /** Those of the words that look like a mistyped flag. */
   readonly doubtful: readonly string[]
+  /** Those of the words that look like the value of the boolean flag before them, with the name of that flag. */
+  readonly afterBoolean: ReadonlyMap<string, string>
 }
+
+const BOOLEAN_WORD = /^(?:true|false|yes|no|on|off|0|1)$/i
+const LIKE_FLAG = /^-[a-z][\w-]*(=|$)/i
 
 export function flagName(flag: string): string {
   return flag.replace(/^--?|=.*/gs, '')
@@ -27,7 +34,9 @@ export function splitLine(table: OptionTable, argv: readonly string[]): SplitLin
   const flags: string[] = []
   const words: string[] = []
   const doubtful: string[] = []
+  const afterBoolean = new Map<string, string>()
   const rest = argv.values()
+  let bareBoolean: string | undefined
   for (const word of rest) {
     const option = word.startsWith('-') ? options.get(flagName(word)) : undefined
     const isFlagLike =
@@ -40,10 +49,13 @@ export function splitLine(table: OptionTable, argv: readonly string[]): SplitLin
       flags.push(value === undefined ? word : `${word}=${value}`)
     } else {
       words.push(word)
-      if (/^-[a-z][\w-]*(=|$)/.test(word)) doubtful.push(word)
+      // The second test finds a flag with a typographic dash.
+      if (LIKE_FLAG.test(word) || options.has(flagIn(word))) doubtful.push(word)
+      if (bareBoolean !== undefined && BOOLEAN_WORD.test(word)) afterBoolean.set(word, bareBoolean)
     }
+    bareBoolean = option?.isBooleanFlag && !word.includes('=') ? option.flag : undefined
   }
-  return { flags, words, doubtful }
+  return { flags, words, doubtful, afterBoolean }
 }
 
 /** Whether the name is one of the flags with a typo, abbreviated, or with its letters swapped. */

@@ -1,11 +1,10 @@
 // The TOML file of a daemon: flat keys, one per option.
 
-import { formatDuration } from '@tsq/protocol'
+import { formatDuration, nearest } from '@tsq/protocol'
 import { typographyHint } from '@tsq/protocol/values'
 
 import { readTextFile } from '../files/text-file.ts'
 import { type Ignored, restrictionsMeant } from './near-miss.ts'
-import { nearest } from './nearest.ts'
 import { OptionValueError, showValue } from './option.ts'
 import type { Option } from './option.ts'
 import { type OptionTable, spellingsOf } from './table.ts'

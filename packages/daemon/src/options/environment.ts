@@ -1,12 +1,11 @@
 // Options from environment variables: `TSQ_NSQD_DATA_PATH` is nsqd's `--data-path`.
 
-import { typographyHint } from '@tsq/protocol/values'
+import { nearest, typographyHint } from '@tsq/protocol/values'
 import { distance } from 'fastest-levenshtein'
 
 import { checkAlias, ConfigError, emptySource, reasonOf } from './config-file.ts'
 import type { OptionSource } from './config-file.ts'
 import { CONFIG, type Ignored, resembles, restrictionsMeant } from './near-miss.ts'
-import { nearest } from './nearest.ts'
 import type { Option } from './option.ts'
 import { type OptionTable, spellingsOf } from './table.ts'
 import { parseToml } from './toml.ts'

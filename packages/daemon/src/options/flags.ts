@@ -6,9 +6,9 @@ import { parseBoolean } from '@tsq/protocol'
 import { typographyHint } from '@tsq/protocol/values'
 
 import { goQuote } from '../go/scalars.ts'
+import { flagAdvice } from './flag-advice.ts'
 import { OptionValueError } from './option.ts'
 import type { Option } from './option.ts'
-import { suggestion } from './nearest.ts'
 import type { OptionTable } from './table.ts'
 
 /** Flags a program has without listing them in its table. `-h` and `-help` always exist. */
@@ -43,11 +43,15 @@ export class FlagError extends Error {
 /** The command line asks for the help text. */
 export const HELP_REQUESTED = Symbol('help')
 
+/** What to write instead of an unknown flag. */
+export type FlagAdviser = (name: string) => string | undefined
+
 /** @throws {FlagError} */
 export function parseFlags(
   table: OptionTable,
   argv: readonly string[],
   builtIn: BuiltInFlags,
+  adviceOn: FlagAdviser = (name) => defaultAdvice(table, builtIn, name),
 ): ParsedFlags | typeof HELP_REQUESTED {
   const byFlag = new Map(
     Object.entries(table)
@@ -97,13 +101,26 @@ export function parseFlags(
     } else if (name === 'help' || name === 'h') {
       return HELP_REQUESTED
     } else {
-      const hint = suggestion(name, byFlag.keys())
+      const advice = adviceOn(name)
       throw new FlagError(
-        `flag provided but not defined: -${name}${typographyHint(name)}${hint === '' ? '' : `\n${hint.slice(2)}`}`,
+        `flag provided but not defined: -${name}${typographyHint(name)}${advice === undefined ? '' : `\n${advice}`}`,
       )
     }
   }
   return { values, positional: argv.slice(index), unread, configFile, isVersion }
+}
+
+function defaultAdvice(
+  table: OptionTable,
+  builtIn: BuiltInFlags,
+  name: string,
+): string | undefined {
+  const options = Object.values(table).filter(({ isFileOnly }) => !isFileOnly)
+  const own = (['config', 'version'] as const).filter((flag) => builtIn[flag])
+  return flagAdvice(name, {
+    flags: [...options.map(({ flag }) => flag), ...own],
+    booleanFlags: options.filter(({ isBooleanFlag }) => isBooleanFlag).map(({ flag }) => flag),
+  })
 }
 
 /** The name in a word that looks like a flag, also with a typographic dash; otherwise empty. */

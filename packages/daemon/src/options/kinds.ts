@@ -133,7 +133,7 @@ export function boolean(
     typeName: '',
     ...plainFlag,
     isBooleanFlag: true,
-    parse: (value) => parseBoolean(value) ?? refuse('parse error'),
+    parse: (value) => parseBoolean(value) ?? expected('true or false'),
     fromConfig: (value) => {
       if (typeof value === 'boolean') return value
       // nsqd reads 0 as true and 1 as false, which is surely not what the user meant.
@@ -384,6 +384,7 @@ function readSize(value: string): number {
 
 function readFloat(value: string): number {
   const number = parseGoFloat(value)
+  if (number === 'parse error') return expected('a number, such as 0.5')
   return typeof number === 'number' ? number : refuse(number)
 }
 

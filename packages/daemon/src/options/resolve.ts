@@ -6,7 +6,7 @@ import { ConfigError, emptySource, keepStoredData, readConfigFile } from './conf
 import type { OptionSource, ReadFile } from './config-file.ts'
 import { type Environment, environmentName, readEnvironment } from './environment.ts'
 import { FlagError, flagIn, HELP_REQUESTED, parseFlags } from './flags.ts'
-import type { BuiltInFlags } from './flags.ts'
+import type { BuiltInFlags, FlagAdviser } from './flags.ts'
 import { helpText } from './help.ts'
 import { CONFIG, type Ignored, refusalsOf, restrictionsMeant } from './near-miss.ts'
 import { checkValues, freezeValues } from './table.ts'
@@ -22,6 +22,10 @@ interface ResolveInput<T extends OptionTable> {
   readonly builtIn?: Partial<BuiltInFlags>
   /** Groups of option names. A group of which nothing else sets any is read from `TSQ_CLI_<FLAG>`. */
   readonly shared?: readonly (readonly string[])[]
+  /** Whether the program reads the words after its flags. Otherwise they get a warning. */
+  readonly takesArguments?: boolean
+  /** Replaces the advice that follows from the table alone. */
+  readonly adviceOnFlag?: FlagAdviser
   readonly readFile?: ReadFile
   /** `process.env` by default. */
   readonly env?: Environment
@@ -65,7 +69,7 @@ export function resolveOptions<T extends OptionTable>(
   const builtIn = { config: true, version: true, ...input.builtIn }
   const usage = (): string => helpText(table, input.program, builtIn)
   try {
-    const flags = parseFlags(table, input.argv, builtIn)
+    const flags = parseFlags(table, input.argv, builtIn, input.adviceOnFlag)
     if (flags === HELP_REQUESTED) return { kind: 'help', text: usage(), exitCode: 0 }
     if (flags.isVersion) {
       const given = freezeValues<T>({ ...defaultsOf(table), ...flags.values })
@@ -90,11 +94,12 @@ export function resolveOptions<T extends OptionTable>(
     const unset = (input.shared ?? []).filter((group) => !group.some((name) => name in own))
     const shared = readShared(table, unset.flat(), env)
     const given = { ...shared.values, ...own }
+    const words = input.takesArguments ? [] : ignoredWords(table, flags.unread, flags.positional)
     const ignored = [
       ...file.ignored,
       ...variables.ignored,
-      // Only daemons have a configuration file, and they take no arguments.
-      ...(builtIn.config ? ignoredWords(table, flags.unread, flags.positional) : []),
+      // Only daemons have a configuration file, and only they would start open.
+      ...(builtIn.config ? words : words.map((one) => ({ ...one, meant: [] }))),
     ]
     const names = new Set([...Object.keys(given), ...(configFile === '' ? [] : [CONFIG])])
     const refusals = refusalsOf(table, ignored, names)

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
-import { typographyHint } from '@tsq/protocol/values'
+import { suggestion, typographyHint } from '@tsq/protocol/values'
 import { StartupError } from '../process/startup-error.ts'
-import { suggestion } from './nearest.ts'
 import { showValue } from './option.ts'
 import type { Option } from './option.ts'
 

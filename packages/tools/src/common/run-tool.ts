@@ -40,6 +40,8 @@ interface ToolSpec<T extends OptionTable, R extends Running> extends Pick<
   readonly argv: readonly string[]
   /** Whether the tool has `--version`; true by default. */
   readonly hasVersion?: boolean
+  /** Whether the tool reads the words after its flags. Otherwise they get a warning. */
+  readonly takesArguments?: boolean
   /** Groups of option names. A group of which nothing else sets any is read from `TSQ_CLI_<FLAG>`. */
   readonly shared?: readonly (readonly (keyof T & string)[])[]
   /** `process.env` by default. */
@@ -60,7 +62,8 @@ export async function runTool<T extends OptionTable, R extends Running>(
 ): Promise<void> {
   const { program, table, argv, hasVersion = true, shared = [], env = process.env } = spec
   const builtIn = { config: false, version: hasVersion }
-  const resolution = resolveOptions(table, { program, argv, builtIn, shared, env })
+  const { takesArguments = false } = spec
+  const resolution = resolveOptions(table, { program, argv, builtIn, shared, env, takesArguments })
   if (resolution.kind === 'version' || resolution.kind === 'options') {
     refuse(spec.checkFirst?.(resolution.values, resolution.positional))
   }

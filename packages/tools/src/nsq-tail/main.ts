@@ -32,6 +32,7 @@ export function tsqTail(argv: readonly string[], confirm: Confirm): Promise<void
     program: 'tsq tail',
     table: nsqTailOptions,
     argv,
+    takesArguments: true,
     shared: [['nsqdSecretFile'], ['nsqdTcpAddresses', 'lookupdHttpAddresses']],
     env: sharedEnvironment(),
     check: (values, words) => {

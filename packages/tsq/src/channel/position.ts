@@ -7,12 +7,13 @@ import { parsePosition, POSITION_SYNTAX } from '@tsq/nsqd'
 import { formatTime } from '@tsq/protocol'
 
 import { counted } from '../common/output.ts'
+import { channelArgs } from '../common/channel-argument.ts'
 import {
-  channelArgs,
   type ClusterCall,
   destroyOnCluster,
   destructiveOptions,
   hint,
+  topicArgs,
 } from '../common/nodes.ts'
 
 /** A time is resolved once, here, so that all nodes and the dry run agree on it. */
@@ -25,7 +26,12 @@ const positionArgument = argument<Position>(POSITION_SYNTAX, (word) => {
 export const create = defineVerb({
   options: destructiveOptions,
   isDestructive: true,
-  args: { ...channelArgs, position: optional(positionArgument) },
+  args: {
+    ...topicArgs,
+    channel: argument('the name of the channel'),
+    position: optional(positionArgument),
+  },
+  adviceOnFlag: () => 'for settings, use "tsq channel set <topic> <channel> name=value" afterwards',
   examples: ['orders billing', 'orders reports 2h'],
   notes: [
     "With a position, the topic must exist and the channel must not. A topic's first channel skips the part of the topic's backlog that is older than the position.",

@@ -12,9 +12,9 @@ import {
 } from '@tsq/daemon/command'
 
 import { counted } from '../common/output.ts'
+import { channelArgs } from '../common/channel-argument.ts'
 import {
   alsoDiscardedLines,
-  channelArgs,
   clusterOptions,
   destroyOnCluster,
   destructiveOptions,

@@ -55,7 +55,6 @@ export const clusterOptions = defineOptions({
 export const destructiveOptions = defineOptions({ ...safetyOptions, ...clusterOptions })
 
 export const topicArgs = { topic: argument('the name of the topic') }
-export const channelArgs = { ...topicArgs, channel: argument('the name of the channel') }
 
 export type ClusterCall = Invocation<typeof clusterOptions>
 

@@ -9,13 +9,8 @@ import { counted } from '../common/output.ts'
 import { MAX_JSON_BODY_BYTES, previewOf, withJsonBody } from '../common/body.ts'
 import { jobLabelsOf } from '../common/job-labels.ts'
 import { withoutDefault } from '../common/selector.ts'
-import {
-  channelArgs,
-  clusterOptions,
-  destroyOnCluster,
-  destructiveOptions,
-  onCluster,
-} from '../common/nodes.ts'
+import { channelArgs } from '../common/channel-argument.ts'
+import { clusterOptions, destroyOnCluster, destructiveOptions, onCluster } from '../common/nodes.ts'
 import { idsOf } from './ids.ts'
 import { latestOfEachId } from './reused-ids.ts'
 

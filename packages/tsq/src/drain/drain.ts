@@ -1,13 +1,22 @@
 // `tsq drain` and `tsq forget`
 
-import { argument, defineVerb } from '@tsq/daemon/command'
+import { argument, defineVerb, type Failure } from '@tsq/daemon/command'
 
 import { clusterOptions, destroyOnCluster, destructiveOptions, onCluster } from '../common/nodes.ts'
 import { counted } from '../common/output.ts'
 
 export const drain = defineVerb({
   options: destructiveOptions,
-  args: { node: argument('the HTTP address of the nsqd, as "tsq status" shows it') },
+  args: {
+    node: {
+      ...argument('the HTTP address of the nsqd, as "tsq status" shows it'),
+      // In BullMQ, to drain is to empty a queue.
+      advise: ({ words: [node] }: Failure) =>
+        node === undefined || /[:/]/.test(node)
+          ? undefined
+          : 'this command retires an nsqd, and "tsq channel empty" discards the backlog of a queue',
+    },
+  },
   isDestructive: true,
   examples: ['c:4151 --dry-run', 'c:4151'],
   notes: [

@@ -5,7 +5,8 @@ import { expectedWhere, parseWhere, WHERE } from '@tsq/nsqd'
 
 import { MAX_JSON_BODY_BYTES, previewOf, withJsonBody } from '../common/body.ts'
 import { jobLabelsOf } from '../common/job-labels.ts'
-import { channelArgs, clusterOptions, onCluster } from '../common/nodes.ts'
+import { channelArgs } from '../common/channel-argument.ts'
+import { clusterOptions, onCluster } from '../common/nodes.ts'
 import { counted } from '../common/output.ts'
 import { withoutDefault } from '../common/selector.ts'
 import { stateOf } from '../find/find.ts'
@@ -20,10 +21,20 @@ const STATES = new Map<string, ListMessagesOptions['state']>([
   ['deferred', 'deferred'],
   ['delayed', 'deferred'],
   ['in_flight', 'in_flight'],
+  ['in-flight', 'in_flight'],
   ['running', 'in_flight'],
   ['dead', 'dead'],
   ['finished', 'finished'],
 ])
+
+/** The states of BullMQ, Celery, Sidekiq and RabbitMQ. */
+const OTHER_STATES: readonly (readonly [RegExp, string])[] = [
+  [/^(?:failed|failure)$/i, 'dead'],
+  [/^(?:completed?|success|succeeded|done)$/i, 'finished'],
+  [/^(?:active|started|busy|unacked|reserved)$/i, 'running'],
+  [/^(?:scheduled|retry|retries|retrying)$/i, 'delayed'],
+  [/^(?:wait|ready|queued|enqueued|prioritized)$/i, 'waiting'],
+]
 
 export const list = defineVerb({
   options: {
@@ -32,7 +43,8 @@ export const list = defineVerb({
       default: 'pending',
       group,
       doc: `${STATE_NAMES}; pending stands for waiting, deferred and in_flight, and finished needs keep_finished`,
-      check: (value) => (STATES.has(value) ? undefined : `must be ${STATE_NAMES}`),
+      check: (value) =>
+        stateIn(value) ? undefined : `must be ${STATE_NAMES}${stateAdvice(value)}`,
     }),
     where: withoutDefault(
       text({
@@ -69,7 +81,7 @@ export const list = defineVerb({
   async run(call) {
     const { topic, channel } = call.args
     const { state, where, jobName, limit, after, json } = call.options
-    const options = { state: STATES.get(state), where, jobName, limit, after }
+    const options = { state: stateIn(state), where, jobName, limit, after }
     let isComplete = true
     let lines: string[] = []
     const isOk = await onCluster(
@@ -87,6 +99,16 @@ export const list = defineVerb({
     return isOk && isComplete
   },
 })
+
+/** The web UI writes the states with a capital. */
+function stateIn(word: string): ListMessagesOptions['state'] {
+  return STATES.get(word.toLowerCase())
+}
+
+function stateAdvice(word: string): string {
+  const state = OTHER_STATES.find(([names]) => names.test(word))?.[1]
+  return state === undefined ? '' : `; for ${word}, write --state=${state}`
+}
 
 function linesOf(message: ListedMessage): string[] {
   const { id, publishId = id, attempts, body, error, headers } = message

@@ -111,11 +111,18 @@ export const pub = defineVerb({
     'orders --file=order.json',
   ],
   notes: ['To publish each line of a file as a message, use `to_nsq`.'],
+  adviceOnFlag: (name) =>
+    /^(?:delay|defer|countdown|eta|at)$/.test(name)
+      ? 'to delay a message, publish it with a library, or with POST /pub?defer=<milliseconds>'
+      : undefined,
   async run({ options, args: { topic, message: words }, warn }) {
     const problem = problemOf(options, words)
     if (problem !== undefined) throw new UsageError(problem)
     if (words.includes('-'))
       warn('publishing "-" as a message; to read standard input, use --file=-')
+    // curl reads a file with this syntax.
+    for (const word of words.filter((one) => /^@[\w./-]+\.(?:json|txt|xml|csv|bin)$/.test(one)))
+      warn(`publishing "${word}" as a message; to read the file, use --file=${word.slice(1)}`)
     const bodies: Buffer[] = words.map((word) => Buffer.from(word))
     for (const file of options.files) bodies.push(await readBody(file))
     // Each body is a publish of its own, so a later refusal would leave the earlier ones published.

@@ -1,7 +1,8 @@
 import { defineVerb } from '@tsq/daemon/command'
 
 import { byId, idArgs, idOptions } from '../common/message-id.ts'
-import { channelArgs, clusterOptions, onCluster } from '../common/nodes.ts'
+import { channelArgs } from '../common/channel-argument.ts'
+import { clusterOptions, onCluster } from '../common/nodes.ts'
 
 export const rerun = defineVerb({
   options: { ...idOptions, ...clusterOptions },

@@ -25,7 +25,8 @@ import { CHANNEL_SETTINGS, problemsOfSettings, SETTINGS, warningsOfSettings } fr
 import { formatDuration } from '@tsq/protocol'
 
 import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
-import { channelArgs, clusterOptions, hint, onCluster, topicArgs } from '../common/nodes.ts'
+import { channelArgs } from '../common/channel-argument.ts'
+import { clusterOptions, hint, onCluster, topicArgs } from '../common/nodes.ts'
 import { confirmFilter } from './filter-change.ts'
 
 type Subject = 'topic' | 'channel'
@@ -118,11 +119,14 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       setting: repeated({ ...setting, words }),
     },
     examples: [example],
+    adviceOnFlag: () => `write a setting without dashes, as in: tsq ${subject} ${verb} ${example}`,
     notes: verb === 'set' ? notes : [],
     async run(call) {
       const { topic, channel }: { topic: string; channel?: string } = call.args
       const change = Object.fromEntries(call.args.setting)
       const problems = problemsOfSettings(change, subject)
+      if (problems.length > 0 && verb === 'set' && Object.values(change).includes(''))
+        problems.push('write each setting as one word, name=value, and quote it if it has spaces')
       if (problems.length > 0) throw new UsageError(problems.join('\n'))
       for (const [name, value] of call.args.setting) {
         if (value !== change[name]) call.warn(`${name} is repeated; using ${change[name]}`)

@@ -40,7 +40,10 @@ export const list = defineVerb({
     ),
 })
 
-export const create = action('createTopic')
+export const create: Verb = {
+  ...action('createTopic'),
+  adviceOnFlag: () => 'to create a topic with settings, use "tsq topic set <topic> name=value"',
+}
 export const pause = action('pauseTopic')
 export const unpause = action('unpauseTopic')
 export const remove = discarding(

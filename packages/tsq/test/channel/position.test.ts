@@ -53,7 +53,7 @@ test('tsq channel copy replaces a backlog only with --force, and creates none if
   const nsqd = await start(t)
   const [code, why] = await channel(nsqd, 'copy', 'orders', 'slwo', 'test')
   assert.equal(code, 1)
-  assert.match(why, /no nsqd has channel orders\/slwo\n$/)
+  assert.match(why, /no nsqd has channel orders\/slwo; .*\bslow\b.*\n$/)
   assert.equal(depthOf(nsqd, 'test'), undefined)
   assert.match((await channel(nsqd, 'copy', 'orders', 'slow', 'test'))[1], /: 3 messages, from /)
   nsqd.broker

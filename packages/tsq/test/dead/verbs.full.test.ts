@@ -77,7 +77,7 @@ test('tsq dead lists, returns and drops the dead letters of a channel', async (t
   assert.equal(more, '  … 1 more')
   assert.deepEqual(await run(nsqd, 'dead list', 'orders', 'biling'), [
     1,
-    'tsq dead list: no nsqd has channel orders/biling',
+    'tsq dead list: no nsqd has channel orders/biling; orders has one channel: write billing after the topic',
   ])
   const which = ['orders', 'billing']
   assert.deepEqual(await run(nsqd, 'dead return', ...which, ids[0]!), [0, '1 message returned'])

@@ -1,8 +1,9 @@
 // Logs the parts of requests that have no effect. NSQ's routes accept anything, so refusing them would break programs.
 
+import { suggestion } from '@tsq/protocol'
+
 import type { Logger } from '../../log/logger.ts'
 import { RecurringWarnings } from '../../log/recurring-warnings.ts'
-import { suggestion } from '../../options/nearest.ts'
 import type { HttpRequest } from '../request.ts'
 import type { Route } from './routes.ts'
 
