@@ -97,7 +97,7 @@ export async function applyAtStart(options: AdminOptions, topology: Topology): P
  * quotes that mark a value as literal, so only the file's warnings about a filter count.
  */
 export function allWarnings(cluster: RunningCluster, { warnings }: Topology): string[] {
-  const fromNodes = [...cluster.warnings].filter((text) => !/^(?:\[\S+\] )?filter=/.test(text))
+  const fromNodes = [...cluster.warnings].filter((text) => !text.startsWith('filter='))
   const all = [...warnings, ...fromNodes]
   return all.filter((text) => !all.some((one) => one.endsWith(`] ${text}`)))
 }
