@@ -9,7 +9,13 @@ from contextlib import ExitStack
 import pytest
 from support import BIN, TESTS, Nsqd, Process
 
-from tsq import Queue
+from tsq import Queue, _runtime
+
+
+@pytest.fixture(autouse=True)
+def fresh_warnings():
+    """A warning that is logged once must not depend on the tests before."""
+    _runtime._warned.clear()
 
 
 @pytest.fixture(scope="session")

@@ -20,6 +20,7 @@ from ._http.node import Node, Tls
 from ._http.transport import DEFAULT_LEASE, Transport, enqueue_timeout_of
 from ._http.waiting import AsyncWaiter, Waiter, check_blocking_worker, run_blocking
 from ._models import Duration, Encoder, Message, NewJob, Settings, read_message
+from ._runtime import warn_once
 from ._worker.handlers import Around, Handlers
 from ._worker.session import Session
 from ._worker.signals import Stop
@@ -62,6 +63,9 @@ class _BaseClient:
         query = {"topic": name, **message.query(message.headers)}
         if topic := self._declared.get(name):
             query["existing"] = topic.channels
+        if "##priority" in message.headers and not (topic and topic.gives("priorities")):
+            advice = 'declare(topic, channel, {"priorities": True}) turns it on'
+            warn_once(f"priority has an effect only with the setting priorities; {advice}")
 
         async def send(node: Node, waiter: Waiter) -> bytes:
             return await node.send("POST", "/pub", waiter, query, message.body)

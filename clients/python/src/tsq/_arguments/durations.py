@@ -58,6 +58,7 @@ def signed_seconds_of(duration: object, name: str) -> float:
         seconds = float(duration) if is_number else parse_duration(duration)
     if not isinstance(seconds, int | float):
         forms = 'a timedelta, a number of seconds, or text such as "90s"'
+        forms = f"a datetime, {forms}" if name == "delay" else forms
         raise TypeError(f"{name} must be {forms}, not {describe(duration)}")
     if not -math.inf < seconds < math.inf:
         raise ValueError(f"{name} must be finite, but is {duration!r}")

@@ -19,7 +19,7 @@ def _by_name(advice: Mapping[str, str]) -> dict[str, str]:
     return {name: text for names, text in advice.items() for name in names.split()}
 
 
-_JOB = "Queue.add()"
+_JOB = "Queue.add() or NewJob()"
 _CONNECTION = "Queue() or Client()"
 _WORKER = "Queue.work() or Client.consume()"
 
@@ -30,20 +30,20 @@ _OPTIONS = [
         "countdown eta at run_at run_after when due defer defer_by defer_until delay_ms"
         " delay_seconds seconds minutes hours days until schedule_at scheduled_at wait",
         "a timedelta, a number of seconds, or a datetime with a time zone",
-        "Queue.add() or Client.publish()",
+        "Queue.add(), NewJob() or Client.publish()",
     ),
     _Option(
         "attempts",
         "max_retries retries max_attempts max_tries tries retry_count num_retries retry_limit",
         "the number of runs, which is one more than that of retries",
-        "Queue() or Queue.add()",
+        "Queue(), Queue.add() or NewJob()",
     ),
     _Option(
         "retry",
         "backoff retry_backoff retry_backoff_max retry_delay default_retry_delay retry_policy"
         " min_backoff max_backoff retry_interval retry_intervals",
         'the first and the longest delay before a retry, such as "10s..1h"',
-        "Queue() or Queue.add()",
+        "Queue(), Queue.add() or NewJob()",
     ),
     _Option(
         "id",
@@ -57,7 +57,7 @@ _OPTIONS = [
         "timeout time_limit soft_time_limit job_timeout task_timeout default_timeout"
         " task_time_limit max_runtime run_time timeout_ms deadline",
         "how long a job may run, as a timedelta or in seconds",
-        "Queue.add() or Schedule(), or in a queue's settings",
+        "Queue.add(), NewJob() or Schedule(), or in a queue's settings",
     ),
     _Option("timeout", "timeout_ms socket_timeout connect_timeout", "in seconds", _CONNECTION),
     _Option("topic", "exchange queue queue_name routing_key subject", "its name", "Client's calls"),
@@ -165,7 +165,7 @@ _DECLARING = "declare(topic, channel) creates both, and each channel gets a copy
 
 
 def _setting(name: str, example: str) -> str:
-    return f'that is a setting: give Queue() or Client.declare() settings={{"{name}": {example}}}'
+    return f'give settings={{"{name}": {example}}} to Queue() or Client.declare()'
 
 
 _OTHER_OPTIONS = _by_name(
@@ -268,27 +268,6 @@ MODULE_ATTRIBUTES = _by_name(
 )
 
 
-def advice_for_option(given: str, known: Collection[str]) -> str:
-    """What to write for an option that is not among the `known` ones of a call."""
-    name = _snake_case(given)
-    meant = [one for one in _OPTIONS if name == one.name or name in one.aliases.split()]
-    for option in meant:
-        if option.name in known:
-            return f"write {option.name}=, {option.form}"
-    if name in known:
-        return f"write {name}="
-    if name in _OTHER_OPTIONS:
-        return _OTHER_OPTIONS[name]
-    if meant:
-        option = meant[0]
-        if "settings" in known and option.name in _SETTINGS:
-            return _setting(*_SETTINGS[option.name])
-        return f"give {option.name}= to {option.home}: {option.form}"
-    if close := get_close_matches(name, known, 1, 0.75):
-        return f"write {close[0]}="
-    return f"it takes {', '.join(known) or 'none'}"
-
-
 _SETTINGS = {
     "attempts": ("max_attempts", "5"),
     "max_run_time": ("max_run_time", '"10m"'),
@@ -296,6 +275,36 @@ _SETTINGS = {
     "retry": ("retry", '"10s..1h"'),
 }
 """The options that are also settings."""
+
+
+def advice_for_option(given: str, known: Collection[str]) -> str:
+    """What to write for an option that is not among the `known` ones of a call."""
+    name = _snake_case(given)
+    if name in known:
+        return f"write {name}="
+    if advice := _advice_by_meaning(name, known):
+        return advice
+    if close := get_close_matches(name, known, 1, 0.75):
+        return f"write {close[0]}="
+    return f"it takes {', '.join(known) or 'none'}"
+
+
+def advice_for_setting(given: str) -> str | None:
+    """For a name that nsqd does not know as a setting."""
+    return _advice_by_meaning(_snake_case(given), ["settings"])
+
+
+def _advice_by_meaning(name: str, known: Collection[str]) -> str | None:
+    meant = [one for one in _OPTIONS if name == one.name or name in one.aliases.split()]
+    for option in meant:
+        if option.name in known:
+            return f"write {option.name}=, {option.form}"
+    if name in _OTHER_OPTIONS or not meant:
+        return _OTHER_OPTIONS.get(name)
+    option = meant[0]
+    if "settings" in known and option.name in _SETTINGS:
+        return _setting(*_SETTINGS[option.name])
+    return f"give {option.name}= to {option.home}: {option.form}"
 
 
 def advice_for_attribute(given: str, advice: Mapping[str, str], known: Collection[str]) -> str:

@@ -32,9 +32,7 @@ def priority_of(priority: object) -> int:
 
 
 def check_job_name(name: object) -> None:
-    if isinstance(name, int | float):
-        warn_once("a job's name should be a string, since a worker finds its handler by that")
-    elif name is not None and not isinstance(name, str):
+    if not isinstance(name, str):
         advice = 'a worker maps it to a function, as in work({"welcome": send_welcome})'
         raise TypeError(f"name must be a string, not {describe(name)}; {advice}")
 

@@ -67,12 +67,12 @@ def check_id(value: object, name: str) -> None:
 
 def id_of(value: object) -> str:
     """The id by which to look for a job. A number or a `UUID` stands for its text."""
-    if isinstance(value, str):
+    if isinstance(value, str) and value:
         return value
     if _has_own_text(value):
         return str(value)
     advice = "; pass its .id" if hasattr(value, "id") else ""
-    raise TypeError(f"id must be the id of one job, as a string, not {describe(value)}{advice}")
+    raise TypeError(f"id must be the id of one job, which is a string, not {describe(value)}{advice}")
 
 
 def _has_own_text(value: object) -> bool:

@@ -1,5 +1,9 @@
 """A channel of a topic, as a worker and a declaration see it."""
 
+import re
+
+from .._arguments.foreign import advice_for_setting
+from .._errors import RefusedError
 from .._http.node import Node
 from .._http.transport import Transport
 from .._http.waiting import Waiter
@@ -21,7 +25,13 @@ class Channel:
 
     async def declare(self, node: Node, waiter: Waiter, declaration: Json, **query: str) -> Json:
         query |= {**self.names, "cluster": "true"}
-        declared = await node.send_json("PUT", "/channel/declare", waiter, query, declaration)
+        try:
+            declared = await node.send_json("PUT", "/channel/declare", waiter, query, declaration)
+        except RefusedError as error:
+            for name in re.findall(r"([\w-]+): unknown", error.detail):
+                if error.code == "INVALID_SETTING" and (advice := advice_for_setting(name)):
+                    error.detail += f"; for {name}, {advice}"
+            raise
         for warning in declared["warnings"]:
             log.warning("%s: %s", self.topic, printable(warning))
         return declared

@@ -20,6 +20,7 @@ Tls = ssl.SSLContext | str | os.PathLike[str]
 Trust = ssl.SSLContext | str | None
 """A context, or the text of CA certificates, or None for those of the system."""
 
+_BAD_NAME_CODES = ("INVALID_TOPIC", "INVALID_CHANNEL", "INVALID_ARG_TOPIC", "INVALID_ARG_CHANNEL")
 _NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
 """OpenSSL's reasons for a response in plain text, before and since its release 3.2."""
 _UNRESERVED = re.compile(r"[A-Za-z0-9._-]*")
@@ -181,6 +182,8 @@ class Node:
                 cause = f"status {status}, which is not nsqd's response"
         if code in ("TLS_REQUIRED", "HTTP_400") and url.startswith("http:"):
             cause = cause or "if nsqd has TLS, use https:// and its HTTPS port, usually 4152"
+        if code in _BAD_NAME_CODES:
+            cause = cause or 'a name has 1 to 64 letters, digits, ".", "_" and "-"'
         detail = printable(f"{reply.get('detail') or cause or f'status {status}'} ({url})")
         self.is_down = code in _DOWN_CODES
         if "results" in reply:

@@ -1,0 +1,214 @@
+"""How an address is spelled, and what else than the current nsqd may respond there."""
+
+import json
+import socket
+import threading
+from http.client import HTTPConnection
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+from support import get, reaches, working
+
+from tsq import Client, NewJob, Queue, RefusedError, Schedule, UnavailableError
+from tsq._http.address import urls_of
+
+
+class Proxy(ThreadingHTTPServer):
+    """Passes requests on to nsqd. `faults` has the next responses for a path instead."""
+
+    def __init__(self, target):
+        super().__init__(("127.0.0.1", 0), Forwarding)
+        self.target = target.removeprefix("http://")
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.faults, self.paths = {}, []
+        self.rewrite = lambda body: body
+
+
+class Forwarding(BaseHTTPRequestHandler):
+    def forward(self):
+        proxy, path = self.server, self.path.partition("?")[0]
+        proxy.paths.append(path)
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if proxy.faults.get(path):
+            status, reply = proxy.faults[path].pop(0)
+        else:
+            connection = HTTPConnection(proxy.target)
+            connection.request(self.command, self.path, body, dict(self.headers))
+            response = connection.getresponse()
+            status, reply = response.status, proxy.rewrite(response.read())
+            connection.close()
+        self.send_response(status)
+        self.end_headers()
+        self.wfile.write(reply)
+
+    do_GET = do_POST = do_PUT = forward
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture
+def proxy(url):
+    with Proxy(url) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        yield server
+        server.shutdown()
+
+
+@pytest.mark.parametrize(
+    ("given", "urls"),
+    [
+        *[
+            (text, ["http://mq:4151"])
+            for text in ("mq", "mq/", "mq:4151", "//mq:4151/", "HTTP://mq:4151//", " mq:4151\n")
+        ],
+        *[(text, ["http://127.0.0.1:81"]) for text in (":81", "81", "127.0.0.1:81/")],
+        ("http://mq", ["http://mq"]),
+        ("https://mq/tsq/", ["https://mq/tsq"]),
+        ("[::1]", ["http://[::1]:4151"]),
+        ("a:1, http://b:2/,", ["http://a:1", "http://b:2"]),
+        (("a:1", "b:2"), ["http://a:1", "http://b:2"]),
+    ],
+)
+def test_an_address_takes_every_ordinary_spelling(given, urls):
+    assert urls_of(given, has_tls=False) == urls
+
+
+def test_an_address_without_a_scheme_follows_tls():
+    assert urls_of("mq,mq:1", has_tls=True) == ["https://mq:4152", "https://mq:1"]
+
+
+@pytest.mark.parametrize(
+    "given",
+    [
+        *(None, "", [], ("mq", 4151), b"mq", "http://", "http:/mq", "http://http://mq"),
+        *("mq:port", "mq:0", "mq:70000", "my mq", "a..b", "[::1", "tcp://mq:4150"),
+        *("redis://:hunter2@mq:6379/0", "amqp://a:hunter2@mq", "a:hunter2@mq"),
+        *("https://a:hunter2@mq", "mq,http://a:hunter2@mq", "redis://a:hunter2,b@mq"),
+    ],
+)
+def test_a_refused_address_is_explained_without_its_password(given):
+    with pytest.raises((TypeError, ValueError), match=r"127\.0\.0\.1:4151|secret=") as refusal:
+        Client(given)
+    assert "hunter2" not in str(refusal.value)
+
+
+def test_a_wrong_port_or_scheme_is_refused_at_once(nsqd, proxy):
+    def refusal_at(url):
+        with pytest.raises(RefusedError, match=r"NOT_SUPPORTED.*4151") as refusal:
+            Queue("mail", url, lease=600).add(1)
+        return str(refusal.value)
+
+    assert "TCP port of nsqd" in refusal_at(nsqd.tcp)
+    assert "without TLS" in refusal_at(nsqd.url.replace("http", "https"))
+    assert "a path that nsqd lacks" in refusal_at(f"{nsqd.url}/pub")
+    proxy.faults["/info"] = [(200, b'{"version":"1.3.0"}'), (404, b'{"message":"NOT_FOUND"}')]
+    assert "nsqlookupd" in refusal_at(proxy.url)
+    assert "web UI" in refusal_at(proxy.url)
+
+
+FOREIGN = [
+    (404, b"404 page not found"),
+    (404, b'{"message":"no Route matched"}'),
+    (200, b"<html>back soon</html>"),
+    (200, b'{"status":"maintenance"}'),
+    (200, b""),
+    (302, b""),
+    (403, b"<html>forbidden</html>"),
+    (405, b""),
+]
+
+
+def test_every_call_outlasts_responses_that_are_not_from_nsqd(proxy, topic):
+    routes = "/info /channel/declare /pub /pub/batch /message /message/replace /message/cancel"
+    proxy.faults = {path: list(FOREIGN) for path in f"{routes} /receive /finish".split()}
+    queue = Queue(topic, proxy.url, lease=3, timeout=60)
+    queue.add(1, id="a")
+    queue.add_bulk([NewJob(2, id="b"), NewJob(3, id="c")])
+    assert queue.add(4, id="b", replace=True).status == "replaced"
+    assert [queue.find(id).data for id in "abc"] == [1, 4, 3]
+    assert queue.cancel("b") and queue.cancel("c")
+    with working(queue, lambda job: None):
+        reaches(queue, "a", "finished")
+    assert not any(proxy.faults.values())
+
+
+@pytest.mark.parametrize("status", [400, 401, 413, 414, 431])
+def test_a_proxy_may_refuse_the_request_itself(proxy, topic, status):
+    proxy.faults["/pub"] = [(status, b"<html>no</html>")]
+    with pytest.raises(RefusedError, match=f"HTTP_{status}"):
+        Queue(topic, proxy.url).add(1)
+
+
+def test_info_is_read_again_after_a_failure_and_only_then(proxy, topic):
+    queue = Queue(topic, proxy.url, lease=3, timeout=60)
+    queue.add(1)
+    queue.add(2)
+    assert proxy.paths.count("/info") == 1
+    # The proxy falls back on the web UI, which at first would have been a mistyped port.
+    proxy.faults = {"/pub": [(502, b"")], "/info": [(404, b'{"message":"NOT_FOUND"}')]}
+    queue.add(3)
+    assert proxy.paths.count("/info") == 3
+
+
+def test_nodes_that_have_become_a_cluster_are_asked_as_one(proxy, topic, listener_url):
+    queue = Queue(topic, [proxy.url, listener_url], timeout=60)
+    queue.add(1, id="a")
+    proxy.rewrite = lambda body: body.replace(b'"features":', b'"peers":[],"features":')
+    assert queue.find("b") is None  # The second address is silent.
+
+
+def test_a_name_that_does_not_resolve_is_looked_up_again(url, topic, monkeypatch):
+    failures, look_up = [socket.EAI_NONAME, socket.EAI_AGAIN], socket.getaddrinfo
+
+    def restarting(host, *args, **options):
+        if failures:
+            raise socket.gaierror(failures.pop(), "unknown name")
+        return look_up("127.0.0.1", *args, **options)
+
+    monkeypatch.setattr(socket, "getaddrinfo", restarting)
+    assert Queue(topic, url.replace("127.0.0.1", "mq.test")).add(1).status == "added"
+
+
+def test_a_run_time_is_not_stored_on_an_nsqd_that_would_ignore_it(proxy, topic):
+    queue = Queue(topic, proxy.url, lease=600)
+    proxy.rewrite = lambda body: body.replace(b"max_own_run_time", b"other")
+    jobs = [NewJob(1, id="a", replace=True), NewJob(2, id="b", max_run_time=90)]
+    for add in (
+        lambda: queue.add(1, id="a", max_run_time=90),
+        lambda: queue.add(1, id="a", max_run_time=90, replace=True),
+        lambda: queue.add_bulk(jobs),
+    ):
+        with pytest.raises(RefusedError, match=r"NOT_SUPPORTED: max_run_time.*0\.7\.0"):
+            add()
+    assert queue.find("a") is None
+    proxy.rewrite = lambda body: body
+    assert [added.status for added in queue.add_bulk(jobs)] == ["added", "added"]
+    declarations = proxy.paths.count("/channel/declare")
+    queue.add(3, max_run_time=90)
+    assert proxy.paths.count("/channel/declare") == declarations
+
+
+def test_a_run_time_above_the_ceiling_is_reported(proxy, topic, caplog):
+    proxy.rewrite = lambda body: body.replace(b'_run_time":604800000', b'_run_time":60000')
+    Queue(topic, proxy.url).add(1, max_run_time="2h")
+    assert "limited to 60 s" in caplog.text
+
+
+def test_a_schedule_has_an_id_and_a_run_time_or_says_that_nsqd_lacks_them(proxy, url, topic):
+    schedules = {"nightly": Schedule(1, every="1d", id="report", max_run_time=90)}
+    queue = Queue(topic, proxy.url, schedules=schedules, lease=600)
+    refusal = {"message": "INVALID_SCHEDULE", "detail": 'unknown field "id"'}
+    proxy.faults["/channel/declare"] = [(400, json.dumps(refusal).encode())]
+    with pytest.raises(RefusedError, match="NOT_SUPPORTED: nsqd lacks the schedule option id"):
+        queue.declare()
+    queue.declare()
+    stored = get(f"{url}/schedule?name={topic}.nightly")
+    assert (stored["id"], stored["max_run_time"]) == ("report", "1m30s")
+
+
+def test_a_call_that_gets_only_foreign_responses_is_unavailable(proxy, topic):
+    client = Client(proxy.url, timeout=2)
+    proxy.faults["/pub"] = [(200, b"<html>back soon</html>")] * 1000
+    with pytest.raises(UnavailableError):
+        client.publish(topic, 1)
