@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from support import get, reaches, working
 
-from tsq import Client, NewJob, Queue, RefusedError, Schedule, UnavailableError
+from tsq import Client, NewJob, Queue, RefusedError, Reject, Schedule, UnavailableError
 from tsq._http.address import urls_of
 
 
@@ -120,16 +120,19 @@ FOREIGN = [
 
 
 def test_every_call_outlasts_responses_that_are_not_from_nsqd(proxy, topic):
+    def reject(job):
+        raise Reject
+
     routes = "/info /channel/declare /pub /pub/batch /message /message/replace /message/cancel"
-    proxy.faults = {path: list(FOREIGN) for path in f"{routes} /receive /finish".split()}
+    proxy.faults = {path: list(FOREIGN) for path in f"{routes} /receive /reject".split()}
     queue = Queue(topic, proxy.url, lease=3, timeout=60)
     queue.add(1, id="a")
     queue.add_bulk([NewJob(2, id="b"), NewJob(3, id="c")])
     assert queue.add(4, id="b", replace=True).status == "replaced"
     assert [queue.find(id).data for id in "abc"] == [1, 4, 3]
     assert queue.cancel("b") and queue.cancel("c")
-    with working(queue, lambda job: None):
-        reaches(queue, "a", "finished")
+    with working(queue, reject):
+        reaches(queue, "a", "dead")
     assert not any(proxy.faults.values())
 
 
@@ -140,14 +143,16 @@ def test_a_proxy_may_refuse_the_request_itself(proxy, topic, status):
         Queue(topic, proxy.url).add(1)
 
 
-def test_info_is_read_again_after_a_failure_and_only_then(proxy, topic):
+def test_an_nsqd_that_has_been_downgraded_is_noticed_after_a_failure(proxy, topic):
     queue = Queue(topic, proxy.url, lease=3, timeout=60)
-    queue.add(1)
-    queue.add(2)
+    for _ in range(2):
+        queue.add(1, max_run_time=90)
     assert proxy.paths.count("/info") == 1
     # The proxy falls back on the web UI, which at first would have been a mistyped port.
     proxy.faults = {"/pub": [(502, b"")], "/info": [(404, b'{"message":"NOT_FOUND"}')]}
-    queue.add(3)
+    proxy.rewrite = lambda body: body.replace(b"max_own_run_time", b"other")
+    with pytest.raises(RefusedError, match="needs a later nsqd"):
+        queue.add(2, max_run_time=90)
     assert proxy.paths.count("/info") == 3
 
 
@@ -207,8 +212,10 @@ def test_a_schedule_has_an_id_and_a_run_time_or_says_that_nsqd_lacks_them(proxy,
     assert (stored["id"], stored["max_run_time"]) == ("report", "1m30s")
 
 
-def test_a_call_that_gets_only_foreign_responses_is_unavailable(proxy, topic):
-    client = Client(proxy.url, timeout=2)
+def test_a_lasting_foreign_response_is_unavailable_and_logged_once(proxy, topic, caplog):
+    client = Client(proxy.url)
+    client.publish(topic, 1)
     proxy.faults["/pub"] = [(200, b"<html>back soon</html>")] * 1000
     with pytest.raises(UnavailableError):
-        client.publish(topic, 1)
+        client.publish(topic, 2, enqueue_timeout=1)
+    assert len(caplog.messages) == 1

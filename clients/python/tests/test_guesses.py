@@ -230,10 +230,24 @@ def test_a_refusal_by_nsqd_says_what_to_write(url, topic):
         Queue("two words", url).declare()
 
 
-def test_a_priority_on_a_topic_names_its_setting(url, topic, caplog):
-    client = Client(url)
-    client.declare(topic, "billing", {"priorities": True})
-    client.publish(topic, DATA, priority=-1)
+@pytest.mark.parametrize(
+    ("option", "setting"),
+    [
+        ({"id": "a"}, {"dedupe_by": "id"}),
+        ({"key": "a"}, {"fair_by": "key"}),
+        ({"priority": -1}, {"priorities": True}),
+    ],
+)
+def test_an_option_that_a_topic_ignores_names_its_setting(url, topic, caplog, option, setting):
+    Client(url).declare(topic, "audit")
+    Client(url).declare(topic, "billing", setting)
+    Client(url).publish(topic, DATA, **option)
     assert caplog.messages == []
-    Client(url).publish(topic, DATA, priority=-1)
-    assert "setting priorities" in caplog.text
+    Client(url).publish(f"{topic}2", DATA, **option)
+    assert [next(iter(setting)) in message for message in caplog.messages] == [True]
+
+
+@pytest.mark.parametrize(("order_by", "count"), [(None, 1), ("key", 0)])
+def test_a_key_that_a_queue_ignores_names_its_setting(url, topic, caplog, order_by, count):
+    Queue(topic, url, order_by=order_by).add(DATA, key="ann")
+    assert caplog.text.count("order_by") == count

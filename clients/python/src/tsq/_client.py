@@ -11,6 +11,7 @@ from ._arguments.values import check_name
 from ._calls import fake
 from ._calls.channel import Channel
 from ._calls.declaration import format_settings
+from ._calls.effects import TopicEffects
 from ._calls.outgoing import outgoing
 from ._calls.topic import ClientChannel, DeclaredTopic
 from ._errors import TsqError
@@ -20,7 +21,6 @@ from ._http.node import Node, Tls
 from ._http.transport import DEFAULT_LEASE, Transport, enqueue_timeout_of
 from ._http.waiting import AsyncWaiter, Waiter, check_blocking_worker, run_blocking
 from ._models import Duration, Encoder, Message, NewJob, Settings, read_message
-from ._runtime import warn_once
 from ._worker.handlers import Around, Handlers
 from ._worker.session import Session
 from ._worker.signals import Stop
@@ -52,6 +52,7 @@ class _BaseClient:
         check_encoder(encoder)
         self._transport = Transport(url, secret, tls, lease, timeout)
         self._declared: dict[str, DeclaredTopic] = {}
+        self._effects = TopicEffects()
         self._encoder = encoder
 
     async def _publish(self, waiter: Waiter, name: str, given: NewJob) -> None:
@@ -63,12 +64,10 @@ class _BaseClient:
         query = {"topic": name, **message.query(message.headers)}
         if topic := self._declared.get(name):
             query["existing"] = topic.channels
-        if "##priority" in message.headers and not (topic and topic.gives("priorities")):
-            advice = 'declare(topic, channel, {"priorities": True}) turns it on'
-            warn_once(f"priority has an effect only with the setting priorities; {advice}")
 
-        async def send(node: Node, waiter: Waiter) -> bytes:
-            return await node.send("POST", "/pub", waiter, query, message.body)
+        async def send(node: Node, waiter: Waiter) -> None:
+            await node.send("POST", "/pub", waiter, query, message.body)
+            await self._effects.check(node, waiter, name, message)
 
         try:
             await self._transport.call(

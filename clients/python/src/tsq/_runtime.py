@@ -10,11 +10,12 @@ T = TypeVar("T")
 
 log = logging.getLogger("tsq")
 _warned: set[str] = set()
+_MAX_WARNINGS = 1000
 
 
 def warn_once(text: str) -> None:
     """Log a mistake in the program. The text is kept, so it must not vary from job to job."""
-    if text not in _warned:
+    if text not in _warned and len(_warned) < _MAX_WARNINGS:
         _warned.add(text)
         log.warning("%s", text)
 

@@ -50,11 +50,9 @@ def check_retry_intent(retry: object, attempts: object) -> None:
         if attempts is None:
             raise ValueError(problem)
         warn_once(problem)
-    elif retry is True:
-        warn_once("retry=True means a delay of 1 second; a failed job is retried without it too")
     elif attempts is None and _is_off(retry):
         warn_once(f'retry=0 or "off" {without_delay}')
-    elif attempts is None and isinstance(retry, int):
+    elif attempts is None and isinstance(retry, int) and retry is not True:
         advice = 'write attempts= for the number of runs, or a delay such as retry="30s"'
         warn_once(f"a number for retry is a delay in seconds, not a count; {advice}")
 
@@ -63,6 +61,9 @@ def format_retry(retry: object) -> str:
     """Invalid text is refused here, since nsqd would ignore it in a job's header."""
     if _is_off(retry):
         return "off"
+    if retry is True:
+        warn_once("retry=True means a delay of 1 second; a failed job is retried without it too")
+        retry = 1
     is_text = isinstance(retry, str)
     if isinstance(retry, str):
         given = _RANGE_DOTS.split(retry)

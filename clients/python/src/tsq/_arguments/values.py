@@ -72,7 +72,9 @@ def id_of(value: object) -> str:
     if _has_own_text(value):
         return str(value)
     advice = "; pass its .id" if hasattr(value, "id") else ""
-    raise TypeError(f"id must be the id of one job, which is a string, not {describe(value)}{advice}")
+    raise TypeError(
+        f"id must be the id of one job, which is a string, not {describe(value)}{advice}"
+    )
 
 
 def _has_own_text(value: object) -> bool:

@@ -16,7 +16,7 @@ from .._arguments.durations import (
 from .._arguments.job import attempts_of, check_retry_intent, format_retry, priority_of
 from .._arguments.values import check_id, check_text, describe, dict_of, integer_of
 from .._models import Encoder, Json, Schedule, Setting, Settings
-from .._runtime import log
+from .._runtime import log, warn_once
 
 _MAX_MISSED = 1000
 _MAX_SECONDS = {
@@ -45,6 +45,8 @@ def format_settings(settings: Settings | None) -> Json:
 def _format_setting(name: str, value: Setting) -> object:
     if name == "retry" and value is not None:
         return format_retry(value)
+    if name == "max_attempts" and value is False:
+        warn_once("the setting max_attempts=False retries without a limit; for no retry, give 1")
     if value is None or isinstance(value, bool | str):
         return value
     if isinstance(value, dict):

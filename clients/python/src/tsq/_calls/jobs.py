@@ -9,6 +9,7 @@ from .._http.node import Node
 from .._http.transport import Attempt
 from .._http.waiting import Waiter
 from .._models import Added, FoundJob, Json, encode_json, merge_ended, read_found
+from .effects import warn_of_ignored
 from .outbox import Outbox
 from .outgoing import Outgoing, settings_for
 from .queue_channel import QueueChannel
@@ -37,6 +38,12 @@ class Jobs:
             self._channel.declare_soon(settings_for(name for job in jobs for name in job.headers))
             await self._outbox.write(waiter, transaction, jobs)
             return [job.result("outbox") for job in jobs]
+        results = await self._send(waiter, jobs)
+        if self._channel.ignores_keys and any(job.key for job in jobs):
+            warn_of_ignored("key", self._channel.topic)
+        return results
+
+    async def _send(self, waiter: Waiter, jobs: list[Outgoing]) -> list[Added]:
         results: list[Added] = []
         count = 1  # Of the jobs in the current request.
         try:

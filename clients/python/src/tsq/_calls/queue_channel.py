@@ -15,6 +15,7 @@ from .._http.waiting import Waiter, run
 from .._models import Json
 from .._runtime import PerProcess, log, warn_once
 from .channel import Channel
+from .effects import is_ignored
 from .outgoing import settings_for
 
 T = TypeVar("T")
@@ -48,6 +49,7 @@ class QueueChannel(Channel):
         self._incarnation: str | None = None
         self._declared: dict[Node, Needs] = {}
         self._declaring: PerProcess[set[Needs]] = PerProcess(set)
+        self.ignores_keys = False
         self._run_time_limits: dict[Node, tuple[Json, float | None]] = {}
         """The longest `max_run_time` of a job, with the `/info` that was current at that time."""
 
@@ -60,6 +62,7 @@ class QueueChannel(Channel):
                 advice = f"upgrade it to a release after 0.7.0 ({node.url})"
                 raise MissingOptionError("NOT_SUPPORTED", f"{detail}: {advice}") from None
             raise
+        self.ignores_keys = is_ignored("key", declared["settings"])
         limit_ms = declared.get("limits", {}).get("max_own_run_time")
         self._run_time_limits[node] = node.known_info, limit_ms and limit_ms / 1000
         return declared
@@ -67,7 +70,7 @@ class QueueChannel(Channel):
     async def _check_run_time(self, node: Node, waiter: Waiter, seconds: float) -> None:
         """Refuse a job's own `max_run_time` if nsqd would store it without any effect."""
         info, limit = self._run_time_limits.get(node, ({}, None))
-        if limit is None or info is not node.known_info:  # nsqd may have been replaced since.
+        if limit is None or info is not await node.info(waiter):  # nsqd may have been replaced.
             await self.declare(node, waiter, {})
             _, limit = self._run_time_limits[node]
         if limit is None:
@@ -173,7 +176,7 @@ class QueueChannel(Channel):
             repeat = {"repeat": known} if (known := self._incarnation) else {}
             declaration: Json = {"settings": self._settings, **self._version}
             # nsqd warns of schedules that a queue gets only after its first declaration.
-            if self._schedules is not None and self._covers_all(node):
+            if self._schedules is not None and await self._covers_all(node, waiter):
                 declaration["schedules"] = self._schedules
             declared = await self.declare(node, waiter, declaration, queue="true", **repeat)
             self._incarnation = declared["incarnation"]
@@ -189,14 +192,14 @@ class QueueChannel(Channel):
         if (schedules := self._schedules) is not None:
             needs = settings_for(f"##{field}" for one in schedules.values() for field in one)
             await self._declare_settings(needs, node, waiter)
-            if not self._covers_all(node):
+            if not await self._covers_all(node, waiter):
                 for holder, own in (await self._place_schedules(schedules, waiter)).items():
                     await self._declare_settings(needs, holder, waiter)
                     await self.declare(holder, waiter, {"schedules": own, **self._version})
         self._declare_schedules_at = math.inf
 
-    def _covers_all(self, node: Node) -> bool:
-        return len(self.transport.nodes) == 1 or "peers" in node.known_info
+    async def _covers_all(self, node: Node, waiter: Waiter) -> bool:
+        return len(self.transport.nodes) == 1 or "peers" in await node.info(waiter)
 
     async def _place_schedules(self, schedules: Json, waiter: Waiter) -> dict[Node, Json]:
         """Without replication, each node that has a schedule would add its job, so one gets it."""

@@ -26,9 +26,6 @@ class DeclaredTopic:
         """For nsqd to check. Another client may be halfway through declaring them again."""
         return ",".join(self._channels)
 
-    def gives(self, setting: str) -> bool:
-        return any(setting in settings for settings in list(self._settings.values()))
-
     def remember(self, channel: str, settings: Json) -> None:
         self._channels[channel] = None  # Unlike `_settings`, it never lacks one for a moment.
         # The latest goes last, since the declaration of any channel can change the topic.

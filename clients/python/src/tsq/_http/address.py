@@ -9,6 +9,7 @@ from .._runtime import warn_once
 
 DEFAULT_URL = "http://127.0.0.1:4151"
 _RULE = f"url must look like {DEFAULT_URL}, which is nsqd's HTTP address"
+_SCHEME = re.compile(r"([\w+.-]+)://")
 _SEPARATOR = re.compile(r"\s*,\s*|\s+(?=\w+://)")
 
 
@@ -22,25 +23,26 @@ def urls_of(given: object, has_tls: bool) -> list[str]:
     for text in given:
         if not isinstance(text, str):
             raise TypeError(f"{_RULE}, but its list has {describe(text)}")
-        # Before the text is split or shown, since a password may contain anything.
-        if "@" in text and re.match(r"(?i)\s*(?:https?://|(?!.*://))", text):
-            raise ValueError('give the login as secret="name:password", not in the url')
-        urls += [_url_of(one, has_tls) for one in _SEPARATOR.split(text.strip()) if one]
+        # A password may contain a comma, and no part of it is to be shown.
+        pieces = [text.strip()] if "@" in text else _SEPARATOR.split(text.strip())
+        urls += [_url_of(one, has_tls) for one in pieces if one]
     if not urls:
         raise ValueError(f"{_RULE}, but is empty")
     return urls
 
 
 def _url_of(text: str, has_tls: bool) -> str:
-    scheme, has_scheme, rest = text.partition("://")
-    if not has_scheme:
+    if has_scheme := _SCHEME.match(text):
+        scheme, rest = has_scheme[1].lower(), text[has_scheme.end() :]
+    else:
         scheme, rest = "https" if has_tls else "http", text.removeprefix("//")
-    scheme = scheme.lower()
     if scheme not in ("http", "https"):
         reason = "this library does not use nsqd's TCP port"
         if scheme not in ("tcp", "nsq", "nsqd", "tsq"):
             reason = "tsq has its own server, which `tsq up` starts"
         raise ValueError(f"{_RULE}, not {scheme}://…; {reason}")
+    if "@" in rest:
+        raise ValueError('give the login as secret="name:password", not in the url')
     # A listener's address, such as ":4151", means this machine.
     rest = re.sub(r"^:?(?=\d{1,5}(?:/|$))", "127.0.0.1:", rest)
     try:

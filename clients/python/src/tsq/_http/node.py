@@ -20,7 +20,11 @@ Tls = ssl.SSLContext | str | os.PathLike[str]
 Trust = ssl.SSLContext | str | None
 """A context, or the text of CA certificates, or None for those of the system."""
 
-_BAD_NAME_CODES = ("INVALID_TOPIC", "INVALID_CHANNEL", "INVALID_ARG_TOPIC", "INVALID_ARG_CHANNEL")
+_CAUSE_BY_CODE = {"MSG_EMPTY": "a message's body must not be empty"} | dict.fromkeys(
+    ("INVALID_TOPIC", "INVALID_CHANNEL", "INVALID_ARG_TOPIC", "INVALID_ARG_CHANNEL"),
+    'a name has 1 to 64 letters, digits, ".", "_" and "-"',
+)
+"""For the codes that nsqd sends without a text, as NSQ does."""
 _NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
 """OpenSSL's reasons for a response in plain text, before and since its release 3.2."""
 _UNRESERVED = re.compile(r"[A-Za-z0-9._-]*")
@@ -93,7 +97,9 @@ class Node:
         reply = _object_in(await self._request(method, path, waiter, query, body, worker))
         if not origin.is_nsqd_json(path, reply):
             raise self._not_from_nsqd(path)
-        self.is_healthy, self.is_down = True, False
+        # `/info` is read after a failure, and may work while the failing request still does not.
+        if path != "/info" or not self.known_info:
+            self.is_healthy, self.is_down = True, False
         return reply
 
     async def send(
@@ -182,8 +188,7 @@ class Node:
                 cause = f"status {status}, which is not nsqd's response"
         if code in ("TLS_REQUIRED", "HTTP_400") and url.startswith("http:"):
             cause = cause or "if nsqd has TLS, use https:// and its HTTPS port, usually 4152"
-        if code in _BAD_NAME_CODES:
-            cause = cause or 'a name has 1 to 64 letters, digits, ".", "_" and "-"'
+        cause = cause or _CAUSE_BY_CODE.get(code, "")
         detail = printable(f"{reply.get('detail') or cause or f'status {status}'} ({url})")
         self.is_down = code in _DOWN_CODES
         if "results" in reply:

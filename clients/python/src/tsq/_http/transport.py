@@ -201,7 +201,10 @@ class Transport:
                 node = only or self.pick()
                 waiter.timeout = min(timeout, left)
                 try:
-                    await node.info(waiter)
+                    # A repeat must not depend on a second request. An attempt that decides
+                    # something by `/info` asks for it.
+                    if not node.known_info:
+                        await node.read_info(waiter)
                     return await attempt(node, waiter)
                 except TsqError as error:
                     if not self.may_retry(error):
@@ -218,4 +221,4 @@ class Transport:
 
 async def _info_on_peers(node: Node, waiter: Waiter) -> Json:
     """Nodes may have been restarted as a cluster between two calls, so that no request failed."""
-    return node.known_info if "peers" in node.known_info else await node.read_info(waiter)
+    return await (node.info if "peers" in node.known_info else node.read_info)(waiter)

@@ -1,0 +1,49 @@
+"""Warns of an option that nsqd stores with a message, but acts on only with some setting."""
+
+from contextlib import suppress
+
+from .._errors import TsqError
+from .._http.node import Node
+from .._http.waiting import Waiter
+from .._models import Json
+from .._runtime import warn_once
+from .outgoing import Outgoing
+
+_SETTINGS_FOR = {"id": ["dedupe_by"], "key": ["order_by", "fair_by"], "priority": ["priorities"]}
+_MAX_CHECKS = 1000
+"""Limits the memory and the requests of a client that publishes to ever new topics."""
+
+
+def is_ignored(option: str, settings: Json) -> bool:
+    """False if the value of a setting is unknown."""
+    return all(settings.get(name) in ("off", "no") for name in _SETTINGS_FOR[option])
+
+
+def warn_of_ignored(option: str, topic: str) -> None:
+    needed = " or ".join(_SETTINGS_FOR[option])
+    warn_once(f"{topic}: nsqd stores {option}=, but acts on it only with the setting {needed}")
+
+
+class TopicEffects:
+    """Asks nsqd, since an operator or another program may have given a topic's settings."""
+
+    def __init__(self) -> None:
+        self._checked: set[tuple[str, str]] = set()
+
+    async def check(self, node: Node, waiter: Waiter, topic: str, message: Outgoing) -> None:
+        """The message is stored by now, so a failure here is no failure of the call."""
+        given = {
+            "id": message.token,
+            "key": message.key,
+            "priority": message.headers.get("##priority"),
+        }
+        new = [name for name in given if given[name] and (topic, name) not in self._checked]
+        if not new or len(self._checked) >= _MAX_CHECKS:
+            return
+        self._checked.update((topic, name) for name in new)
+        with suppress(TsqError):
+            view = await node.send_json("GET", "/topic/settings", waiter, {"topic": topic})
+            overrides: list[Json] = [{}, *view["channels"].values()]
+            for name in new:
+                if all(is_ignored(name, view["settings"] | own) for own in overrides):
+                    warn_of_ignored(name, topic)
