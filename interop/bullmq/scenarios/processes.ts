@@ -24,8 +24,9 @@ const start = (...flags: string[]): Promise<NsqdProcess> =>
 
 export const WITH_PROCESSES: readonly Scenario[] = [
   {
-    row: 'A limiter is global',
-    says: "`rateScope: 'cluster'`",
+    // The rate holds for two nodes together.
+    row: '`limiter: { max: 10, duration: 5000 }`',
+    says: '`rate: ',
     options: { rate: '2/h' },
     async play(side) {
       return side.call({
@@ -62,9 +63,7 @@ export const WITH_PROCESSES: readonly Scenario[] = [
         },
       })
     },
-    bullmq: 2,
-    tsq: 4,
-    remedy: { rateScope: 'cluster' },
+    both: 2,
   },
   {
     row: 'A Redis password',

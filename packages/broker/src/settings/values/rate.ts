@@ -18,7 +18,7 @@ const perSecond = number({
   max: 1_000_000,
   zero: 'unlimited',
   default: 0,
-  doc: 'maximum rate of deliveries on this nsqd, including redeliveries. A number means per second, evenly spaced. A quota such as 30/m, 5000/d or 10/5s may be used up at once, and applies to a sliding window of that length',
+  doc: 'maximum rate of deliveries, including redeliveries. It holds on each nsqd, or on all together with rate_scope=cluster, which a job queue gets with its first rate. A number means per second, evenly spaced. A quota such as 30/m, 5000/d or 10/5s may be used up at once, and applies to a sliding window of that length',
 })
 
 export const rate: Setting<number | QuotaText> = {
