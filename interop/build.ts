@@ -155,6 +155,23 @@ export async function buildPythonForDjango(): Promise<string> {
   return buildPythonWith(LIBRARY_TEST_REQUIREMENTS, join(folder, 'bin', 'python3'))
 }
 
+/**
+ * Installs each line of the Python library's requirements-versions.txt into a folder of its own, and
+ * returns their parent. Putting one on the path is much cheaper than an environment for each.
+ */
+export async function installPythonVersions(python: string): Promise<string> {
+  const file = join(repositoryFolder, 'clients/python/requirements-versions.txt')
+  const lines = (await readFile(file, 'utf8')).split('\n').filter((line) => /^\w/.test(line))
+  return makeOnce(join(cacheFolder, `versions-${hash(python, ...lines)}`), async (output) => {
+    for (const line of lines) {
+      const packages = line.split(' ')
+      const options = ['--quiet', '--no-deps', `--target=${join(output, packages[0]!)}`]
+      const install = ['-m', 'pip', 'install', ...options, ...packages]
+      await run(python, install, { timeout: BUILD_TIMEOUT_MS })
+    }
+  })
+}
+
 /** Installs a linter for Dockerfiles and gives its path. */
 export async function installHadolint(): Promise<string> {
   const python = await buildPythonWith(join(interopFolder, 'python', 'requirements-hadolint.txt'))
@@ -309,12 +326,14 @@ function buildProgram(name: string): Promise<string> {
   if (name === 'nats-server') return buildNatsServer()
   if (name === 'python-dev')
     return buildPythonWith(join(repositoryFolder, 'clients/python/requirements-dev.txt'))
+  if (name === 'python-versions') return buildPythonForLibrary().then(installPythonVersions)
   if (name === 'python-bench')
     return buildPythonWith(join(repositoryFolder, 'bench/libraries/requirements.txt'))
   if (isReferenceName(name)) return buildReference(name)
   const known = [
     'nats-server',
     'python-dev',
+    'python-versions',
     'python-bench',
     ...Object.keys(referencePackages),
   ].join(', ')
@@ -339,6 +358,8 @@ async function installOtherPeers(): Promise<void> {
   console.log(await installBullMq())
   await installNsqjs()
   console.log(await buildPythonForDjango())
+  for (const build of [buildPythonForLibrary, buildPythonForDjango])
+    console.log(await installPythonVersions(await build()))
 }
 
 /** `node dist/build.js [name…]` builds the named programs, or everything, and says where. */

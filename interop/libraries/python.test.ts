@@ -9,11 +9,12 @@ import { promisify } from 'node:util'
 import { scriptOf } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 
-import { buildPythonForDjango, buildPythonForLibrary } from '../build.ts'
+import { buildPythonForDjango, buildPythonForLibrary, installPythonVersions } from '../build.ts'
 import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 async function pytest(t: TestContext, python: string, ...selection: string[]): Promise<void> {
+  const versions = await installPythonVersions(python)
   await using postgres = await TestPostgres.start()
   // The tests mostly wait, so several run at once.
   const args = ['-m', 'pytest', '-q', '--tb=short', '-p', 'no:cacheprovider', '-n3', ...selection]
@@ -23,6 +24,7 @@ async function pytest(t: TestContext, python: string, ...selection: string[]): P
       ...process.env,
       TSQ_E2E_BIN: dirname(scriptOf('nsqd')),
       TSQ_TEST_POSTGRES: postgres.url,
+      TSQ_TEST_VERSIONS: versions,
     },
     signal: t.signal,
   }).catch((error: Error & { stdout?: string }) => assert.fail(`${error.message}${error.stdout}`))
@@ -38,6 +40,10 @@ test("the Python library's tests pass", options, async (t) => {
 
 test('its backend also works with django.tasks of Django 6', options, async (t) => {
   const python = await prepareOrSkip(t, buildPythonForDjango)
-  if (python !== undefined)
-    await pytest(t, python, 'tests/test_django.py', '-k', 'not web_server and not mistake')
+  // Those that do not depend on the framework's version are left out.
+  const filter = 'not (web_server or mistake or macos or asgiref or query)'
+  const files = ['', '_guesses', '_limits', '_versions'].map(
+    (part) => `tests/test_django${part}.py`,
+  )
+  if (python !== undefined) await pytest(t, python, ...files, '-k', filter)
 })

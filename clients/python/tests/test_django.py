@@ -1,59 +1,17 @@
 """The project in `site/`, with its worker and under real web servers."""
 
-import json
 import re
 import sys
-import textwrap
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import django
 import psycopg
 import pytest
-from psycopg.conninfo import conninfo_to_dict
-from support import TESTS, get, reaches, until, working
+import sites
+from support import TESTS, get, reaches, working
 
-from tsq import Queue
-
-
-class Site:
-    def __init__(self, start, url, topic):
-        self._start = start
-        self.options = {"url": url, "prefix": f"{topic}.", "attempts": 1, "lease": 5}
-        self.database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
-        self.queue = Queue(f"{topic}.default", url)
-
-    def use_postgres(self, url, **settings):
-        target = conninfo_to_dict(url)
-        name = target.pop("dbname")
-        self.database = {
-            "ENGINE": "django.db.backends.postgresql",
-            "NAME": name,
-            "OPTIONS": target,
-            **settings,
-        }
-
-    def python(self, *args, **options):
-        env = {
-            "DJANGO_SETTINGS_MODULE": "shop.settings",
-            "SHOP_OPTIONS": json.dumps(self.options),
-            "SHOP_DATABASE": json.dumps(self.database),
-        }
-        return self._start(sys.executable, *args, env=env | options.pop("env", {}), **options)
-
-    def worker(self, *flags):
-        return self.python("-m", "django", "tsq_worker", "--concurrency=1", *flags)
-
-    def run(self, source):
-        preamble = "import django; django.setup(); from shop.tasks import *\n"
-        program = self.python("-c", preamble + textwrap.dedent(source))
-        assert program.wait() == 0, program.output
-        return program.output
-
-
-@pytest.fixture
-def site(start, url, topic):
-    return Site(start, url, topic)
+site = sites.site
 
 
 @pytest.mark.parametrize("flags", [[], ["--threads"]])
@@ -117,7 +75,7 @@ def test_a_removed_setting_is_named_until_it_is_reset(site):
 
 
 def test_the_partitions_of_a_queue_are_no_removed_setting(start, listener_url):
-    output = Site(start, listener_url, "unused").run("""
+    output = sites.Site(start, listener_url, "unused").run("""
         from unittest.mock import AsyncMock
         from tsq.django.management.commands import tsq_worker
         queue = backend.queue()
@@ -131,11 +89,53 @@ def test_the_partitions_of_a_queue_are_no_removed_setting(start, listener_url):
 def test_the_worker_declares_schedules(site, url, topic):
     site.options["schedules"] = {
         "often": {"task": "shop.tasks.echo", "every": 1, "args": ["again"]},
-        "nightly": {"task": "shop.tasks.fail", "cron": "0 2 * * *"},
+        "nightly": {"task": "shop.tasks.fail", "cron": "0 2 * * *", "id": "n", "max_run_time": 45},
     }
     site.worker("--queues=default").printed("echo again")
     nightly = get(f"{url}/schedule?name={topic}.default.nightly")
     assert (nightly["zone"], nightly["max_attempts"]) == ("Europe/Berlin", 2)
+    assert (nightly["id"], nightly["max_run_time"]) == ("n", "45s")
+
+
+@pytest.mark.parametrize("flags", [[], ["--threads"]])
+@pytest.mark.parametrize("asgiref", [None, "asgiref==3.8"])
+def test_a_task_sees_what_a_command_sees_and_nothing_of_the_last_task(site, flags, asgiref):
+    if asgiref:
+        site.install(asgiref)  # It changes the storage of a `Local` in place.
+    site.env["SHOP_SET_UP"] = "1"
+    seen = site.run("""
+        for one in [look_around, look_around_async] * 2:
+            one.enqueue()
+        look_around.call()
+    """)
+    assert seen == "> sees /shop/add/a de Asia/Tokyo ROUND_HALF_UP {'site': 'shop'} ['start']\n"
+    worker = site.worker("--queues=default", *flags)
+    assert worker.printed("> sees .*\n", 4) == [seen] * 4
+
+
+def test_a_replacement_runs_after_the_task_that_has_started(site, tmp_path):
+    enqueue = 'job_options(wait_for, id="a", replace=True).enqueue({!r})'.format
+    site.run(enqueue(str(first := tmp_path / "first")))
+    worker = site.worker("--queues=default", "--concurrency=2")
+    worker.printed("waiting for")
+    site.run(f"{enqueue('replaced')}; {enqueue(str(tmp_path))}")
+    first.touch()
+    assert worker.printed(r"> (\w+) for (\S+)\n", 4) == [
+        (step, str(path)) for path in (first, tmp_path) for step in ("waiting", "waited")
+    ]
+
+
+@pytest.mark.parametrize(
+    ("flags", "where"),
+    [([], "on threads"), (["--processes"], "in child"), (["--max-tasks-per-child=9"], "in child")],
+)
+def test_on_macos_the_worker_forks_only_on_request(site, flags, where):
+    source = f"""import django, sys, types
+django.setup()
+from tsq.django.management.commands import tsq_worker
+tsq_worker.sys = types.SimpleNamespace(platform="darwin")
+tsq_worker.Command().run_from_argv(["manage.py", "tsq_worker", *{flags}])"""
+    site.python("-c", source).printed(f"4 at a time, {where}")
 
 
 @pytest.mark.parametrize(
@@ -177,21 +177,6 @@ def test_the_coroutines_of_a_failed_task_end_before_its_retry(site, flags, proce
     assert len(set(worker.printed(r"fanning out in (\d+)", 2))) == processes
 
 
-@pytest.mark.parametrize("name", ["slow_query", "slow_async_query"])
-def test_an_interrupted_query_is_cancelled_and_its_connection_stays_usable(site, postgres, name):
-    site.use_postgres(postgres)
-    site.database["OPTIONS"]["application_name"] = name
-    site.queue.add({}, name=f"shop.tasks.{name}")
-    worker = site.worker("--queues=default", "--shutdown-timeout=0")
-    with psycopg.connect(postgres, autocommit=True) as db:
-        sleeping = "select pid from pg_stat_activity where wait_event = 'PgSleep'"
-        (pid,) = until(
-            lambda: db.execute(f"{sleeping} and application_name = %s", [name]).fetchone()
-        )
-    worker.stop()
-    worker.printed(f"session {pid}")
-
-
 def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox_table):
     site.use_postgres(postgres)
     site.options["outbox_table"] = outbox_table
@@ -227,7 +212,7 @@ def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox
 
 
 def test_tasks_are_tested_without_a_server(start, listener_url):
-    site = Site(start, listener_url, "unused")
+    site = sites.Site(start, listener_url, "unused")
     site.options = {"url": listener_url}
     output = site.run("""
         import contextlib, tsq

@@ -4,11 +4,12 @@ import os
 import signal
 import threading
 import time
+from contextlib import asynccontextmanager
 
 import pytest
 from support import is_running, reaches, until, working
 
-from tsq import Client, NewJob, Postpone, Queue
+from tsq import Client, NewJob, Postpone, Queue, Reject
 from tsq._worker.lease import Lease
 from tsq._worker.leases import Leases
 
@@ -236,3 +237,88 @@ def test_a_hangup_lets_the_running_job_end(queue, script, processes):
     for pid in int(worker.printed(r"running in (\d+)\n")[0]), worker.pid:
         os.kill(pid, signal.SIGHUP)
     assert (worker.wait(), queue.find(added.id).completed) == (0, True)
+
+
+@KINDS
+def test_a_job_sees_what_the_program_has_set_up(queue, script, prefix, processes):
+    queue.add_bulk([NewJob(1), NewJob(1)])
+    worker = script(f"""
+        import contextvars, decimal
+        site = contextvars.ContextVar("site")
+        site.set("shop")
+        decimal.getcontext().prec = 5
+        {prefix}def handle(job):
+            say(">", site.get(), decimal.getcontext().prec)
+            site.set("other")
+            decimal.getcontext().prec = 6
+        queue.work(handle, processes={processes})
+    """)
+    assert worker.printed("> (.*)\n", 2) == ["shop 5"] * 2
+
+
+def test_a_signal_to_all_processes_costs_a_job_with_a_subprocess_no_attempt(queue, script):
+    added = queue.add(1)
+    worker = script("""
+        def handle(job):
+            subprocess.run(["sh", "-c", "echo pids $PPID $$; exec sleep 600"], check=True)
+        queue.work(handle, processes=True)
+    """)
+    for pid in worker.pid, *worker.printed(r"pids (\d+) (\d+)\n")[0]:
+        os.kill(int(pid), signal.SIGTERM)  # As systemd does by default.
+    assert (worker.wait(), queue.find(added.id).state) == (0, "waiting")
+    assert "KillMode=mixed" in worker.output
+
+
+@pytest.mark.parametrize("is_first_process", [False, True])
+def test_a_second_signal_ends_the_worker(queue, script, is_first_process):
+    queue.add(1)
+    worker = script(f"""
+        if {is_first_process}:  # The kernel drops its signals unless it has a handler for them.
+            signal.raise_signal = lambda number: None
+        def handle(job):
+            say("running")
+            while not job.stopping:
+                time.sleep(0.01)
+            say("stopping")
+            time.sleep(600)
+        queue.work(handle)
+    """)
+    for line in "running", "stopping":
+        worker.printed(line)
+        worker.terminate()
+    assert worker.wait() == (128 + signal.SIGTERM if is_first_process else -signal.SIGTERM)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_postponement_by_zero_or_a_returned_one_runs_the_job_again_at_once(url, topic, is_async):
+    queue, attempts = Queue(topic, url, attempts=2, retry="1h"), []
+
+    def handle(job):
+        attempts.append(job.attempts)
+        if len(attempts) == 1:
+            raise Postpone(0)
+        return Postpone(0) if len(attempts) == 2 else Reject("enough")
+
+    async def handle_async(job):
+        return handle(job)
+
+    with working(queue, handle_async if is_async else handle):
+        assert "enough" in reaches(queue, queue.add(1).id, "dead").error
+    assert attempts == [1, 1, 1]
+
+
+def test_a_handler_that_cannot_work_is_refused_at_the_start(listener_url):
+    @asynccontextmanager
+    async def around(job):
+        yield
+
+    queue = Queue("q", listener_url)
+    for handler, options, message in (
+        (lambda: None, {}, "handler must take one argument"),
+        ({"a": lambda job, done: None}, {}, "the handler for 'a' must take one argument"),
+        (print, {"around": lambda: None}, "around must take one argument"),
+        (print, {"around": around}, "needs async def handlers"),
+        (print, {"stop": True, "processes": True}, "stop must be an event"),
+    ):
+        with pytest.raises(TypeError, match=message):
+            queue.work(handler, **options)

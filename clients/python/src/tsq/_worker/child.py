@@ -1,7 +1,6 @@
 """What runs in the fork server and in the child processes of `processes.py`."""
 
 import asyncio
-import decimal
 import logging
 import os
 import pickle
@@ -15,25 +14,46 @@ import traceback
 import weakref
 from collections.abc import Callable
 from contextlib import suppress
-from contextvars import Context, ContextVar
+from contextvars import ContextVar
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._http.waiting import is_ready
-from .._models import Json, Notices
+from .._models import Json
 from .._runtime import start_thread
+from . import queries
 from .handlers import Handlers, Remainder
 from .in_process import create_task
 from .lease import INTERRUPTED, Response
+from .run import Run
 
 _REAP_TIMEOUT = 5.0
 """A killed process lives on while it waits for a hung disk."""
+_REACTION_TIME = 0.2
+"""A handler that has not got its exception after this long is blocked outside Python."""
+REPORTING = "reporting"
 
 on_interrupt: ContextVar[Callable[[], object]] = ContextVar("tsq_on_interrupt")
 """Is called on the main thread shortly before a child is killed. Only a job's context has it."""
 
 is_spent = False
 """A job sets this if it may have left its child process unfit for another."""
+
+_latest = Run()
+"""The run that this process has received last."""
+
+
+class Notice(NamedTuple):
+    """What the worker tells a child about its running job."""
+
+    is_stopping: bool
+    is_lost: bool
+    must_end: bool
+    limit_reached: float | None
+
+    @staticmethod
+    def of(run: Run) -> "Notice":
+        return Notice(run.is_stopping, run.is_lost, run.must_end, run.limit_reached)
 
 
 class Interrupted(KeyboardInterrupt):
@@ -88,15 +108,16 @@ class Link:
 _links: weakref.WeakSet[Link] = weakref.WeakSet()
 
 
-def _ignore_signal(*_: object) -> None:
+def _note_signal(*_: object) -> None:
     """Unlike `SIG_IGN`, a function is not inherited by the programs that a handler starts."""
+    _latest.is_signalled = True
 
 
 def _after_fork() -> None:
     for link in list(_links):
         link.close()
     for number in signal.SIGTERM, signal.SIGINT, signal.SIGHUP:
-        if signal.getsignal(number) is _ignore_signal:
+        if signal.getsignal(number) is _note_signal:
             signal.signal(number, signal.SIG_DFL)
 
 
@@ -107,14 +128,14 @@ if hasattr(os, "register_at_fork"):
 def fork(main: Callable[[], None]) -> int:
     """Run a function in a new process, which leaves it to the worker to handle a shutdown."""
     stops = {signal.SIGTERM, signal.SIGINT}
-    if signal.getsignal(signal.SIGHUP) in (signal.SIG_DFL, _ignore_signal):
+    if signal.getsignal(signal.SIGHUP) in (signal.SIG_DFL, _note_signal):
         stops.add(signal.SIGHUP)
     _flush()
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, stops)
     try:
         if (pid := os.fork()) == 0:
             for number in stops:
-                signal.signal(number, _ignore_signal)
+                signal.signal(number, _note_signal)
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
     if pid != 0:
@@ -196,22 +217,26 @@ def _serve_jobs(sock: socket.socket, handlers: Handlers) -> None:
 
 
 class _Child:
-    """Runs handlers on its main thread, while another thread listens to the worker."""
+    """Runs handlers on its main thread, while another thread listens to the worker.
+
+    For each job it sends the worker a response. Before that, a job that reaches its limit sends
+    the place where it is, as text, and `REPORTING` if its handler ends.
+    """
 
     def __init__(self, link: Link, handlers: Handlers) -> None:
         self._link = link
+        self._sending = threading.Lock()
         self._handlers = handlers
-        self._jobs: queue.SimpleQueue[tuple[Json, Notices] | None] = queue.SimpleQueue()
+        self._jobs: queue.SimpleQueue[tuple[Json, Run] | None] = queue.SimpleQueue()
         self._is_busy = False
         self._loop: asyncio.AbstractEventLoop | None = None
         self._cancel_if_lost: Callable[[], None] | None = None
 
     def run(self) -> None:
-        signal.signal(signal.SIGUSR1, lambda *_: on_interrupt.get(_ignore_signal)())
+        signal.signal(signal.SIGUSR1, lambda *_: on_interrupt.get(lambda: None)())
         start_thread("listener", self._listen, threading.get_ident())
         while (job := self._jobs.get()) is not None:
-            context = Context()
-            context.run(decimal.setcontext, decimal.getcontext().copy())
+            context = self._handlers.new_context()
             result = context.run(self._start, *job)
             if not isinstance(result, tuple):
                 # One loop for all jobs, since an application's connections are bound to it.
@@ -220,57 +245,80 @@ class _Child:
                 result = loop.run_until_complete(task)
             _flush()
             self._is_busy = False
-            with suppress(OSError):
-                self._link.send((result, is_spent))
+            self._send((result, is_spent))
 
-    def _start(self, received: Json, notices: Notices) -> Response | Remainder:
+    def _send(self, message: object) -> None:
+        with self._sending, suppress(OSError):
+            self._link.send(message)
+
+    def _start(self, received: Json, run: Run) -> Response | Remainder:
         def interrupt() -> None:
             # A handler that has seen `lease_lost` is already cleaning up.
-            if notices.must_end and not notices.has_seen_loss:
-                notices.has_seen_loss = True
+            if run.must_end and not run.has_seen_loss:
+                run.has_seen_loss = True
                 raise Interrupted
 
         try:
             token = on_interrupt.set(interrupt)
-            result = self._handlers.start(received, notices)
+            result = self._handlers.start(received, run)
             on_interrupt.reset(token)  # A coroutine is cancelled instead.
         except Interrupted:
             return INTERRUPTED
         return result
 
-    async def _complete(self, remainder: Remainder, received: Json, notices: Notices) -> Response:
-        task = asyncio.current_task()
+    async def _complete(self, remainder: Remainder, received: Json, run: Run) -> Response:
+        run.enter_task()
 
         def cancel_if_lost() -> None:
-            if notices.is_lost and not notices.has_seen_loss and task and task.cancel():
-                notices.has_seen_loss = True
+            if run.is_lost and not run.has_seen_loss and run.task and run.task.cancel():
+                run.has_seen_loss = True
 
         self._cancel_if_lost = cancel_if_lost
         asyncio.get_running_loop().call_soon(cancel_if_lost)
         try:
             await remainder()
         except BaseException as error:
-            return self._handlers.outcome(received, notices, error)
+            return self._handlers.outcome(received, run, error)
         finally:
             self._cancel_if_lost = None
-        return self._handlers.outcome(received, notices, None)
+        return self._handlers.outcome(received, run, None)
 
     def _listen(self, main_thread: int) -> None:
-        notices = Notices()
+        global _latest
         with suppress(OSError, EOFError):
             while True:
-                if not isinstance(message := self._link.receive(), Notices):
-                    notices = Notices()
-                    self._is_busy = True
-                    self._jobs.put((message, notices))
+                if isinstance(message := self._link.receive(), Notice):
+                    self._apply(message, _latest, main_thread)
                     continue
-                notices.is_stopping |= message.is_stopping
-                notices.is_lost |= message.is_lost
-                if message.must_end and not notices.must_end:
-                    notices.must_end = True
-                    signal.pthread_kill(main_thread, signal.SIGUSR1)
-                if self._loop is not None and (cancel := self._cancel_if_lost) is not None:
-                    self._loop.call_soon_threadsafe(cancel)
+                _latest = Run(on_reporting=partial(self._send, REPORTING))
+                self._is_busy = True
+                self._jobs.put((message, _latest))
         if self._is_busy:
-            _kill(os.getpid())  # The fork server may have died together with the worker.
+            # The worker has abandoned the job, or has died, perhaps together with the fork server.
+            _latest.is_abandoned = True
+            queries.cancel(queries.busy_in_process())
+            _kill(os.getpid())
         self._jobs.put(None)
+
+    def _apply(self, notice: Notice, run: Run, main_thread: int) -> None:
+        if notice.limit_reached and run.overrun is None and self._is_busy:
+            stuck = run.reach_limit(notice.limit_reached).__traceback__
+            if stuck is not None:
+                self._send("".join(traceback.format_tb(stuck)).rstrip())
+        run.is_stopping |= notice.is_stopping
+        run.is_lost |= notice.is_lost
+        if notice.must_end and not run.must_end:
+            run.must_end = True
+            signal.pthread_kill(main_thread, signal.SIGUSR1)
+            start_thread("cancel", _unblock, run)
+        if self._loop is not None and (cancel := self._cancel_if_lost) is not None:
+            self._loop.call_soon_threadsafe(cancel)
+
+
+def _unblock(run: Run) -> None:
+    """psycopg 2 waits in C, so the handler gets its exception only when the query has ended."""
+    time.sleep(_REACTION_TIME)
+    if not run.has_seen_loss:
+        blocked = queries.busy_in_process()
+        if not run.has_seen_loss:  # Otherwise these are the queries of its cleanup.
+            queries.cancel(blocked)

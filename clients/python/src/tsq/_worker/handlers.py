@@ -12,40 +12,52 @@ from contextlib import (
     AsyncExitStack,
     ExitStack,
 )
+from contextvars import Context, copy_context
 from functools import partial
-from types import AsyncGeneratorType, GeneratorType
 from typing import Any, TypeVar
 
 from .._errors import Postpone, Reject
 from .._models import Delivery, Json, Notices, format_duration
 from .._runtime import log
-from .lease import FINISH, INTERRUPTED, Response, label_of
+from .context import own_copy
+from .lease import FINISH, INTERRUPTED, TOO_LONG, Response, label_of
+from .mistakes import check_handlers, check_result, warn_of_result
+from .run import Run
 
 D = TypeVar("D", bound=Delivery)
 Handler = Callable[[D], object] | Mapping[str, Callable[[D], object]]
 Around = Callable[[D], AbstractContextManager[object] | AbstractAsyncContextManager[object]]
 Remainder = Callable[[], Awaitable[None]]
 """The part of a run that needs an event loop."""
+_SHORTEST_POSTPONEMENT = 0.001
+"""To nsqd, a delay of 0 means that the job was given back before it had started."""
+_SIGNALLED = (
+    "%s: %s has failed after a stop signal to its own process, and uses no attempt;"
+    " signal only the worker's main process, as systemd does with KillMode=mixed"
+)
 
 
 class Unhandled(LookupError):
     """A job has a name that this worker does not know. During a deploy, a newer one may."""
 
     def __init__(self, name: object) -> None:
-        which = "without a name" if name is None else f"named {json.dumps(name)}"
+        which = "without a name" if name is None else f"named {json.dumps(name, default=repr)}"
         super().__init__(f"this worker has no handler for a job {which}")
 
 
 class Handlers:
     def __init__(
-        self, topic: str, read: Callable[[Json], D], handler: Handler[D], around: Around[D] | None
+        self,
+        topic: str,
+        read: Callable[[Json], D],
+        handler: Handler[D],
+        around: Around[D] | None,
+        on_killed: Callable[[D, Exception], object] | None = None,
     ) -> None:
+        """`on_killed` gets the failure of a run whose handler could not end, and so not report."""
+        check_handlers(handler, around)
         by_name = dict(handler) if isinstance(handler, Mapping) else None
         functions: list[Any] = [handler] if by_name is None else list(by_name.values())
-        if not functions or not all(map(_is_handler, functions)):
-            raise TypeError("handler must be a function, a coroutine function, or a dict of them")
-        if around is not None and not _is_handler(around):
-            raise TypeError("around must return a context manager, as with @contextmanager")
         self.topic = topic
         self.are_coroutines = all(map(inspect.iscoroutinefunction, functions))
         self._coroutines = {id(one) for one in functions if inspect.iscoroutinefunction(one)}
@@ -53,13 +65,20 @@ class Handlers:
         self._by_name = by_name
         self._read = read
         self._around: Callable[[Any], Any] | None = around
+        self._on_killed: Callable[[Any, Exception], object] | None = on_killed
+        self._context = copy_context()
 
-    def start(self, received: Json, notices: Notices) -> Response | Remainder:
+    def new_context(self, shares_containers: bool = False) -> Context:
+        """For one job on this thread: a copy of the variables as they were at the start."""
+        return own_copy(self._context, shares_containers)
+
+    def start(self, received: Json, run: Run) -> Response | Remainder:
         """Run a job as far as that is possible without an event loop."""
+        run.enter_thread()
         try:
-            return self.call(received, notices) or self.outcome(received, notices, None)
+            return self.call(received, run) or self.outcome(received, run, None)
         except BaseException as error:
-            return self.outcome(received, notices, error)
+            return self.outcome(received, run, error)
 
     def call(self, received: Json, notices: Notices) -> Remainder | None:
         handler = self._only
@@ -76,49 +95,68 @@ class Handlers:
                 stack.enter_context(self._around(delivery))
             if (result := handler(delivery)) is None:
                 return None
-            refuse_generator(result)
+            check_result(result)
             # A lambda or a decorator may hide a coroutine function.
             if inspect.isawaitable(result):
                 return partial(_await_within, stack.pop_all(), result)
+            warn_of_result(result)
         return None
 
     async def _call_coroutine(self, handler: Callable[[D], Awaitable[object]], delivery: D) -> None:
         if self._around is None:
-            await complete(handler(delivery))
+            warn_of_result(await complete(handler(delivery)))
             return
         async with AsyncExitStack() as stack:
             if isinstance(manager := self._around(delivery), AbstractAsyncContextManager):
                 await stack.enter_async_context(manager)
             else:
                 stack.enter_context(manager)
-            await complete(handler(delivery))
+            warn_of_result(await complete(handler(delivery)))
 
-    def outcome(self, received: Json, notices: Notices, error: BaseException | None) -> Response:
+    def outcome(self, received: Json, run: Run, error: BaseException | None) -> Response:
         """Call this in the job's context, so that an error tracker gets its user with the log."""
+        if (overrun := run.begin_report(error)) is not None:
+            if not run.is_abandoned:
+                self._log_failure(received, overrun)
+            return TOO_LONG
         if error is not None and isinstance(error := unwrap(error), Postpone):
-            return "/postpone", {"delay": format_duration(error.seconds)}
+            delay = max(error.seconds, _SHORTEST_POSTPONEMENT)
+            return "/postpone", {"delay": format_duration(delay)}
         # A handler that was told to stop may have returned with its work half done.
-        if notices.has_seen_loss:
+        if run.has_seen_loss:
             return INTERRUPTED
         if error is None:
             return FINISH
         if isinstance(error, Unhandled):
             return "/postpone", {"reason": "unhandled", "error": str(error)[:1024]}
-        log.error("%s: %s has failed", self.topic, label_of(received), exc_info=error)
+        if run.is_signalled:
+            log.warning(_SIGNALLED, self.topic, label_of(received), exc_info=error)
+            return INTERRUPTED
+        self._log_failure(received, error)
         return "/reject" if isinstance(error, Reject) else "/requeue", {
             "error": "".join(traceback.format_exception_only(error)).strip()[:1024],
             "stack": "".join(traceback.format_exception(error))[-4096:],
         }
 
+    def report(self, received: Json, run: Run, error: Exception) -> None:
+        """Report a failure from another thread or process than the handler's."""
+        context = own_copy(self._context if run.context is None else run.context)
+        context.run(self._log_failure, received, error)
+        if self._on_killed is not None:
+            try:
+                delivery = self._read(received)
+                delivery._notices = run
+                context.run(self._on_killed, delivery, error)
+            except Exception:
+                log.exception("%s: cannot report %s", self.topic, label_of(received))
+
+    def _log_failure(self, received: Json, error: BaseException) -> None:
+        log.error("%s: %s has failed", self.topic, label_of(received), exc_info=error)
+
 
 async def _await_within(stack: ExitStack, pending: Awaitable[object]) -> None:
     with stack:
-        await complete(pending)
-
-
-def refuse_generator(result: object) -> None:
-    if isinstance(result, (GeneratorType, AsyncGeneratorType)):
-        raise TypeError("the handler has returned a generator, which nothing runs")
+        warn_of_result(await complete(pending))
 
 
 async def complete(pending: Awaitable[object]) -> object:
@@ -126,12 +164,8 @@ async def complete(pending: Awaitable[object]) -> object:
     result = await pending
     while inspect.iscoroutine(result):
         result = await result
+    check_result(result)
     return result
-
-
-def _is_handler(value: object) -> bool:
-    is_generator = inspect.isgeneratorfunction(value) or inspect.isasyncgenfunction(value)
-    return callable(value) and not is_generator
 
 
 def unwrap(error: BaseException) -> BaseException:

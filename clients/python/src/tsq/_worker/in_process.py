@@ -5,8 +5,8 @@ import queue
 import sys
 import threading
 from collections.abc import Callable, Coroutine
-from contextlib import AbstractContextManager, nullcontext, suppress
-from contextvars import Context, copy_context
+from contextlib import suppress
+from contextvars import Context
 from functools import partial
 from typing import Any
 
@@ -23,7 +23,6 @@ class LoopRunner:
         self._worker = worker
         self._handlers = handlers
         self._on_need = on_need
-        self._context = copy_context()
         self._attached = threading.Event()
         self._loop: asyncio.AbstractEventLoop
         self._tasks: set[asyncio.Task[Any]] = set()  # asyncio itself holds tasks weakly.
@@ -74,7 +73,8 @@ class LoopRunner:
     def _start_all(self, leases: list[Lease]) -> None:
         for lease in leases:
             # As with any task, the handler sees the variables of its creator, but cannot set them.
-            self._spawn(lease, None, self._context.copy())
+            lease.run.context = self._handlers.new_context(shares_containers=True)
+            self._spawn(lease, None, lease.run.context)
 
     def _spawn(self, lease: Lease, remainder: Remainder | None, context: Context) -> None:
         run = self._start(lease) if remainder is None else self._complete(lease, remainder)
@@ -83,15 +83,15 @@ class LoopRunner:
         task.add_done_callback(partial(self._report, lease))
 
         def cancel_if_lost() -> None:
-            if lease.notices.is_lost and not lease.notices.has_seen_loss and task.cancel():
-                lease.notices.has_seen_loss = True
+            if lease.run.is_lost and not lease.run.has_seen_loss and task.cancel():
+                lease.run.has_seen_loss = True
 
         def on_notice() -> None:
             with suppress(RuntimeError):
                 self._loop.call_soon_threadsafe(cancel_if_lost)
 
         lease.on_notice = on_notice
-        if lease.notices.is_lost:
+        if lease.run.is_lost:
             on_notice()
         if self.is_loop_ending:
             task.cancel()
@@ -99,20 +99,20 @@ class LoopRunner:
     async def _start(self, lease: Lease) -> Response:
         if not self._worker.begin(lease):
             return GIVE_BACK
-        with _error_tracking_scope():
-            result = self._handlers.start(lease.received, lease.notices)
-            return result if isinstance(result, tuple) else await self._complete(lease, result)
+        result = self._handlers.start(lease.received, lease.run)
+        return result if isinstance(result, tuple) else await self._complete(lease, result)
 
     async def _complete(self, lease: Lease, remainder: Remainder) -> Response:
+        lease.run.enter_task()
         try:
             try:
                 await remainder()
             finally:
                 # The handler may have caught its cancellation, with its work half done.
-                lease.notices.has_seen_loss |= self.is_loop_ending
+                lease.run.has_seen_loss |= self.is_loop_ending
         except BaseException as error:
-            return self._handlers.outcome(lease.received, lease.notices, error)
-        return self._handlers.outcome(lease.received, lease.notices, None)
+            return self._handlers.outcome(lease.received, lease.run, error)
+        return self._handlers.outcome(lease.received, lease.run, None)
 
     def _report(self, lease: Lease, task: asyncio.Task[Response]) -> None:
         self._tasks.discard(task)
@@ -123,8 +123,8 @@ class LoopRunner:
         # that job would end one worker after another.
         ending = sys.exc_info()[1]
         if response is INTERRUPTED and isinstance(ending, SystemExit) and ending.code:
-            lease.notices.has_seen_loss = False
-            response = self._handlers.outcome(lease.received, lease.notices, ending)
+            lease.run.has_seen_loss = False
+            response = self._handlers.outcome(lease.received, lease.run, ending)
         self._worker.handled(lease, response)
 
 
@@ -159,8 +159,8 @@ class ThreadRunner:
         while is_needed and (lease := self._inbox.get()) is not None:
             self._calling[lease] = True
             if self._worker.begin(lease):
-                context = Context()
-                result = context.run(self._handlers.start, lease.received, lease.notices)
+                context = lease.run.context = self._handlers.new_context()
+                result = context.run(self._handlers.start, lease.received, lease.run)
                 if isinstance(result, tuple):
                     self._worker.handled(lease, result)
                 else:
@@ -174,9 +174,3 @@ def create_task(
     if sys.version_info >= (3, 11):
         return loop.create_task(run, context=context)
     return context.run(loop.create_task, run)
-
-
-def _error_tracking_scope() -> AbstractContextManager[object]:
-    """Sentry keeps its user in a mutable object, which all copies of a context would share."""
-    scope = getattr(sys.modules.get("sentry_sdk"), "isolation_scope", nullcontext)
-    return scope()

@@ -5,8 +5,9 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from .._http.node import Node
-from .._models import Json, Notices
+from .._models import Json
 from .._runtime import printable
+from .run import TOO_LONG_TEXT, Run
 
 Response = tuple[str, Json]
 """A route, with its parameters other than the token."""
@@ -15,7 +16,7 @@ FINISH: Response = ("/finish", {})
 GIVE_BACK: Response = ("/postpone", {})
 """For a job that has not started."""
 INTERRUPTED: Response = ("/postpone", {"reason": "interrupted"})
-TOO_LONG: Response = ("/requeue", {"error": "the handler ran longer than max_run_time"})
+TOO_LONG: Response = ("/requeue", {"error": TOO_LONG_TEXT})
 
 
 @dataclass(eq=False, slots=True)
@@ -26,8 +27,10 @@ class Lease:
     node: Node
     received_at: float
     renewed_at: float
-    overdue_at: float = math.inf
-    """nsqd ends no lease within its first period, so the worker enforces a shorter run time."""
+    requested_at: float = math.inf
+    """nsqd counts the run time from some moment between this and `received_at`."""
+    run_limit: float | None = None
+    """The job's own `max_run_time`, or a channel's that renewals do not report."""
     abandon_at: float = math.inf
     """When the worker stops waiting for a handler that it has told to stop."""
     failed_at: float = -math.inf
@@ -37,9 +40,9 @@ class Lease:
     is_pinned: bool = False
     """Whether another address has said that only `node` takes the token."""
     response: Response | None = None
-    notices: Notices = field(default_factory=Notices)
+    run: Run = field(default_factory=Run)
     on_notice: Callable[[], object] | None = None
-    """Passes `notices` on to a coroutine or a child process. It must not block."""
+    """Passes the notices of `run` on to a coroutine or a child process. It must not block."""
 
     @property
     def label(self) -> str:

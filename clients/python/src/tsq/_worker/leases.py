@@ -1,5 +1,6 @@
 """Renews a worker's leases, and repeats its responses until nsqd confirms them."""
 
+import math
 import random
 import threading
 import time
@@ -11,7 +12,7 @@ from .._http.transport import Transport
 from .._http.waiting import Waiter, run
 from .._models import Json, format_duration
 from .._runtime import log, start_thread
-from .lease import FINISH, Lease, Response, tokens_of
+from .lease import FINISH, TOO_LONG, Lease, Response, tokens_of
 
 _MAX_TOKENS = 1000
 _OUTAGE = 60.0
@@ -51,6 +52,9 @@ class Leases:
     def note_limit(self, reply: Json) -> None:
         if limit_ms := reply.get("run_limit_ms"):
             self.run_limit = limit_ms / 1000
+
+    def limit_of(self, lease: Lease) -> float:
+        return lease.run_limit or self.run_limit or math.inf
 
     def is_in_doubt(self, lease: Lease, now: float) -> bool:
         """Whether nsqd may be about to give the message to another worker."""
@@ -155,8 +159,9 @@ class Leases:
         failed: list[Lease] = []
         for lease, outcome in zip(leases, outcomes, strict=True):
             (ended if outcome in ("ok", "lost") else failed).append(lease)
-            # A repeat gets `lost` also if the earlier request was applied.
-            if outcome == "lost" and not is_repeat:
+            # A repeat gets `lost` also if the earlier request was applied. At the run time's
+            # limit, nsqd may have failed the attempt itself.
+            if outcome == "lost" and not is_repeat and response != TOO_LONG:
                 self.warn_unconfirmed(lease, "its lease had ended")
         self._forget(ended)
         return failed, error

@@ -11,13 +11,15 @@ from contextlib import suppress
 from typing import Literal
 
 from .._runtime import log, start_thread
-from .child import Link, fork, serve_forks
+from .child import REPORTING, Link, Notice, fork, serve_forks
 from .handlers import Handlers
-from .lease import GIVE_BACK, INTERRUPTED, Lease, Response
+from .lease import GIVE_BACK, INTERRUPTED, TOO_LONG, Lease, Response
 from .worker import Worker
 
 _ChildState = Literal["usable", "spent", "killed"]
 _EXIT_TIMEOUT = 3.0
+_CANCEL_TIMEOUT = 0.5
+"""How long an abandoned child has to cancel its queries."""
 
 
 class ForkServer:
@@ -92,7 +94,7 @@ class ProcessRunner:
 
     def abandon(self, lease: Lease) -> None:
         if (link := self._links.pop(lease, None)) is not None:
-            link.shut_down()  # Its thread then kills the child.
+            start_thread("abandon", _end_child, link)
 
     def close(self) -> None:
         for _ in self._threads:
@@ -123,6 +125,10 @@ class ProcessRunner:
             self._worker.handled(lease, response)
             if child is not None and is_spent:
                 child[1].close_and_wait(_EXIT_TIMEOUT)
+                if response == TOO_LONG:
+                    with suppress(OSError, EOFError):  # The next job meets the same error.
+                        self._kill(*child)
+                    child = None
         if child is not None:
             child[1].close_and_wait(_EXIT_TIMEOUT)
 
@@ -131,7 +137,7 @@ class ProcessRunner:
 
         def on_notice() -> None:
             with suppress(OSError):
-                link.send(lease.notices)
+                link.send(Notice.of(lease.run))
 
         response: Response | None = None
         is_spent = False
@@ -140,21 +146,23 @@ class ProcessRunner:
             with suppress(OSError, EOFError):
                 link.send(lease.received)
                 lease.on_notice = on_notice
-                if lease.notices.is_lost or lease.notices.is_stopping:
+                if lease.run.is_lost or lease.run.is_stopping:
                     on_notice()
-                response, is_spent = link.receive()
+                response, is_spent = _await_response(lease, link)
         else:
             response = GIVE_BACK
         is_abandoned = self._links.pop(lease, None) is None
+        if response == TOO_LONG and not is_abandoned:
+            return TOO_LONG, "spent"  # It has yet to send its report to an error tracker.
         # An interrupted handler may have left subprocesses or broken state behind.
-        if response is not None and not is_abandoned and not lease.notices.must_end:
+        if response is not None and not is_abandoned and not lease.run.must_end:
             return response, "spent" if is_spent else "usable"
         lease.on_notice = None
         ending = self._kill(pid, link)
-        if is_abandoned or lease.notices.must_end:
+        if is_abandoned or lease.run.must_end:
             log.warning("%s: the process of %s is killed", self._topic, lease.label)
             return response or INTERRUPTED, "killed"
-        log.error("%s: %s has failed: its process %s", self._topic, lease.label, ending)
+        self._worker.report(lease, ChildProcessError(f"its process {ending}"))
         return ("/requeue", {"error": f"its process {ending}"}), "killed"
 
     def _kill(self, pid: int, link: Link) -> str:
@@ -162,3 +170,22 @@ class ProcessRunner:
             return self._server.kill_child(pid)
         finally:
             link.close()
+
+
+def _await_response(lease: Lease, link: Link) -> tuple[Response, bool]:
+    """Returns the response, and whether the child is spent."""
+    while isinstance(message := link.receive(), str):
+        if message == REPORTING:
+            lease.run.is_reporting = True
+        elif (overrun := lease.run.overrun) is not None:
+            overrun.args = (f"{overrun}, at:\n{message}",)
+    response, is_spent = message
+    return response, is_spent
+
+
+def _end_child(link: Link) -> None:
+    """The child cancels its queries and kills itself. If it cannot, its slot's thread kills it."""
+    with suppress(OSError):
+        link.socket.shutdown(socket.SHUT_WR)
+    time.sleep(_CANCEL_TIMEOUT)
+    link.shut_down()

@@ -1,6 +1,5 @@
 """Asks for as many messages as the worker has free slots, with one request at a time."""
 
-import math
 import os
 import socket
 import time
@@ -9,7 +8,7 @@ from .._calls.channel import Channel
 from .._errors import TsqError
 from .._http.node import Node
 from .._http.waiting import Waiter, run
-from .._models import format_duration
+from .._models import Json, format_duration
 from .._runtime import log
 from .lease import Lease, tokens_of
 from .worker import Worker
@@ -26,6 +25,7 @@ class Receiver:
             "client_id": f"{socket.gethostname()[:50]}-{os.getpid()}",
         }
         self._has_warned_of_scope = False
+        self._has_warned_of_limit = False
 
     def run(self) -> None:
         """Returns at a shutdown, and raises if nsqd refuses the first request."""
@@ -76,6 +76,7 @@ class Receiver:
             "finish": tokens_of(finished),
         }
         run(node.info(Waiter(timeout)))
+        sent_at = time.monotonic()
         reply = run(self._channel.receive(node, Waiter(wait + timeout), fields, self._worker.id))
         self._worker.leases.note_limit(reply)
         for lease, result in zip(finished, reply.get("results", ()), strict=False):
@@ -84,8 +85,19 @@ class Receiver:
         if reply.get("scope") == "node" and not reply["messages"]:
             self._look_elsewhere(node)
         now = time.monotonic()
-        overdue_at = now + reply.get("max_run_time_ms", math.inf) / 1000
-        return [Lease(received, node, now, now, overdue_at) for received in reply["messages"]]
+        return [
+            Lease(received, node, now, now, sent_at, self._run_limit(received, reply))
+            for received in reply["messages"]
+        ]
+
+    def _run_limit(self, received: Json, reply: Json) -> float | None:
+        own_ms = received.get("run_limit_ms")
+        if not own_ms and "##max_run_time" in received["headers"] and not self._has_warned_of_limit:
+            self._has_warned_of_limit = True
+            needs = "it needs a later nsqd than 0.7.0, and a duration from 1s to 7d"
+            log.warning("%s: a job's own max_run_time has no effect: %s", self._topic, needs)
+        limit_ms = own_ms or reply.get("max_run_time_ms")
+        return limit_ms / 1000 if limit_ms else None
 
     def _look_elsewhere(self, node: Node) -> None:
         """Other nodes may have messages. A load balancer may choose one for a new connection."""

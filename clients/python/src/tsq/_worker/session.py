@@ -2,12 +2,14 @@
 
 import asyncio
 import math
+import sys
 import threading
 import time
 from collections.abc import Sequence
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 
+from .._arguments.values import integer_of
 from .._calls import fake
 from .._calls.channel import Channel
 from .._models import Duration, seconds_of
@@ -21,6 +23,7 @@ from .worker import Worker
 
 MAX_CONCURRENCY = 1000
 """The most messages that nsqd puts in one response."""
+MAX_JOBS = sys.maxsize
 _TICK = 0.05
 """How often time limits and the stop event are checked. Only `is_set` is common to all events."""
 
@@ -35,17 +38,13 @@ class Session:
         processes: bool = False,
         max_jobs_per_child: int | None = None,
     ) -> None:
-        if not isinstance(concurrency, int) or not 1 <= concurrency <= MAX_CONCURRENCY:
-            raise ValueError(f"concurrency must be an integer from 1 to {MAX_CONCURRENCY}")
+        concurrency = integer_of(concurrency, "concurrency", 1, MAX_CONCURRENCY)
         if not isinstance(processes, bool):
             raise TypeError("processes must be True or False; their number is the concurrency")
         if max_jobs_per_child is not None:
             if not processes:
-                raise ValueError("a limit of jobs per child needs child processes")
-            if not isinstance(max_jobs_per_child, int) or max_jobs_per_child < 1:
-                raise ValueError("a limit of jobs per child must be an integer from 1")
-        if fake.servers:
-            raise RuntimeError("a FakeServer has no workers; call its run() instead")
+                raise ValueError("max_jobs_per_child needs child processes: add processes=True")
+            max_jobs_per_child = integer_of(max_jobs_per_child, "max_jobs_per_child", 1, MAX_JOBS)
         limit = (
             math.inf
             if shutdown_timeout is None
@@ -60,13 +59,16 @@ class Session:
         self._failure: BaseException | None = None
         self._ended: Future[None] = Future()
         self._needs_caller = threading.Event()  # To return, or to start an event loop.
-        self._worker = Worker(channel, concurrency, limit, self._should_stop)
+        self._worker = Worker(channel, handlers, concurrency, limit, self._should_stop)
         self._coroutines = LoopRunner(self._worker, handlers, self._needs_caller.set)
-        self._fork_server = ForkServer(handlers) if processes else None
+        self._has_children = processes
+        self._fork_server: ForkServer | None = None
 
     def run(self, stop: Stop | None, signals: bool) -> None:
+        stop_event = _stop_event(stop, signals)
+        self._prepare()
         # Outside `asyncio.run`, whose own handler of SIGINT would raise KeyboardInterrupt.
-        with _stop_event(stop, signals) as self._stop:
+        with stop_event as self._stop:
             start_thread("worker", self._supervise)
             try:
                 self._wait_until_needed()
@@ -80,13 +82,17 @@ class Session:
             self._ended.result()
 
     async def run_async(self, stop: Stop | None, signals: bool) -> None:
-        with _stop_event(stop, signals) as self._stop:
+        stop_event = _stop_event(stop, signals)
+        self._prepare()
+        with stop_event as self._stop:
             start_thread("worker", self._supervise)
             await self._serve_coroutines()
 
     @staticmethod
     def run_all(sessions: "Sequence[Session]") -> None:
         """Run workers without coroutines until a signal comes, or one of them fails."""
+        for session in sessions:
+            session._prepare()
         with stop_on_signals() as stop:
             for session in sessions:
                 session._stop = stop
@@ -101,6 +107,13 @@ class Session:
                     session._wait_until_needed()
         for session in sessions:
             session._ended.result()
+
+    def _prepare(self) -> None:
+        """This forks, so call it before any worker starts a thread."""
+        if fake.servers:
+            raise RuntimeError("a FakeServer has no workers; call its run() instead")
+        if self._has_children:
+            self._fork_server = ForkServer(self._handlers)
 
     def _wait_until_needed(self) -> None:
         # A signal that reaches another thread does not wake this one, which must run its handler.
@@ -170,6 +183,10 @@ class Session:
 
 
 def _stop_event(stop: Stop | None, signals: bool) -> AbstractContextManager[Stop]:
+    if not isinstance(signals, int | None):
+        raise TypeError(f"signals must be True or False, not {signals!r}")
     if stop is not None:
+        if isinstance(stop, type) or not callable(getattr(stop, "is_set", None)):
+            raise TypeError(f"stop must be an event, such as threading.Event(), not {stop!r}")
         return nullcontext(stop)
     return stop_on_signals() if signals else nullcontext(threading.Event())

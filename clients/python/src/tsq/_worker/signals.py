@@ -63,6 +63,7 @@ def _on_signal(number: int, frame: FrameType | None) -> None:
     elif is_second and number != _HANGUP:  # A closing terminal may send that twice.
         signal.signal(number, signal.SIG_DFL)
         signal.raise_signal(number)
+        os._exit(128 + number)  # The first process of a container is immune to that.
 
 
 # A process that a handler forks has no workers, and must still end at SIGTERM.

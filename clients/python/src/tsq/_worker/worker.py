@@ -11,8 +11,9 @@ from typing import Protocol
 from .._calls.channel import Channel
 from .._http.node import Node
 from .._models import format_duration
-from .._runtime import PerProcess, log
+from .._runtime import PerProcess, log, start_thread
 from .backup import Backup
+from .handlers import Handlers
 from .lease import FINISH, GIVE_BACK, INTERRUPTED, TOO_LONG, Lease, Response
 from .leases import Leases
 
@@ -20,6 +21,8 @@ _LINGER = 0.005
 """How long the next request waits for the handlers of a batch, to finish their messages with it."""
 _GRACE = 1.0
 """How long a handler that was told to stop has to clean up, before it is abandoned."""
+_REPORT_TIMEOUT = 5.0
+"""How long the report of a failure may take. Log handlers and receivers may use the network."""
 _MAX_ABANDONED = 100
 
 # A suspect is a job that may have crashed its workers. With one at a time in a process, nsqd can
@@ -51,6 +54,7 @@ class Worker:
     def __init__(
         self,
         channel: Channel,
+        handlers: Handlers,
         concurrency: int,
         shutdown_timeout: float,
         should_stop: Callable[[], bool],
@@ -59,6 +63,7 @@ class Worker:
         self.backup = Backup(channel.transport, self.id)
         self._transport = channel.transport
         self._topic = channel.topic
+        self._handlers = handlers
         self._concurrency = concurrency
         self._shutdown_timeout = shutdown_timeout
         self._should_stop = should_stop
@@ -71,6 +76,7 @@ class Worker:
         self._finished: list[Lease] = []  # The leases that the next request will finish.
         self._next_node: Node | None = None  # None unless that request is about to be sent.
         self._suspect: Lease | None = None
+        self._reports: list[threading.Thread] = []
         self._renew_at = 0.0
         self._deadline = math.inf
         self._has_passed_on = False
@@ -158,6 +164,8 @@ class Worker:
         """Take the outcome of a handler."""
         with self._changed:
             lease.on_notice = None
+            if response != TOO_LONG and lease in self._running:
+                self._report_overrun(lease)  # The handler has ended without learning of it.
             self._abandoned.discard(lease)
             self._release(lease)
             is_open = lease.response is None and lease in self.leases.held
@@ -171,6 +179,17 @@ class Worker:
                 log.warning(
                     "%s: %s, so it passes such jobs on to other workers", self._topic, reason
                 )
+
+    def report(self, lease: Lease, error: Exception) -> None:
+        """Report a failure for a handler that cannot. That runs the application's code."""
+        with self._changed:
+            self._reports = [thread for thread in self._reports if thread.is_alive()]
+            arguments = lease.received, lease.run, error
+            self._reports.append(start_thread("report", self._handlers.report, *arguments))
+
+    def _report_overrun(self, lease: Lease) -> None:
+        if lease.run.overrun is not None:
+            self.report(lease, lease.run.overrun)
 
     def _release(self, lease: Lease) -> None:
         self._running.discard(lease)
@@ -211,6 +230,9 @@ class Worker:
             self._changed.notify_all()
         self.runner.close()
         self.backup.close()
+        end = time.monotonic() + _REPORT_TIMEOUT
+        for thread in self._reports:
+            thread.join(end - time.monotonic())
 
     def _begin_shutdown(self, now: float) -> None:
         self.leases.is_stopping = True
@@ -220,39 +242,51 @@ class Worker:
         # This tells nsqd that a SIGKILL from now on is not the fault of these jobs.
         self.leases.renew_older_than(now)
         for lease in self._running:
-            lease.notices.is_stopping = True
+            lease.run.is_stopping = True
             lease.notify()
         self._changed.notify_all()
 
     def _check(self, lease: Lease, now: float) -> None:
         if lease in self._unstarted and now - lease.received_at >= self._transport.lease:
             self._tell(lease, "it cannot start, because other handlers block the worker")
-        elif now >= lease.abandon_at:
+        elif now >= lease.abandon_at + (_REPORT_TIMEOUT if lease.run.is_reporting else 0):
             self._abandon(lease)
-        elif now >= lease.overdue_at:
-            self._tell(lease, "it has reached max_run_time", now)
-            self.leases.respond(lease, TOO_LONG)
+        elif now >= lease.received_at + self.leases.limit_of(lease):
+            self._end_at_limit(lease, now)
         elif now >= self._deadline:
             self._tell(lease, "the worker has reached its shutdown_timeout", now)
         elif self.leases.is_in_doubt(lease, now):
             self._tell(lease, "nsqd has not confirmed its renewals")
-        if now >= lease.abandon_at - _GRACE and not lease.notices.must_end:
-            lease.notices.must_end = True
+        if now >= lease.abandon_at - _GRACE and not lease.run.must_end:
+            lease.run.must_end = True
             lease.notify()
+            if not lease.run.has_seen_loss:  # Otherwise its queries are those of its cleanup.
+                _cancel_queries(lease)
+
+    def _end_at_limit(self, lease: Lease, now: float) -> None:
+        if lease.run.overrun is None and lease not in self._unstarted:
+            lease.run.reach_limit(self.leases.limit_of(lease))
+        self._tell(lease, "it has reached max_run_time", now)
+        self.leases.respond(lease, TOO_LONG)
 
     def _on_lost(self, lease: Lease) -> None:
-        if lease in self._running:
-            limit_at = max(lease.received_at + self.leases.run_limit, time.monotonic())
-            reason = "it has expired or reached max_run_time, or its message is gone"
-            self._tell(lease, reason, limit_at)
+        if lease not in self._running:
+            return
+        now, limit = time.monotonic(), self.leases.limit_of(lease)
+        if now >= lease.requested_at + limit:
+            self._end_at_limit(lease, now)  # nsqd has begun to count a little earlier.
+        elif limit < math.inf:
+            self._tell(lease, "it has expired, or its message is gone")
+        else:
+            self._tell(lease, "it has expired or reached max_run_time, or its message is gone", now)
 
     def _tell(self, lease: Lease, reason: str, wait_until: float = math.inf) -> None:
         """Tell a handler to stop. nsqd may still honour its token, as after a restart."""
         lease.abandon_at = min(lease.abandon_at, wait_until + _GRACE)
-        if lease.notices.is_lost:
+        if lease.run.is_lost:
             return
         log.warning("%s: lease lost for %s: %s", self._topic, lease.label, reason)
-        lease.notices.is_lost = True
+        lease.run.is_lost = True
         lease.notify()
         if lease in self._unstarted:
             self.leases.respond(lease, GIVE_BACK)
@@ -262,6 +296,9 @@ class Worker:
         log.warning(
             "%s: the handler of %s has not stopped, and is abandoned", self._topic, lease.label
         )
+        lease.run.is_abandoned = True
+        _cancel_queries(lease)
+        self._report_overrun(lease)
         self.runner.abandon(lease)
         self._abandoned.add(lease)
         self.leases.respond(lease, INTERRUPTED)
@@ -269,6 +306,11 @@ class Worker:
         if (count := len(self._abandoned)) == max(_MAX_ABANDONED, self._concurrency):
             advice = "the worker takes no jobs until one ends; see processes=True"
             log.error("%s: %d abandoned handlers still run, so %s", self._topic, count, advice)
+
+
+def _cancel_queries(lease: Lease) -> None:
+    if (cancel := lease.run.cancel_queries) is not None:
+        cancel()
 
 
 def _postponed(seconds: float) -> Response:

@@ -1,22 +1,41 @@
 """The options of `Queue.add` that Django's tasks lack."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, fields
 from functools import partial
 from typing import Any, TypeVar, overload
 
+from .._runtime import warn_once
+from ._advice import FOR_METHODS, FOR_TASKS, advice_for
 from ._tasks import Task
 
 T = TypeVar("T")
 
-_NAMES = ("attempts", "headers", "id", "key", "replace", "retry", "timeout")
+NAMES = ("attempts", "enqueue_timeout", "headers", "id", "key", "max_run_time", "replace", "retry")
+_USING = ("priority", "queue_name", "run_after", "backend")
+_DECORATOR = ("priority", "queue_name", "backend", "takes_context")
 
 
 @dataclass(frozen=True, kw_only=True)
-class _TaskWithOptions(Task):
-    """`Task.using` keeps the extra field, and other backends ignore it."""
+class TsqTask(Task):
+    """What `@task` makes for this backend. It tells what to write instead of Celery's names."""
 
-    job_options: Mapping[str, Any] = field(hash=False)
+    job_options: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    """`Task.using` keeps this, and other backends ignore it."""
+    enqueue_on_commit: bool | None = field(default=False, repr=False)
+    """django-tasks 0.9 passes this, as None if the backend is to decide."""
+
+    def __new__(cls, **given: object) -> "TsqTask":
+        _refuse_unknown(given.keys() - cls.__dataclass_fields__.keys(), _DECORATOR, "@task")
+        return object.__new__(cls)
+
+    def using(self, **changes: Any) -> Any:
+        _refuse_unknown(changes, _USING, "using")
+        return super().using(**changes)
+
+    def __getattr__(self, name: str) -> Any:
+        advice = f"; {FOR_METHODS[name]}" if name in FOR_METHODS else ""
+        raise AttributeError(f"a task has no attribute {name!r}{advice}")
 
 
 @overload
@@ -26,18 +45,32 @@ def job_options(**options: Any) -> Callable[[T], T]: ...
 def job_options(task: Any = None, /, **options: Any) -> Any:
     """Return a copy of a task with options of `Queue.add`. Without a task, this is a decorator.
 
-    The options are `attempts`, `retry`, `id`, `key`, `replace`, `headers` and `timeout`.
+    The options are `attempts`, `retry`, `max_run_time`, `id`, `key`, `replace`, `headers` and
+    `enqueue_timeout`. With `replace=True`, a task whose id is running runs after that one.
     """
-    for name in options:
-        if name not in _NAMES:
-            raise TypeError(f"unknown option {name!r}; the options are {', '.join(_NAMES)}")
+    if "timeout" in options:
+        warn_once(
+            "job_options(timeout=) limits only the enqueue, and is now called enqueue_timeout;"
+            " to limit how long the task runs, write max_run_time"
+        )
+        options.setdefault("enqueue_timeout", options.pop("timeout"))
+    _refuse_unknown(options, NAMES, "job_options")
     if task is None:
         return partial(job_options, **options)
     if not isinstance(task, Task):
         raise TypeError(f"{task!r} is not a task; write @job_options above @task")
-    copied = {one.name: getattr(task, one.name) for one in fields(Task)}
-    return _TaskWithOptions(**copied, job_options=options_of(task) | options)
+    names = TsqTask.__dataclass_fields__.keys() & {one.name for one in fields(task)}
+    copied: dict[str, Any] = {name: getattr(task, name) for name in names}
+    copied["job_options"] = options_of(task) | options
+    return TsqTask(**copied)
 
 
 def options_of(task: object) -> dict[str, Any]:
     return dict(getattr(task, "job_options", {}))
+
+
+def _refuse_unknown(given: Iterable[str], known: Collection[str], call: str) -> None:
+    for name in given:
+        if name not in known:
+            advice = advice_for(name, FOR_TASKS, known)
+            raise TypeError(f"unknown option {name!r} in {call}; {advice}")

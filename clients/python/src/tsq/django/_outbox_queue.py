@@ -6,7 +6,7 @@ from typing import Any
 from django.db import connections
 
 from .._errors import UnavailableError
-from .._models import Added, Duration, FoundJob, NewJob
+from .._models import Added, FoundJob, NewJob
 from .._queue import Queue
 
 
@@ -18,9 +18,9 @@ class OutboxQueue(Queue):
         self._database = database
 
     def add_bulk(
-        self, jobs: Iterable[NewJob], *, transaction: object = None, timeout: Duration | None = None
+        self, jobs: Iterable[NewJob], *, transaction: object = None, **options: Any
     ) -> list[Added]:
-        return super().add_bulk(jobs, transaction=self._or_default(transaction), timeout=timeout)
+        return super().add_bulk(jobs, transaction=self._or_default(transaction), **options)
 
     def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
         return super().find(id, transaction=self._or_default(transaction))

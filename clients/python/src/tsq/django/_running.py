@@ -5,8 +5,11 @@ import inspect
 import os
 import socket
 import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from datetime import datetime
+from functools import partial
 from importlib import import_module
 from typing import Any
 
@@ -14,16 +17,18 @@ from django.db import connections
 from django.utils import timezone
 
 from .._errors import Postpone
-from .._models import Job
-from .._runtime import log, printable, start_thread
+from .._models import Job, Json
+from .._runtime import printable, start_thread
+from .._worker import queries
 from .._worker.child import on_interrupt
-from .._worker.handlers import Unhandled, complete, refuse_generator, unwrap
+from .._worker.handlers import Unhandled, complete, unwrap
+from .._worker.mistakes import check_result, signature_of
+from .._worker.run import Run
+from ._advice import FOR_TASKS
 from ._event_loop import run_on_shared_loop, without_leftovers
-from ._tasks import Task, base, new_result, signals, update
+from ._tasks import SUCCESSFUL, Task, base, new_result, signals, update
 
 _CHECK_INTERVAL = 0.05
-_QUERY_IN_PROGRESS = 1
-"""libpq's `PQTRANS_ACTIVE`."""
 _job: ContextVar[Job] = ContextVar("tsq_job")
 
 
@@ -62,85 +67,164 @@ def find_task(path: object) -> Any:
     raise Unhandled(path)
 
 
+def placement_of(task: Any) -> Json:
+    """Django runs the highest priority first, and nsqd the lowest."""
+    return {"name": task.module_path, "priority": -int(task.priority)}
+
+
+def check_arguments(task: Any, args: list[object], kwargs: Json) -> None:
+    """Refuse a call that would fail in each of its attempts."""
+    if (signature := signature_of(task.func)) is None:
+        return
+    try:
+        signature.bind(*[None] * task.takes_context, *args, **kwargs)
+    except TypeError as error:
+        unknown = (name for name in kwargs if name not in signature.parameters)
+        advice = "".join(f"; for {one}, {FOR_TASKS[one]}" for one in unknown if one in FOR_TASKS)
+        call = f"{task.module_path}{signature}"
+        raise TypeError(f"these args and kwargs do not fit {call}: {error}{advice}") from None
+
+
 def run_task(backend: Any, job: Job, queue: str | None) -> None:
+    result, run = _running_result(backend, job, queue), _run_of(job)
+    task = result.task
+    context = [base.TaskContext(task_result=result)] if task.takes_context else []
+    token = _job.set(job)
+    try:
+        with _failing_at_limit(run):
+            signals.task_started.send(type(backend), task_result=result)
+            value = _call(task, job, [*context, *result.args], result.kwargs)
+    except BaseException as error:
+        is_given_back = run.is_signalled or (job.stopping and job._notices.has_seen_loss)
+        if error is run.overrun:
+            if not run.is_abandoned:  # Otherwise `report_killed` has sent the signal.
+                _finish_as_failed(backend, result, error)
+        elif is_given_back or isinstance(unwrap(error), Postpone):
+            _finish(backend, result, status=base.TaskResultStatus.READY)
+        else:
+            _finish_as_failed(backend, result, error)
+        raise
+    else:
+        _finish(backend, result, status=SUCCESSFUL, _return_value=value)
+    finally:
+        _job.reset(token)
+
+
+def report_killed(backend: Any, queue: str, job: Job, error: Exception) -> None:
+    """Send `task_finished` for a task that is stuck or whose process has died."""
+    result = _running_result(backend, job, queue)
+    _job.set(job)
+    try:
+        raise error  # Receivers read it from `sys.exc_info`.
+    except Exception:
+        _finish_as_failed(backend, result, error)
+    finally:
+        connections.close_all()  # Those that receivers have opened, since this thread ends.
+
+
+def _run_of(job: Job) -> Run:
+    """A job in a test has only notices."""
+    return job._notices if isinstance(job._notices, Run) else Run()
+
+
+def _running_result(backend: Any, job: Job, queue: str | None) -> Any:
     # Another language may have used a priority beyond Django's range.
     priority = max(-100, min(-int(job.headers.get("##priority", 0)), 100))
     task = find_task(job.name)
     if (task.priority, task.queue_name, task.backend) != (priority, queue, backend.alias):
         task = task.using(priority=priority, queue_name=queue, backend=backend.alias)
-    if not isinstance(job.data, dict) or job.data.keys() - {"args", "kwargs"}:
+    data = job.data if isinstance(job.data, dict) else {}
+    args, kwargs = data.get("args") or [], data.get("kwargs") or {}
+    has_other_data = data is not job.data or data.keys() - {"args", "kwargs"}
+    # A schedule of release 0.7.0 may have stored one character as its arguments.
+    is_list = isinstance(args, list) or (isinstance(args, str) and len(args) == 1)
+    if has_other_data or not is_list or not isinstance(kwargs, dict):
         raise TypeError('the data of a task must be {"args": [...], "kwargs": {...}}')
-    args, kwargs = job.data.get("args") or [], job.data.get("kwargs") or {}
     # Django logs the result's id as it is.
     result = new_result(task, printable(job.id), args, kwargs, backend.alias)
-    status, now = base.TaskResultStatus, timezone.now()
+    zone = timezone.now().tzinfo
+    started = datetime.fromtimestamp(_run_of(job).created_at, zone)
     # Django counts attempts by this list, but nsqd does not record the earlier workers.
     workers = ["unknown"] * (job.attempts - 1) + [f"{socket.gethostname()[:50]}-{os.getpid()}"]
-    update(result, status=status.RUNNING, started_at=now, last_attempted_at=now, worker_ids=workers)
+    update(result, status=base.TaskResultStatus.RUNNING, worker_ids=workers)
+    update(result, started_at=started, last_attempted_at=started)
     if job.published_ms is not None:
-        update(result, enqueued_at=datetime.fromtimestamp(job.published_ms / 1000, now.tzinfo))
-    context = [base.TaskContext(task_result=result)] if task.takes_context else []
+        update(result, enqueued_at=datetime.fromtimestamp(job.published_ms / 1000, zone))
+    return result
 
-    def finish(**fields: object) -> None:
-        update(result, finished_at=timezone.now(), **fields)
-        # A receiver's error is logged, and must not make a finished task run again.
-        signals.task_finished.send_robust(type(backend), task_result=result)
 
-    token = _job.set(job)
+@contextmanager
+def _failing_at_limit(run: Run) -> Iterator[None]:
+    """However a task ends after its limit, it raises the error that says so."""
     try:
-        signals.task_started.send(type(backend), task_result=result)
-        value = _call(task, job, [*context, *result.args], result.kwargs)
+        yield
     except BaseException as error:
-        if isinstance(unwrap(error), Postpone) or (job.stopping and job._notices.has_seen_loss):
-            finish(status=status.READY)
+        if run.begin_report(error) is None:
             raise
-        kind = f"{type(error).__module__}.{type(error).__qualname__}"
-        failure = base.TaskError(exception_class_path=kind, traceback=traceback.format_exc())
-        finish(status=status.FAILED, errors=[failure])
-        raise
-    else:
-        finish(status=status.SUCCESSFUL, _return_value=value)
-    finally:
-        _job.reset(token)
+    if (overrun := run.begin_report(None)) is not None:
+        raise overrun
+
+
+def _finish(backend: Any, result: Any, **fields: object) -> None:
+    update(result, finished_at=timezone.now(), **fields)
+    # A receiver's error is logged, and must not make a finished task run again.
+    signals.task_finished.send_robust(type(backend), task_result=result)
+
+
+def _finish_as_failed(backend: Any, result: Any, error: BaseException) -> None:
+    kind = f"{type(error).__module__}.{type(error).__qualname__}"
+    failure = base.TaskError(exception_class_path=kind, traceback=traceback.format_exc())
+    _finish(backend, result, status=base.TaskResultStatus.FAILED, errors=[failure])
 
 
 def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) -> object:
-    # Only the result tells whether there is a coroutine, since a decorator may hide that.
-    result = task.func(*args, **kwargs)
-    refuse_generator(result)
-    if not inspect.isawaitable(result):
-        return result
+    run = _run_of(job)
+    # Those of this thread, on which a coroutine's queries run too.
+    databases = _databases()
 
-    # Those of this thread, on which the coroutine's queries run.
-    databases = [one for one in connections.all() if one.vendor == "postgresql"]
+    def cancel_queries() -> None:
+        if busy := queries.busy(database.connection for database in databases):
+            run.has_seen_loss = True  # The error that the task now gets is not its own failure.
+            start_thread("cancel", queries.cancel, busy)
 
     async def cancel_when_lost(running: Any) -> None:
         while not job.lease_lost:
             await asyncio.sleep(_CHECK_INTERVAL)
         running.cancel()
         # A query would run on, and those of the task's `finally` blocks would wait behind it.
-        for database in databases:
-            driver = database.connection
-            if driver is not None and driver.info.transaction_status == _QUERY_IN_PROGRESS:
-                start_thread("cancel", _cancel_query, driver)
+        cancel_queries()
+        run.cancel_queries = cancel_queries
 
-    async def run() -> object:
-        watching = asyncio.create_task(cancel_when_lost(asyncio.current_task()))
+    async def await_result(pending: Any) -> object:
+        run.enter_task()
+        run.cancel_queries = None  # The coroutine is cancelled first, and its query only once.
+        watching = asyncio.create_task(cancel_when_lost(run.task))
         try:
-            return await without_leftovers(complete(result))
+            return await without_leftovers(complete(pending))
         finally:
             watching.cancel()
 
-    # The coroutine runs on another thread, which an exception on this one would not reach.
-    token = on_interrupt.set(lambda: None)
+    run.cancel_queries = cancel_queries
     try:
-        return run_on_shared_loop(run)
+        # Only the result tells whether there is a coroutine, since a decorator may hide that.
+        result = task.func(*args, **kwargs)
+        check_result(result)
+        if not inspect.isawaitable(result):
+            return result
+        # The coroutine runs on another thread, which an exception on this one would not reach.
+        token = on_interrupt.set(lambda: None)
+        try:
+            return run_on_shared_loop(partial(await_result, result))
+        finally:
+            on_interrupt.reset(token)
     finally:
-        on_interrupt.reset(token)
+        run.cancel_queries = None
 
 
-def _cancel_query(driver: Any) -> None:
-    try:
-        getattr(driver, "cancel_safe", driver.cancel)()  # The former came with psycopg 3.2.
-    except Exception as error:
-        log.warning("cannot cancel the query of an interrupted task: %s", str(error))
+def _databases() -> list[Any]:
+    found = []
+    for alias in connections:
+        with suppress(Exception):  # Only the tasks that use a broken database are to fail.
+            if (database := connections[alias]).vendor == "postgresql":
+                found.append(database)
+    return found

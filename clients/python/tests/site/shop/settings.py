@@ -1,6 +1,7 @@
 import decimal
 import json
 import os
+import sys
 
 import django
 
@@ -10,7 +11,14 @@ SECRET_KEY = "test"
 ALLOWED_HOSTS = ["*"]
 ROOT_URLCONF = "shop.web"
 TIME_ZONE = "Europe/Berlin"
-INSTALLED_APPS = ["tsq.django", "shop"] + (["django_tasks"] if django.VERSION < (6, 0) else [])
+INSTALLED_APPS = ["tsq.django", "shop"]
+if django.VERSION < (6, 0) or "SHOP_BACKPORT" in os.environ:
+    INSTALLED_APPS.append("django_tasks")
+if "SHOP_PSYCOPG2" in os.environ:
+    sys.modules["psycopg"] = None  # Django takes psycopg 3 whenever it can import it.
+if "SHOP_SET_UP" in os.environ:
+    FORCE_SCRIPT_NAME = "/shop"
+    INSTALLED_APPS.append("shop.set_up.Config")
 DATABASES = {"default": json.loads(os.environ["SHOP_DATABASE"])}
 TASKS = {
     "default": {

@@ -4,17 +4,17 @@ import functools
 import os
 import threading
 import time
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
-import django
 from asgiref.sync import sync_to_async
+from django.conf import settings
 from django.core.cache import caches
-from django.db import connection
+from django.db import connection, transaction
 
 from tsq import Postpone
 from tsq.django import current_job, job_options
 
-if django.VERSION < (6, 0):
+if "django_tasks" in settings.INSTALLED_APPS:
     from django_tasks import default_task_backend, signals, task
 else:
     from django.tasks import default_task_backend, signals, task
@@ -29,6 +29,8 @@ def say(text):
 
 def on_finished(task_result, **_):
     say(f"{task_result.task.name} is {task_result.status}")
+    for error in task_result.errors:
+        say(f"its error is {error.exception_class_path}")
 
 
 signals.task_finished.connect(on_finished)
@@ -132,3 +134,54 @@ def query():
     with connection.cursor() as cursor:
         cursor.execute("select pg_backend_pid()")
         say(f"session {cursor.fetchone()[0]}")
+
+
+@task
+def wait_for(path):
+    say(f"waiting for {path}")
+    while not os.path.exists(path):
+        time.sleep(0.01)
+    say(f"waited for {path}")
+
+
+@task
+def look_around():
+    from .set_up import describe_and_change
+
+    say(f"sees {describe_and_change()}")
+
+
+@task
+async def look_around_async():
+    look_around.call()
+
+
+@task
+def sleep():
+    time.sleep(600)
+
+
+@task
+def stubborn():
+    while True:
+        with suppress(BaseException):
+            time.sleep(600)
+
+
+@task
+def crash():
+    os._exit(3)
+
+
+@task
+def locking_query(lock):
+    with transaction.atomic():
+        connection.cursor().execute("select pg_advisory_xact_lock(%s), pg_sleep(600)", [lock])
+
+
+@task
+def query_in_cleanup(lock):
+    try:
+        time.sleep(600)
+    finally:
+        locking_query.call(lock)

@@ -1,8 +1,9 @@
 """`manage.py tsq_worker`."""
 
-import decimal
 import logging
 import os
+import re
+import sys
 import threading
 import time
 from argparse import ArgumentParser
@@ -17,14 +18,18 @@ from django.core.management.base import BaseCommand, CommandError
 from django.db import close_old_connections, connections, reset_queries
 from django.utils.module_loading import autodiscover_modules, import_string
 
+from tsq._arguments.values import integer_of
 from tsq._errors import TsqError
 from tsq._http.waiting import Waiter, run
 from tsq._models import Job, read_job
 from tsq._queue import Queue
 from tsq._runtime import log, printable, start_thread
 from tsq._worker.handlers import Handlers
-from tsq._worker.session import Session
+from tsq._worker.mistakes import check_handlers
+from tsq._worker.session import MAX_CONCURRENCY, MAX_JOBS, Session
+from tsq.django._advice import FOR_FLAGS
 from tsq.django._backend import Backend
+from tsq.django._running import report_killed
 from tsq.django._tasks import framework
 
 _thread = threading.local()
@@ -48,6 +53,11 @@ _AUTOMATIC_SETTINGS = (
 class Command(BaseCommand):
     help = "Runs the tasks of a tsq backend until SIGTERM or Ctrl-C. -v 2 logs each task."
 
+    def create_parser(self, *args: Any, **options: Any) -> Any:
+        parser = super().create_parser(*args, **options)
+        parser.error = partial(_refuse_with_advice, parser.error)
+        return parser
+
     def add_arguments(self, parser: ArgumentParser) -> None:
         add = parser.add_argument
         add("--backend", default="default", help="the alias in TASKS")
@@ -58,6 +68,11 @@ class Command(BaseCommand):
             "--concurrency", type=int, default=4, help="tasks at a time in each queue; 4 by default"
         )
         add("--threads", action="store_true", help="run tasks on threads, not in child processes")
+        add(
+            "--processes",
+            action="store_true",
+            help="run tasks in child processes, which is the default except on macOS and Windows",
+        )
         add(
             "--shutdown-timeout",
             type=float,
@@ -75,6 +90,7 @@ class Command(BaseCommand):
         autodiscover_modules("tasks")  # Before the fork, so that the children share the memory.
         try:
             backend = framework.task_backends[options["backend"]]
+            _check_flags(options)
             queues = _queues_of(backend, options["queues"] or [])
             if options["declare_only"]:
                 for queue in queues.values():
@@ -87,6 +103,42 @@ class Command(BaseCommand):
             Session.run_all(sessions)
         except (ImproperlyConfigured, TsqError, ValueError) as error:
             raise CommandError(error) from error
+
+
+def _refuse_with_advice(refuse: Callable[[str], object], message: str) -> None:
+    if message.startswith("unrecognized arguments"):
+        # A short flag may be joined to its value, as in `-c8`.
+        flags = re.findall(r"(?<= )(?:--[\w-]+|-\w)", message)
+        lines = [f"for {flag}, {FOR_FLAGS[flag]}" for flag in flags if flag in FOR_FLAGS]
+        message = "\n".join([message, *(lines if flags else [f"for queues, {FOR_FLAGS['-Q']}"])])
+    refuse(message)
+
+
+def _check_flags(options: Any) -> None:
+    if isinstance(options["queues"], str):  # `call_command` passes it on unparsed.
+        options["queues"] = [options["queues"]]
+    options["concurrency"] = integer_of(options["concurrency"], "--concurrency", 1, MAX_CONCURRENCY)
+    if options["max_tasks_per_child"] is not None:
+        integer_of(options["max_tasks_per_child"], "--max-tasks-per-child", 1, MAX_JOBS)
+    if options["threads"] and (options["processes"] or options["max_tasks_per_child"]):
+        raise CommandError("--threads excludes --processes and --max-tasks-per-child")
+
+
+def _uses_processes(options: Any) -> bool:
+    if options["processes"] or options["max_tasks_per_child"]:
+        return True
+    # On macOS, system libraries crash in a forked process, as when `requests` looks for a proxy.
+    return not options["threads"] and hasattr(os, "fork") and sys.platform != "darwin"
+
+
+def _hook_of(backend: Backend) -> Any:
+    hook = backend.options.get("around") or nullcontext
+    try:
+        hook = import_string(hook) if isinstance(hook, str) else hook
+        check_handlers(backend.run, hook)
+    except (ImportError, TypeError) as error:
+        raise CommandError(f"TASKS[{backend.alias!r}]['OPTIONS']['around']: {error}") from error
+    return hook
 
 
 def _set_up_log(verbosity: int) -> None:
@@ -119,28 +171,33 @@ def _log_other_settings(queue: Queue) -> None:
 
 
 def _sessions_of(backend: Backend, queues: dict[str, Queue], options: Any) -> list[Session]:
-    hook = backend.options.get("around") or nullcontext
-    hook = import_string(hook) if isinstance(hook, str) else hook
+    hook = _hook_of(backend)
     count, timeout = options["concurrency"], options["shutdown_timeout"]
     max_tasks = options["max_tasks_per_child"]
-    processes = not options["threads"] and hasattr(os, "fork")
+    processes = _uses_processes(options)
     _close_connections()
     # A kept or pooled connection that the database has dropped would cost a job an attempt.
     for database in connections.settings.values():
         database["CONN_HEALTH_CHECKS"] = True
     sessions = []
     for name, queue in queues.items():
-        around = partial(_like_a_request, queue.name, decimal.getcontext(), hook)
-        handlers = Handlers(queue.name, read_job, partial(backend.run, queue=name), around)
+        around = partial(_like_a_request, queue.name, hook)
+        handler, on_killed = partial(backend.run, queue=name), partial(report_killed, backend, name)
+        handlers = Handlers(queue.name, read_job, handler, around, on_killed)
         sessions.append(Session(queue._channel, handlers, count, timeout, processes, max_tasks))
         where = "in child processes" if processes else "on threads"
         log.info("%s: running tasks, %d at a time, %s", queue.name, count, where)
+    if not processes and not options["threads"] and hasattr(os, "fork"):
+        log.info("a thread cannot be killed at max_run_time; --processes forks also on macOS")
     return sessions
 
 
 def _close_connections() -> None:
-    """Children must not share the connections that were opened while the project was loaded."""
+    """Tasks must not share the connections that were opened while the project was loaded."""
     close_caches()
+    for alias in caches:
+        with suppress(AttributeError):  # It has not been used.
+            del caches[alias]
     for connection in connections.all(initialized_only=True):
         connection.close()
         if hasattr(connection, "close_pool"):
@@ -159,17 +216,14 @@ def _reuse_caches() -> None:
 
 
 @contextmanager
-def _like_a_request(
-    topic: str, numbers: decimal.Context, hook: Callable[[Job], Any], job: Job
-) -> Iterator[None]:
+def _like_a_request(topic: str, hook: Callable[[Job], Any], job: Job) -> Iterator[None]:
     label, began = printable(f"{job.id} ({job.name}, attempt {job.attempts})"), time.monotonic()
     log.debug("%s: %s starts", topic, label)
     _reuse_caches()
     reset_queries()
     close_old_connections()
     try:
-        # A job starts without context variables, but must round as the project has configured.
-        with decimal.localcontext(numbers), hook(job):
+        with hook(job):
             yield
         log.debug("%s: %s has returned after %.3f s", topic, label, time.monotonic() - began)
     finally:

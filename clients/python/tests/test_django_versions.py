@@ -1,0 +1,57 @@
+"""Each version of django-tasks, on whichever Django the tests have."""
+
+import django
+import pytest
+import sites
+from support import reaches
+
+site = sites.site
+
+
+@pytest.mark.parametrize("version", ["0.9", "0.10", "0.11", "0.12"])
+def test_a_supported_version_runs_each_task_once(site, version):
+    site.install(f"django-tasks=={version}.")
+    site.env["SHOP_BACKPORT"] = "1"
+    site.options |= {"attempts": 5, "retry": 0.01}
+    site.run(f"""
+        import asyncio, django_tasks
+        assert django_tasks.__version__ == "{version}.0"
+        with transaction.atomic():
+            result = job_options(echo.using(priority=5), id="echo").enqueue("once")
+            # Only 0.9 waits for the commit.
+            assert (backend.queue().find(result.id) is None) == {version == "0.9"}
+        asyncio.run(send.aenqueue("ann"))
+        job_options(fail, id="fail").enqueue()
+    """)
+    worker = site.worker()
+    assert reaches(site.queue, "echo", "finished").completed
+    assert reaches(site.queue, "fail", "dead").error == "ValueError: attempt 2"
+    worker.printed("send is SUCCE")
+    worker.stop()
+    assert [worker.output.count(line) for line in ("echo is SUCCE", "fail is FAILED")] == [1, 2]
+
+
+@pytest.mark.parametrize("version", ["0.8.1", "0.13.0"])
+def test_another_version_stops_the_project_at_its_start(site, version):
+    site.install("django-tasks==0.8" if version == "0.8.1" else "django-tasks==0.12")
+    site.env["SHOP_BACKPORT"] = "1"
+    later = f"django_tasks.__version__ = {version!r}" if version == "0.13.0" else ""
+    program = site.python("-c", f"import django, django_tasks\n{later}\ndjango.setup()")
+    assert program.wait() == 1
+    assert f"needs django-tasks 0.9 to 0.12, not {version}" in program.output
+
+
+@pytest.mark.parametrize("version", ["0.9", "0.12"])
+def test_a_library_may_use_the_backport_without_installing_its_app(site, version, tmp_path):
+    """As Wagtail does. On Django 6, the project's own tasks then come from `django.tasks`."""
+    site.install(f"django-tasks=={version}.")
+    site.path.append(tmp_path)
+    (tmp_path / "library.py").write_text(
+        "from django_tasks import task\n@task()\ndef index():\n    print('indexed')"
+    )
+    site.run(f"""
+        import library
+        assert (signals.__package__ == "django.tasks") == {django.VERSION >= (6, 0)}
+        library.index.enqueue()
+    """)
+    site.worker("--queues=default").printed("index is SUCCE")
