@@ -1,0 +1,124 @@
+// Makes a class check the calls of its methods, its listeners, and the use of members that it lacks.
+
+import type { Advice } from './advice.ts'
+import { checkListener, type Events } from './listeners.ts'
+import {
+  type Parameter,
+  type Problem,
+  problemsOf,
+  type Signature,
+  warnOfExtraArguments,
+} from './signature.ts'
+import { warnOnce, warnOnceNow } from './warnings.ts'
+
+type Method = (this: unknown, ...given: unknown[]) => unknown
+type MethodName<T> = {
+  [Name in keyof T & string]-?: T[Name] extends (...given: never[]) => unknown ? Name : never
+}[keyof T & string]
+
+/**
+ * The parameters of every method, so that the compiler refuses a new method until it is listed.
+ * `internal` marks a method that is not public. `{ inline }` marks one that runs for each message,
+ * and therefore calls `warnOfArguments` itself when a cheap test fails, instead of being wrapped.
+ */
+export type Methods<T, Inherited = unknown> = {
+  readonly [Name in Exclude<MethodName<T>, keyof Inherited>]:
+    | readonly Parameter[]
+    | { readonly inline: Signature }
+    | 'internal'
+}
+
+export interface Api<T = unknown, Inherited = unknown> {
+  /** What a program usually calls an instance, such as `queue`. */
+  readonly name: string
+  readonly methods: Methods<T, Inherited>
+  /** For each method, the `hint` of its signature. */
+  readonly hints?: Readonly<Partial<Record<keyof Methods<T, Inherited>, string>>>
+  readonly events?: Events
+  /** What to use instead of the methods and fields that other tools have. */
+  readonly lacks?: Advice
+  /** Makes the library's own error for an invalid argument. */
+  invalid(text: string): Error
+}
+
+/** The key under which a guarded prototype has its {@link Api}, from which a test tries every call. */
+export const API = Symbol.for('tsq.api')
+
+export function guard<T extends object, Inherited>(prototype: T, api: Api<T, Inherited>): void {
+  const members = prototype as Record<string, Method>
+  const { methods, hints = {}, events, lacks = {} } = api as Api
+  for (const [name, parameters] of Object.entries<unknown>(methods)) {
+    if (!Array.isArray(parameters)) continue
+    const hint = (hints as Readonly<Record<string, string>>)[name]
+    const signature = { name: `${api.name}.${name}`, parameters, hint }
+    defineMethod(prototype, name, checked(members[name]!, signature, api))
+  }
+  // `once` and `prependOnceListener` call these.
+  for (const name of events === undefined ? [] : ['on', 'addListener', 'prependListener']) {
+    const inherited = members[name]!
+    defineMethod(prototype, name, function (event, listener) {
+      checkListener(api.name, events!, event, listener)
+      return inherited.call(this, event, listener)
+    })
+  }
+  for (const [names, advice] of Object.entries(lacks))
+    for (const name of names.split(' '))
+      defineMissing(prototype, `${api.name}.${name}`, name, advice)
+  Object.defineProperty(prototype, API, { value: api })
+}
+
+function defineMethod(prototype: object, name: string, value: Method): void {
+  Object.defineProperty(value, 'name', { value: name })
+  Object.defineProperty(prototype, name, { value, writable: true, configurable: true })
+}
+
+/**
+ * Wraps a method. The method always runs, even with an argument that does not fit, because an
+ * earlier release may have accepted that argument. The outcome decides what the caller is told: a
+ * call that succeeds gets a warning, a call that trips over the argument gets the explanation in
+ * place of the engine's `TypeError`, and the method's own refusal stands.
+ */
+function checked(method: Method, signature: Signature, api: Pick<Api, 'invalid'>): Method {
+  const hasRules = signature.parameters.some((one) => typeof one !== 'string')
+  const explaining = (self: unknown, given: IArguments, problems: readonly Problem[]): unknown => {
+    const onValue = (value: unknown): unknown => {
+      for (const { subject, text } of problems) warnOnce(subject, text)
+      return value
+    }
+    const onError = (error: unknown): never => {
+      if ((error as Error | null)?.name !== 'TypeError') throw error
+      throw api.invalid(problems.map(({ text }) => text).join('; '))
+    }
+    try {
+      const result: unknown = Reflect.apply(method, self, given)
+      return result instanceof Promise ? result.then(onValue, onError) : onValue(result)
+    } catch (error) {
+      return onError(error)
+    }
+  }
+  const wrapper: Method = function () {
+    if (arguments.length > signature.parameters.length) warnOfExtraArguments(signature, arguments)
+    const problems = hasRules ? problemsOf(signature, arguments) : undefined
+    if (problems === undefined || problems.length === 0)
+      return Reflect.apply(method, this, arguments) as unknown
+    return explaining(this, arguments, problems)
+  }
+  return Object.defineProperty(wrapper, 'length', { value: method.length })
+}
+
+/**
+ * The member stays undefined and assignable, because a program may test for it to tell tsq from
+ * another library, or may add it. Only reading it prints the advice.
+ */
+function defineMissing(prototype: object, subject: string, name: string, advice: string): void {
+  Object.defineProperty(prototype, name, {
+    configurable: true,
+    get(): undefined {
+      warnOnceNow(subject, `${subject} does not exist; ${advice}`)
+    },
+    set(this: object, value: unknown) {
+      const plain = { value, writable: true, enumerable: true, configurable: true }
+      Object.defineProperty(this, name, plain)
+    },
+  })
+}

@@ -1,0 +1,19 @@
+// `@tsq/protocol/calls`: what the libraries share to check how a program calls them. A program in
+// plain JavaScript has no compiler to tell it of an argument that a function would ignore.
+
+export { type Advice, adviceOn, unknownOption } from './advice.ts'
+export { type Api, API, guard, type Methods } from './guard.ts'
+export { handlerProblem } from './handlers.ts'
+export { jsonText } from './json.ts'
+export {
+  type CheckedParameter,
+  expecting,
+  isOptions,
+  optionsOf,
+  type Parameter,
+  type Rule,
+  RULES,
+  type Signature,
+  warnOfArguments,
+} from './signature.ts'
+export { forgetWarnings, kindOf, warnOnce } from './warnings.ts'

@@ -1,0 +1,135 @@
+// Describes a function's parameters, and compares a call with them.
+
+import { type Advice, unknownOption } from './advice.ts'
+import { kindOf, tagOf, warnOnce } from './warnings.ts'
+
+export type Rule = readonly [expected: string, test: (value: unknown) => boolean]
+
+export interface CheckedParameter {
+  readonly name: string
+  /** Returns the ways in which an argument does not fit, each as the rest of a sentence about the call. */
+  problemsWith(value: unknown): string[]
+}
+
+/** A plain name stands for a parameter that its function checks by itself, or that takes any value. */
+export type Parameter = string | CheckedParameter
+
+export interface Signature {
+  /** The call as a program writes it, such as `queue.pause` or `new Producer`. */
+  readonly name: string
+  readonly parameters: readonly Parameter[]
+  /** How to get what a further argument is usually meant for. */
+  readonly hint?: string | undefined
+}
+
+export const RULES = {
+  boolean: ['true or false', (value) => typeof value === 'boolean'],
+  function: ['a function', (value) => typeof value === 'function'],
+  milliseconds: [
+    'a number of milliseconds',
+    (value) => typeof value === 'number' && !Number.isNaN(value),
+  ],
+  object: ['an object', (value) => isOptions(value)],
+  signal: ['an AbortSignal', (value) => (value as AbortSignal | null)?.aborted !== undefined],
+  string: ['a string', (value) => typeof value === 'string'],
+} as const satisfies Record<string, Rule>
+
+/** Whether a value can hold options. A Date, a Map or a Promise is an object too, but holds none. */
+export function isOptions<T>(value: T): value is T & Record<string, unknown> {
+  if (typeof value !== 'object' || value === null) return false
+  return value.constructor === Object || ['Object', 'Module'].includes(tagOf(value))
+}
+
+export function expecting(
+  name: string,
+  [expected, test]: Rule,
+  { isOptional = false } = {},
+): CheckedParameter {
+  return {
+    name,
+    problemsWith: (value) =>
+      test(value) || (isOptional && value === undefined)
+        ? []
+        : [`takes ${expected} as ${name}, not ${kindOf(value)}`],
+  }
+}
+
+/**
+ * An optional object of options.
+ *
+ * @param rules has a rule for each option, or undefined if the function checks that option by itself.
+ */
+export function optionsOf(
+  rules: Readonly<Record<string, Rule | undefined>>,
+  advice?: Advice,
+): CheckedParameter {
+  const known = Object.keys(rules)
+  const problemsWithOption = (name: string, value: unknown): string[] => {
+    if (value === undefined) return []
+    if (!known.includes(name))
+      return [`ignores the option ${JSON.stringify(name)}; ${unknownOption(name, known, advice)}`]
+    const rule = rules[name]
+    return rule === undefined ? [] : expecting(`the option ${name}`, rule).problemsWith(value)
+  }
+  return {
+    name: 'options',
+    problemsWith(given) {
+      if (given === undefined) return []
+      if (!isOptions(given))
+        return [`takes { ${known.join(', ')} } as options, not ${kindOf(given)}`]
+      return Object.entries(given).flatMap(([name, value]) => problemsWithOption(name, value))
+    },
+  }
+}
+
+export interface Problem {
+  /** The call and the parameter, for {@link warnOnce}. */
+  readonly subject: string
+  readonly text: string
+}
+
+/** The arguments that do not fit their parameters. */
+export function problemsOf(signature: Signature, given: ArrayLike<unknown>): Problem[] {
+  const count = countOf(given)
+  return signature.parameters.flatMap((parameter, i) => {
+    if (typeof parameter === 'string') return []
+    return parameter.problemsWith(i < count ? given[i] : undefined).map((text) => ({
+      subject: `${signature.name} ${parameter.name}`,
+      text: `${formOf(signature)} ${text}`,
+    }))
+  })
+}
+
+export function warnOfExtraArguments(signature: Signature, given: ArrayLike<unknown>): void {
+  const { name, parameters, hint } = signature
+  for (let i = parameters.length; i < countOf(given); i++) {
+    if (given[i] === undefined) continue
+    const text = `${formOf(signature)} ignores its argument ${i + 1}, ${kindOf(given[i])}`
+    warnOnce(name, hint === undefined ? text : `${text}; ${hint}`)
+    return
+  }
+}
+
+/** Warns of each argument that the function would ignore or misread. */
+export function warnOfArguments(signature: Signature, given: ArrayLike<unknown>): void {
+  warnOfExtraArguments(signature, given)
+  for (const { subject, text } of problemsOf(signature, given)) warnOnce(subject, text)
+}
+
+function formOf({ name, parameters }: Signature): string {
+  return `${name}(${parameters.map((one) => (typeof one === 'string' ? one : one.name)).join(', ')})`
+}
+
+/**
+ * How many arguments the programmer wrote. A bound method that is used as a callback gets more:
+ * `process.on` passes the signal's name and number, and `Array.prototype.map` an index and the array.
+ */
+function countOf(given: ArrayLike<unknown>): number {
+  const { length } = given
+  const [third, second, last] = [given[length - 3], given[length - 2], given[length - 1]]
+  if (typeof second === 'string' && /^SIG[A-Z\d]+$/.test(second) && typeof last === 'number')
+    return length - 2
+  const isFromArray =
+    length >= 3 && Array.isArray(last) && typeof second === 'number' && last[second] === third
+  return isFromArray ? length - 2 : length
+}
