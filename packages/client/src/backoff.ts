@@ -1,5 +1,11 @@
 // How long to wait after failures: between reconnects, and in a consumer's back-off.
 
+import { expecting, RULES, warnOfArguments } from '@tsq/protocol/calls'
+
+const MULTIPLIER = expecting('multiplierMs', RULES.milliseconds, { isOptional: true })
+const RANDOM = expecting('random', RULES.function, { isOptional: true })
+const LIMIT_HINT = "the consumer's option maxBackoffMs limits the wait"
+
 /**
  * Returns how many milliseconds a consumer backs off at a level (1, 2, 3 …).
  *
@@ -14,6 +20,10 @@ export type BackoffStrategy = (level: number) => number
  * @category Consumer
  */
 export function exponentialBackoff(multiplierMs = 1_000): BackoffStrategy {
+  warnOfArguments(
+    { name: 'exponentialBackoff', parameters: [MULTIPLIER], hint: LIMIT_HINT },
+    arguments,
+  )
   return (level) => multiplierMs * 2 ** level
 }
 
@@ -26,6 +36,10 @@ export function fullJitterBackoff(
   multiplierMs = 1_000,
   random: () => number = Math.random,
 ): BackoffStrategy {
+  warnOfArguments(
+    { name: 'fullJitterBackoff', parameters: [MULTIPLIER, RANDOM], hint: LIMIT_HINT },
+    arguments,
+  )
   return (level) => random() * multiplierMs * 2 ** level
 }
 

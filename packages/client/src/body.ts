@@ -5,6 +5,7 @@ import {
   type ChannelName,
   type TopicName,
 } from '@tsq/protocol'
+import { kindOf } from '@tsq/protocol/calls'
 import { ArgumentError } from './errors.ts'
 
 /**
@@ -25,7 +26,7 @@ export function bodyBytes(body: Body, maxBytes: number): Uint8Array {
   if (!(bytes instanceof Uint8Array)) {
     throw new ArgumentError(
       'ERR_BODY_TYPE',
-      `body of type ${typeof body} is not a Uint8Array or a string`,
+      `body of type ${typeof body} is not a Uint8Array or a string; ${kindOf(body) === 'a Promise' ? 'await it' : 'to send a value as JSON, call publishJson'}`,
     )
   }
   if (bytes.length === 0) throw new ArgumentError('ERR_BODY_EMPTY', 'body is empty')
@@ -58,5 +59,6 @@ export function checkedChannel(name: string): ChannelName {
 
 function invalidName(kind: string, name: unknown): string {
   const allowed = `1 to ${MAX_NAME_BYTES} letters, digits, ".", "_" and "-"`
+  if (typeof name !== 'string') return `${kind} must be a name of ${allowed}, not ${kindOf(name)}`
   return `${kind} name ${JSON.stringify(name)} is not valid: ${allowed}, and "#ephemeral" at the end`
 }

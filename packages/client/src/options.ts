@@ -1,7 +1,10 @@
 // Option tables. Each option is declared once, with its default, its validation and its
 // documentation. The types and the pages in docs/reference/client are derived from these tables.
 
+import { type Advice, unknownOption, warnOnce } from '@tsq/protocol/calls'
+
 import { OptionError } from './errors.ts'
+import { isThenable } from './thenable.ts'
 
 export interface OptionSpec<T> {
   readonly default: T
@@ -99,6 +102,13 @@ export function custom<T>(rules: {
   }
 }
 
+/** What is needed to explain an unknown option. */
+export interface OptionHelp {
+  /** The options that the caller checks by itself, and has taken out. */
+  readonly others: readonly string[]
+  readonly advice?: Advice
+}
+
 /**
  * Validates the given options against a table and fills in the defaults. The result is frozen.
  *
@@ -109,17 +119,21 @@ export function resolveOptions<T extends OptionTable>(
   table: T,
   given: GivenOptions<T>,
   rules: (options: OptionsOf<T>) => readonly string[] = () => [],
+  help?: OptionHelp,
 ): OptionsOf<T> {
   const problems: string[] = []
   const resolved: Record<string, unknown> = {}
   for (const name of Object.keys(given)) {
-    if (!Object.hasOwn(table, name)) problems.push(`unknown option ${name}`)
+    if (Object.hasOwn(table, name)) continue
+    const known = [...(help?.others ?? []), ...Object.keys(table)]
+    problems.push(`unknown option ${name}: ${unknownOption(name, known, help?.advice)}`)
   }
   for (const [name, spec] of Object.entries(table)) {
     const chosen: unknown = given[name]
     resolved[name] = chosen === undefined ? spec.default : chosen
     const problem = chosen === undefined ? undefined : spec.check(chosen)
     if (problem !== undefined) problems.push(`invalid ${name}: ${problem}`)
+    else if (isThenable(chosen)) warnOnce(name, `the option ${name} is a Promise; await it`)
   }
   const options = resolved as OptionsOf<T>
   if (problems.length === 0) problems.push(...rules(options))

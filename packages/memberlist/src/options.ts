@@ -138,6 +138,8 @@ export interface ResolvedOptions {
 
 /** @throws {MemberlistError} `ERR_OPTION`, listing the invalid options */
 export function resolveOptions(given: MemberlistOptions): ResolvedOptions {
+  if (Object.prototype.toString.call(given) !== '[object Object]')
+    throw new MemberlistError('ERR_OPTION', 'the options must be an object, such as { name, bind }')
   const problems = [...problemsOfKind(given)]
   if (problems.length > 0) throw new MemberlistError('ERR_OPTION', problems.join('; '))
   const { min, max, current } = given.applicationVersion ?? { min: 0, max: 0, current: 0 }
@@ -171,10 +173,11 @@ function* problemsOfKind(given: MemberlistOptions): Iterable<string> {
     const range = (TIMING as Readonly<Record<string, Range>>)[name]
     const kind = (OTHERS as Readonly<Record<string, string>>)[name]
     if (range !== undefined) yield* problemsOfNumber(name, value, range)
-    else if (kind === undefined) yield `unknown option ${name}`
+    else if (kind === undefined)
+      yield `unknown option ${name}: the options are ${Object.keys({ ...OTHERS, ...TIMING }).join(', ')}`
     else if (value === null || (typeof value !== kind && !(name === 'rejoin' && value === false))) {
       yield `invalid ${name}: expected a ${kind}`
-    }
+    } else if (value instanceof Promise) yield `invalid ${name}: it is a Promise; await it`
   }
 }
 

@@ -2,6 +2,18 @@
 
 import { encodeJson, type MessageHeaders, type Tracing, type TypedTopic } from '@tsq/client'
 import { checkHeaders, encodeHeaders, parseTopicName } from '@tsq/protocol'
+import {
+  expecting,
+  guard,
+  isOptions,
+  jsonText,
+  kindOf,
+  optionsOf,
+  RULES,
+  unknownOption,
+  warnOfArguments,
+  warnOnce,
+} from '@tsq/protocol/calls'
 
 import { checkTable, DEFAULT_TABLE, quoted } from './names.ts'
 import { type OutboxTransaction, runnerFor } from './transactions.ts'
@@ -29,6 +41,17 @@ export interface OutboxMessageOptions {
 }
 
 const OPTIONS: readonly string[] = ['key', 'id', 'delayMs', 'ttlMs', 'headers']
+const invalid = (text: string): Error => new TypeError(text)
+const MESSAGE_OPTIONS = expecting('options', RULES.object, { isOptional: true })
+const NEW_OUTBOX = {
+  name: 'new Outbox',
+  parameters: [
+    optionsOf(
+      { table: undefined, tracing: undefined },
+      { 'db pool client connection': 'pass the transaction to each publish' },
+    ),
+  ],
+}
 const COLUMN_HEADERS = ['##key', '##id', '##defer']
 /** The JSON escapes of NUL and of a surrogate without its other half. */
 const UNSTORABLE = /\\u0000|\\ud[89ab]..(?!\\ud[c-f])|(?<!\\ud[89ab]..)\\ud[c-f]/i
@@ -44,13 +67,24 @@ const UNSTORABLE = /\\u0000|\\ud[89ab]..(?!\\ud[c-f])|(?<!\\ud[89ab]..)\\ud[c-f]
  * @typeParam Topics the type of each topic's bodies.
  */
 export class Outbox<Topics extends object = Record<string, unknown>> {
+  static {
+    guard<Outbox, unknown>(this.prototype, {
+      name: 'outbox',
+      methods: {
+        publish: ['transaction', 'topic', 'body', MESSAGE_OPTIONS],
+        publishJson: ['transaction', 'typedTopic', 'value', MESSAGE_OPTIONS],
+      },
+      invalid,
+    })
+  }
+
   readonly #insert: string
   readonly #tracing: Tracing | undefined
 
   /** @throws {TypeError} for an invalid table name or `tracing`. */
-  constructor({ table = DEFAULT_TABLE, tracing, ...others }: OutboxOptions = {}) {
-    for (const name of Object.keys(others))
-      process.emitWarning(`Outbox ignores the option "${name}"; the options are table, tracing`)
+  constructor(options: OutboxOptions = {}) {
+    warnOfArguments(NEW_OUTBOX, arguments)
+    const { table = DEFAULT_TABLE, tracing } = options ?? {}
     if (tracing && tracing.kind !== 'tsq tracing')
       throw new TypeError('tracing must be the result of tracing() from tsq/otel')
     this.#tracing = tracing
@@ -136,8 +170,12 @@ export function rowValues(topic: string, body: unknown, options: OutboxMessageOp
 function checkOptions(options: OutboxMessageOptions): void {
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name))
   if (unknown !== undefined)
-    throw new TypeError(`unknown option "${unknown}"; the options are ${OPTIONS.join(', ')}`)
-  const { delayMs = 0, key, id } = options
+    throw new TypeError(`unknown option "${unknown}"; ${unknownOption(unknown, OPTIONS)}`)
+  const { delayMs = 0, key, id, headers } = options
+  if (typeof key === 'function' || typeof id === 'function')
+    throw new TypeError('key and id must be strings, not functions')
+  if (headers !== undefined && !isOptions(headers))
+    warnOnce('outbox', `the option headers must be a plain object, not ${kindOf(headers)}`)
   if (!Number.isSafeInteger(delayMs) || delayMs < 0)
     throw new TypeError(`delayMs ${delayMs} is not a non-negative integer`)
   if ([key, id].some((text) => typeof text === 'string' && text.includes('\0')))
@@ -145,8 +183,10 @@ function checkOptions(options: OutboxMessageOptions): void {
 }
 
 function bodyColumns(body: unknown): [text: string | undefined, bytes: Buffer | undefined] {
-  const content: Uint8Array | string | undefined =
-    body instanceof Uint8Array || typeof body === 'string' ? body : JSON.stringify(body)
+  const content =
+    body instanceof Uint8Array || typeof body === 'string' || body === undefined
+      ? body
+      : jsonText('the body', body, invalid)
   if (content === undefined || content.length === 0) throw new TypeError('body is empty')
   // A text column cannot hold NUL.
   const isText = typeof content === 'string' && !content.includes('\0')

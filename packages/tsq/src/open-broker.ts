@@ -1,3 +1,4 @@
+import { isOptions, warnOfArguments } from '@tsq/protocol/calls'
 import type { EmbeddedBroker } from '@tsq/queue'
 
 type NumericOption =
@@ -128,6 +129,11 @@ export function openBroker(options: DurableOptions): Promise<EmbeddedBroker>
 export async function openBroker(
   options: DurableOptions | InMemoryOptions,
 ): Promise<EmbeddedBroker> {
+  if (options !== undefined && !isOptions(options))
+    throw new TypeError(
+      "write openBroker({ dataPath: 'folder' }), or openBroker({ inMemory: true })",
+    )
+  warnOfArguments({ name: 'openBroker', parameters: ['options'] }, arguments)
   // Loaded here, so that programs that only use the client load no broker.
   const { openDurable, openInMemory } = await import('@tsq/nsqd/embedded')
   // Programs in plain JavaScript may also give `inMemory: false`, both options, or nothing.

@@ -1,3 +1,6 @@
+import { guard, warnOfArguments } from '@tsq/protocol/calls'
+
+import { ADMIN_API } from './admin-api.ts'
 import {
   type ArgumentName,
   type Arguments,
@@ -130,6 +133,10 @@ const SETTLE_OPTIONS = [
  * the change, and the method rejects with an {@link AdminError} `INCOMPLETE` whose `result` names both groups.
  */
 export class Admin implements Disposable {
+  static {
+    guard<Admin, unknown>(this.prototype, ADMIN_API)
+  }
+
   readonly #connect: () => Promise<Transport>
   readonly #allowPartial: boolean
   readonly #isWholeCluster: boolean
@@ -139,6 +146,7 @@ export class Admin implements Disposable {
   /** Connects on first use. @throws {AdminError} `INVALID_ARGUMENT` */
   constructor(options: AdminOptions = {}) {
     checkArguments({ options }, OPTIONS)
+    warnOfArguments({ name: 'new Admin', parameters: ['options'] }, arguments)
     const servers = serversOf(options)
     const given = (options as { readonly [TRANSPORT]?: Transport })[TRANSPORT]
     this.#allowPartial = options.allowPartial ?? false
@@ -459,7 +467,7 @@ export class Admin implements Disposable {
   ): Promise<TotalResult<FilterPreview>> {
     return this.#runOnAll(
       'counts',
-      { topic, channel },
+      { topic, channel, filter },
       [],
       (op) => previewFilter(op, topic, channel, filter),
       this.#inTotal(topic),

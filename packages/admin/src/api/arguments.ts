@@ -2,7 +2,9 @@
 
 import { maskSecrets } from '@tsq/daemon'
 import { isValidName, parseTime } from '@tsq/protocol'
+import { isOptions, kindOf, unknownOption, warnOnce } from '@tsq/protocol/calls'
 
+import { OPTION_ADVICE } from './admin-api.ts'
 import { AdminError } from './error.ts'
 import type { AdminResult } from './types.ts'
 import type { AdminBroker, AdminOptions, Position } from './types.ts'
@@ -82,6 +84,7 @@ const RULES = {
     'a string or a Uint8Array',
     (value) => typeof value === 'string' || value instanceof Uint8Array,
   ],
+  filter: ['a string', (value) => typeof value === 'string'],
   where: TEXT,
   jobName: TEXT,
   after: TEXT,
@@ -125,16 +128,30 @@ export function checkArguments(given: Arguments, allowed: readonly ArgumentName[
   for (const [name, value] of Object.entries(given.options ?? {})) {
     if (value === undefined) continue
     const known = allowed.find((one) => one === name)
-    if (known === undefined) invalid(`unknown option "${name}": expected ${allowed.join(', ')}`)
+    if (known === undefined)
+      invalid(`unknown option "${name}": ${unknownOption(name, allowed, OPTION_ADVICE)}`)
     check(known, value)
   }
 }
 
 function check(name: ArgumentName, value: unknown): void {
   const [expected, test] = RULES[name]
-  if (test(value)) return
+  if (test(value)) {
+    if (RULES[name] === OBJECT) warnOfLostValues(name, value as object)
+    return
+  }
   const shown = typeof value === 'string' ? ` ${JSON.stringify(value)}` : ''
   invalid(`invalid ${name}${shown}: must be ${expected}`)
+}
+
+/** Warns of what JSON would drop, or turn into the `null` that restores a setting's default. */
+function warnOfLostValues(name: ArgumentName, given: object): void {
+  if (!isOptions(given)) warnOnce(name, `${name} must be a plain object, not ${kindOf(given)}`)
+  if (name !== 'settings' && name !== 'defaults' && name !== 'definition') return
+  for (const [field, value] of Object.entries(given) as [string, unknown][]) {
+    if (typeof value === 'function' || (typeof value === 'number' && !Number.isFinite(value)))
+      warnOnce(name, `${field} cannot be ${kindOf(value)}, so that value is not applied`)
+  }
 }
 
 function isBroker(value: unknown): value is AdminBroker {

@@ -2,6 +2,7 @@ import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import { isObject } from '@tsq/protocol'
 
+import { CONSUMER_HELP } from '../api/constructors.ts'
 import type { BackoffStrategy } from '../backoff.ts'
 import { connectionOptions, connectionRules } from '../connection/connection-options.ts'
 import type { EmbeddedNsqd } from '../connection/embedded-nsqd.ts'
@@ -122,7 +123,7 @@ export const consumerOptions = {
   autoTouch: flag({ default: false }),
   /**
    * Hold messages as leases, which suits long handlers. A lease is renewed until the channel's
-   * `max_run_time`, and outlasts a lost connection, a restart of nsqd and a handover. A handler that
+   * `max_run_time` (with `headers`, a message's own `##max_run_time`), and outlasts a lost connection, a restart of nsqd and a handover. A handler that
    * reaches that limit has failed, and no longer counts towards `concurrency`. Implies `autoTouch`,
    * which is all that it does with an nsqd that has no leases, such as NSQ's.
    */
@@ -245,7 +246,7 @@ export function resolveConsumerOptions(
   schema?: unknown,
 ): ConsumerSettings {
   const autoTouch = given.autoTouch ?? given.leases === true
-  return resolveOptions(consumerOptions, { ...given, autoTouch }, (options) => {
+  const rules = (options: ConsumerSettings): string[] => {
     const problems = connectionRules(options)
     if (options.leases && !options.autoTouch)
       problems.push('autoTouch cannot be false with leases, which are always renewed')
@@ -254,5 +255,6 @@ export function resolveConsumerOptions(
     }
     if (schema !== undefined && !isSchema(schema)) problems.push(`schema is not ${SCHEMA_KIND}`)
     return problems
-  })
+  }
+  return resolveOptions(consumerOptions, { ...given, autoTouch }, rules, CONSUMER_HELP)
 }

@@ -7,7 +7,10 @@
 
 import { EventEmitter } from 'node:events'
 import type { ChannelName, TopicName } from '@tsq/protocol'
+import { guard } from '@tsq/protocol/calls'
 import { onAbort } from '../abort.ts'
+import { addressesIn, checkConstructor } from '../api/constructors.ts'
+import { BATCH_HELP, checkHandler, CONSUMER_API } from '../api/consumer-api.ts'
 import { checkedChannel, checkedTopic } from '../body.ts'
 import { addressOf, parseAddress } from '../connection/address.ts'
 import { ArgumentError, ClosedError, OptionError } from '../errors.ts'
@@ -69,6 +72,10 @@ export class Consumer<Data = unknown>
   extends EventEmitter<ConsumerEvents>
   implements AsyncDisposable, AsyncIterable<Message<Data>>
 {
+  static {
+    guard<Consumer, EventEmitter>(this.prototype, CONSUMER_API)
+  }
+
   readonly topic: TopicName
   readonly channel: ChannelName
   /**
@@ -85,6 +92,12 @@ export class Consumer<Data = unknown>
         onMaxAttempts(count: number): void
       }
     | undefined
+  /**
+   * Whether `close()` waits beyond `closeTimeoutMs` for a handler whose limit on run time is longer.
+   *
+   * @internal
+   */
+  waitsForRunLimits = false
   readonly #options: ConsumerSettings
   readonly #hasSchema: boolean
   readonly #admission: Admission
@@ -109,13 +122,16 @@ export class Consumer<Data = unknown>
    */
   constructor(options: ConsumerOptions<Data>) {
     super({ captureRejections: true })
+    checkConstructor('Consumer', arguments, "{ nsqd: '127.0.0.1:4150', topic, channel }")
     const { topic, channel, nsqd = [], lookupd = [], onGiveUp, schema, ...given } = options
     const maxAttempts = given.maxAttempts ?? (onGiveUp ? GIVE_UP_ATTEMPTS : 0)
     this.#options = resolveConsumerOptions({ ...given, maxAttempts }, schema)
+    if (onGiveUp && typeof onGiveUp !== 'function')
+      throw new OptionError(['onGiveUp must be a function'])
     this.topic = checkedTopic(topic)
     this.channel = checkedChannel(channel)
-    const named = [nsqd].flat().map((one) => addressOf(one))
-    const lookupds = [lookupd].flat().map((text) => parseLookupdAddress(text))
+    const named = addressesIn('nsqd', nsqd, true).map((one) => addressOf(one))
+    const lookupds = addressesIn('lookupd', lookupd).map((text) => parseLookupdAddress(text))
     if (named.length + lookupds.length === 0) {
       throw new OptionError(['either nsqd or lookupd is required'])
     }
@@ -230,8 +246,7 @@ export class Consumer<Data = unknown>
    * @throws {ClosedError} when it is closed.
    */
   run(handler: MessageHandler<Data>, options: RunOptions = {}): void {
-    if (typeof handler !== 'function')
-      throw new ArgumentError('ERR_ARGUMENT', 'handler must be a function')
+    checkHandler('run', 'message', handler)
     const guarded = this.#admission.guard(handler as MessageHandler)
     this.#run(this.#spans?.around(guarded) ?? guarded, options.signal, undefined)
     const { concurrency } = this.#options
@@ -253,16 +268,14 @@ export class Consumer<Data = unknown>
    * @throws {OptionError} for an invalid option, or when `maxInFlight` is too small for a batch.
    */
   runBatch(handler: BatchHandler<Data>, options: BatchOptions = {}): void {
-    if (typeof handler !== 'function') {
-      throw new ArgumentError('ERR_ARGUMENT', 'the handler comes first: runBatch(handler, options)')
-    }
+    checkHandler('runBatch', 'messages', handler)
     const { signal, ...given } = options
     const { ready, brokerClock } = this.#subscriptions
     const limit = this.#hasDefaultMaxInFlight ? 0 : ready.maxInFlight
     const size = given.size ?? Math.min(batchOptions.size.default, limit || Infinity)
-    const { waitMs, split } = resolveOptions(batchOptions, given, () =>
-      limit > 0 && size > limit ? [`batch size ${size} > maxInFlight ${limit}`] : [],
-    )
+    const rules = (): string[] =>
+      limit > 0 && size > limit ? [`batch size ${size} > maxInFlight ${limit}`] : []
+    const { waitMs, split } = resolveOptions(batchOptions, given, rules, BATCH_HELP)
     const batches = new Batches(this.#deliveries, {
       size,
       waitMs,
@@ -324,7 +337,7 @@ export class Consumer<Data = unknown>
    */
   async ready(options: ReadyOptions = {}): Promise<void> {
     const { signal, ...given } = options
-    const { timeoutMs } = resolveOptions(readyOptions, given, () => [])
+    const { timeoutMs } = resolveOptions(readyOptions, given, () => [], { others: ['signal'] })
     signal?.throwIfAborted()
     this.#checkOpen()
     await this.#subscriptions.untilSubscribed(timeoutMs, signal)
@@ -526,12 +539,13 @@ export class Consumer<Data = unknown>
 
   #shutDown(): Shutdown {
     if (this.#shutdown !== undefined) return this.#shutdown
+    const runLimitMs = this.waitsForRunLimits ? (this.#handlers?.longestLimitMs ?? 0) : 0
     this.#shutdown = new Shutdown({
       subscriptions: this.#subscriptions,
       deliveries: this.#deliveries,
       handlers: this.#handlers,
       stream: this.#stream,
-      timeoutMs: this.#options.closeTimeoutMs,
+      timeoutMs: Math.max(this.#options.closeTimeoutMs, runLimitMs),
       onWarning: (text) => this.#reporter.warnOnce(text),
       onClosed: () => {
         this.#stream?.identity.onExit()

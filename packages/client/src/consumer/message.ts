@@ -8,7 +8,9 @@ import {
   MESSAGE_HEADER_BYTES,
   MESSAGE_ID_BYTES,
 } from '@tsq/protocol'
+import { guard, warnOfArguments } from '@tsq/protocol/calls'
 
+import { MESSAGE_API } from '../api/message-api.ts'
 import { MessageTimeoutError } from '../errors.ts'
 import type { MessageHeaders } from '../producer/publish-options.ts'
 import type { CommandBuffer } from '../transport/command-buffer.ts'
@@ -18,6 +20,7 @@ import type { ReadyPeer } from './ready-control.ts'
 
 const ATTEMPTS_AT = 8
 const ID_AT = 10
+const CALLS = MESSAGE_API.methods
 
 /** What a message and its connection need of its lease. `leases/lease.ts` explains the fields. */
 export interface HeldLease extends WatchedSource {
@@ -79,6 +82,10 @@ export interface RequeueOptions {
  * @category Message
  */
 export class Message<Data = unknown> {
+  static {
+    guard<Message, unknown>(this.prototype, MESSAGE_API)
+  }
+
   /** How many times the message has been delivered, including this delivery. */
   readonly attempts: number
   /** When the message was received, on the clock of `performance.now()`. */
@@ -190,6 +197,7 @@ export class Message<Data = unknown> {
 
   /** The body as UTF-8 text; decoded at every call. */
   text(): string {
+    if (arguments.length > 0) warnOfArguments(CALLS.text.inline, arguments)
     return this.buffer.toString('utf8', this.bodyStart, this.end)
   }
 
@@ -206,6 +214,7 @@ export class Message<Data = unknown> {
    */
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the call site determines the type
   json<T = unknown>(): T {
+    if (arguments.length > 0) warnOfArguments(CALLS.json.inline, arguments)
     try {
       return JSON.parse(this.text()) as T
     } catch (error) {
@@ -313,6 +322,7 @@ export class Message<Data = unknown> {
 
   /** Finishes the message: FIN. */
   finish(): void {
+    if (arguments.length > 0) warnOfArguments(CALLS.finish.inline, arguments)
     if (this.hasResponded) return
     this.state = 'settled'
     this.source.finish(this, this.buffer, this.start + ID_AT)
@@ -328,6 +338,8 @@ export class Message<Data = unknown> {
    * Source: NSQ TCP protocol V2, REQ.
    */
   requeue(delayMs = -1, options: RequeueOptions = {}): void {
+    if (arguments.length > 1 || typeof delayMs !== 'number')
+      warnOfArguments(CALLS.requeue.inline, arguments)
     if (this.hasResponded) return
     // Callers without types may pass anything. Whatever throws must do so before the state changes.
     const { counts = true, backoff = counts } = options ?? {}
@@ -401,6 +413,7 @@ export class Message<Data = unknown> {
    * aborted. A lease is renewed without it.
    */
   touch(): void {
+    if (arguments.length > 0) warnOfArguments(CALLS.touch.inline, arguments)
     if (this.hasResponded || this.heldLease !== undefined) return
     this.watcher?.check()
     if (this.watcher?.signal.aborted === true) return
@@ -415,6 +428,7 @@ export class Message<Data = unknown> {
    * any time.
    */
   disableAutoResponse(): void {
+    if (arguments.length > 0) warnOfArguments(CALLS.disableAutoResponse.inline, arguments)
     this.isAutoResponseDisabled = true
   }
 
@@ -425,6 +439,8 @@ export class Message<Data = unknown> {
    * @param hard whether to count to the limit that touching cannot extend.
    */
   timeUntilTimeoutMs(hard = false): number | undefined {
+    if (arguments.length > 1 || typeof hard !== 'boolean')
+      warnOfArguments(CALLS.timeUntilTimeoutMs.inline, arguments)
     if (this.hasResponded) return undefined
     const nowMs = performance.now()
     const limit = hard

@@ -1,9 +1,15 @@
 import { EventEmitter } from 'node:events'
 import { encodeFin, encodeReq, encodeTouch } from '@tsq/protocol'
+import { guard } from '@tsq/protocol/calls'
 import type { Message as Delivery } from '../consumer/message.ts'
+import { MESSAGE_API } from './api.ts'
 
 /** A message with the API of nsqjs. */
 export class Message extends EventEmitter {
+  static {
+    guard<Message, EventEmitter>(this.prototype, MESSAGE_API)
+  }
+
   static readonly BACKOFF = 'backoff'
   static readonly RESPOND = 'respond'
   static readonly FINISH = 0

@@ -1,8 +1,10 @@
 import { EventEmitter } from 'node:events'
 import { isValidName } from '@tsq/protocol'
+import { guard, warnOfArguments } from '@tsq/protocol/calls'
 import { addressKey, parseAddress } from '../connection/address.ts'
 import { Consumer } from '../consumer/consumer.ts'
 import { Reporter } from '../reporter.ts'
+import { NEW_READER, READER_API } from './api.ts'
 import { Message } from './message.ts'
 import {
   readerSettingsOf,
@@ -35,6 +37,10 @@ export type ReaderEvents = {
  * nsqjs's Reader: a consumer that emits messages as events. The listener finishes or requeues them.
  */
 export class Reader extends EventEmitter<ReaderEvents> {
+  static {
+    guard<Reader, EventEmitter>(this.prototype, READER_API)
+  }
+
   static readonly ERROR = 'error'
   static readonly MESSAGE = 'message'
   static readonly READY = 'ready'
@@ -56,7 +62,8 @@ export class Reader extends EventEmitter<ReaderEvents> {
     super({ captureRejections: true })
     this.topic = topic
     this.channel = channel
-    this.#settings = readerSettingsOf(options)
+    this.#settings = readerSettingsOf(options ?? {})
+    warnOfArguments(NEW_READER, arguments)
   }
 
   /**

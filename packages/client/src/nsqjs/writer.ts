@@ -1,8 +1,10 @@
 import { EventEmitter } from 'node:events'
 import { asError, isValidName } from '@tsq/protocol'
+import { guard, jsonText, warnOfArguments } from '@tsq/protocol/calls'
 import { addressKey } from '../connection/address.ts'
 import { Producer } from '../producer/producer.ts'
 import { Reporter } from '../reporter.ts'
+import { NEW_WRITER, WRITER_API } from './api.ts'
 import { connectionOptionsOf, type ConnectionConfigOptions } from './options.ts'
 
 /** @interface */
@@ -26,6 +28,10 @@ const NO_LIMIT_BYTES = 0x7fff_0000
 
 /** nsqjs's Writer: a producer with callbacks. Unlike the original, it reconnects. */
 export class Writer extends EventEmitter<WriterEvents> {
+  static {
+    guard<Writer, EventEmitter>(this.prototype, WRITER_API)
+  }
+
   static readonly READY = 'ready'
   static readonly CLOSED = 'closed'
   static readonly ERROR = 'error'
@@ -43,10 +49,11 @@ export class Writer extends EventEmitter<WriterEvents> {
   constructor(nsqdHost: string, nsqdPort: number | string, options: ConnectionConfigOptions = {}) {
     super({ captureRejections: true })
     this.setMaxListeners(10_000)
-    connectionOptionsOf(options)
+    connectionOptionsOf(options ?? {})
+    warnOfArguments(NEW_WRITER, arguments)
     this.nsqdHost = nsqdHost
     this.nsqdPort = Number(nsqdPort)
-    this.#options = options
+    this.#options = options ?? {}
   }
 
   /** Connects, or reconnects after {@link close}. */
@@ -173,7 +180,6 @@ function bodyOf(item: unknown): Buffer | string {
 function bytesOf(item: unknown): Buffer | string {
   if (Buffer.isBuffer(item)) return item
   if (item instanceof Uint8Array) return Buffer.from(item)
-  if (item === undefined || item === null) return ''
-  const text: unknown = JSON.stringify(item)
-  return typeof text === 'string' ? text : ''
+  if (item === undefined || item === null || typeof item === 'function') return ''
+  return jsonText('the message', item, WRITER_API.invalid)
 }

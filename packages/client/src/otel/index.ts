@@ -22,6 +22,7 @@ import {
 } from '@opentelemetry/api'
 import { asError, VERSION } from '@tsq/protocol'
 
+import { expecting, RULES, warnOfArguments } from '@tsq/protocol/calls'
 import { NsqError } from '../errors.ts'
 import { flag, custom, resolveOptions } from '../options.ts'
 import { isThenable } from '../thenable.ts'
@@ -55,7 +56,12 @@ const OPTIONS = {
  * @category Tracing
  */
 export function tracing(options: TracingOptions = {}): Tracing {
-  const { parent, tracerProvider = trace.getTracerProvider() } = resolveOptions(OPTIONS, options)
+  const parameters = [expecting('options', RULES.object, { isOptional: true })]
+  warnOfArguments({ name: 'tracing', parameters }, arguments)
+  const { parent, tracerProvider = trace.getTracerProvider() } = resolveOptions(
+    OPTIONS,
+    options ?? {},
+  )
   const tracer = tracerProvider.getTracer('@tsq/client', VERSION)
   return {
     kind: 'tsq tracing',

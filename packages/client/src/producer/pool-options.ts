@@ -1,3 +1,4 @@
+import { POOL_HELP } from '../api/constructors.ts'
 import { lookupOptions } from '../consumer/consumer-options.ts'
 import {
   flag,
@@ -34,7 +35,7 @@ export type PoolSettings = OptionsOf<typeof allOptions> & {
 export type GivenPoolOptions = GivenOptions<typeof allOptions>
 
 export function resolvePoolOptions(given: GivenPoolOptions): PoolSettings {
-  const options = resolveOptions(allOptions, given, producerRules)
+  const options = resolveOptions(allOptions, given, producerRules, POOL_HELP)
   return {
     ...options,
     fastHeartbeats: options.silenceTimeoutMs !== -1 && options.heartbeatIntervalMs !== -1,

@@ -1,3 +1,4 @@
+import { PRODUCER_HELP } from '../api/constructors.ts'
 import { connectionOptions, connectionRules } from '../connection/connection-options.ts'
 import {
   custom,
@@ -83,7 +84,7 @@ export type ProducerSettings = OptionsOf<typeof producerOptions>
 export type GivenProducerOptions = GivenOptions<typeof producerOptions>
 
 export function resolveProducerOptions(given: GivenProducerOptions): ProducerSettings {
-  return resolveOptions(producerOptions, given, producerRules)
+  return resolveOptions(producerOptions, given, producerRules, PRODUCER_HELP)
 }
 
 /** Rules that involve several options. */

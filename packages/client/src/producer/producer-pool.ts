@@ -1,6 +1,9 @@
 // The public API over a send queue with several nsqd.
 
 import { EventEmitter } from 'node:events'
+import { guard } from '@tsq/protocol/calls'
+import { addressesIn, checkConstructor } from '../api/constructors.ts'
+import { isUsualCall, PRODUCER_API, warnOfPublish } from '../api/producer-api.ts'
 import type { Body } from '../body.ts'
 import { parseAddress } from '../connection/address.ts'
 import { OptionError, type NsqError } from '../errors.ts'
@@ -62,6 +65,11 @@ export type ProducerPoolEvents = {
  * @category Producer
  */
 export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements AsyncDisposable {
+  static {
+    const lacks = { ...PRODUCER_API.lacks, 'connect ping': 'a pool connects by itself' }
+    guard<ProducerPool, EventEmitter>(this.prototype, { ...PRODUCER_API, lacks })
+  }
+
   readonly #nodes: PoolNodes
   readonly #queue: SendQueue
   readonly #calls: PublishCalls
@@ -74,10 +82,11 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    */
   constructor(options: ProducerPoolOptions) {
     super({ captureRejections: true })
+    checkConstructor('ProducerPool', arguments, "{ lookupd: '127.0.0.1:4161' }")
     const { nsqd = [], lookupd = [], ...given } = options
     const settings = resolvePoolOptions(given)
-    const addresses = [nsqd].flat().map((text) => parseAddress(text).key)
-    const lookupds = [lookupd].flat().map((text) => parseLookupdAddress(text))
+    const addresses = addressesIn('nsqd', nsqd).map((text) => parseAddress(text).key)
+    const lookupds = addressesIn('lookupd', lookupd).map((text) => parseLookupdAddress(text))
     if (addresses.length + lookupds.length === 0) {
       throw new OptionError(['either nsqd or lookupd is required'])
     }
@@ -116,6 +125,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * owns the key. Waits up to `queueTimeoutMs` for a connection.
    */
   publish(topic: string, body: Body, options?: PublishOptions): Promise<void> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publish', arguments)
     return this.#calls.publish(topic, body, options)
   }
 
@@ -124,6 +134,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * {@link Producer.publishForId}, with the pool's failover.
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishForId', arguments)
     return this.#calls.publishForId(topic, body, options)
   }
 
@@ -132,6 +143,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * pool's failover.
    */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishMany', arguments)
     return this.#calls.publishMany(topic, bodies, options)
   }
 
@@ -145,6 +157,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     delayMs: number,
     options?: PublishOptions,
   ): Promise<void> {
+    if (!isUsualCall(arguments.length - 4, options)) warnOfPublish('publishDeferred', arguments)
     return this.#calls.publishDeferred(topic, body, delayMs, options)
   }
 
@@ -157,6 +170,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<void> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishJson', arguments)
     return this.#json.publish(topic, value, options)
   }
 
@@ -169,6 +183,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<string | undefined> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishJsonForId', arguments)
     return this.#json.publishForId(topic, value, options)
   }
 
@@ -181,6 +196,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     values: readonly NoInfer<Input>[],
     options?: PublishManyOptions,
   ): Promise<void> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishManyJson', arguments)
     return this.#json.publishMany(topic, values, options)
   }
 

@@ -1,10 +1,14 @@
 // The public API over a send queue with one nsqd.
 
 import { EventEmitter } from 'node:events'
+import { guard } from '@tsq/protocol/calls'
+import { addressesIn, checkConstructor } from '../api/constructors.ts'
+import { isUsualCall, PRODUCER_API, SIGNAL_OPTION, warnOfPublish } from '../api/producer-api.ts'
 import type { Body } from '../body.ts'
 import { addressOf } from '../connection/address.ts'
 import type { EmbeddedNsqd } from '../connection/embedded-nsqd.ts'
 import type { AuthInfo, ServerInfo } from '../connection/server-info.ts'
+import { OptionError } from '../errors.ts'
 import { Reporter } from '../reporter.ts'
 import type { TypedTopic } from '../schema.ts'
 import { JsonCalls } from './calls/json-calls.ts'
@@ -43,6 +47,11 @@ export type ProducerOptions = GivenProducerOptions & {
  * @category Producer
  */
 export class Producer extends EventEmitter<ProducerEvents> implements AsyncDisposable {
+  static {
+    const methods = { ...PRODUCER_API.methods, connect: [SIGNAL_OPTION], ping: [SIGNAL_OPTION] }
+    guard<Producer, EventEmitter>(this.prototype, { ...PRODUCER_API, methods })
+  }
+
   /** The address of the producer's nsqd, in canonical form. */
   readonly address: string
   readonly #router: SingleRouter
@@ -57,9 +66,15 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    */
   constructor(options: ProducerOptions) {
     super({ captureRejections: true })
+    checkConstructor('Producer', arguments, "{ nsqd: '127.0.0.1:4150' }")
     const { nsqd, ...given } = options
     const settings = resolveProducerOptions(given)
-    this.#router = new SingleRouter(addressOf(nsqd), settings, new Reporter(this, settings.logger))
+    const [one, ...others] = addressesIn('nsqd', nsqd ?? [], true)
+    if (one === undefined)
+      throw new OptionError(["nsqd is required, as in new Producer({ nsqd: '127.0.0.1:4150' })"])
+    if (others.length > 0)
+      throw new OptionError(['nsqd must be one address; to publish to several, use ProducerPool'])
+    this.#router = new SingleRouter(addressOf(one), settings, new Reporter(this, settings.logger))
     this.#queue = this.#router.queue
     this.address = this.#router.address
     this.#calls = tracedCalls(this.#queue, this.address)
@@ -102,6 +117,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * Source: NSQ TCP protocol V2, PUB.
    */
   publish(topic: string, body: Body, options?: PublishOptions): Promise<void> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publish', arguments)
     return this.#calls.publish(topic, body, options)
   }
 
@@ -110,6 +126,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * undefined if the topic deduplicates and dropped the message as a duplicate.
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishForId', arguments)
     return this.#calls.publishForId(topic, body, options)
   }
 
@@ -124,6 +141,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * Source: NSQ TCP protocol V2, MPUB.
    */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishMany', arguments)
     return this.#calls.publishMany(topic, bodies, options)
   }
 
@@ -143,6 +161,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     delayMs: number,
     options?: PublishOptions,
   ): Promise<void> {
+    if (!isUsualCall(arguments.length - 4, options)) warnOfPublish('publishDeferred', arguments)
     return this.#calls.publishDeferred(topic, body, delayMs, options)
   }
 
@@ -159,6 +178,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<void> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishJson', arguments)
     return this.#json.publish(topic, value, options)
   }
 
@@ -171,6 +191,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<string | undefined> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishJsonForId', arguments)
     return this.#json.publishForId(topic, value, options)
   }
 
@@ -183,6 +204,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     values: readonly NoInfer<Input>[],
     options?: PublishManyOptions,
   ): Promise<void> {
+    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishManyJson', arguments)
     return this.#json.publishMany(topic, values, options)
   }
 

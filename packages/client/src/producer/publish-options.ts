@@ -1,3 +1,5 @@
+import { type Advice, isOptions, kindOf, unknownOption, warnOnce } from '@tsq/protocol/calls'
+
 /**
  * Headers of a message: a JSON object. Names may contain letters, digits, `-`, `_` and `#`. Names
  * that begin with `##` are reserved for nsqd.
@@ -65,22 +67,40 @@ const KNOWN: Readonly<Record<keyof PublishOptions, true>> = {
   headers: true,
 }
 
-const MAX_WARNINGS = 10
+const MAX_WARNINGS = 50
+/** Spares a program that keeps passing an unknown option the search for advice. */
 const warned = new Set<string>()
+const ADVICE: Advice = {
+  'delay defer deferMs countdown eta deliverAt x-delay': 'write delayMs',
+  'ttl expiration expires': 'write ttlMs',
+  'messageId msgId jobId dedupeId deduplicationId idempotencyKey': 'write id',
+  'partitionKey orderingKey groupId': 'write key',
+  'routingKey type contentType correlationId replyTo properties attributes':
+    "put it in the body or in headers, where a channel's filter can select by it",
+  'persistent durable deliveryMode mandatory': 'every message is stored before it is confirmed',
+  'priority attempts retry': 'use a Queue, whose jobs have such options',
+  'timeout timeoutMs': 'write signal: AbortSignal.timeout(ms)',
+  ids: 'write id for one message',
+}
 
 /**
  * Warns once per process for each name. It does not throw, because existing programs may pass
  * objects with other fields.
  */
-export function warnOfUnknownOptions(options: object, isBatch = false): void {
-  if (warned.size >= MAX_WARNINGS) return
+export function warnOfUnknownOptions(options: PublishOptions, isBatch = false): void {
+  if (typeof options !== 'object') return
   for (const name in options) {
-    if (isBatch && name === 'ids') continue
-    if (Object.hasOwn(KNOWN, name) || warned.has(name) || warned.size >= MAX_WARNINGS) continue
+    if (Object.hasOwn(KNOWN, name) || (isBatch && name === 'ids') || warned.has(name)) continue
+    if (warned.size >= MAX_WARNINGS) break
     warned.add(name)
-    const text = `unknown publish option ${JSON.stringify(name)} is ignored; the options are ${Object.keys(KNOWN).join(', ')} (printed once)`
-    process.emitWarning(text, { type: 'TsqWarning' })
+    const instead = unknownOption(name, Object.keys(KNOWN), ADVICE)
+    warnOnce(name, `unknown publish option ${JSON.stringify(name)} is ignored; ${instead}`)
   }
+  const { key, id, headers } = options ?? {}
+  if (typeof key === 'function' || typeof id === 'function')
+    warnOnce('key', 'a function as the publish option key or id is ignored; pass the string itself')
+  if (headers !== undefined && headers !== null && !isOptions(headers))
+    warnOnce('headers', `the publish option headers must be a plain object, not ${kindOf(headers)}`)
 }
 
 /** The headers of a received message that decide the fate of the next one, if they are copied to it. */

@@ -8,7 +8,8 @@ import { asError } from '@tsq/protocol'
 
 import type { Body } from '../body.ts'
 import type { Address } from '../connection/address.ts'
-import { ClosedError, OutcomeUnknownError, QueueTimeoutError } from '../errors.ts'
+import { warnOnce } from '@tsq/protocol/calls'
+import { ArgumentError, ClosedError, OutcomeUnknownError, QueueTimeoutError } from '../errors.ts'
 import type { Reporter } from '../reporter.ts'
 import { startTimeout, Ticker, tickMsOf } from '../timers.ts'
 import { Link, type LinkChange, type LinkHost } from './link.ts'
@@ -152,6 +153,11 @@ export class SendQueue implements LinkHost {
     delayMs: number,
     options: PublishOptions | undefined,
   ): Promise<void> {
+    if (options?.delayMs !== undefined && options.delayMs !== delayMs)
+      warnOnce(
+        'delayMs',
+        'publishDeferred ignores the option delayMs; its delay is its third argument',
+      )
     // Untyped callers can omit the delay. NaN makes that an error instead of an immediate publish.
     return this.publish(topic, body, { ...options, delayMs: delayMs ?? NaN })
   }
@@ -168,6 +174,8 @@ export class SendQueue implements LinkHost {
   #accept(publish: Publish, options: PublishOptions | undefined): Promise<void> {
     if (this.#closing !== undefined) throw this.closedError()
     const signal = options?.signal
+    if (signal !== undefined && signal !== null && typeof signal.throwIfAborted !== 'function')
+      throw new ArgumentError('ERR_ARGUMENT', 'the option signal must be an AbortSignal')
     signal?.throwIfAborted()
     const router = this.#router
     const nodes = Math.max(1, this.#links.size)

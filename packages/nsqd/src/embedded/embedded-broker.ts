@@ -13,6 +13,7 @@ import {
   StartupError,
   withDefaults,
 } from '@tsq/daemon'
+import { guard, optionsOf, RULES } from '@tsq/protocol/calls'
 
 import { jobSettingsOn } from '../declare/job-settings.ts'
 import { reportUnfinishedRestore } from '../offline/backup/staging.ts'
@@ -38,11 +39,21 @@ const MEMORY_PATH = '/memory'
 /** The interval of a timer that only keeps the process alive. */
 const KEEP_ALIVE_MS = 2 ** 31 - 1
 
+const invalid = (text: string): Error => new TypeError(text)
+
 /**
  * An in-process nsqd without ports. Producers and consumers accept it instead of an address. Its data path has the same
  * format as nsqd's.
  */
 export class EmbeddedBroker implements AsyncDisposable {
+  static {
+    guard<EmbeddedBroker, unknown>(this.prototype, {
+      name: 'broker',
+      methods: { start: 'internal', connect: 'internal', request: 'internal', close: [] },
+      invalid,
+    })
+  }
+
   /** The broker's name in the client's events and errors. */
   readonly address: string
   readonly #broker: Broker
@@ -175,6 +186,14 @@ export class EmbeddedBroker implements AsyncDisposable {
 
 /** A broker for tests. It stores nothing on disk, and its clock can be advanced. */
 export class InMemoryBroker extends EmbeddedBroker {
+  static {
+    guard<InMemoryBroker, EmbeddedBroker>(this.prototype, {
+      name: 'broker',
+      methods: { advance: ['ms', optionsOf({ waitMs: RULES.milliseconds })] },
+      invalid,
+    })
+  }
+
   /** The clock that consumers use for backoff. */
   readonly clock: {
     now(): number

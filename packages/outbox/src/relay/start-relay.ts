@@ -1,3 +1,5 @@
+import { isOptions, kindOf, warnOfArguments, warnOnce } from '@tsq/protocol/calls'
+
 import type { OutboxRelay, OutboxRelayOptions } from './types.ts'
 
 /**
@@ -10,6 +12,14 @@ import type { OutboxRelay, OutboxRelayOptions } from './types.ts'
  * @throws for an invalid option, or a wrong login, table or privilege. An unreachable database or nsqd is retried.
  */
 export async function startOutboxRelay(options: OutboxRelayOptions): Promise<OutboxRelay> {
+  if (!isOptions(options))
+    throw new TypeError('write startOutboxRelay({ postgresUrl, connection })')
+  const { logger, producer } = options
+  if (logger !== undefined && typeof logger?.warn !== 'function')
+    throw new TypeError('logger must have the methods debug, info, warn and error, as console does')
+  if (producer !== undefined && !isOptions(producer))
+    warnOnce('startOutboxRelay', `the option producer must be an object, not ${kindOf(producer)}`)
+  warnOfArguments({ name: 'startOutboxRelay', parameters: ['options'] }, arguments)
   // Loaded here, so that programs that only publish load no driver.
   const { startInProcess } = await import('./in-process.ts')
   return startInProcess(options)

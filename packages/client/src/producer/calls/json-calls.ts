@@ -2,6 +2,7 @@
 // they keep their order.
 
 import { asError } from '@tsq/protocol'
+import { jsonText, warnOfArguments, warnOnce } from '@tsq/protocol/calls'
 
 import { ArgumentError, QueueFullError } from '../../errors.ts'
 import {
@@ -20,6 +21,11 @@ import type { PublishCalls } from './traced-calls.ts'
 
 type Target = string | TypedTopic
 type Send<R> = (topic: string, bodies: readonly string[]) => Promise<R>
+
+/** The start of an object or of an array of objects, as JSON. */
+const ENCODED = /^\[?\{"/
+const ENCODED_TWICE =
+  'publishJson got text that is JSON already, so consumers and filters see one string; pass the value itself, or call publish'
 
 export class JsonCalls {
   readonly #queue: SendQueue
@@ -123,6 +129,8 @@ export async function encodeJson<Input>(
   topic: TypedTopic<Input, unknown>,
   value: NoInfer<Input>,
 ): Promise<string> {
+  if (arguments.length > 2)
+    warnOfArguments({ name: 'encodeJson', parameters: ['topic', 'value'] }, arguments)
   const bodies = bodiesOf([value])
   await validate(checked(topic), bodies)
   return bodies[0]!
@@ -139,15 +147,13 @@ function bodiesOf(values: readonly unknown[]): string[] {
     throw new ArgumentError('ERR_BODY_TYPE', 'a batch must be an array of values')
   }
   return Array.from(values, (value: unknown) => {
-    let reason = `its type is ${typeof value}`
-    try {
-      const text = JSON.stringify(value) as string | undefined
-      if (text !== undefined) return text
-    } catch (error) {
-      reason = asError(error).message
-    }
-    throw new ArgumentError('ERR_BODY_TYPE', `the value cannot be written as JSON: ${reason}`)
+    if (typeof value === 'string' && ENCODED.test(value)) warnOnce('publishJson', ENCODED_TWICE)
+    return jsonText('the value', value, invalidBody)
   })
+}
+
+function invalidBody(text: string): Error {
+  return new ArgumentError('ERR_BODY_TYPE', text)
 }
 
 /**
