@@ -1,7 +1,9 @@
 // A message as a handler or a listener sees it.
 
 import type { Message } from '@tsq/client'
+import { guard, type Signature, warnOfArguments } from '@tsq/protocol/calls'
 
+import { JOB_API, JOB_CALLS } from './arguments/api.ts'
 import { holdMsOf, retryAfterMsOf } from './arguments/delay.ts'
 import type { QueueConnector } from './connector.ts'
 import type { Duration, Job } from './types.ts'
@@ -11,6 +13,8 @@ import type { Duration, Job } from './types.ts'
  * then. Its delay counts from the arrival of its requeue, so an equal one would end after the hold.
  */
 const HOLD_LEAD_MS = 1_000
+/** The shortest delay of a requeue, because nsqd reads a delay of 0 as the queue's `retry`. */
+const MIN_DELAY_MS = 1
 const INSPECT = Symbol.for('nodejs.util.inspect.custom')
 
 /** What a job needs of its worker. */
@@ -22,6 +26,10 @@ export interface JobHost {
 
 /** The methods are bound, so a handler may destructure the job. */
 export class MessageJob<Data> implements Job<Data> {
+  static {
+    guard<MessageJob<unknown>, unknown>(this.prototype, JOB_API)
+  }
+
   readonly #message: Message<Data>
   readonly #host: JobHost
 
@@ -84,23 +92,35 @@ export class MessageJob<Data> implements Job<Data> {
   }
 
   get deadLetter(): (reason?: unknown) => void {
-    return (reason) => this.#message.deadLetter(reason)
+    return checking(JOB_CALLS.deadLetter, (reason) => this.#message.deadLetter(reason))
   }
 
   get postpone(): (delay: Duration | Date) => void {
-    return (delay) =>
-      this.#message.requeue(retryAfterMsOf(delay, this.#host.connector.nowMs), { counts: false })
+    return checking(JOB_CALLS.postpone, (delay) => {
+      const delayMs = retryAfterMsOf(delay, this.#host.connector.nowMs)
+      this.#message.requeue(Math.max(delayMs, MIN_DELAY_MS), { counts: false })
+    })
   }
 
   get holdQueue(): (delay: Duration | Date) => Promise<void> {
-    return (delay) => {
-      // A delay of 0 would mean the queue's backoff.
-      const delayMs = Math.max(holdMsOf(delay, this.#host.connector.nowMs), 1)
+    return checking(JOB_CALLS.holdQueue, (delay) => {
+      const delayMs = Math.max(holdMsOf(delay, this.#host.connector.nowMs), MIN_DELAY_MS)
       // First, or the slot that the requeue frees would get another job.
       const held = this.#host.hold(delayMs)
       const leadMs = Math.min(HOLD_LEAD_MS, Math.floor(delayMs / 2))
       this.#message.requeue(delayMs - leadMs, { counts: false })
       return held
-    }
+    })
+  }
+}
+
+/** Makes a function of one argument warn of further ones. */
+function checking<Argument, Result>(
+  signature: Signature,
+  call: (argument: Argument) => Result,
+): (...given: [argument?: Argument]) => Result {
+  return (...given) => {
+    warnOfArguments(signature, given)
+    return call(given[0] as Argument)
   }
 }

@@ -1,6 +1,7 @@
 // The option `keepDead`.
 
-import { isObject, parseDuration } from '@tsq/protocol'
+import { parseDuration } from '@tsq/protocol'
+import { isOptions } from '@tsq/protocol/calls'
 
 import type { QueueOptions } from './types.ts'
 
@@ -11,7 +12,7 @@ export function keepDeadProblems({ keepDead, settings }: Options): string[] {
   if ((settings?.['max_dead'] ?? settings?.['keep_dead_for']) !== undefined)
     return ['give either keepDead or settings.max_dead and settings.keep_dead_for']
   if (keepDead === null) return []
-  const { count = 0, for: age = '1s', ...others } = isObject(keepDead) ? keepDead : { count: -1 }
+  const { count = 0, for: age = '1s', ...others } = isOptions(keepDead) ? keepDead : { count: -1 }
   // A bare number would be milliseconds here, where other queues read it as seconds.
   const hasUnit = typeof age === 'string' && /[a-z]/i.test(age) && parseDuration(age) !== undefined
   const isValid = Number.isSafeInteger(count) && Number(count) >= 0 && hasUnit

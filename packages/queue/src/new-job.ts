@@ -4,15 +4,17 @@ import { randomUUID } from 'node:crypto'
 
 import { ArgumentError } from '@tsq/client'
 import type { JobWrite } from '@tsq/outbox'
-import { MAX_PRIORITY } from '@tsq/protocol'
+import { MAX_PRIORITY, RUN_TIME_HEADER } from '@tsq/protocol'
 
 import { delayMsOf } from './arguments/delay.ts'
+import { RUN_TIME_SYNTAX, runTimeOf } from './arguments/run-time.ts'
 import type { OnDemandSetting, QueueConnector } from './connector.ts'
 import { checkText, jsonOf, refuse } from './options.ts'
-import { RETRY_SYNTAX, retryOf } from './retry.ts'
+import { RETRY_SYNTAX, retryOf, warnOfRetryAsCount } from './retry.ts'
 import type { JobOptions } from './types.ts'
 
-export const JOB_OPTIONS = 'name id reuseId delay key replace priority attempts retry'.split(' ')
+export const JOB_OPTIONS =
+  'name id reuseId delay key replace priority attempts retry maxRunTime'.split(' ')
 const MAX_ATTEMPTS = 65_535
 /** The headers that nsqd reads only with a setting. */
 const SETTING_FOR: Readonly<Record<string, OnDemandSetting>> = {
@@ -65,7 +67,7 @@ export function deliveryOf(
 
 /** Undefined for a job without any, so that it can be sent in a batch. */
 function headersOf(options: JobOptions, isDelayed: boolean): Record<string, string> | undefined {
-  const { name, delay, priority = 0, attempts, retry } = options
+  const { name, delay, priority = 0, attempts, retry, maxRunTime } = options
   let headers: Record<string, string> | undefined
   if (name !== undefined) {
     checkText('name', name)
@@ -83,8 +85,12 @@ function headersOf(options: JobOptions, isDelayed: boolean): Record<string, stri
     checkInteger('attempts', attempts, 1, MAX_ATTEMPTS)
     headers = { ...headers, '##max_attempts': String(attempts) }
   }
-  if (retry !== undefined)
+  if (retry !== undefined) {
     headers = { ...headers, '##retry': retryOf(retry) ?? refuse(RETRY_SYNTAX) }
+    warnOfRetryAsCount(retry, attempts)
+  }
+  if (maxRunTime !== undefined)
+    headers = { ...headers, [RUN_TIME_HEADER]: runTimeOf(maxRunTime) ?? refuse(RUN_TIME_SYNTAX) }
   return headers
 }
 

@@ -4,11 +4,21 @@ import { ArgumentError, encodeJson, OptionError } from '@tsq/client'
 import type { Declaration } from '@tsq/admin/api'
 import { DEFAULTS, REQUIRED, SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
 import { isObject, parseChannelName, parseTopicName } from '@tsq/protocol'
+import {
+  type Advice,
+  isOptions,
+  jsonText,
+  kindOf,
+  unknownOption,
+  warnOnce,
+} from '@tsq/protocol/calls'
 
+import { QUEUE_ADVICE, SCHEDULE_ADVICE } from './arguments/advice.ts'
+import { RUN_TIME_SYNTAX, runTimeOf } from './arguments/run-time.ts'
 import { schemaFor, schemasProblems } from './arguments/schemas.ts'
 import { keepDeadProblems, keepDeadSettings } from './keep-dead.ts'
 import { keepFinishedProblems, keepFinishedSettings } from './keep-finished.ts'
-import { RETRY_SYNTAX, retryOf } from './retry.ts'
+import { RETRY_SYNTAX, retryOf, warnOfRetryAsCount } from './retry.ts'
 import type { QueueOptions, QueueSchedule } from './types.ts'
 
 export const DEFAULT_CHANNEL = 'workers'
@@ -33,15 +43,22 @@ const OPTIONS = [
 ]
 
 const SCHEDULE_OPTIONS =
-  'data name key priority attempts retry cron zone every missed maxMissed'.split(' ')
+  'data name id key priority attempts retry maxRunTime cron zone every missed maxMissed'.split(' ')
 
 type AnyOptions = QueueOptions<unknown, unknown>
 
 /** @throws {OptionError} with every problem in the queue's name and options. */
 export function checkOptions(name: string, options: AnyOptions): void {
+  if (!isOptions(options)) {
+    const advice =
+      typeof options === 'function' ? ', and pass a handler to queue.work(handler)' : ''
+    throw new OptionError([
+      `the options must be an object, not ${kindOf(options)}; write new Queue(name, { connection: 'host:4151' })${advice}`,
+    ])
+  }
   const { channel = DEFAULT_CHANNEL, connection, schema, outbox, settings, schedules } = options
   const problems = [
-    ...unknownIn(options, OPTIONS),
+    ...unknownIn(options, OPTIONS, QUEUE_ADVICE),
     ...keepDeadProblems(options),
     ...keepFinishedProblems(options),
   ]
@@ -79,20 +96,60 @@ export function checkOptions(name: string, options: AnyOptions): void {
     options.attempts !== 0,
     'attempts must be at least 1; for no limit, set settings.max_attempts to 0',
   )
+  expect(
+    schedules === undefined || isOptions(schedules) || Array.isArray(schedules),
+    "schedules must be an object, as in { nightly: { cron: '0 2 * * *', data } }",
+  )
   for (const [key, one] of Object.entries(schedules ?? {})) {
     expect(isObject(one) && one['data'] !== undefined, `schedule ${key} needs data`)
-    problems.push(...unknownIn(one ?? {}, SCHEDULE_OPTIONS))
-    const { priority = 0, attempts = 1, retry = 0 } = one ?? {}
+    problems.push(...unknownIn(isObject(one) ? one : {}, SCHEDULE_OPTIONS, SCHEDULE_ADVICE))
+    const { priority = 0, attempts = 1, retry = 0, maxRunTime = '1s' } = one ?? {}
     expect(Number.isInteger(priority), `schedule ${key}: priority must be an integer`)
     expect(
       Number.isInteger(attempts) && attempts > 0,
       `schedule ${key}: attempts must be an integer from 1`,
     )
     expect(retryOf(retry) !== undefined, `schedule ${key}: ${RETRY_SYNTAX}`)
+    expect(runTimeOf(maxRunTime) !== undefined, `schedule ${key}: ${RUN_TIME_SYNTAX}`)
   }
   problems.push(...schemasProblems(options))
   if (connection !== undefined) problems.push(...connectionProblems(connection))
   if (problems.length > 0) throw new OptionError(problems)
+  warnOfOptions(options)
+}
+
+/** Warns of the options that are valid, or were once accepted, but probably mean something else. */
+function warnOfOptions(options: AnyOptions): void {
+  const { retry, settings, schedules } = options
+  if (meansNoRetry(options))
+    warn(
+      'retry: false is read as attempts: 1; write that, because retry is the delay before a retry',
+    )
+  else if ((retry as unknown) === false)
+    warn(
+      "retry: false means that the queue's attempts follow each other at once; write retry: '0s', or attempts: 1 for no retry",
+    )
+  else warnOfRetryAsCount(retry, attemptsOf(options))
+  for (const one of Object.values(schedules ?? {})) warnOfRetryAsCount(one.retry, one.attempts)
+  if (Array.isArray(schedules))
+    warn('the schedules in an array are named by their index; write schedules: { nightly: { … } }')
+  if (settings !== undefined && settings !== null && !isOptions(settings))
+    warn(`new Queue takes an object such as { ttl: '1h' } as settings, not ${kindOf(settings)}`)
+}
+
+function warn(text: string): void {
+  warnOnce('new Queue', text)
+}
+
+function attemptsOf({ attempts, settings }: AnyOptions): unknown {
+  return attempts !== undefined
+    ? attempts
+    : (settings?.['max_attempts'] ?? settings?.['max-attempts'])
+}
+
+/** nsqd would read `retry: false` as no delay, and run a job again at once that must not run again. */
+function meansNoRetry(options: AnyOptions): boolean {
+  return (options.retry as unknown) === false && attemptsOf(options) === undefined
 }
 
 function connectionProblems(connection: unknown): string[] {
@@ -108,22 +165,26 @@ function connectionProblems(connection: unknown): string[] {
   ]
 }
 
-function unknownIn(given: object, known: readonly string[]): string[] {
+function unknownIn(given: object, known: readonly string[], advice?: Advice): string[] {
   return Object.keys(given)
     .filter((name) => !known.includes(name))
-    .map((name) => `unknown option "${name}": expected ${known.join(', ')}`)
+    .map((name) => `unknown option "${name}": ${unknownOption(name, known, advice)}`)
 }
 
 /** @throws {ArgumentError} if `given` has an option that is not among `known`. */
-export function checkNames(given: object, known: readonly string[]): void {
-  if (!isObject(given)) refuse('the options must be an object')
-  for (const name in given) if (!known.includes(name)) refuse(unknownIn(given, known)[0]!)
+export function checkNames(given: object, known: readonly string[], advice?: Advice): void {
+  if (!isObject(given))
+    refuse(`the options must be an object with ${known.join(', ')}, not ${kindOf(given)}`)
+  for (const name in given)
+    if (!known.includes(name)) refuse(unknownIn({ [name]: true }, known, advice)[0]!)
 }
 
 /** @throws {ArgumentError} unless `text` is valid as a job's id, key or name. */
 export function checkText(name: string, text: unknown): void {
   if (typeof text !== 'string' || text === '' || Buffer.byteLength(text) > MAX_TEXT_BYTES)
-    refuse(`${name} must be a string of 1 to ${MAX_TEXT_BYTES} bytes`)
+    refuse(
+      `${name} must be a string of 1 to ${MAX_TEXT_BYTES} bytes${typeof text === 'string' ? '' : `, not ${kindOf(text)}`}`,
+    )
 }
 
 export function refuse(text: string): never {
@@ -132,9 +193,11 @@ export function refuse(text: string): never {
 
 /** @throws {ArgumentError} if JSON has no form for the data, as for `undefined`. */
 export function jsonOf(data: unknown): string {
-  const text = JSON.stringify(data) as string | undefined
-  if (text !== undefined) return text
-  throw new ArgumentError('ERR_BODY_TYPE', `the data of a job cannot be ${typeof data}`)
+  return jsonText('the data of a job', data, invalidData)
+}
+
+function invalidData(text: string): Error {
+  return new ArgumentError('ERR_BODY_TYPE', text)
 }
 
 /** @throws {ValidationError} if the data of a schedule does not match the schema. */
@@ -147,6 +210,8 @@ export async function declarationOf(
   const isRange = String(options.retry).includes('..')
   const values = {
     ...options,
+    // JSON has no form for Infinity, and nsqd reads 0 as no limit.
+    attempts: meansNoRetry(options) ? 1 : options.attempts === Infinity ? 0 : options.attempts,
     retry: (isRange ? undefined : retryOf(options.retry)) ?? options.retry,
   }
   const named = Object.entries(SETTING_OF).map(([option, setting]) => [
@@ -165,7 +230,17 @@ export async function declarationOf(
   if (options.schedules === undefined) return { settings, defaults: usual, version }
   const schedules: Record<string, Record<string, unknown>> = {}
   for (const [name, schedule] of Object.entries(options.schedules)) {
-    const { data, name: jobName, priority, attempts, retry, every, maxMissed, ...rest } = schedule
+    const {
+      data,
+      name: jobName,
+      priority,
+      attempts,
+      retry,
+      every,
+      maxMissed,
+      maxRunTime,
+      ...rest
+    } = schedule
     const body = jsonOf(data)
     const example = body
       .replaceAll('{{due}}', new Date().toISOString())
@@ -180,6 +255,7 @@ export async function declarationOf(
       priority: priority || undefined,
       max_attempts: attempts,
       retry: retryOf(retry),
+      max_run_time: runTimeOf(maxRunTime),
       max_missed: maxMissed,
     }
   }

@@ -7,18 +7,22 @@ import { encodeJson, QueueFullError } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
 import { type JobWrite, type OutboxClient, OutboxJobs, type OutboxTransaction } from '@tsq/outbox'
 import { asError } from '@tsq/protocol'
+import { guard, isOptions, kindOf, warnOfArguments } from '@tsq/protocol/calls'
 
 import { addJobs } from './adding.ts'
+import { checkAddArguments } from './arguments/add.ts'
+import { JOB_ADVICE, WORK_ADVICE } from './arguments/advice.ts'
+import { NEW_QUEUE, QUEUE_API } from './arguments/api.ts'
 import { holdMsOf } from './arguments/delay.ts'
 import { hasSchema, schemaFor, withSchemas } from './arguments/schemas.ts'
 import { cancelJob, dataOf, findJob, hasNotStarted, labelsOf } from './by-id.ts'
-import { checkAddArguments } from './add-arguments.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
 import { countJobs, holdUntil, isPaused, recordsSince, setPaused } from './control.ts'
 import { DrainWatcher } from './draining.ts'
 import { EndedRuns } from './ended-runs.ts'
 import { JOB_OPTIONS, type NewJob, newJob, settingsFor } from './new-job.ts'
 import { checkNames, checkOptions, checkText, refuse } from './options.ts'
+import { OwnRunTimeCheck } from './own-run-time.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
 import { dropJob, listJobs, promoteJob, rerunJob, retryJob, stateOf } from './support.ts'
 import type {
@@ -47,10 +51,11 @@ import type {
   QueueWorker,
   WorkOptions,
 } from './types.ts'
-import { CHANGES, updateJob, updateRow } from './updating.ts'
-import { checkConcurrency, handlerFinderOf, Worker } from './worker.ts'
+import { CHANGE_ADVICE, CHANGES, updateJob, updateRow } from './updating.ts'
+import { checkConcurrency, checkHandlers, handlerFinderOf, Worker } from './worker.ts'
 
 const BULK_FIELDS = [...JOB_OPTIONS, 'data']
+const BULK_ADVICE = { [JOB_OPTIONS.join(' ')]: 'give it to each job, beside its data' }
 const MAX_CALLS = 100_000
 const MAX_PRINTED = 100
 /** How long a test's clock waits for a hold that is on its way to nsqd. */
@@ -72,6 +77,10 @@ export class Queue<Input = unknown, Output = Input>
   extends EventEmitter<QueueEvents<Output>>
   implements AsyncDisposable
 {
+  static {
+    guard<Queue, EventEmitter>(this.prototype, QUEUE_API)
+  }
+
   readonly name: string
   readonly #options: QueueOptions<Input, Output>
   readonly #connector: QueueConnector
@@ -85,6 +94,7 @@ export class Queue<Input = unknown, Output = Input>
   readonly #printed = new Set<string>()
   readonly #drains: DrainWatcher
   readonly #ended: EndedRuns
+  readonly #ownRunTime: OwnRunTimeCheck
   readonly #releaseClock: (() => void) | undefined
   /** Resolves when the latest add has reached the producer, or has failed before that. */
   #lastSent: Promise<void> = Promise.resolve()
@@ -97,7 +107,10 @@ export class Queue<Input = unknown, Output = Input>
    */
   constructor(name: string, options: CheckedQueueOptions<Input, Output> = {}) {
     super()
+    // `condition && { … }` gives false.
+    options ||= {}
     checkOptions(name, options)
+    warnOfArguments(NEW_QUEUE, arguments)
     const { outbox, tracing } = options
     this.name = name
     this.#options = options
@@ -110,6 +123,7 @@ export class Queue<Input = unknown, Output = Input>
     })
     this.#drains = new DrainWatcher()
     this.#ended = new EndedRuns(this.#connector, name)
+    this.#ownRunTime = new OwnRunTimeCheck(this.#connector)
     this.#releaseClock = this.#connector.broker?.clock?.waitFor?.({
       name: `queue ${name}`,
       waitMs: CLOCK_WAIT_MS,
@@ -136,7 +150,7 @@ export class Queue<Input = unknown, Output = Input>
    * @throws {ValidationError} if the data does not match the schema.
    */
   async add(data: Input, options: AddOptions = {}): Promise<AddResult> {
-    checkAddArguments(data, options, arguments[2])
+    checkAddArguments(arguments, hasSchema(this.#options))
     return (await this.#add([newJob(this.#connector, data, options)], options.transaction))[0]!
   }
 
@@ -148,10 +162,12 @@ export class Queue<Input = unknown, Output = Input>
     jobs: readonly (JobOptions & { readonly data: Input })[],
     options: Pick<AddOptions, 'transaction'> = {},
   ): Promise<AddResult[]> {
-    checkNames(options, ['transaction'])
+    checkNames(options, ['transaction'], BULK_ADVICE)
     if (!Array.isArray(jobs)) refuse('addBulk takes an array of { data, id, delay, key, replace }')
     const all = Array.from(jobs, (job: JobOptions & { readonly data: Input }) => {
-      checkNames(job, BULK_FIELDS)
+      if (!isOptions(job))
+        refuse(`addBulk takes each job as { data, id, delay }, not ${kindOf(job)}`)
+      checkNames(job, BULK_FIELDS, JOB_ADVICE)
       return newJob(this.#connector, job.data, job)
     })
     return this.#add(all, options.transaction)
@@ -168,8 +184,9 @@ export class Queue<Input = unknown, Output = Input>
     options: WorkOptions = {},
   ): QueueWorker {
     if (this.#closing !== undefined) throw this.#connector.closedError()
+    checkHandlers(handler)
     const findHandler = handlerFinderOf(withSchemas(this.name, this.#options, handler))
-    checkNames(options, ['concurrency'])
+    checkNames(options, ['concurrency'], WORK_ADVICE)
     const { concurrency = 1 } = options
     checkConcurrency(concurrency)
     const { schema, closeTimeoutMs, leases = true } = this.#options
@@ -269,7 +286,7 @@ export class Queue<Input = unknown, Output = Input>
    */
   async update(id: string, changes: JobChanges<Input>): Promise<UpdateResult> {
     checkText('id', id)
-    checkNames(changes, CHANGES)
+    checkNames(changes, CHANGES, CHANGE_ADVICE)
     const { data, ...options } = changes
     const changed = newJob(this.#connector, data ?? null, { ...options, id })
     return this.#inOrder('request', [`id ${id}`], async () => {
@@ -294,6 +311,7 @@ export class Queue<Input = unknown, Output = Input>
         return stateOf(await this.#despiteCancellation(id)) as UpdateResult
       if (result !== undefined) return result
       await this.#enable([changed])
+      await this.#ownRunTime.check([changed])
       return updateJob(this.#connector, this.name, update)
     })
   }
@@ -474,6 +492,8 @@ export class Queue<Input = unknown, Output = Input>
     const diverted = await this.#divert(jobs)
     const direct = diverted.size > 0 ? jobs.filter((job) => !diverted.has(job)) : jobs
     const clients = direct.length > 0 && (await this.#connector.ready())
+    const checking = this.#ownRunTime.check(direct)
+    if (checking !== undefined) await checking
     // The queue may not have been declared when the jobs were validated.
     this.#checkKeys(direct)
     await turn

@@ -35,7 +35,7 @@ export interface JobPage<Input = unknown> {
 /** What `update()` changes. A `delay` counts from the call. */
 export interface JobChanges<Input = unknown> extends Pick<
   JobOptions,
-  'delay' | 'priority' | 'attempts' | 'retry'
+  'delay' | 'priority' | 'attempts' | 'retry' | 'maxRunTime'
 > {
   readonly data?: Input | undefined
 }

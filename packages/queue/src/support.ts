@@ -4,6 +4,7 @@ import type { Admin, ListedMessage } from '@tsq/admin/api'
 import { QueueFullError } from '@tsq/client'
 import { whereWarnings } from '@tsq/protocol/values'
 
+import { LIST_ADVICE } from './arguments/advice.ts'
 import {
   byEitherId,
   dataOf,
@@ -21,6 +22,7 @@ import type { JobPage, ListOptions, OtherState, RerunResult } from './support-ty
 import type { FoundJob } from './types.ts'
 
 const MAX_PAGE = 1_000
+const STATE_ADVICE = 'an active job is running, a failed one dead, and a completed one finished'
 const NSQD_STATES = {
   pending: 'pending',
   waiting: 'waiting',
@@ -35,10 +37,10 @@ export async function listJobs(
   topic: string,
   options: ListOptions,
 ): Promise<JobPage> {
-  checkNames(options, ['state', 'where', 'name', 'limit', 'after'])
+  checkNames(options, ['state', 'where', 'name', 'limit', 'after'], LIST_ADVICE)
   const { state = 'pending', limit, name, ...rest } = options
   if (!Object.hasOwn(NSQD_STATES, state))
-    refuse(`state must be one of ${Object.keys(NSQD_STATES).join(', ')}`)
+    refuse(`state must be one of ${Object.keys(NSQD_STATES).join(', ')}; ${STATE_ADVICE}`)
   if (limit !== undefined && limit > MAX_PAGE) refuse(`limit must be at most ${MAX_PAGE}`)
   if (name !== undefined && (typeof name !== 'string' || name === ''))
     refuse('name must be a string that is not empty')

@@ -3,9 +3,25 @@
 import { randomUUID } from 'node:crypto'
 
 import type { Message } from '@tsq/client'
+import { optionsOf, RULES, type Rule, warnOfArguments } from '@tsq/protocol/calls'
 
 import { holdMsOf, retryAfterMsOf } from './arguments/delay.ts'
+import { refuse } from './options.ts'
 import type { Job } from './types.ts'
+
+const FIELDS = optionsOf({
+  id: RULES.string,
+  name: RULES.string,
+  data: undefined,
+  attempts: ['an integer', Number.isInteger],
+  isLastAttempt: RULES.boolean,
+  key: RULES.string,
+  signal: RULES.signal,
+  message: RULES.object,
+  deadLetter: RULES.function,
+  postpone: RULES.function,
+  holdQueue: RULES.function,
+} satisfies Record<keyof Job, Rule | undefined>)
 
 /**
  * Makes a job for a test of a handler. Unlike an object literal, the call still compiles when `Job`
@@ -18,6 +34,8 @@ import type { Job } from './types.ts'
 export function createTestJob<Data, const Name extends string | undefined = undefined>(
   fields: Partial<Job<Data>> & { readonly data: Data; readonly name?: Name },
 ): Job<Data> & { readonly name: NoInfer<Name> } {
+  if (fields === undefined || fields === null) refuse('write createTestJob({ data })')
+  warnOfArguments({ name: 'createTestJob', parameters: [FIELDS] }, arguments)
   const {
     data,
     name,

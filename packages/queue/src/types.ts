@@ -38,9 +38,9 @@ export interface QueueSchedule<Input = unknown>
   extends
     Omit<
       ScheduleDefinition,
-      'topic' | 'body' | 'jobName' | 'priority' | 'maxAttempts' | 'retry' | 'every'
+      'topic' | 'body' | 'jobName' | 'priority' | 'maxAttempts' | 'retry' | 'every' | 'maxRunTime'
     >,
-    Pick<JobOptions, 'priority' | 'attempts' | 'retry'> {
+    Pick<JobOptions, 'priority' | 'attempts' | 'retry' | 'maxRunTime'> {
   /** The interval, in whole seconds: text such as `10m`, or a number of milliseconds. */
   readonly every?: Duration | undefined
   /** The name of each scheduled job. */
@@ -80,9 +80,12 @@ export interface QueueOptions<Input = unknown, Output = Input> {
    * path.
    */
   readonly fairBy?: 'key' | `json:/${string}` | null | undefined
-  /** The most jobs that start: a number per second, or a quota such as `100/h` or `10/5s`. */
+  /** The most jobs that start in the whole queue: a number per second, or a quota such as `100/h` or `10/5s`. */
   readonly rate?: number | string | null | undefined
-  /** Whether `rate` applies to each nsqd, as by default, or to all of them together. */
+  /**
+   * Whether `rate` applies to all nsqd together, as by default, or to each of them. A queue that
+   * got its rate from nsqd 0.7.0 or earlier keeps `node` until this is given.
+   */
   readonly rateScope?: 'node' | 'cluster' | null | undefined
   /**
    * An integer that rises with each release of your code, such as the time of its build. An instance
@@ -182,6 +185,11 @@ export interface JobOptions {
   readonly attempts?: number | undefined
   /** Replaces the queue's `retry` for this job: a range such as `1s..10m`, or a fixed delay. */
   readonly retry?: Duration | undefined
+  /**
+   * Replaces the queue's `max_run_time` for this job: from 1 s to 7 days, for each attempt. A run
+   * that takes longer has failed, and its signal aborts.
+   */
+  readonly maxRunTime?: Duration | undefined
   /** The value by which `orderBy: 'key'` and `fairBy: 'key'` group jobs. */
   readonly key?: string | undefined
   /**
@@ -293,7 +301,10 @@ export interface Job<Data = unknown> {
   readonly message: Message<Data>
   /** Makes the job a dead letter at once, without further attempts. */
   readonly deadLetter: (reason?: unknown) => void
-  /** Runs the job again later, without counting this attempt. Takes the delays of {@link holdQueue}. */
+  /**
+   * Runs the job again later, without counting this attempt. Takes the delays of {@link holdQueue}.
+   * With 0, or a time that has passed, the job is due at once.
+   */
   readonly postpone: (delay: Duration | Date) => void
   /**
    * Postpones the job, and starts no job of the queue for as long, on any worker. The delay may be

@@ -5,7 +5,9 @@
 import { randomUUID } from 'node:crypto'
 
 import type { OutboxJobs } from '@tsq/outbox'
+import { RUN_TIME_HEADER } from '@tsq/protocol'
 
+import { JOB_ADVICE } from './arguments/advice.ts'
 import { locate } from './by-id.ts'
 import { type QueueConnector, Unsettled } from './connector.ts'
 import { deliveryOf, type NewJob } from './new-job.ts'
@@ -14,8 +16,17 @@ import { stateOf } from './support.ts'
 import type { JobChanges, UpdateResult } from './support-types.ts'
 
 /** For each option, the header that stores it. */
-const HEADER_FOR = { priority: '##priority', attempts: '##max_attempts', retry: '##retry' } as const
+const HEADER_FOR = {
+  priority: '##priority',
+  attempts: '##max_attempts',
+  retry: '##retry',
+  maxRunTime: RUN_TIME_HEADER,
+} as const
 export const CHANGES = ['data', 'delay', ...Object.keys(HEADER_FOR)]
+export const CHANGE_ADVICE = {
+  ...JOB_ADVICE,
+  'id name key': 'to change that, add the job again with replace: true',
+}
 
 /** How often a job's row is read again because another call has changed it. */
 const MAX_ROW_READS = 20

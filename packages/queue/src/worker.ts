@@ -2,7 +2,9 @@
 
 import { Consumer, type ConsumerOptions, type Message } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
+import { guard, handlerProblem } from '@tsq/protocol/calls'
 
+import { WORKER_API } from './arguments/api.ts'
 import { DrainWatcher } from './draining.ts'
 import { type JobHost, MessageJob } from './job.ts'
 import { refuse } from './options.ts'
@@ -33,6 +35,10 @@ export interface WorkerSettings<Data> {
 }
 
 export class Worker<Data> implements QueueWorker {
+  static {
+    guard<QueueWorker, unknown>(this.prototype, WORKER_API)
+  }
+
   /** Resolves when the consumer first connects, fails or closes. Undefined until it is created. */
   started: Promise<void> | undefined
   readonly #settings: WorkerSettings<Data>
@@ -82,6 +88,7 @@ export class Worker<Data> implements QueueWorker {
         sendStacks: true,
       }))
       connector.watch(consumer, true)
+      consumer.waitsForRunLimits = this.#keepsJobs
       consumer.on('handlerError', (error, message) => this.#onFailed(error, message))
       consumer.observer = {
         onSettled: (message, isFinished) => this.#onSettled(message, isFinished),
@@ -220,6 +227,15 @@ function isHandedBack(message: Message): boolean {
 /** @throws {ArgumentError} */
 export function checkConcurrency(count: number): void {
   if (!Number.isSafeInteger(count) || count < 1) refuse('concurrency must be a positive integer')
+}
+
+/** Checks the functions among the first argument of `work()`. @throws {ArgumentError} */
+export function checkHandlers(given: unknown): void {
+  for (const handler of typeof given === 'function' ? [given] : Object.values(given ?? {})) {
+    if (typeof handler !== 'function') continue
+    const problem = handlerProblem('queue.work', 'job', handler as JobHandler)
+    if (problem !== undefined) refuse(problem)
+  }
 }
 
 /** Turns the first argument of `work()` into a lookup. @throws {ArgumentError} */

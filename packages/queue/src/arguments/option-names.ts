@@ -13,6 +13,7 @@ const SETTINGS = {
 const SCHEDULE_FIELDS = {
   name: 'job_name',
   attempts: 'max_attempts',
+  maxRunTime: 'max_run_time',
   maxMissed: 'max_missed',
   data: '(body|placeholder)',
 }
@@ -29,6 +30,8 @@ export function withOptionNames(error: Error, options: QueueOptions): Error {
     if (new RegExp(`INVALID_SCHEDULE: (invalid )?${field} `).test(error.message))
       names.push(`${option} of a schedule`)
   }
+  if (names.includes('retry') && !names.includes('attempts') && typeof options.retry !== 'string')
+    names.push('and attempts for the number of runs')
   return withNames(error, names)
 }
 

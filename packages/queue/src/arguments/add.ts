@@ -1,0 +1,55 @@
+// Checks the shape of a call of `add`, whose arguments other libraries take in another order.
+
+import { isObject } from '@tsq/protocol'
+import { isOptions, kindOf, type Signature, warnOfArguments, warnOnce } from '@tsq/protocol/calls'
+
+import { JOB_OPTIONS } from '../new-job.ts'
+import { checkNames, refuse } from '../options.ts'
+import { JOB_ADVICE } from './advice.ts'
+
+export const ADD: Signature = {
+  name: 'queue.add',
+  parameters: ['data', 'options'],
+  hint: 'all options go in its second argument',
+}
+const ADD_OPTIONS = [...JOB_OPTIONS, 'transaction']
+const ORDER = 'the data comes first: add(data, { name })'
+/** The options that are also common as fields of a job's data. */
+const LIKE_DATA = new Set(['id', 'name', 'key', 'priority'])
+const LIKE_A_NAME = /^[a-z][\w .:/-]{0,63}$/i
+
+/**
+ * Data such as `{ id }` is also valid as options, so `add(name, data)` can pass for a job whose data
+ * is a string. With a third argument it cannot be that, and is refused. Without one it gets a warning.
+ *
+ * @param isValidated whether a schema will refuse a string that is not meant as the data.
+ * @throws {ArgumentError}
+ */
+export function checkAddArguments(given: IArguments, isValidated: boolean): void {
+  const data: unknown = given[0]
+  const options: unknown = given[1]
+  const isText = typeof data === 'string'
+  if (isText && isObject(given[2])) refuse(`add takes two arguments, and ${ORDER}`)
+  if (given.length > 2) warnOfArguments(ADD, given)
+  if (options === undefined) return
+  if (!isOptions(options)) {
+    const advice = `add takes options such as { delay, id } as its second argument, not ${kindOf(options)}`
+    refuse(isText ? `${advice}; ${ORDER}` : advice)
+  }
+  if (!isText) return checkNames(options, ADD_OPTIONS, JOB_ADVICE)
+  try {
+    checkNames(options, ADD_OPTIONS, JOB_ADVICE)
+  } catch (error) {
+    refuse(`${(error as Error).message}; ${ORDER}`)
+  }
+  if (!isValidated && mayBeNameFirst(data, options))
+    warnOnce(
+      ADD.name,
+      `queue.add stores a string as the job's data, and reads its second argument as options. If that string is the job's name, ${ORDER}. If it is the data, give the queue a schema, or put the string in an object`,
+    )
+}
+
+function mayBeNameFirst(data: string, options: Record<string, unknown>): boolean {
+  for (const name in options) if (!LIKE_DATA.has(name)) return false
+  return options['id'] !== data && LIKE_A_NAME.test(data)
+}
