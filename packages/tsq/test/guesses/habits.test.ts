@@ -1,0 +1,187 @@
+// Calls that users of other tools write, and what each must do or say.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { inspect } from 'node:util'
+
+import { Consumer, Producer, Queue } from '../../src/index.ts'
+import { setUp } from '../queue/set-up.ts'
+import { outcomeOf } from './outcome.ts'
+
+/** Passes a value that the types forbid, as plain JavaScript can. */
+const any = (value: unknown): never => value as never
+const loosely = (target: object) => target as Record<string, (...given: unknown[]) => unknown>
+
+async function assertSays(how: 'refuses' | 'warns', call: () => unknown, text: RegExp) {
+  const outcome = await outcomeOf(call)
+  assert.match(outcome.text, text)
+  assert.equal(outcome.error === undefined, how === 'warns', outcome.text)
+}
+
+test('an add that would store or do something wrong is refused, and stores nothing', async (t) => {
+  const queue = (await setUp(t)).open()
+  const circular: Record<string, unknown> = {}
+  circular['self'] = circular
+  const cases: [unknown[], RegExp][] = [
+    [[{}, new Date()], /options such as { delay, id } as its second argument, not a Date/],
+    [[Promise.resolve({ to: 'ann' })], /it is a Promise, which becomes {}; await it/],
+    [[new Map([[1, 2]])], /it is a Map.*Object\.fromEntries/],
+    [[{ id: 1n }], /cannot be written as JSON/],
+    [[circular], /cannot be written as JSON/],
+    [[{}, { timeout: 5 }], /"timeout": to limit how long the job runs, write maxRunTime/],
+    [[{}, { timeoutMs: 5 }], /write maxRunTime/],
+    [[{}, { max_retries: 5 }], /write attempts/],
+    [[{}, { reuse_id: true }], /write reuseId/],
+    [[{}, { dealy: 5 }], /did you mean delay/],
+    [[{}, { retry: false }], /attempts: 1 never retries/],
+    [[{}, { maxRunTime: 30 }], /from 1 s to 7 days, in milliseconds/],
+  ]
+  for (const [given, text] of cases)
+    await assertSays('refuses', () => loosely(queue)['add']!(...given), text)
+  assert.deepEqual((await queue.list()).jobs, [])
+})
+
+test('an add that may be meant works, with one warning', async (t) => {
+  const queue = (await setUp(t)).open()
+  const { warnings } = await outcomeOf(async () => {
+    for (const id of ['a', 'b']) await queue.add('welcome', { id })
+  })
+  assert.equal(warnings.length, 1)
+  assert.match(warnings[0]!, /the data comes first: add\(data, { name }\)/)
+  assert.equal((await queue.find('b'))?.data, 'welcome')
+  await assertSays('warns', () => queue.add('cleanup', {}), /the data comes first/)
+  await assertSays(
+    'warns',
+    () => queue.add({ all: [{ user: Promise.resolve() }] }),
+    /"user" is a Promise/,
+  )
+  await assertSays('warns', () => queue.add(Buffer.from('{}')), /bytes arrive as an object/)
+  await assertSays('warns', () => queue.add({}, { retry: 10 }), /number of runs write attempts/)
+})
+
+test('calls that are right cause no warning', async (t) => {
+  const queue = (await setUp(t)).open({ retry: 0, attempts: 3 })
+  const { text } = await outcomeOf(async () => {
+    await queue.add('welcome')
+    await queue.add('account-7', { id: 'account-7' })
+    await queue.add('welcome', { id: 'a', delay: '1h' })
+    await queue.add('https://example.com/?a=1', { id: 'b' })
+    await queue.add({ tags: {}, seen: new Set(), at: new Date(), url: new URL('http://a/') })
+    await queue.add({})
+    queue.on('failed', (error, job) => [error, job]).once('completed', ({ id }) => id)
+    await Promise.all(['a', 'b'].map(queue.find.bind(queue)))
+    await loosely(queue)['close']!('SIGTERM', 15)
+  })
+  assert.equal(text, '')
+})
+
+for (const [options, runs, warning] of [
+  [{ retry: false }, 1, /is read as attempts: 1/],
+  [{ retry: false, attempts: 3 }, 3, /follow each other at once/],
+  [{ retry: 0 }, 5, /still runs again/],
+  [{ retry: '0s', attempts: Infinity }, 9, /^$/],
+] as const) {
+  test(`with ${inspect(options)}, a job that fails eight times has ${runs} runs`, async (t) => {
+    const { broker, open } = await setUp(t)
+    let count = 0
+    const { text } = await outcomeOf(async () => {
+      const queue = open(any(options))
+      queue.work(() => assert.ok(++count > 8))
+      await queue.add({})
+      await broker.advance(1_000)
+    })
+    assert.match(text, warning)
+    assert.equal(count, runs)
+  })
+}
+
+test('a job that is postponed until now runs again at once, without using an attempt', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open<number>({ retry: '1h' })
+  const delays = [0, '0', -5, new Date(0), 'Sun, 06 Nov 1994 08:49:37 GMT']
+  const attempts = delays.map((): number[] => [])
+  queue.work(
+    (job) => attempts[job.data]!.push(job.attempts) === 1 && job.postpone(delays[job.data]!),
+  )
+  await queue.addBulk(delays.map((_, data) => ({ data })))
+  await broker.advance(1_000)
+  assert.deepEqual(
+    attempts,
+    delays.map(() => [1, 1]),
+  )
+})
+
+test('handlers and listeners with the signatures of other tools are reported', async (t) => {
+  const { broker: nsqd, open } = await setUp(t)
+  const queue = open()
+  await using consumer = new Consumer({ nsqd, topic: 't', channel: 'c' })
+  const withCallback = any((_job: unknown, done: () => void) => done())
+  await assertSays('warns', () => queue.work(withCallback), /one argument and no callback/)
+  await assertSays('warns', () => queue.work({ a: withCallback }), /one argument and no callback/)
+  await assertSays('refuses', () => queue.work(function* () {}), /generator/)
+  await assertSays('warns', () => consumer.run(withCallback), /one argument and no callback/)
+  await assertSays(
+    'warns',
+    () =>
+      consumer.on(
+        any('message'),
+        any(() => {}),
+      ),
+    /consumer\.run\(handler\)/,
+  )
+  await assertSays(
+    'warns',
+    () =>
+      queue.on(
+        any('drained'),
+        any(() => {}),
+      ),
+    /queue\.counts\(\)/,
+  )
+  await assertSays(
+    'warns',
+    () => queue.once('failed', (job, err) => [job, err]),
+    /with \(error, job\)/,
+  )
+  await assertSays(
+    'warns',
+    () =>
+      queue.on(
+        'completed',
+        any((job: unknown, result: unknown) => [job, result]),
+      ),
+    /with \(job\)/,
+  )
+})
+
+test('a member that only other tools have is reported, and a program can still add it', async (t) => {
+  const queue = loosely((await setUp(t)).open())
+  await assertSays('refuses', () => queue['process']!(), /queue\.process does not exist; call work/)
+  assert.equal((await outcomeOf(() => (queue['process'] = () => 7))).text, '')
+  assert.equal(queue['process']!(), 7)
+})
+
+test('the clients name what to write instead', async (t) => {
+  const { broker: nsqd } = await setUp(t)
+  await using producer = new Producer({ nsqd })
+  await using consumer = new Consumer({ nsqd, topic: 't', channel: 'c' })
+  await assertSays('refuses', () => new Producer(any({})), /nsqd is required/)
+  await assertSays('refuses', () => new Producer(any('a:4150')), /write new Producer\({ nsqd/)
+  await assertSays('refuses', () => new Producer({ nsqd: any(Promise.resolve(nsqd)) }), /await it/)
+  await assertSays('refuses', () => new Consumer(any({ prefetch: 5 })), /write maxInFlight/)
+  await assertSays(
+    'refuses',
+    () =>
+      new Queue(
+        'q',
+        any(() => {}),
+      ),
+    /queue\.work\(handler\)/,
+  )
+  await assertSays('refuses', () => new Queue('q', any({ timeout: 5 })), /max_run_time/)
+  await assertSays('refuses', () => producer.publish('t', any({})), /call publishJson/)
+  await assertSays('refuses', () => producer.publishJson('t', Promise.resolve()), /await it/)
+  await assertSays('warns', () => producer.publish('t', 'a', any(5_000)), /{ delayMs: 5000 }/)
+  await assertSays('warns', () => producer.publishJson('t', '{"a":1}'), /JSON already/)
+  await assertSays('warns', () => consumer.run(() => {}, any({ concurrency: 5 })), /maxInFlight/)
+})
