@@ -11,7 +11,6 @@ import time
 from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import contextmanager
-from contextvars import Context
 from dataclasses import dataclass
 from datetime import datetime, timezone
 
@@ -91,7 +90,7 @@ class FakeServer:
         handlers = Handlers(queue, read_job, handler, around)
         for entry in self._due(queue):
             with self._running(entry):
-                context = Context()
+                context = handlers.new_context()
                 if remainder := context.run(handlers.call, entry.received(), Notices()):
                     if is_on_event_loop():
                         raise RuntimeError("inside an event loop, write: await server.run_async(…)")
@@ -104,7 +103,9 @@ class FakeServer:
         handlers = Handlers(queue, read_job, handler, around)
         for entry in self._due(queue):
             with self._running(entry):
-                if remainder := Context().run(handlers.call, entry.received(), Notices()):
+                if remainder := handlers.new_context().run(
+                    handlers.call, entry.received(), Notices()
+                ):
                     await asyncio.create_task(_complete(remainder))
 
     def _topic(self, name: str) -> "_FakeTopic":
