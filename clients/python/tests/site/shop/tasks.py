@@ -181,6 +181,7 @@ def locking_query(lock):
 
 @task
 def query_in_cleanup(lock):
+    connection.ensure_connection()
     try:
         time.sleep(600)
     finally:

@@ -43,6 +43,7 @@ _AUTOMATIC_SETTINGS = (
     "max_run_time=1d",
     "message_retries=yes",
     "priorities=yes",
+    "rate_scope=cluster",
     "retry=10s..1h",
     "retry_jitter=0.25",
     "track_ids=yes",
