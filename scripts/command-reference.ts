@@ -32,12 +32,13 @@ export const commandPages = entries
 
 /** @param described the options already on the page, which are only named. */
 function sectionOf(
-  { name, title, summary, command }: LoadedEntry,
+  { name, title, summary, command, alias }: LoadedEntry,
   described: Set<Option<unknown>>,
   preface = '',
 ): string[] {
+  const other = alias === undefined ? name : name.replace(/\S+$/, alias)
   const intro =
-    `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.${name === title ? '' : ` Also \`${name}\`.`} ${preface}`.trim()
+    `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.${other === title ? '' : ` Also \`${other}\`.`} ${preface}`.trim()
   if (command === undefined) return [intro]
   const options = Object.entries(visibleOptions(command)).filter(([key]) => key in command.options)
   const known = options

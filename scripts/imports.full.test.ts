@@ -266,7 +266,13 @@ for (const name of packages) {
 }
 
 test('the broker uses no socket, process, timer or disk', () => {
-  const allowed = ['@tsq/protocol', '@tsq/protocol/system-errors', '@node-rs/crc32', 'node:path']
+  const allowed = [
+    '@tsq/protocol',
+    '@tsq/protocol/system-errors',
+    '@tsq/protocol/values',
+    '@node-rs/crc32',
+    'node:path',
+  ]
   const folder = at('broker/src')
   const imports = importsIn(folder)
   assert.ok(imports.length > 100)

@@ -20,7 +20,10 @@ const loaded = await loadCommands(commands)
 
 /** The verb prints what it receives. Its arguments lose their advice, which would ask a cluster. */
 function inert(name: string, verb: Verb): Verb {
-  const args = Object.entries(verb.args ?? {}).map(([word, { advise: _, ...rest }]) => [word, rest])
+  const args = Object.entries(verb.args ?? {}).map(([word, one]) => [
+    word,
+    { ...one, advise: undefined },
+  ])
   return {
     ...verb,
     args: Object.fromEntries(args),
@@ -137,7 +140,7 @@ for (const { name, command, alias } of loaded) {
       assert.ok((await attempt(`--${argument}=x`)).err.includes(`<${argument}> as an argument`))
     }
     if (alias === undefined) return
-    const aliased = [...path.with(-1, alias), ...example]
+    const aliased = [...path.slice(0, -1), alias, ...example]
     assert.deepEqual(await run(aliased), await attempt())
     assert.equal((await run(['--json', ...aliased])).ran?.name, name)
   })

@@ -94,7 +94,7 @@ export function adviceOnName(name: string): string | undefined {
 
 /** For the end of an error about an invalid value. Empty if there is no advice. */
 export function adviceOnValue(name: string, allowed: string, raw: unknown): string {
-  const text = typeof raw === 'object' ? '' : String(raw).trim()
+  const text = typeof raw === 'string' || typeof raw === 'number' ? String(raw).trim() : ''
   if (name === 'retry') {
     if (/^\d{1,2}$/.test(text))
       return ` (it is the delay between attempts; for ${text} retries, write max_attempts=${Number(text) + 1})`

@@ -6,13 +6,7 @@ import { standardLog } from '../log/standard-streams.ts'
 import { resolveOptions } from '../options/resolve.ts'
 import { nameProcess } from '../process/process-name.ts'
 import { checkShortWrites } from '../process/standard-output.ts'
-import {
-  ArgumentError,
-  type Failure,
-  MissingArgumentError,
-  parseArguments,
-  UsageError,
-} from './arguments.ts'
+import { parseArguments, UsageError } from './arguments.ts'
 import { childrenOf, type Command, type CommandEntry, type Service, type Verb } from './command.ts'
 import { aliasVariableProblems, environmentOf } from './environment.ts'
 import { commandHelp, synopsis, visibleOptions } from './help.ts'
@@ -20,12 +14,13 @@ import { type Io, withIo } from './io.ts'
 import { flagName, isHelpFlag, splitLine, type SplitLine } from './split.ts'
 import {
   argumentWarnings,
+  failureAdvice,
   mistypedVerbWarnings,
   unknownFlagAdvice,
   wordAdvice,
-} from './stray-words.ts'
+} from './advice.ts'
 import { print } from './terminal.ts'
-import { commandAdvice, commandsMeant, didYouMean } from './unknown-command.ts'
+import { commandAdvice } from './unknown-command.ts'
 
 /**
  * @param table its first row is the program itself.
@@ -109,7 +104,7 @@ async function findCommand(
   for (const below of table.filter(({ name }) => name.startsWith(`${entry.name} `)).toReversed()) {
     const own = below.name.slice(entry.name.length + 1).split(' ')
     const isAliased = below.alias !== undefined && !argv.includes(own.at(-1)!)
-    const path = isAliased ? own.with(-1, below.alias) : own
+    const path = isAliased ? [...own.slice(0, -1), below.alias] : own
     const command = path.every((word) => argv.includes(word)) ? await below.load?.() : undefined
     if (command === undefined) continue
     const leading = argv.includes('--') ? argv.slice(0, argv.indexOf('--')) : argv
@@ -205,33 +200,10 @@ async function runVerb(
     return await verb.run({ options, args, warn: log, ignore, isGiven })
   } catch (error) {
     if (!(error instanceof Error)) throw error
-    const advice = await adviceOn({ error, command: name, words, options }, table, verb, line)
+    const advice = await failureAdvice({ error, command: name, words, options }, table, verb, line)
     if (advice !== '') error.message += advice
     throw error
   }
-}
-
-/** The end of a verb's error, if its arguments may be the cause. */
-async function adviceOn(
-  failure: Failure,
-  table: readonly CommandEntry[],
-  verb: Verb,
-  line: SplitLine,
-): Promise<string> {
-  const { error, command, words } = failure
-  if (error instanceof ArgumentError) {
-    // The word that does not belong may have taken the place of an argument.
-    const advice = [error.word, ...line.afterBoolean.keys(), ...line.doubtful]
-    return advice.map((word) => wordAdvice(verb, line, word)).find(Boolean) ?? ''
-  }
-  for (const argument of Object.values(verb.args ?? {})) {
-    const advice = await argument.advise?.(failure)
-    if (advice !== undefined) return `; ${advice}`
-  }
-  // `tsq list topics` is `tsq list` without its channel.
-  const [, first, second] = command.split(' ')
-  if (!(error instanceof MissingArgumentError) || second !== undefined) return ''
-  return didYouMean(commandsMeant(table, [first!, ...words]))
 }
 
 /** A verb may run for days, so what it writes to standard error meanwhile is a log. */

@@ -1,5 +1,6 @@
 // `tsq drain` and `tsq forget`
 
+import { AdminError } from '@tsq/admin/api'
 import { argument, defineVerb, type Failure } from '@tsq/daemon/command'
 
 import { clusterOptions, destroyOnCluster, destructiveOptions, onCluster } from '../common/nodes.ts'
@@ -11,10 +12,10 @@ export const drain = defineVerb({
     node: {
       ...argument('the HTTP address of the nsqd, as "tsq status" shows it'),
       // In BullMQ, to drain is to empty a queue.
-      advise: ({ words: [node] }: Failure) =>
-        node === undefined || /[:/]/.test(node)
-          ? undefined
-          : 'this command retires an nsqd, and "tsq channel empty" discards the backlog of a queue',
+      advise: ({ error, words: [node = ''] }: Failure) =>
+        error instanceof AdminError && error.code === 'NODE_NOT_FOUND' && !/[:/]/.test(node)
+          ? 'this command retires an nsqd, and "tsq channel empty" discards the backlog of a queue'
+          : undefined,
     },
   },
   isDestructive: true,

@@ -34,6 +34,7 @@ test('every verb that lacks its channel names those of the topic', async (t) => 
   assert.doesNotMatch((await run('channel', 'seek', 'mail', 'workers')).err, /one channel/)
   assert.match((await run('list', 'mail/workers')).err, /write mail workers, with a space/)
   assert.match((await run('list', 'nosuch')).err, /missing <channel>: the name of the channel\n/)
+  assert.match((await run('drain', 'mail')).err, /"tsq channel empty" discards/)
 
   await post('channel/create?topic=mail&channel=audit')
   assert.match((await run('list', 'mail')).err, /the channels of mail are audit, workers\n/)

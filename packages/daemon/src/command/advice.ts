@@ -1,12 +1,14 @@
-// Advice on the words of a command line that were probably not meant as arguments.
+// Advice on the flags that a command lacks, and on arguments that were probably meant as something else.
 
 import { nearest, typographyHint } from '@tsq/protocol'
 
 import { flagAdvice, type Inputs } from '../options/flag-advice.ts'
 import { flagIn } from '../options/flags.ts'
-import { childrenOf, type Command, type CommandEntry } from './command.ts'
+import { ArgumentError, type Failure, MissingArgumentError } from './arguments.ts'
+import { childrenOf, type Command, type CommandEntry, type Verb } from './command.ts'
 import { visibleOptions } from './help.ts'
 import type { SplitLine } from './split.ts'
+import { commandsMeant, didYouMean } from './unknown-command.ts'
 
 /** Up to this many flags are listed when there is no better advice. */
 const MAX_LISTED_FLAGS = 16
@@ -53,6 +55,29 @@ export function mistypedVerbWarnings(
   const verb = /^[a-z-]+$/i.test(word) ? nearest(word, childrenOf(table, name).keys()) : undefined
   if (verb === undefined) return []
   return [`"${word}" is not read as a command; did you mean "${name} ${verb}"?`]
+}
+
+/** The end of a verb's error, if its arguments may be the cause. */
+export async function failureAdvice(
+  failure: Failure,
+  table: readonly CommandEntry[],
+  verb: Verb,
+  line: SplitLine,
+): Promise<string> {
+  const { error, command, words } = failure
+  if (error instanceof ArgumentError) {
+    // The word that does not belong may have taken the place of an argument.
+    const advice = [error.word, ...line.afterBoolean.keys(), ...line.doubtful]
+    return advice.map((word) => wordAdvice(verb, line, word)).find(Boolean) ?? ''
+  }
+  for (const argument of Object.values(verb.args ?? {})) {
+    const advice = await argument.advise?.(failure)
+    if (advice !== undefined) return `; ${advice}`
+  }
+  // `tsq list topics` is `tsq list` without its channel.
+  const [, first, second] = command.split(' ')
+  if (!(error instanceof MissingArgumentError) || second !== undefined) return ''
+  return didYouMean(commandsMeant(table, [first!, ...words]))
 }
 
 function adviceOnFlag(command: Command, name: string): string | undefined {
