@@ -455,8 +455,8 @@ export class TopicSettings {
     if (this.ignored.length > 0) this.#fileDamaged('it has invalid entries')
     this.#warnings.push(...[file.topic, ...Object.values(file.channels)].flatMap(warningsOf))
     this.#warnings.push(...attemptsWarning(this.#topic, [this.forChannel()]))
-    for (const [name, own] of this.#channels)
-      this.#warnings.push(...attemptsWarning(own, [this.forChannel(name as ChannelName)]))
+    for (const [name, overrides] of this.#channels)
+      this.#warnings.push(...attemptsWarning(overrides, [this.forChannel(name as ChannelName)]))
   }
 
   #fileDamaged(reason: string): void {

@@ -37,6 +37,16 @@ function sampleOf(...topicsByNode: readonly object[][]): Parameters<typeof queue
   return { state, nodes, problems: [], sampledAt: 1 }
 }
 
+/** When a queue's jobs can start, if two nodes have used up their shares of its rate. */
+function untilOf(...topics: object[]) {
+  const sample = sampleOf(topics, topics)
+  for (const [i, { topics: ofNode }] of sample.nodes.entries()) {
+    const rate_waits = [{ channel: 'workers', until: new Date(9_000 - i * 1_000).toISOString() }]
+    ofNode.take({ start_time: 1, topics, flow: [{ topic_name: 'mail', rate_waits }] }, 0)
+  }
+  return queueSummaries(sample, []).queues[0]!.rate_limited_until
+}
+
 void suite('the summary of queues', () => {
   void test('counts the jobs that wait in a paused topic', () => {
     const [queue] = queueSummaries(
@@ -47,16 +57,6 @@ void suite('the summary of queues', () => {
   })
 
   void test('says until when jobs wait for the rate, if any are waiting', () => {
-    const untilOf = (...topics: object[]) => {
-      const sample = sampleOf(topics, topics)
-      for (const [i, { topics: ofNode }] of sample.nodes.entries()) {
-        const rate_waits = [
-          { channel: 'workers', until: new Date(9_000 - i * 1_000).toISOString() },
-        ]
-        ofNode.take({ start_time: 1, topics, flow: [{ topic_name: 'mail', rate_waits }] }, 0)
-      }
-      return queueSummaries(sample, []).queues[0]!.rate_limited_until
-    }
     assert.equal(untilOf(MAIL), 8_000)
     assert.equal(untilOf(topic('mail', { channel_name: 'workers', declared: true })), null)
   })

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
 import { REQUIRED } from '@tsq/admin/queue-settings'
-import type { ChannelName, TopicName } from '@tsq/protocol'
+import type { TopicName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
 import { Declaration } from '../../src/declare/declaration.ts'
@@ -105,11 +105,7 @@ for (const partitions of [6, 0]) {
     for (const declaring of [0, 2]) {
       const cluster = await SimulatedCluster.start(SEED)
       const { timeline, nodes } = cluster
-      const declaration = new Declaration(
-        nodes[declaring]!,
-        TOPIC as TopicName,
-        CHANNEL as ChannelName,
-      )
+      const declaration = new Declaration(nodes[declaring]!, TOPIC as TopicName, CHANNEL)
       const settings = { rate: '10/h', ...REQUIRED }
       await timeline.wait(declaration.applySettings({ settings, defaults: { partitions } }))
       await timeline.pass(2_000)

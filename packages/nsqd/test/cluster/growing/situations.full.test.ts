@@ -87,13 +87,20 @@ test('a lease from the single node is finished there after its partition has mov
   assert.deepEqual([waiting, running], [0, 0])
 })
 
+/** Leaves a rate without a scope, as nsqd 0.7.0 stored it for a queue. */
+function declareRatePerNode(world: World) {
+  return world.must(world.a, `PUT /channel/declare?${QUEUE}`, { settings: { rate: '2/h' } })
+}
+
 for (const [scope, partitions] of [
-  [{}, 1],
-  [{}, 3],
-  [{ rate_scope: 'cluster' }, 1],
+  ['node', 1],
+  ['node', 3],
+  ['cluster', 1],
+  ['cluster', 3],
 ] as const) {
-  test(`a used quota stays used with ${JSON.stringify(scope)} and ${partitions} partitions`, async () => {
-    const world = await World.start({ rate: '2/h', ...scope })
+  test(`a used quota stays used with a rate per ${scope} and ${partitions} partitions`, async () => {
+    const world = await World.start(scope === 'cluster' ? { rate: '2/h' } : {})
+    if (scope === 'node') await declareRatePerNode(world)
     await world.add(world.a, 1, 2, 3, 4)
     assert.equal((await world.receive(world.a)).length, 2)
     await world.join()
@@ -294,7 +301,8 @@ test('after a stop, the emptied log disowns its ids in a way that 0.6.0 reads to
 })
 
 test('the rate of an empty queue does not multiply with its partitions', async () => {
-  const world = await World.start({ rate: '2/h' })
+  const world = await World.start()
+  await declareRatePerNode(world)
   await world.join()
   await world.grow(3)
   const scope = async () =>

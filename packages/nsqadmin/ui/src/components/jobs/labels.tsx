@@ -20,11 +20,6 @@ export function StateLabel({ job }: { readonly job: JobFacts }) {
   return <Badge tone={tone}>{stateText(job)}</Badge>
 }
 
-/** With a high rate, the next job has started before the page shows its time. */
-function rateWaitText(untilMs: number, nowMs: number): string {
-  return `waits for its rate${untilMs > nowMs ? ` until ${formatDate(untilMs)}` : ''}`
-}
-
 /** Everything that keeps a queue's jobs from running. */
 export function QueueLabels({ queue }: { readonly queue: QueueRow }) {
   return (
@@ -35,7 +30,7 @@ export function QueueLabels({ queue }: { readonly queue: QueueRow }) {
         <Badge tone="warn">held until {formatDate(queue.held_until)}</Badge>
       )}
       {queue.rate_limited_until === null ? undefined : (
-        <Badge tone="warn">{rateWaitText(queue.rate_limited_until, Date.now())}</Badge>
+        <Badge tone="warn">waits for its rate until {formatDate(queue.rate_limited_until)}</Badge>
       )}
       {queue.complete && queue.client_count === 0 ? <Badge>no workers</Badge> : undefined}
     </>
