@@ -193,6 +193,7 @@ export function refuse(text: string): never {
 
 /** @throws {ArgumentError} if JSON has no form for the data, as for `undefined`. */
 export function jsonOf(data: unknown): string {
+  if (data === undefined) throw invalidData('the data of a job cannot be undefined')
   return jsonText('the data of a job', data, invalidData)
 }
 

@@ -97,7 +97,7 @@ void test('bad options are reported all at once', () => {
   })
   // @ts-expect-error -- no such option
   assert.throws(() => new Producer({ nsqd: 'h:1', colour: 1 }), {
-    message: 'unknown option colour',
+    message: /^unknown option colour: the options are nsqd, /,
   })
   assert.throws(() => new Producer({ nsqd: 'host' }), { code: 'ERR_ADDRESS' })
 })
