@@ -22,7 +22,7 @@ export const DEFAULTS: readonly Scenario[] = [
   },
   {
     row: 'Retries are immediate',
-    says: '`retry: 0`',
+    says: "`retry: '0s'`",
     async play(side) {
       await side.add('bad', same({ attempts: 2 }))
       await side.work()
@@ -31,7 +31,7 @@ export const DEFAULTS: readonly Scenario[] = [
     },
     bullmq: 'dead',
     tsq: 'delayed',
-    remedy: { retry: 0 },
+    remedy: { retry: '0s' },
   },
   {
     row: 'A stalled job runs once more',
