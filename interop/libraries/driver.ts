@@ -61,6 +61,8 @@ export interface TestJob {
   readonly reject?: string
   readonly panic?: string
   readonly postponeMs?: number
+  /** Whether a process postpones it only the first time. */
+  readonly postponeOnce?: boolean
 }
 
 export type Fields = Readonly<Record<string, unknown>>

@@ -4,13 +4,14 @@ import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 
 import { hashPassword } from '@tsq/daemon'
-import { makeCertificates, NsqdProcess, TempFolder } from '@tsq/testing'
+import { makeCertificates, NsqdProcess, startDaemon, TempFolder } from '@tsq/testing'
 
 import { prepareOrSkip } from '../skip.ts'
 import { buildDriver, LANGUAGES } from './driver.ts'
 import { CALLS } from './scenarios/calls.ts'
 import { CONNECTIONS } from './scenarios/connections.ts'
 import { HANDLERS } from './scenarios/handlers.ts'
+import { LIMITS } from './scenarios/limits.ts'
 import { type Servers, Stage } from './stage.ts'
 
 const USERS = `[[users]]
@@ -39,13 +40,22 @@ test('the libraries', { concurrency: 4, timeout: 300_000 }, async (t) => {
       '--http-auth',
     ],
   })
+  await using lookupd = await startDaemon('nsqlookupd')
+  await using webUi = await startDaemon('nsqadmin', {
+    flags: [`--nsqd-http-address=${other.httpAddress}`],
+  })
   const urls = [`https://${secured.httpsAddress}`]
   const login = { urls, secret: 'app:pw\n', ca, cert: clientCert, key: clientKey }
-  const servers: Servers = { folder, nsqd, other, secured, login }
+  const servers: Servers = { folder, nsqd, other, secured, login, lookupd, webUi }
 
   const shared = LANGUAGES.flatMap((language, i) => {
     // Python's two sets of classes share their connections' code.
-    const scenarios = { ...HANDLERS, ...CALLS, ...(language !== 'asyncio' && CONNECTIONS) }
+    const scenarios = {
+      ...HANDLERS,
+      ...LIMITS,
+      ...CALLS,
+      ...(language !== 'asyncio' && CONNECTIONS),
+    }
     return Object.entries(scenarios).map(([name, play]) =>
       t.test(`${language}: ${name}`, (own) => play(new Stage(own, servers, drivers[i]!))),
     )

@@ -2,7 +2,7 @@
 
 import type { TestContext } from 'node:test'
 
-import type { NsqdProcess, TempFolder } from '@tsq/testing'
+import type { DaemonProcess, NsqdProcess, TempFolder } from '@tsq/testing'
 import { Queue } from 'tsq'
 
 import { Caller, type DriverConfig, type TestJob, WorkerProcess } from './driver.ts'
@@ -22,6 +22,9 @@ export interface Servers {
   /** Requires TLS, a client certificate and a login, which are in `login`. */
   readonly secured: NsqdProcess
   readonly login: DriverConfig
+  /** These two are only wrong addresses to give. */
+  readonly lookupd: DaemonProcess
+  readonly webUi: DaemonProcess
 }
 
 export class Stage {

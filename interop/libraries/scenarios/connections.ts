@@ -21,6 +21,47 @@ export const CONNECTIONS: Scenarios = {
     assert.deepEqual([worker.events('begin').length, await stage.counts()], [2, [0, 0, 0]])
   },
 
+  async "repeats a request whose response is not nsqd's, and reads /info again"(stage) {
+    const proxy = await stage.proxy()
+    const caller = stage.caller({ urls: [proxy.url] })
+    await caller.add({ to: 'ann' })
+    proxy.fail({ '/pub': [404, 200, 302], '/message': [200, 404] })
+    const { id } = await caller.add({ to: 'bob' })
+    assert.deepEqual(pick(await caller.find(id), 'state'), ['waiting'])
+
+    proxy.fail({ '/info': [404, 200], '/channel/declare': [404], '/receive': [404, 200] })
+    await stage.worker({ urls: [proxy.url] }).seen('end', 2)
+    assert.ok(proxy.paths.lastIndexOf('/info') > proxy.paths.indexOf('/receive'))
+    proxy.faultFor = () => 404
+    const impatient = stage.caller({ urls: [proxy.url], timeoutMs: 300 })
+    await assert.rejects(impatient.add({ to: 'eve' }), { isUnavailable: true })
+  },
+
+  async 'takes every ordinary spelling of an address'(stage) {
+    const { httpAddress } = stage.nsqd
+    for (const url of [httpAddress, `${httpAddress}/`, `HTTP://${httpAddress}/`])
+      await stage.caller({ urls: [url] }).add({ to: 'ann' })
+    assert.deepEqual(await stage.counts(), [3, 0, 0])
+    const { login, secured } = stage.servers
+    await stage.caller({ ...login, urls: [secured.httpsAddress] }).add({ to: 'ann' })
+  },
+
+  async "names the right port when it is given another of tsq's"(stage) {
+    const { lookupd, webUi } = stage.servers
+    for (const [address, what] of [
+      [stage.nsqd.tcpAddress, 'TCP port'],
+      [lookupd.tcpAddress, 'TCP port'],
+      [lookupd.httpAddress, 'nsqlookupd'],
+      [webUi.httpAddress, 'web UI'],
+    ] as const) {
+      await assert.rejects(stage.caller({ urls: [address] }).add({ to: 'ann' }), {
+        code: 'NOT_SUPPORTED',
+        isUnavailable: false,
+        message: new RegExp(`(?=.*${what})(?=.*\\b4151\\b)`),
+      })
+    }
+  },
+
   async 'repeats unanswered requests within the lease'(stage) {
     const proxy = await stage.proxy()
     proxy.fail({ '/receive': [undefined, 'silent'], '/extend': ['silent'], '/finish': ['silent'] })
@@ -86,6 +127,7 @@ export const CONNECTIONS: Scenarios = {
     for (const [config, error] of [
       [{ ...login, secret: 'app:wrong' }, /AUTH_FAILED/],
       [{ ...login, urls: [stage.url] }, /not an https URL/],
+      [{ urls: [`redis://${stage.nsqd.httpAddress}`] }, /\b4151\b/],
       [{ settings: { 'dedupe-by': 'body' } }, /INVALID_SETTING/],
     ] as const) {
       const worker = stage.worker(config)

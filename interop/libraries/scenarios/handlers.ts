@@ -62,6 +62,17 @@ export const HANDLERS: Scenarios = {
     assert.match(dead, /driver\.(py|go)/, 'a dead letter has the stack')
   },
 
+  async 'runs a job again at once that is postponed by 0 or into the past'(stage) {
+    const caller = stage.caller({ attempts: 1, retry: '1h' })
+    for (const postponeMs of [0, -1_000])
+      await caller.add({ to: `${postponeMs}`, postponeMs, postponeOnce: true })
+    const begun = await stage.worker().seen('begin', 4)
+    assert.deepEqual(
+      begun.map(({ attempts }) => attempts),
+      [1, 1, 1, 1],
+    )
+  },
+
   async 'keeps the lease of a handler that blocks, and finishes only that job after SIGTERM'(
     stage,
   ) {
