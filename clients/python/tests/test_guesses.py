@@ -52,7 +52,6 @@ def server():
         (lambda q: q.add(DATA, priority="high"), "priority=-1"),
         (lambda q: q.add(DATA, priority=True), "priority=-1"),
         (lambda q: q.add(DATA, priority=2**22), "2097152"),
-        (lambda q: q.add(DATA, retry=False), "attempts=1"),
         (lambda q: q.add(DATA, retry="exponential"), "10s..1h"),
         (lambda q: q.add(DATA, retry="1h..1s"), "10s..1h"),
         (lambda q: q.add(DATA, retry=[10, 30, 60]), "10s..1h"),
@@ -65,13 +64,10 @@ def server():
         (lambda q: q.work(print, prefetch_count=5), "write concurrency="),
         (lambda q: q.apply_async(), "add(data)"),
         (lambda q: q.addBulk([]), "add_bulk"),
-        (lambda q: Queue("mail", retry=False), "attempts=1"),
-        (lambda q: Queue("mail", settings={"retry": False}), "attempts=1"),
         (lambda q: Queue("mail", connection=object()), "write url="),
         (lambda q: Queue("mail", rate_limit="1/s"), 'settings={"rate"'),
         (lambda q: Queue("mail", default_timeout=60), 'settings={"max_run_time"'),
         (lambda q: Queue("http://127.0.0.1:1"), "url="),
-        (lambda q: Queue("a", schedules={"b": Schedule(1, every=5, retry=False)}), "attempts=1"),
         (lambda q: Client().publish("orders", DATA, 5000), "delay="),
         (lambda q: Client().publish(exchange="orders", body=DATA), "write topic="),
         (lambda q: Client().basic_publish, "publish(topic, body)"),
@@ -109,6 +105,17 @@ def test_a_harmless_guess_works_and_is_logged_once(server, caplog, options, advi
         Queue("mail").add(DATA, **options)
     assert len(server.jobs("mail")) == 2
     assert [advice in message for message in caplog.messages] == [True]
+
+
+def test_retry_false_runs_a_job_once_unless_attempts_are_given(server, caplog):
+    Queue("mail").add(DATA, retry=False)
+    assert server.jobs("mail")[0].headers["##max_attempts"] == "1"
+    schedules = {"b": Schedule(1, every=5, retry=False)}
+    channel = Queue("mail", retry=False, schedules=schedules)._channel
+    assert channel._settings["max_attempts"] == channel._schedules["mail.b"]["max_attempts"] == 1
+    assert ["is read as attempts=1" in message for message in caplog.messages] == [True]
+    assert Queue("mail", retry=False, attempts=3)._channel._settings["max_attempts"] == 3
+    assert "max_attempts" not in Queue("mail", settings={"retry": False})._channel._settings
 
 
 @pytest.mark.parametrize(

@@ -1,13 +1,14 @@
 """Queues of background jobs."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Generic, Literal, overload
 
 from ._arguments.calls import explained
 from ._arguments.data import check_encoder, encode_data
 from ._arguments.foreign import QUEUE_ATTRIBUTES
-from ._arguments.job import attempts_of, check_retry_intent
+from ._arguments.job import attempts_meant_by, attempts_of, check_retry_intent
 from ._arguments.values import check_id, check_name, check_text, describe, id_of, integer_of
 from ._calls import fake
 from ._calls.declaration import format_schedules, format_settings, settings_of
@@ -93,12 +94,15 @@ class _BaseQueue:
         version = integer_of(version or 0, "version", 0, _MAX_VERSION)
         attempts = None if attempts is None else attempts_of(attempts)
         declared = settings_of(settings)
+        if not declared.keys() & {"max_attempts", "max-attempts"}:
+            attempts = attempts_meant_by(retry, attempts)
         for setting, value in ("max_attempts", attempts), ("retry", retry), ("order_by", order_by):
             if value is not None and declared.setdefault(setting, value) != value:
                 raise ValueError(f"{setting} is given both as an argument and in settings")
         own = {setting.replace("-", "_"): value for setting, value in declared.items()}
         check_retry_intent(own.get("retry"), own.get("max_attempts"))
         self.name = name
+        self._has_attempts = own.get("max_attempts") is not None
         self._runs_once = own.get("max_attempts") == 1
         self._has_only_call_timeout = timeout is not None and "max_run_time" not in own
         self._transport = Transport(url, secret, tls, lease, timeout)
@@ -126,6 +130,8 @@ class _BaseQueue:
             if not isinstance(job, NewJob):
                 advice = "write add_bulk([NewJob(data) for data in items])"
                 raise TypeError(f"each of jobs must be a tsq.NewJob, not {describe(job)}; {advice}")
+            if job.retry is False and not self._has_attempts:
+                job = replace(job, attempts=attempts_meant_by(job.retry, job.attempts))
             check_retry_intent(job.retry, job.attempts or self._runs_once or None)
             checked.append(outgoing(job, encode_data(job.data, "data", self._encoder).encode()))
         return await self._jobs.add(waiter, checked, transaction)

@@ -37,6 +37,14 @@ def check_job_name(name: object) -> None:
         raise TypeError(f"name must be a string, not {describe(name)}; {advice}")
 
 
+def attempts_meant_by(retry: object, attempts: int | None) -> int | None:
+    """nsqd would read `retry=False` as no delay, and at once repeat a job that must run once."""
+    if retry is not False or attempts is not None:
+        return attempts
+    warn_once("retry=False is read as attempts=1; write that, since retry is only the delay")
+    return 1
+
+
 def check_retry_intent(retry: object, attempts: object) -> None:
     """`retry` is only the delay, but other libraries count or prevent retries under that name.
 
@@ -46,10 +54,7 @@ def check_retry_intent(retry: object, attempts: object) -> None:
         return
     without_delay = "only removes the delay before a retry; to run a job once, write attempts=1"
     if retry is False:
-        problem = f'retry=False {without_delay}. To retry at once, write retry="off" and attempts='
-        if attempts is None:
-            raise ValueError(problem)
-        warn_once(problem)
+        warn_once(f'retry=False {without_delay}. To retry at once, write retry="off" and attempts=')
     elif attempts is None and _is_off(retry):
         warn_once(f'retry=0 or "off" {without_delay}')
     elif attempts is None and isinstance(retry, int) and retry is not True:

@@ -1,6 +1,7 @@
 """Turns settings and schedules into nsqd's syntax."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 from datetime import datetime, timedelta, timezone, tzinfo
 
 from .._arguments.data import encode_data
@@ -13,7 +14,13 @@ from .._arguments.durations import (
     seconds_of,
     seconds_until,
 )
-from .._arguments.job import attempts_of, check_retry_intent, format_retry, priority_of
+from .._arguments.job import (
+    attempts_meant_by,
+    attempts_of,
+    check_retry_intent,
+    format_retry,
+    priority_of,
+)
 from .._arguments.values import check_id, check_text, describe, dict_of, integer_of
 from .._models import Encoder, Json, Schedule, Setting, Settings
 from .._runtime import log, warn_once
@@ -84,6 +91,8 @@ def format_schedules(
         if (one.cron is None) == (one.every is None):
             raise ValueError(f"schedule {name!r} needs either cron or every, as in {example}")
         try:
+            if one.retry is False:
+                one = replace(one, attempts=attempts_meant_by(one.retry, one.attempts))
             check_retry_intent(one.retry, one.attempts or runs_once or None)
             definitions[f"{topic}.{name}"] = _definition(one, encoder)
         except (TypeError, ValueError) as error:

@@ -180,6 +180,7 @@ class QueueChannel(Channel):
                 declaration["schedules"] = self._schedules
             declared = await self.declare(node, waiter, declaration, queue="true", **repeat)
             self._incarnation = declared["incarnation"]
+            await self._divide_rate(declared["settings"], node, waiter)
             enabled = self._declared[node] = frozenset()
         if missing := needs - enabled:
             declared = await self.declare(node, waiter, {"defaults": dict.fromkeys(missing, "yes")})
@@ -187,6 +188,14 @@ class QueueChannel(Channel):
                 if declared["settings"][name] != "yes":
                     log.warning("%s: a job's option has no effect with %s=no", self.topic, name)
             self._declared[node] = enabled | needs
+
+    async def _divide_rate(self, settings: Json, node: Node, waiter: Waiter) -> None:
+        """Nodes that do not replicate cannot count a rate together, so each gets a share."""
+        count = len(self.transport.nodes)
+        if settings.get("rate_scope") != "cluster" or int(settings["rate_nodes"]) >= count:
+            return
+        if not await self._covers_all(node, waiter):
+            await self.declare(node, waiter, {"settings": {"rate_nodes": count}})
 
     async def _declare_schedules(self, node: Node, waiter: Waiter) -> None:
         if (schedules := self._schedules) is not None:
