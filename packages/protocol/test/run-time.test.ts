@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { SEED } from '@tsq/testing'
 import * as fc from '@tsq/testing/fast-check'
 
 import { JSON_HEADERS, NO_HEADERS, withHeaders } from '../src/headers.ts'
@@ -29,7 +28,6 @@ test('any limit in the range is read back, in either notation and beside any oth
       for (const text of [`${ms}ms`, formatDuration(ms)])
         assert.equal(limitOf({ other, [RUN_TIME_HEADER]: text }), ms)
     }),
-    { seed: SEED },
   )
 })
 
