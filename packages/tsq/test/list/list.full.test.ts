@@ -61,20 +61,32 @@ test('jobs are listed, shown, promoted, retried and dropped', async (t) => {
     assert.equal(await run(`dead drop mail workers ${id} --publish-id`), '0: 1 message dropped')
 })
 
-test("a job's name and priority are shown, and survive a replacement of its data", async (t) => {
+test("a job's name, priority and limit on run time are shown, and survive a replacement of its data", async (t) => {
   const nsqd = await startNsqd(t)
   const run = async (line: string): Promise<string> =>
     (await tsq(...line.split(' '), `--nsqd-http-address=${nsqd.httpAddress}`)).out
   await using queue = new Queue('mail', { connection: nsqd.httpAddress })
-  await queue.add(1, { id: 'trial-17', name: 'remind', priority: 3, attempts: 1 })
+  await queue.add(1, {
+    id: 'trial-17',
+    name: 'remind',
+    priority: 3,
+    attempts: 1,
+    maxRunTime: '90s',
+  })
   await run('replace mail trial-17 2')
-  assert.match(await run('list mail workers'), /^trial-17 .*, name remind, priority 3 {2}2\n/)
-  assert.match(await run('find mail trial-17 --body'), /stored, name remind, priority 3\n/)
+  assert.match(
+    await run('list mail workers'),
+    /^trial-17 .*, name remind, priority 3, max_run_time 1m30s {2}2\n/,
+  )
+  assert.match(
+    await run('find mail trial-17 --body'),
+    /stored, name remind, priority 3, max_run_time 1m30s\n/,
+  )
   queue.on('failed', () => {}).work({ remind: () => Promise.reject(new Error('no')) })
   await until('its one attempt has failed', async () => (await queue.counts()).dead === 1)
   assert.match(
     await run('dead list mail workers'),
-    /2 {2}\(id trial-17, name remind, priority 3\)\n/,
+    /2 {2}\(id trial-17, name remind, priority 3, max_run_time 1m30s\)\n/,
   )
 })
 
