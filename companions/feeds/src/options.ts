@@ -9,7 +9,7 @@ import {
   defineOptions,
   duration,
   integer,
-  isHostPort,
+  listenAddress,
   logOptions,
   nsqdCaOption,
   nsqdSecretOption,
@@ -45,13 +45,13 @@ const LIMITS = 'Limits'
 export const feedsOptions = defineOptions({
   ...logOptions('feeds'),
 
-  httpAddress: text({
+  httpAddress: listenAddress({
     flag: 'http-address',
     default: '127.0.0.1:4180',
     group: LISTENING,
     doc: 'address of the HTTP API: host:port, or the path of a Unix socket',
   }),
-  realtimeAddress: text({
+  realtimeAddress: listenAddress({
     flag: 'realtime-address',
     default: '',
     group: LISTENING,
@@ -94,11 +94,6 @@ export const feedsOptions = defineOptions({
     key: 'nsqd_tcp_addresses',
     group: QUEUE,
     doc: 'nsqd that queues commands and fan-out jobs, host:port; 127.0.0.1:4150 if none is given',
-    check: (addresses) => {
-      const invalid = addresses.find((one) => !isHostPort(one) && !/^(?:unix:)?\//.test(one))
-      if (invalid === undefined) return undefined
-      return `must be host:port or the absolute path of a Unix socket, not "${invalid}"`
-    },
   }),
   nsqdSecretFile: { ...nsqdSecretOption({ group: QUEUE }), isKeyShared: true },
   nsqdCaFile: nsqdCaOption({ group: QUEUE }),

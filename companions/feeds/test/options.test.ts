@@ -48,7 +48,8 @@ test('an nsqd address is checked with the other options', () => {
   const { nsqdTcpAddresses } = feedsOptions
   const valid = ['nsqd:4150', '[::1]:4150', '/run/nsqd.sock', 'unix:/run/nsqd.sock']
   assert.equal(nsqdTcpAddresses.problem(valid), undefined)
-  for (const invalid of ['nsqd', '4150', 'tcp://nsqd:4150', '']) {
+  assert.equal(nsqdTcpAddresses.problem(['']), 'needs a value')
+  for (const invalid of ['nsqd', '4150', 'redis://nsqd:4150']) {
     assert.match(nsqdTcpAddresses.problem([invalid])!, /^must be host:port/, invalid)
   }
 })

@@ -4,6 +4,7 @@ import type { Servers } from './api/arguments.ts'
 import { AdminError } from './api/error.ts'
 import { Api } from './http/api.ts'
 import { SourceError } from './http/upstream-error.ts'
+import { listsNodes } from './locate.ts'
 
 const DEFAULTS = { lookupd: '127.0.0.1:4161', nsqd: '127.0.0.1:4151' }
 
@@ -43,12 +44,11 @@ async function findLookupd(
 ): Promise<string | undefined> {
   for (const address of [lookupd, nsqd]) {
     try {
-      await api.getText(address, '/nodes')
-      return address
+      if (await listsNodes(api, address)) return address
     } catch (error) {
       if (!(error instanceof SourceError)) throw error
       const isRefused = (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
-      if (isRefused || error.status === 404) continue
+      if (isRefused) continue
       throw new AdminError('NO_CLUSTER', `cannot list the cluster's nodes: ${error.message}`)
     }
   }

@@ -2,14 +2,14 @@
 
 import { hostPort } from '@tsq/daemon'
 
-import { type Servers, serversOf } from './api/arguments.ts'
 import { AdminError } from './api/error.ts'
 import { Api, type ApiOptions } from './http/api.ts'
+import { unlessRouteIsMissing } from './http/missing-route.ts'
 import { SourceError } from './http/upstream-error.ts'
 import { readAs } from './responses/fields.ts'
 import { INFO } from './responses/nodes.ts'
 
-export type Located =
+type Located =
   | { readonly lookupd: readonly string[] }
   | {
       readonly nsqdHttp: string
@@ -21,23 +21,40 @@ export type Located =
     }
 
 /**
- * @param given addresses of nsqlookupd or of nsqd that gossip, or the address of one other nsqd.
+ * @param addresses those of nsqlookupd or of nsqd that gossip, or the address of one other nsqd.
  * @param prefersOne takes one address for a single nsqd if that answers for its cluster, although it gossips.
  * @throws {AdminError} `UNREACHABLE` if a later attempt may succeed, and otherwise `INVALID_ARGUMENT`.
  */
 export async function locate(
-  given: readonly string[],
+  addresses: readonly string[],
   options: ApiOptions,
   prefersOne = false,
 ): Promise<Located> {
-  const { lookupds: addresses } = serversOf({ lookupd: given }) as Servers
   const api = new Api({ ...options, lookupds: addresses, quotesErrors: true })
   try {
-    return await Promise.any(addresses.map((address) => ask(api, address, addresses, prefersOne)))
+    return await Promise.any(
+      addresses.map((address) =>
+        ask(api, address, addresses, prefersOne).catch(async (error: unknown) => {
+          throw error instanceof SourceError
+            ? await api.explain(error, ['nsqlookupd HTTP', 'nsqd HTTP'])
+            : error
+        }),
+      ),
+    )
   } catch (error) {
     const errors = (error as AggregateError).errors as Error[]
     const code = errors.some(isTemporary) ? 'UNREACHABLE' : 'INVALID_ARGUMENT'
     throw new AdminError(code, errors.map(({ message }) => message).join('; '))
+  } finally {
+    api.close()
+  }
+}
+
+/** The TCP address that the nsqd at an HTTP address reports now. @throws {SourceError} */
+export async function tcpAddressOf(address: string, options: ApiOptions): Promise<string> {
+  const api = new Api({ ...options, lookupds: [address] })
+  try {
+    return (await describe(api, address)).nsqdTcp
   } finally {
     api.close()
   }
@@ -58,14 +75,13 @@ async function ask(
   return describe(api, address)
 }
 
-async function listsNodes(api: Api, address: string): Promise<boolean> {
-  try {
-    await api.getText(address, '/nodes')
-    return true
-  } catch (error) {
-    if (!(error instanceof SourceError) || error.status !== 404) throw error
-    return false
-  }
+/** Whether it is an nsqlookupd, or an nsqd that gossips. @throws {SourceError} if it does not tell. */
+export async function listsNodes(api: Api, address: string): Promise<boolean> {
+  const listing = await unlessRouteIsMissing(
+    () => api.probe(address, '/nodes'),
+    () => api.probe(address, '/info'),
+  )
+  return listing !== undefined
 }
 
 async function describe(
@@ -91,6 +107,7 @@ async function describe(
 /** Whether a retry may succeed. It cannot after a wrong protocol, certificate or secret. */
 function isTemporary(error: Error): boolean {
   if (!(error instanceof SourceError)) return false
+  if (error.isWrongPort) return false
   if (error.status !== 0) return error.status >= 500
   const { code = '' } = (error.cause ?? {}) as { code?: string }
   return !/^HPE_|^EPROTO$|CERT|SSL|SIGNATURE/.test(code)

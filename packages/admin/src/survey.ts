@@ -7,6 +7,7 @@ import type { RequestTimes } from './findings/report.ts'
 import type { Api } from './http/api.ts'
 import { gather, type PartialResult } from './http/gather.ts'
 import {
+  isUnknownName,
   linesOf,
   type SourceError,
   UpstreamError,
@@ -82,7 +83,7 @@ export class Survey {
     if (topic === undefined) return this.askLookupds(lookupds, '/nodes', {}, registeredNodesIn)
     const answers = await this.askLookupds(lookupds, '/lookup', { topic }, registeredNodesIn)
     // nsqlookupds do not share state, so it is normal for some not to know a topic.
-    if (answers.length > 0) this.#errors = this.#errors.filter(({ error }) => error.status !== 404)
+    if (answers.length > 0) this.#errors = this.#errors.filter(({ error }) => !isUnknownName(error))
     return answers
   }
 

@@ -9,6 +9,15 @@ export { parseGoFloat, parseGoInteger } from './go/scalars.ts'
 
 export {
   addressList,
+  hostIn,
+  hostOption,
+  joinedAddresses,
+  listenAddress,
+  readUrl,
+  readUrlOrAddress,
+  serverAddress,
+} from './options/addresses.ts'
+export {
   boolean,
   choice,
   custom,

@@ -1,13 +1,14 @@
 import { isIP } from 'node:net'
 
 import {
-  isHostPort,
+  addressList,
+  listenAddress,
   parseListenAddress,
   readSecretFile,
   StartupError,
   text,
-  textList,
 } from '@tsq/daemon'
+import { readAddress, type ReadAddress } from '@tsq/protocol/values'
 
 const GROUP = 'Gossip'
 const KEY_BYTES = [16, 24, 32]
@@ -15,7 +16,7 @@ const MAX_LABEL_BYTES = 255
 
 /** The gossip options of nsqd and nsqlookupd. */
 export const gossipOptions = {
-  gossipAddress: text({
+  gossipAddress: listenAddress({
     flag: 'gossip-address',
     default: '',
     group: GROUP,
@@ -25,14 +26,11 @@ export const gossipOptions = {
         : `must be an IP address and a port, such as 10.0.0.5:7946, not ${JSON.stringify(address)}`,
     doc: 'IP address and port to listen on for gossip, over UDP and TCP; empty to disable',
   }),
-  gossipJoin: textList({
+  gossipJoin: addressList({
     flag: 'gossip-join',
-    group: GROUP,
-    check: (list) => {
-      const bad = targetsIn(list).find((target) => !isHostPort(target))
-      return bad === undefined ? undefined : `must be host:port, not ${JSON.stringify(bad)}`
-    },
+    use: readJoinTarget,
     doc: 'comma-separated gossip addresses (host:port) of nodes to join. One reachable node is enough; every address of a host name is tried',
+    group: GROUP,
   }),
   gossipKeyFile: text({
     flag: 'gossip-key-file',
@@ -69,6 +67,12 @@ export function gossipRules(options: GossipOptions): string[] {
     ['--gossip-label', options.gossipLabel],
   ].filter(([, value]) => value !== '')
   return given.map(([flag]) => `${flag} needs --gossip-address`)
+}
+
+/** An empty item is skipped, so that a template can leave the first node without others. */
+function readJoinTarget(written: string): ReadAddress {
+  if (targetsIn([written]).length === 0) return { address: written }
+  return readAddress(written, { protocol: 'tcp', usualPort: 7946 })
 }
 
 /** Splits the comma-separated values of `--gossip-join`. */

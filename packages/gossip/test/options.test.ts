@@ -18,7 +18,10 @@ void test('the address to gossip on is an IP address with a port', () => {
 void test('the nodes to join are a list of host:port', () => {
   const { gossipJoin } = gossipOptions
   assert.equal(gossipJoin.problem(['a:7946, [::1]:7946,', 'c:1']), undefined)
-  assert.equal(gossipJoin.problem(['a:7946,b']), 'must be host:port, not "b"')
+  assert.equal(
+    gossipJoin.problem(['a:7946,b']),
+    'must be host:port, such as b:7946, not "b": missing port',
+  )
 })
 
 void test('the other flags need an address', () => {

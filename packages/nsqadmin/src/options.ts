@@ -8,9 +8,12 @@ import {
   duration,
   integer,
   isSpecificAddress,
+  listenAddress,
   logOptions,
   type OptionRules,
   type OptionsOf,
+  readUrl,
+  serverAddress,
   text,
   textList,
 } from '@tsq/daemon'
@@ -25,7 +28,7 @@ const GRAPHITE = 'Graphite'
 export const nsqadminOptions = defineOptions({
   ...logOptions('nsqadmin'),
 
-  httpAddress: text({
+  httpAddress: listenAddress({
     flag: 'http-address',
     restricts: isSpecificAddress,
     default: '0.0.0.0:4171',
@@ -183,8 +186,9 @@ export const nsqadminOptions = defineOptions({
     group: ACCESS_CONTROL,
     doc: 'append every action to this file, one JSON object per line',
   }),
-  notificationHttpEndpoint: text({
+  notificationHttpEndpoint: serverAddress({
     flag: 'notification-http-endpoint',
+    use: readUrl,
     default: '',
     group: ACCESS_CONTROL,
     doc: 'POST every action to this URL',
@@ -207,8 +211,9 @@ export const nsqadminOptions = defineOptions({
     doc: 'maximum number of topics, channels and nodes with history (about 70 kB each after a day); the least busy are evicted first',
   }),
 
-  graphiteUrl: text({
+  graphiteUrl: serverAddress({
     flag: 'graphite-url',
+    use: readUrl,
     default: '',
     group: GRAPHITE,
     doc: 'URL of the Graphite server that renders graphs',

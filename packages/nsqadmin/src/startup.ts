@@ -48,9 +48,11 @@ export async function prepare(options: NsqadminOptions, logger: Logger): Promise
   const serverTls = options.tlsCert === '' ? undefined : loadPair(options.tlsCert, options.tlsKey)
   await Promise.all([
     ...options.lookupdHttpAddresses.map((address) =>
-      resolve('lookupd-http-address', address.replace(/^https:\/\//, ''), logger),
+      resolve('lookupd-http-address', withoutHttps(address), logger),
     ),
-    ...options.nsqdHttpAddresses.map((address) => resolve('nsqd-http-address', address, logger)),
+    ...options.nsqdHttpAddresses.map((address) =>
+      resolve('nsqd-http-address', withoutHttps(address), logger),
+    ),
   ])
   return {
     basePath: normalBasePath(options.basePath),
@@ -139,6 +141,11 @@ function loadAuthorities(file: string): Buffer {
 
 function parseCertificate(pem: Buffer): X509Certificate {
   return new X509Certificate(pem)
+}
+
+function withoutHttps(address: string): string {
+  const bare = address.replace(/^https:\/\//, '')
+  return bare === address || /:\d+$/.test(bare) ? bare : `${bare}:443`
 }
 
 /** Refuses a malformed address. A name that does not resolve gets only a warning, because its host may be down. */

@@ -5,11 +5,12 @@ import {
   connectionBytesOption,
   defineOptions,
   duration,
+  hostOption,
   integer,
   isSpecificAddress,
+  listenAddress,
   logOptions,
   type OptionsOf,
-  text,
   tlsOptions,
 } from '@tsq/daemon'
 
@@ -21,28 +22,28 @@ const LIMITS = 'Limits'
 export const nsqlookupdOptions = defineOptions({
   ...logOptions('nsqlookupd'),
 
-  tcpAddress: text({
+  tcpAddress: listenAddress({
     flag: 'tcp-address',
     restricts: isSpecificAddress,
     default: '0.0.0.0:4160',
     group: LISTENING,
     doc: 'address to listen on for nsqd: host:port or a Unix socket path. Also accepts TLS when --tls-cert is set',
   }),
-  httpAddress: text({
+  httpAddress: listenAddress({
     flag: 'http-address',
     restricts: isSpecificAddress,
     default: '0.0.0.0:4161',
     group: LISTENING,
     doc: 'address to listen on for HTTP clients; may be empty if HTTPS is enabled',
   }),
-  httpsAddress: text({
+  httpsAddress: listenAddress({
     flag: 'https-address',
     restricts: isSpecificAddress,
     default: '0.0.0.0:4162',
     group: LISTENING,
     doc: 'address to listen on for HTTPS clients when --tls-cert is set; empty to disable',
   }),
-  broadcastAddress: text({
+  broadcastAddress: hostOption({
     flag: 'broadcast-address',
     default: os.hostname(),
     group: LISTENING,

@@ -159,3 +159,13 @@ export {
   type ValueKind,
   zoneWarning,
 } from './values/index.ts'
+export {
+  errorCodeIn,
+  type FoundPort,
+  type Port,
+  portOfHttpError,
+  portOfInfo,
+  portOfRefusal,
+  urlHint,
+  wrongPortText,
+} from './ports.ts'

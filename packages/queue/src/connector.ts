@@ -1,14 +1,17 @@
 import { setMaxListeners } from 'node:events'
 
 import {
+  ArgumentError,
   ClosedError,
-  type Consumer,
+  Consumer,
   type ConsumerOptions,
+  NsqError,
   Producer,
   ProducerPool,
   QueueTimeoutError,
   ServerError,
 } from '@tsq/client'
+import type { ConnectedServers } from '@tsq/admin'
 import {
   Admin,
   AdminError,
@@ -63,7 +66,8 @@ export interface Clients {
   /** Replaced if a single node joins a cluster. */
   admin: Admin
   readonly producer: Producer | ProducerPool
-  readonly consumerOptions: Omit<ConsumerOptions, 'topic' | 'channel' | 'schema'>
+  /** Replaced if a single node changes its TCP port. */
+  consumerOptions: Omit<ConsumerOptions, 'topic' | 'channel' | 'schema'>
 }
 
 export interface ConnectorEvents {
@@ -119,6 +123,7 @@ export class QueueConnector {
   #nodes: TopicNodes | undefined
   /** Set if the queue began on one nsqd without replication. */
   #single: { readonly admin: Admin; readonly options: AdminOptions } | undefined
+  #recheck: ConnectedServers['recheck']
   /** Why the last attempt to declare the queue has failed. */
   #problem: Error | undefined
   #attempt: Promise<unknown> = Promise.resolve()
@@ -346,6 +351,9 @@ export class QueueConnector {
       const isLost = error instanceof ServerError && error.serverCode === 'E_UNDECLARED'
       if (isLost) this.#on('doubt')
       else this.#events.onError(error)
+      if (!(error instanceof NsqError) || error instanceof ServerError) return
+      this.#recheck?.((nsqd) => this.#moveTo(nsqd))
+      if (client instanceof Consumer) this.#followNode(client, error.address)
     })
     ;(client as Producer).on('connect', (address) => {
       const isFirst = !seen.has(address)
@@ -353,6 +361,28 @@ export class QueueConnector {
       const isNew = seen.size > (this.#declared?.nodes.length ?? 0)
       if (subscribes || !isFirst || isNew) this.#on('doubt')
     })
+  }
+
+  /** The queue's one node has restarted on another TCP port. */
+  #moveTo(nsqd: string): void {
+    if (this.#state === 'closed') return
+    const clients = this.#clients!
+    clients.consumerOptions = { ...clients.consumerOptions, nsqd }
+    ;(clients.producer as ProducerPool).moveTo(nsqd)
+  }
+
+  /** Moves a consumer that has failed at a former TCP port of the queue's one node. */
+  #followNode(consumer: Consumer, failedAt: string | undefined): void {
+    const nsqd = this.#clients?.consumerOptions.nsqd
+    if (this.#recheck === undefined || failedAt === undefined || failedAt === nsqd) return
+    // This rejects if the consumer has moved already. It reports a failure to connect itself, and keeps trying.
+    consumer.addNsqd(nsqd as string).catch(() => {})
+    try {
+      consumer.removeNsqd(failedAt)
+    } catch (error) {
+      // A removed node may still fail, as long as a job has a lease from it.
+      if (!(error instanceof ArgumentError)) throw error
+    }
   }
 
   /** Resolves when the current attempt to declare the queue has succeeded or failed. */
@@ -451,7 +481,9 @@ export class QueueConnector {
     const { connection = DEFAULT_ADDRESS, tracing, maxMessageBytes } = this.#options
     const { broker } = this
     const servers =
-      broker === undefined ? await (await import('./servers.ts')).serversOf(connection) : undefined
+      broker === undefined
+        ? await (await import('./servers.ts')).serversOf(connection)
+        : undefined
     this.#closing.signal.throwIfAborted()
     for (const text of servers?.warnings ?? []) this.#events.onWarning(text)
     const own = {
@@ -469,6 +501,7 @@ export class QueueConnector {
     const producer = servers
       ? new ProducerPool({ ...servers.client, ...own })
       : new Producer({ nsqd: broker!, ...own })
+    this.#recheck = servers?.recheck
     this.watch(producer)
     return {
       admin,

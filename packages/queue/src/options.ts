@@ -1,7 +1,7 @@
 // Checks the arguments of Queue, and turns its options into a declaration.
 
 import { ArgumentError, encodeJson, OptionError } from '@tsq/client'
-import type { Declaration } from '@tsq/admin/api'
+import { connectionProblems, type Declaration } from '@tsq/admin/api'
 import { DEFAULTS, REQUIRED, SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
 import { isObject, parseChannelName, parseTopicName } from '@tsq/protocol'
 import {
@@ -150,19 +150,6 @@ function attemptsOf({ attempts, settings }: AnyOptions): unknown {
 /** nsqd would read `retry: false` as no delay, and run a job again at once that must not run again. */
 function meansNoRetry(options: AnyOptions): boolean {
   return (options.retry as unknown) === false && attemptsOf(options) === undefined
-}
-
-function connectionProblems(connection: unknown): string[] {
-  if (isObject(connection) && 'request' in connection) return []
-  if (isObject(connection) && typeof connection['file'] === 'string')
-    return unknownIn(connection, ['file'])
-  const fields = isObject(connection) ? connection : { address: connection }
-  const addresses = [fields['address']].flat()
-  if (addresses.length > 0 && addresses.every((one) => typeof one === 'string' && one !== ''))
-    return unknownIn(fields, ['address', 'authSecret', 'tls', 'tcpAddress'])
-  return [
-    'connection must be an HTTP address such as 127.0.0.1:4161, { address, authSecret, tls }, { file }, or a broker from openBroker()',
-  ]
 }
 
 function unknownIn(given: object, known: readonly string[], advice?: Advice): string[] {

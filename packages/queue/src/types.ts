@@ -19,15 +19,16 @@ export type Duration = number | string
  */
 export type QueueConnection =
   | string
-  | readonly string[]
+  | URL
+  | readonly (string | URL)[]
   | EmbeddedBroker
   | {
-      readonly address: string | readonly string[]
+      readonly address: string | URL | readonly (string | URL)[]
       readonly authSecret?: string | undefined
       /** As for `tls.connect`: `ca`, `cert`, `key` and so on. An `https://` address implies TLS. */
       readonly tls?: TlsOptions | undefined
       /** The TCP address of a load balancer, or of a single nsqd whose port is mapped, as in a container. */
-      readonly tcpAddress?: string | undefined
+      readonly tcpAddress?: string | URL | undefined
     }
   | {
       /** A connection file, such as `app/connection.toml` from `tsq cluster init`. */

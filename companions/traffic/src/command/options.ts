@@ -3,8 +3,8 @@ import {
   defineOptions,
   duration,
   integer,
+  listenAddress,
   type OptionsOf,
-  text,
   textList,
 } from '@tsq/daemon'
 
@@ -59,7 +59,7 @@ export const sniffOptions = defineOptions({
     group: LIVE,
     doc: 'capture only the first 128 bytes of each packet, which is much cheaper but omits most bodies',
   }),
-  metricsAddress: text({
+  metricsAddress: listenAddress({
     flag: 'metrics-address',
     default: '',
     group: LIVE,

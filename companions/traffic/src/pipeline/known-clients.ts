@@ -52,7 +52,7 @@ export class KnownClients implements Disposable {
   async #request(address: string, { isGuessed, warn }: LookupOptions): Promise<void> {
     try {
       const timeoutMs = isGuessed ? GUESSED_TIMEOUT_MS : NAMED_TIMEOUT_MS
-      const url = `http://${address}/stats?format=json`
+      const url = `${address.includes('://') ? '' : 'http://'}${address}/stats?format=json`
       const { status, text } = await getOnce(url, timeoutMs, this.#stop.signal)
       if (status !== 200) throw new Error(`HTTP status ${status}`)
       this.#read(JSON.parse(text) as Fields)

@@ -7,8 +7,10 @@ import {
   custom,
   defineOptions,
   isHostPort,
+  listenAddress,
   type OptionsOf,
   OptionValueError,
+  serverAddress,
   size,
   text,
   textList,
@@ -107,15 +109,16 @@ export const captureOptions = defineOptions({
     group: LIVE,
     doc: 'capture filter in tcpdump syntax, replacing the one derived from --port',
   }),
-  proxy: text({
+  proxy: listenAddress({
     flag: 'proxy',
     default: '',
     group: LIVE,
     doc: 'instead of capturing, accept connections on this host:port and forward them to --proxy-to; needs no privileges',
     check: addressProblem,
   }),
-  proxyTo: text({
+  proxyTo: serverAddress({
     flag: 'proxy-to',
+    use: { protocol: 'tcp', usualPort: 4150 },
     default: LOCAL_NSQD,
     group: LIVE,
     doc: 'nsqd or HTTP server that --proxy forwards to, host:port',

@@ -10,6 +10,7 @@ import {
   type OptionsOf,
   OptionValueError,
   Pattern,
+  readUrlOrAddress,
   text,
   textList,
 } from '@tsq/daemon'
@@ -81,11 +82,13 @@ function pattern(flag: string, doc: string) {
 export const replayOptions = defineOptions({
   targets: addressList({
     flag: 'to',
+    use: readTarget,
     doc: 'nsqd to publish to, host:port, or the URL of an HTTP server. With recorded=target, such as 10.0.0.1:4150=127.0.0.1:4150, it gets only the traffic of that recorded server',
     check: (given) => given.map(problemOfTarget).find((problem) => problem !== undefined),
   }),
   targetApis: addressList({
     flag: 'to-http',
+    use: readTarget,
     doc: 'HTTP address of each nsqd in --to, in the same order: host:port or an https URL. Only publishes to one channel need it. The default is the port after the TCP port',
     check: (given) => given.map(problemOfTarget).find((problem) => problem !== undefined),
   }),
@@ -329,6 +332,11 @@ export function scheduleOptionsOf({ speed, maxGapMs, rate }: ReplayValues): Sche
 
 export function dropAfterMsOf({ dropAfterMs, isLive }: ReplayValues): number {
   return dropAfterMs ?? (isLive ? LIVE_DROP_AFTER_MS : Infinity)
+}
+
+function readTarget(written: string): { readonly address: string } {
+  const { address, from } = parseTarget(written)
+  return { address: (from === undefined ? '' : `${from}=`) + readUrlOrAddress(address).address }
 }
 
 function problemOfTarget(given: string): string | undefined {

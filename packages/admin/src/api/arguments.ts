@@ -1,9 +1,10 @@
 // Checks arguments at run time: in plain JavaScript, a misspelled `dryRun` must not delete anything.
 
-import { maskSecrets } from '@tsq/daemon'
 import { isValidName, parseTime } from '@tsq/protocol'
 import { isOptions, kindOf, unknownOption, warnOnce } from '@tsq/protocol/calls'
+import { LOOKUPD_HTTP } from '@tsq/protocol/values'
 
+import { httpAddressesOf, isAddresses } from './addresses.ts'
 import { OPTION_ADVICE } from './admin-api.ts'
 import { AdminError } from './error.ts'
 import type { AdminResult } from './types.ts'
@@ -42,8 +43,6 @@ const OBJECT: Rule = [
   'an object',
   (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
 ]
-const isAddressList = (value: unknown): boolean =>
-  isText(value) || (Array.isArray(value) && value.length > 0 && value.every(isText))
 
 const RULES = {
   topic: NAME,
@@ -100,10 +99,10 @@ const RULES = {
   onProgress: ['a function', (value) => typeof value === 'function'],
   requestTimeoutMs: COUNT,
   authSecret: ['a string', (value) => typeof value === 'string'],
-  lookupd: ['one or more addresses', isAddressList],
+  lookupd: ['one or more addresses', isAddresses],
   nsqd: [
     'one or more addresses, or a broker from openBroker()',
-    (value) => isAddressList(value) || isBroker(value),
+    (value) => isAddresses(value) || isBroker(value),
   ],
   ids: [
     `1 to ${MAX_IDS} message ids or publish ids, none of them empty, with a comma or with spaces around it`,
@@ -164,27 +163,9 @@ export function serversOf({ lookupd, nsqd }: AdminOptions): Servers | AdminBroke
   if (lookupd !== undefined && nsqd !== undefined) {
     invalid('give either nsqlookupd addresses or nsqd addresses, not both')
   }
-  return isBroker(nsqd) ? nsqd : { lookupds: addressesOf(lookupd), nsqds: addressesOf(nsqd) }
-}
-
-function addressesOf(given: string | readonly string[] = []): string[] {
-  const addresses = [given]
-    .flat()
-    .flatMap((list) => list.split(','))
-    .map((text) => {
-      const address = text
-        .trim()
-        .replace(/^http:\/\//, '')
-        .replace(/\/$/, '')
-      const bare = address.replace(/^https:\/\//, '')
-      if (/[/?#@]/.test(bare) || !URL.canParse(`http://${bare}`)) {
-        invalid(
-          `invalid address ${JSON.stringify(maskSecrets(text))}: must be the host:port of an HTTP listener`,
-        )
-      }
-      return address
-    })
-  return [...new Set(addresses)]
+  return isBroker(nsqd)
+    ? nsqd
+    : { lookupds: httpAddressesOf(lookupd, LOOKUPD_HTTP), nsqds: httpAddressesOf(nsqd) }
 }
 
 /** Converts times to UTC, so that nodes in different time zones agree. */

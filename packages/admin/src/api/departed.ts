@@ -6,6 +6,7 @@ import { formatDuration, isEphemeralName } from '@tsq/protocol'
 import { httpAddressOf, registeredNodesIn } from '../node-info.ts'
 import { readAs } from '../responses/fields.ts'
 import { DEPARTED } from '../responses/nodes.ts'
+import { unlessRouteIsMissing } from '../http/missing-route.ts'
 import { SourceError } from '../http/upstream-error.ts'
 import { AdminError } from './error.ts'
 import { Operation } from './operation.ts'
@@ -17,7 +18,7 @@ const MAX_NAMED = 10
 const NO_RESULT: AdminResult = { ok: true, nodes: [], failed: [], absent: [], warnings: [] }
 
 const NO_SUCH_NAME = new Set(['TOPIC_NOT_FOUND', 'CHANNEL_NOT_FOUND', 'SCHEDULE_NOT_FOUND'])
-const NO_ROUTE = new Set([401, 403, 404])
+const DENIED = new Set([401, 403])
 
 interface Rule {
   /** What to do when the node is back. */
@@ -233,10 +234,14 @@ export async function departureAges(
   } as const
   const ask = async (lookupd: string) => {
     try {
-      return readAs(DEPARTED, await transport.request(lookupd, request))
-    } catch (error) {
+      const json = await unlessRouteIsMissing(
+        () => transport.request(lookupd, request),
+        () => transport.request(lookupd, { ...request, path: '/nodes', params: {} }),
+      )
       // NSQ's nsqlookupd lacks the route, and a proxy may refuse it. Neither will ever tell.
-      if (error instanceof SourceError && NO_ROUTE.has(error.status)) return { departed: [] }
+      return json === undefined ? { departed: [] } : readAs(DEPARTED, json)
+    } catch (error) {
+      if (error instanceof SourceError && DENIED.has(error.status)) return { departed: [] }
       throw error
     }
   }

@@ -1,5 +1,6 @@
 // The public admin API, re-exported by the `tsq` package. Importing it loads no daemon code.
 
+export { type Addresses, connectionProblems } from './addresses.ts'
 export { Admin } from './admin.ts'
 export { AdminError } from './error.ts'
 export type { AdminErrorCode } from './error.ts'

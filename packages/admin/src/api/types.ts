@@ -36,9 +36,9 @@ export interface DeliverStrandedOptions extends DryRunOptions {
 /** Give `lookupd` or `nsqd`. With neither, Admin uses the nsqlookupd or nsqd on this machine's default ports. */
 export interface AdminOptions {
   /** HTTP address (`host:port`) of every nsqlookupd, or of any nsqd that gossips. */
-  readonly lookupd?: string | readonly string[] | undefined
+  readonly lookupd?: string | URL | readonly (string | URL)[] | undefined
   /** HTTP addresses (`host:port`) of the only nsqds to act on, or an embedded broker. */
-  readonly nsqd?: string | readonly string[] | AdminBroker | undefined
+  readonly nsqd?: string | URL | readonly (string | URL)[] | AdminBroker | undefined
   /** The secret for nsqds that run with `--http-auth`. */
   readonly authSecret?: string | undefined
   /** Certificates for servers that require HTTPS. */

@@ -4,7 +4,16 @@ import { STATUS_CODES } from 'node:http'
 import type { ConnectionOptions } from 'node:tls'
 
 import { formatGoDuration, HttpClient, NoAnswerError } from '@tsq/daemon'
-import { secretHint } from '@tsq/protocol'
+import {
+  errorCodeIn,
+  type FoundPort,
+  type Port,
+  portOfHttpError,
+  portOfInfo,
+  secretHint,
+  urlHint,
+  wrongPortText,
+} from '@tsq/protocol'
 
 import type { AdminRequest, Params } from '../api/transport.ts'
 import { codeIn, needsExplanation, reasonIn } from './codes.ts'
@@ -19,6 +28,16 @@ const KEEP_ALIVE_MS = 90_000
 const METHODS = { Get: 'GET', Post: 'POST', Put: 'PUT' } as const
 /** Responses that contain users' JSON. The lossless parser is too slow for the others, such as `/stats`. */
 const WITH_USER_JSON = new Set(['/peek', '/dead/list'])
+/** A proxy that responds with one of these objects to the request itself. Any other status stands for an outage. */
+const REFUSALS: ReadonlySet<number> = new Set([400, 401, 403, 407, 413, 414, 431])
+/** The routes that callers ask first, and the port that has each. If one is missing, the address is a wrong one. */
+const PORT_WITH: Readonly<Record<string, Port>> = {
+  '/info': 'nsqd HTTP',
+  '/stats': 'nsqd HTTP',
+  '/lookup': 'nsqlookupd HTTP',
+  '/nodes': 'nsqlookupd HTTP',
+  '/topics': 'nsqlookupd HTTP',
+}
 const BYTES = { 'Content-Type': 'application/octet-stream' }
 
 export interface ApiOptions {
@@ -89,17 +108,45 @@ export class Api {
       const cause = new NoAnswerError(`no answer for ${silence}`)
       throw new SourceError(`Get "${url}": ${cause.message}`, address, 0, cause)
     }
-    const text = await this.#request('Get', this.#reads, address, url, {}).catch(
-      (error: unknown) => {
-        if (this.#skipsSilent && isTimeout(error)) this.#breaker.add(address)
-        throw error
-      },
+    try {
+      const text = await this.#request('Get', this.#reads, address, url, {})
+      this.#breaker.delete(address)
+      const parse = WITH_USER_JSON.has(path)
+        ? (await import('@tsq/daemon/json')).parseJson
+        : JSON.parse
+      return this.#readJson(`Get "${url}"`, address, text, read, parse)
+    } catch (error) {
+      if (this.#skipsSilent && isTimeout(error)) this.#breaker.add(address)
+      const wanted = PORT_WITH[path]
+      throw wanted && error instanceof SourceError ? await this.explain(error, [wanted]) : error
+    }
+  }
+
+  /** If a request has failed for lack of its route, asks what the server is, and says so in the error. */
+  async explain(error: SourceError, wanted: readonly Port[]): Promise<SourceError> {
+    let found = portOfHttpError(error.cause)
+    // The web UI has pages at some of these paths.
+    if (error.serverCode === 'NOT_FOUND' || error.foreignStatus === 200)
+      found = await this.#identify(error.address)
+    if (found === undefined || wanted.some((port) => port === found.port)) return error
+    const advice = wrongPortText(error.address, found, wanted)
+    error.message = error.foreignStatus === 200 ? `${error.message}; ${advice}` : advice
+    error.isWrongPort = true
+    return error
+  }
+
+  /** Which of tsq's HTTP ports this is. Undefined if it does not tell. */
+  #identify(address: string): Promise<FoundPort | undefined> {
+    return this.#reads.request(new URL(urlOf(address, '/info', {})), { method: 'GET' }).then(
+      ({ status, text }) => portOfInfo(status, text),
+      () => undefined,
     )
-    this.#breaker.delete(address)
-    const parse = WITH_USER_JSON.has(path)
-      ? (await import('@tsq/daemon/json')).parseJson
-      : JSON.parse
-    return this.#readJson(`Get "${url}"`, address, text, read, parse)
+  }
+
+  /** Like {@link get}, for a caller that does not know yet what the server is. @throws {SourceError} */
+  async probe(address: string, path: string): Promise<Json> {
+    const text = await this.getText(address, path)
+    return this.#readJson(`Get "${urlOf(address, path, {})}"`, address, text, (json) => json)
   }
 
   /** @throws {SourceError} */
@@ -128,8 +175,9 @@ export class Api {
     } catch (error) {
       if (!(error instanceof ShapeError || error instanceof SyntaxError)) throw error
       // The message of a SyntaxError would quote the response.
-      const reason = error instanceof ShapeError ? error.message : 'it is not JSON'
-      throw new SourceError(`${description}: invalid response: ${reason}`, address, 200, error)
+      const invalid = `${description}: invalid response`
+      if (error instanceof SyntaxError) throw foreign(`${invalid}: it is not JSON`, address, 200)
+      throw new SourceError(`${invalid}: ${error.message}`, address, 200, error)
     }
   }
 
@@ -141,10 +189,10 @@ export class Api {
     body?: Uint8Array,
     headers?: Params,
   ): Promise<void> {
-    await this.#request('Post', this.#writes, address, urlOf(address, path, params), {
-      body,
-      headers,
-    })
+    const url = urlOf(address, path, params)
+    const text = await this.#request('Post', this.#writes, address, url, { body, headers })
+    // A proxy may serve its maintenance page with the status 200.
+    if (!/^(?:$|OK|\{)/.test(text)) throw foreign(`Post "${url}": ${NOT_OURS}`, address, 200)
   }
 
   close(): void {
@@ -185,14 +233,19 @@ export class Api {
         ...(body === undefined ? {} : { body }),
         ...(body instanceof Uint8Array ? { headers: { ...BYTES, ...headers } } : {}),
       })
-      .catch((error: unknown) => fail(`${verb} "${url}": ${this.#reason(error)}`, 0, error))
+      .catch((error: unknown) =>
+        fail(`${verb} "${url}": ${this.#reason(error)}${urlHint(new URL(url), error)}`, 0, error),
+      )
     if (response.status === 200) return response.text
     const code = codeIn(response.text)
     const isQuoted = this.#quotesErrors || needsExplanation(code, new URL(url).pathname)
     const reason = isQuoted ? reasonIn(response.text) : undefined
     const status = `${response.status} ${STATUS_CODES[response.status] ?? ''}`.trimEnd()
     const shown = code === undefined ? '' : ` ${JSON.stringify(JSON.stringify({ message: code }))}`
-    const message = reason ?? `got response ${status}${shown} from ${url}`
+    const got = `got response ${status}${shown} from ${url}`
+    if (errorCodeIn(response.text) === undefined && !REFUSALS.has(response.status))
+      throw foreign(`${got}; ${NOT_OURS}`, address, response.status)
+    const message = (reason ?? got) + urlHint(new URL(url), response.text)
     const hint = response.status === 401 || response.status === 403 ? this.#secretHint : ''
     throw new SourceError(message + hint, address, response.status, undefined, code)
   }
@@ -209,6 +262,13 @@ export class Api {
     if (!('syscall' in error)) return reason ?? code
     return reason === undefined ? error.message : `${error.message} (${reason})`
   }
+}
+
+const NOT_OURS = 'the response is not from nsqd or nsqlookupd'
+
+/** Whatever its status, such a response means that the server was not reached. */
+function foreign(message: string, address: string, foreignStatus: number): SourceError {
+  return Object.assign(new SourceError(message, address, 0), { foreignStatus })
 }
 
 function isTimeout(error: unknown): boolean {
@@ -233,5 +293,6 @@ function urlOf(address: string, path: string, params: Params): string {
   const query = Object.entries(params)
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
     .join('&')
-  return `${isHttps(address) ? '' : 'http://'}${address}${path}${query === '' ? '' : `?${query}`}`
+  const base = /^https?:\/\//.test(address) ? address.replace(/\/$/, '') : `http://${address}`
+  return `${base}${path}${query === '' ? '' : `?${query}`}`
 }

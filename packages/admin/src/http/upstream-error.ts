@@ -12,10 +12,14 @@ export class SourceError extends Error {
   readonly code = 'ERR_SOURCE'
   /** The server as configured or announced: `host:port`. */
   readonly address: string
-  /** The HTTP status; 0 if there was no response. */
+  /** The HTTP status; 0 if the server has not responded, even if something else has in its place. */
   readonly status: number
   /** The error code in the response, such as `TOPIC_NOT_FOUND`, if it is a known one. */
   readonly serverCode: string | undefined
+  /** The status of a response from something else, such as a proxy whose server is restarting. */
+  foreignStatus: number | undefined
+  /** Whether the address is that of another port of tsq. A retry cannot help. */
+  isWrongPort = false
 
   constructor(
     message: string,
@@ -58,10 +62,14 @@ export class UpstreamError extends Error {
     this.errors = errors
   }
 
-  /** Whether every server responded with 404. */
+  /** Whether every server has said that it does not know the name. */
   get isNotFound(): boolean {
-    return this.errors.length > 0 && this.errors.every(({ status }) => status === 404)
+    return this.errors.length > 0 && this.errors.every(isUnknownName)
   }
+}
+
+export function isUnknownName({ status, isWrongPort }: SourceError): boolean {
+  return status === 404 && !isWrongPort
 }
 
 export function linesOf(errors: readonly Error[]): string {

@@ -1,6 +1,7 @@
 // Explains the mistakes that programs make when they create a client.
 
 import { type Advice, isOptions, kindOf, warnOfArguments } from '@tsq/protocol/calls'
+import { listedAddresses } from '@tsq/protocol/values'
 
 import { ArgumentError, OptionError } from '../errors.ts'
 import type { OptionHelp } from '../options.ts'
@@ -26,7 +27,7 @@ export function checkConstructor(name: string, given: IArguments, example: strin
  * @throws {OptionError} for a value of another type.
  */
 export function addressesIn<T>(option: string, given: T | readonly T[], takesBroker = false): T[] {
-  const all = [given].flat() as T[]
+  const all = listedAddresses(given) as T[]
   for (const one of all as unknown[]) {
     const isBroker = typeof (one as { connect?: unknown } | null)?.connect === 'function'
     if (typeof one === 'string' || one instanceof URL || (isBroker && takesBroker)) continue

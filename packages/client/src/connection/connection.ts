@@ -12,11 +12,13 @@ import {
   encodeAuth,
   encodeIdentify,
   encodeNop,
+  FRAME_HEADER_BYTES,
   FRAME_TYPE_ERROR,
   FRAME_TYPE_MESSAGE,
   FRAME_TYPE_RESPONSE,
   MAGIC_V2,
   PARTITION_TAG_BYTES,
+  portOfRefusal,
   readPartitionTag,
   RESPONSE_CLOSE_WAIT,
   RESPONSE_HEARTBEAT,
@@ -38,12 +40,13 @@ import { readAuthInfo, readServerInfo, type AuthInfo, type ServerInfo } from './
 import { retryAfterPause, startTimeout } from '../timers.ts'
 import { dial } from '../transport/dial.ts'
 import { deflateLayer, snappyLayer, type Layer } from '../transport/compression.ts'
-import { FrameReader } from '../transport/frame-reader.ts'
+import { FrameReader, HTTP_RESPONSE } from '../transport/frame-reader.ts'
 import { CommandBuffer } from '../transport/command-buffer.ts'
 import { loadCodec } from '../transport/snappy-codec.ts'
 import { SocketTransport, upgradeToTls } from '../transport/socket.ts'
 import type { Transport, TransportSink } from '../transport/transport.ts'
 import { maxIdleMs, Watchdog } from './watchdog.ts'
+import { identifyHttpPort, WrongPortError } from './wrong-port.ts'
 
 /**
  * Receives what a connection reads once it is ready. Called from socket events, so it must not
@@ -169,6 +172,11 @@ export class Connection implements TransportSink {
       const failure = connection.#failure
       connection.destroy()
       signal?.throwIfAborted()
+      const found =
+        failure?.message === HTTP_RESPONSE ? await identifyHttpPort(address, signal) : undefined
+      signal?.throwIfAborted()
+      if (found !== undefined)
+        throw new WrongPortError(address.key, found, 'unexpected HTTP response: ')
       throw failure ?? error
     } finally {
       timeout.stop()
@@ -442,7 +450,12 @@ export class Connection implements TransportSink {
   }
 
   #lost(cause?: unknown): ConnectionError {
-    const text = `connection to ${this.address.key} lost`
+    // A port that expects TLS closes the connection without a response.
+    const hint =
+      this.server === undefined
+        ? " before any response; is it nsqd's TCP port (4150 by default)?"
+        : ''
+    const text = `connection to ${this.address.key} lost${hint}`
     return new ConnectionError('ERR_CONNECTION_LOST', text, { address: this.address.key, cause })
   }
 
@@ -497,7 +510,13 @@ export class Connection implements TransportSink {
     this.#reader.stop()
     if (type === FRAME_TYPE_RESPONSE) waiter?.resolve(text)
     else if (type === FRAME_TYPE_ERROR) waiter?.reject(new ServerError(text, this.address.key))
-    else waiter?.reject(this.#unexpected('the handshake', `a frame of type ${type}`))
+    else waiter?.reject(this.#foreignFrame(type, buffer.subarray(start - FRAME_HEADER_BYTES, end)))
+  }
+
+  #foreignFrame(type: number, frame: Buffer): PeerError {
+    const found = portOfRefusal(frame)
+    if (found !== undefined) return new WrongPortError(this.address.key, found)
+    return this.#unexpected('the handshake', `a frame of type ${type}`)
   }
 
   #onRareResponse(data: Buffer, handler: ConnectionHandler): void {

@@ -185,9 +185,9 @@ export type ConsumerOptions<Data = unknown> = GivenConsumerOptions & {
    */
   readonly schema?: Schema<unknown, Data> | undefined
   /** nsqd to connect to directly: `host:port` or a broker in this process, or several. */
-  readonly nsqd?: string | EmbeddedNsqd | readonly (string | EmbeddedNsqd)[] | undefined
+  readonly nsqd?: string | URL | EmbeddedNsqd | readonly (string | URL | EmbeddedNsqd)[] | undefined
   /** nsqlookupd to discover the topic's nsqd from: `host:port` or a URL, or several. */
-  readonly lookupd?: string | readonly string[] | undefined
+  readonly lookupd?: string | URL | readonly (string | URL)[] | undefined
   /**
    * Called for a message that has exceeded `maxAttempts`. When it resolves (or returns), the
    * message is finished. When it rejects (or throws), the message is requeued, as after a failed

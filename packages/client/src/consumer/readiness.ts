@@ -8,13 +8,15 @@
 import { asError, isEphemeralName } from '@tsq/protocol'
 
 import { onAbort } from '../abort.ts'
-import { ConnectionError, LookupError } from '../errors.ts'
+import { WrongLookupdError, WrongPortError } from '../connection/wrong-port.ts'
+import { ConnectionError } from '../errors.ts'
 import {
   type Listing,
   type LookupRequest,
   type LookupTarget,
   lookUpListing,
   lookUpNodes,
+  UnknownTopicError,
 } from '../lookup/lookup.ts'
 import { startTimeout } from '../timers.ts'
 
@@ -78,6 +80,9 @@ export class Readiness {
 
   onError(error: Error): void {
     this.#lastError = error
+    // The consumer must subscribe at every node that the program has named.
+    if (error instanceof WrongPortError && this.#settings.configured().includes(error.address!))
+      this.abort(error)
   }
 
   #pause(ms: number): Promise<void> {
@@ -155,7 +160,9 @@ export class Readiness {
     const all = Promise.all(
       requests.map((one) => one.catch((error: unknown) => this.onError(asError(error)))),
     )
-    await Promise.any(requests).catch(() => undefined)
+    await Promise.any(requests).catch(({ errors }: AggregateError) => {
+      if (errors.every((one) => one instanceof WrongLookupdError)) this.abort(errors[0])
+    })
     let timer: NodeJS.Timeout | undefined
     await Promise.race([all, new Promise((resolve) => (timer = setTimeout(resolve, MAX_PAUSE_MS)))])
     clearTimeout(timer)
@@ -173,7 +180,7 @@ export function lookUpAllNodes(
 }
 
 function emptyIfUnknown(error: unknown): Listing {
-  if (error instanceof LookupError && error.status === 404) return { nodes: [], channels: [] }
+  if (error instanceof UnknownTopicError) return { nodes: [], channels: [] }
   throw error
 }
 

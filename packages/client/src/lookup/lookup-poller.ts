@@ -2,8 +2,8 @@
 
 import { asError } from '@tsq/protocol'
 
-import { LookupError } from '../errors.ts'
-import type { LookupTarget } from './lookup.ts'
+import { WrongLookupdError } from '../connection/wrong-port.ts'
+import { type LookupTarget, UnknownTopicError } from './lookup.ts'
 import { LookupNames, type Resolve } from './lookup-names.ts'
 
 /** The waits between the polls that follow the loss of a node. They cover about a minute. */
@@ -19,13 +19,15 @@ export interface PollerSettings {
   lookUp(lookupd: LookupTarget, signal: AbortSignal): Promise<string[]>
   /** Called with the addresses that any of them lists, without duplicates. */
   onNodes(addresses: string[]): void
-  /** Called for every failure but 404. */
+  /** Called for every failure but an unknown topic. */
   onError(error: Error): void
   /** Resolves nsqlookupd host names; the system resolver by default. */
   readonly resolve?: Resolve
 }
 
 export class LookupPoller {
+  /** Set if, in the last poll, every address was that of another port of tsq. */
+  wrongPort: Error | undefined
   readonly #settings: PollerSettings
   /**
    * The last response of each nsqlookupd, by URL and then by IP address. Kept while it is
@@ -132,8 +134,12 @@ export class LookupPoller {
 
   async #round(): Promise<void> {
     if (this.#aborter.signal.aborted) return
-    await Promise.all([...this.#lookupds.values()].map((lookupd) => this.#queryAll(lookupd)))
+    const queries = [...this.#lookupds.values()].map((lookupd) => this.#queryAll(lookupd))
+    const outcomes = (await Promise.all(queries)).flat()
     if (this.#aborter.signal.aborted) return
+    this.wrongPort = outcomes.every((one) => one instanceof WrongLookupdError)
+      ? outcomes[0]
+      : undefined
     const responses = [...this.#responses.values()].flatMap((byAddress) => [...byAddress.values()])
     const found = [...new Set(responses.flat())]
     try {
@@ -147,9 +153,9 @@ export class LookupPoller {
    * Queries every address of a name. The response from an address that is no longer in DNS is kept
    * until one of the new addresses responds, so a failed lookup loses no nodes.
    */
-  async #queryAll(lookupd: URL): Promise<void> {
+  async #queryAll(lookupd: URL): Promise<(Error | undefined)[]> {
     const targets = await this.#names.targetsOf(lookupd, this.#aborter.signal)
-    if (this.#aborter.signal.aborted || !this.#lookupds.has(lookupd.href)) return
+    if (this.#aborter.signal.aborted || !this.#lookupds.has(lookupd.href)) return []
     const before = this.#responses.get(lookupd.href)
     const responses = new Map<string, string[]>()
     this.#responses.set(lookupd.href, responses)
@@ -157,25 +163,30 @@ export class LookupPoller {
       const known = before?.get(ip)
       if (known !== undefined) responses.set(ip, known)
     }
-    const responded = await Promise.all(targets.map((target) => this.#queryOne(target, responses)))
-    if (before === undefined || responses.size > 0 || responded.includes(true)) return
+    const failures = await Promise.all(targets.map((target) => this.#queryOne(target, responses)))
+    if (before === undefined || responses.size > 0 || failures.includes(undefined)) return failures
     if (this.#responses.get(lookupd.href) === responses) this.#responses.set(lookupd.href, before)
+    return failures
   }
 
-  /** @returns whether it responded, even with 404 for an unknown topic. */
-  async #queryOne(target: LookupTarget, responses: Map<string, string[]>): Promise<boolean> {
+  /** @returns why it has failed; undefined if it responded, even that it does not know the topic. */
+  async #queryOne(
+    target: LookupTarget,
+    responses: Map<string, string[]>,
+  ): Promise<Error | undefined> {
     const { ip = '' } = target
     try {
       responses.set(ip, await this.#settings.lookUp(target, this.#aborter.signal))
-      return true
-    } catch (error) {
-      if (this.#aborter.signal.aborted) return false
-      if (error instanceof LookupError && error.status === 404) {
+      return undefined
+    } catch (thrown) {
+      const error = asError(thrown)
+      if (this.#aborter.signal.aborted) return error
+      if (error instanceof UnknownTopicError) {
         responses.delete(ip)
-        return true
+        return undefined
       }
-      this.#settings.onError(asError(error))
-      return false
+      this.#settings.onError(error)
+      return error
     }
   }
 }

@@ -5,10 +5,20 @@ import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import { isIP } from 'node:net'
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
-import { asError, isObject, secretHint } from '@tsq/protocol'
+import {
+  asError,
+  errorCodeIn,
+  isObject,
+  portOfHttpError,
+  portOfInfo,
+  secretHint,
+  urlHint,
+} from '@tsq/protocol'
 import { withTrust } from '@tsq/protocol/tls'
+import { LOOKUPD_HTTP, shownAddress } from '@tsq/protocol/values'
 import { onAbort } from '../abort.ts'
-import { addressKey } from '../connection/address.ts'
+import { addressKey, checkedAddress } from '../connection/address.ts'
+import { WrongLookupdError } from '../connection/wrong-port.ts'
 import { ArgumentError, LookupError } from '../errors.ts'
 import { parseObject } from '../json.ts'
 import { retryAfterPause, startTimeout } from '../timers.ts'
@@ -31,20 +41,20 @@ const httpsAgent = new HttpsAgent({ maxSockets: 4 })
  *
  * @throws {ArgumentError} `ERR_ADDRESS`, for example for an address without a port.
  */
-export function parseLookupdAddress(text: string): URL {
-  const full = /^https?:\/\//.test(text) ? text : `http://${text}`
-  let url: URL
-  try {
-    url = new URL(full)
-  } catch {
-    throw new ArgumentError(
-      'ERR_ADDRESS',
-      `nsqlookupd address ${JSON.stringify(text)} is not a valid URL`,
-    )
+export function parseLookupdAddress(given: string | URL): URL {
+  const text = checkedAddress('lookupd', given, LOOKUPD_HTTP)
+  const isUrl = text.includes('://')
+  const full = isUrl ? text : `http://${text}`
+  const refuse = (example: string, reason: string): never => {
+    const problem = `must be host:port or a URL, such as ${example}, not ${shownAddress(text)}`
+    throw new ArgumentError('ERR_ADDRESS', `lookupd ${problem}: ${reason}`)
   }
-  if (full === text || url.port !== '' || full.includes(':80')) return url
-  throw new ArgumentError('ERR_ADDRESS', `nsqlookupd address ${JSON.stringify(text)}: missing port`)
+  if (!URL.canParse(full)) return refuse('127.0.0.1:4161', 'invalid host')
+  return isUrl || /:\d+$/.test(text) ? new URL(full) : refuse(`${text}:4161`, 'missing port')
 }
+
+/** nsqlookupd itself has said that no node has the topic. */
+export class UnknownTopicError extends LookupError {}
 
 /** One nsqlookupd instance. */
 export interface LookupTarget {
@@ -65,7 +75,7 @@ export interface LookupRequest {
 /**
  * Queries one nsqlookupd for the addresses of the nsqd that have a topic.
  *
- * @throws {LookupError} with status 404 for an unknown topic, which is normal for a new one.
+ * @throws {LookupError} which is an {@link UnknownTopicError} for a topic that is still new.
  */
 export async function lookUpTopic(
   lookupd: LookupTarget,
@@ -115,14 +125,19 @@ async function queryNodes(
   const { status, text } = await retryAfterPause(() => get(url, lookupd.ip, request))
   const address = lookupd.ip === undefined ? url.host : `${url.host} (${lookupd.ip})`
   if (status !== 200) {
-    const shown = text.slice(0, 200)
-    throw new LookupError(`${shownUrl(url)} returned ${status} ${shown}`, { address, status })
+    const code = errorCodeIn(text)
+    if (code === 'NOT_FOUND') await checkPort(lookupd, request, status)
+    const shown = `${shownUrl(url)} returned ${status} ${text.slice(0, 200).trim()}`
+    if (code === 'TOPIC_NOT_FOUND') throw new UnknownTopicError(shown, { address, status })
+    const foreign = code === undefined ? ", which is not nsqlookupd's response" : ''
+    throw new LookupError(shown + (urlHint(url, text) || foreign), { address, status })
   }
   const response = parseObject(text)
   // Before NSQ 1.0 the response was wrapped in { status_code, status_txt, data }.
   const data = isObject(response?.['data']) ? response['data'] : response
   const nodes = data?.['producers']
   if (!Array.isArray(nodes)) {
+    await checkPort(lookupd, request, status)
     throw new LookupError(`${shownUrl(url)} returned no list of producers`, { address, status })
   }
   const wanted = nodes
@@ -133,6 +148,21 @@ async function queryNodes(
     nodes: wanted.flatMap(nodeAddress),
     channels: Array.isArray(channels) ? channels : undefined,
   }
+}
+
+/** Asks a server that lacks the route what it is. @throws {WrongLookupdError} if it is another program of tsq. */
+async function checkPort(
+  { url, ip }: LookupTarget,
+  request: LookupRequest,
+  status: number,
+): Promise<void> {
+  // If this fails too, the caller reports the first failure.
+  const info = await get(new URL('/info', url), ip, request).catch(() => undefined)
+  const found = info && portOfInfo(info.status, info.text)
+  if (found === undefined || found.port === 'nsqlookupd HTTP') return
+  // An nsqd that gossips has the standard routes, so only the path may be wrong.
+  if (found.port === 'nsqd HTTP' && !/^\/(?:lookup|nodes)?$/.test(url.pathname)) return
+  throw new WrongLookupdError(url.host, found, status)
 }
 
 /** The URL for error messages, without credentials or other query parameters. */
@@ -201,9 +231,11 @@ async function get(
     return { status: response.statusCode ?? 0, text: await readAll(response) }
   } catch (thrown) {
     const cause = asError(signal.aborted ? signal.reason : thrown)
+    const found = portOfHttpError(cause)
+    if (found !== undefined) throw new WrongLookupdError(url.host, found)
     const at = ip === undefined ? '' : ` at ${ip}`
     const hint = 'code' in cause && cause.code === 'ERR_INVALID_CHAR' ? secretHint(token) : ''
-    const text = `request to ${shownUrl(url)}${at} failed: ${cause.message}${hint}`
+    const text = `request to ${shownUrl(url)}${at} failed: ${cause.message.trim()}${hint}${urlHint(url, cause)}`
     throw new LookupError(text, { address: url.host, cause })
   } finally {
     timeout.stop()

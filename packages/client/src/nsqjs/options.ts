@@ -1,5 +1,13 @@
 // Converts nsqjs options to this client's, and validates them with nsqjs's error messages.
 
+import {
+  type AddressUse,
+  listedAddresses,
+  LOOKUPD_HTTP,
+  NSQD_TCP,
+  readAddress,
+} from '@tsq/protocol/values'
+
 import { inspect } from 'node:util'
 import type { GivenConnectionOptions } from '../connection/connection-options.ts'
 import type { GivenConsumerOptions } from '../consumer/consumer-options.ts'
@@ -127,14 +135,21 @@ export function connectionOptionsOf(given: ConnectionConfigOptions): GivenConnec
   }
 }
 
-function listOf(name: string, value: unknown, kind: string, isGood: RegExp): string[] {
+/** The error is nsqjs's own, with an explanation for a URL. */
+function listOf(name: string, value: unknown, kind: string, use: AddressUse): string[] {
   if (value === undefined || value === null) return []
-  const list: unknown[] = Array.isArray(value) ? value : [value]
-  const good = list.filter((item): item is string => typeof item === 'string' && isGood.test(item))
-  if (good.length === 0 || good.length < list.length) {
-    throw new Error(`${name} must be a list of addresses ${kind}`)
+  const refuse = (problem?: string): never => {
+    const detail = problem === undefined ? '' : `; each ${problem}`
+    throw new Error(`${name} must be a list of addresses ${kind}${detail}`)
   }
-  return good
+  const list = listedAddresses<unknown>(value)
+  if (list.length === 0) refuse()
+  return list.map((item) => {
+    if (typeof item !== 'string') return refuse()
+    const { address, problem } = readAddress(item, use)
+    if (problem === undefined && /^https?:\/\/|:\d+$/.test(address)) return address
+    return refuse(item.includes('://') ? problem : undefined)
+  })
 }
 
 export interface ReaderSettings {
@@ -147,12 +162,12 @@ export interface ReaderSettings {
 /** @throws {Error} with nsqjs's own message. */
 export function readerSettingsOf(given: ReaderConnectionConfigOptions): ReaderSettings {
   const connection = connectionOptionsOf(given)
-  const nsqd = listOf('nsqdTCPAddresses', given.nsqdTCPAddresses, "'host:port'", /^[^\s]+:\d+$/)
+  const nsqd = listOf('nsqdTCPAddresses', given.nsqdTCPAddresses, "'host:port'", NSQD_TCP)
   const lookupd = listOf(
     'lookupdHTTPAddresses',
     given.lookupdHTTPAddresses,
     "'host:port' or HTTP/HTTPS URI",
-    /^(https?:\/\/\S+|[^\s]+:\d+)/,
+    LOOKUPD_HTTP,
   )
   if (nsqd.length + lookupd.length === 0) {
     throw new Error('Need to provide either nsqdTCPAddresses or lookupdHTTPAddresses')

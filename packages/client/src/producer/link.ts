@@ -8,6 +8,7 @@ import { reconnectDelayMs } from '../backoff.ts'
 import type { Address } from '../connection/address.ts'
 import type { Extensions } from '../connection/connection-options.ts'
 import { Connection } from '../connection/connection.ts'
+import { WrongPortError } from '../connection/wrong-port.ts'
 import { disconnectChannel } from '../diagnostics.ts'
 import type { NsqError } from '../errors.ts'
 import type { Reporter } from '../reporter.ts'
@@ -42,6 +43,8 @@ export class Link {
   state: Destination['state'] = 'idle'
   /** Set while connected. */
   pipeline: Pipeline | undefined
+  /** Set if the last attempt to connect has found another port of tsq at this address. */
+  wrongPort: Error | undefined
   readonly #target: Address
   readonly #host: LinkHost
   readonly #aborter = new AbortController()
@@ -139,6 +142,7 @@ export class Link {
     const host = this.#host
     const wasDown = this.#failures > 0
     this.#failures = 0
+    this.wrongPort = undefined
     this.#endGrace()
     this.state = 'connected'
     this.#keepsConnected = true
@@ -163,6 +167,7 @@ export class Link {
 
   #onConnectFailed(error: Error): void {
     this.#failures++
+    this.wrongPort = error instanceof WrongPortError ? error : undefined
     this.#isWanted = false
     this.#checkedAt = performance.now()
     this.#endGrace()

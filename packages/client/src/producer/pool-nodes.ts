@@ -30,7 +30,7 @@ export class PoolNodes {
   isDiscovered: boolean
   readonly #options: PoolSettings
   readonly #host: PoolNodesHost
-  readonly #named: readonly string[]
+  #named: readonly string[]
   readonly #poller: LookupPoller | undefined
   /** For each unlisted node, how many responses have lacked it since it was last listed. */
   readonly #misses = new WeakMap<Link, number>()
@@ -65,6 +65,21 @@ export class PoolNodes {
   stop(): void {
     this.#poller?.stop()
     clearTimeout(this.#urgentTimer)
+  }
+
+  /** Set if every address of the pool leads to a wrong port, so that a publish would wait in vain. */
+  get wrongPort(): Error | undefined {
+    if (this.links.some((link) => link.wrongPort === undefined)) return undefined
+    return this.#poller === undefined ? this.links[0]?.wrongPort : this.#poller.wrongPort
+  }
+
+  /** Replaces the one nsqd of a pool without nsqlookupd. Waiting publishes go to the new address. */
+  moveTo(address: string): void {
+    const former = this.links
+    this.#named = [address]
+    this.links = []
+    this.#add(this.#named)
+    for (const link of former) link.retire()
   }
 
   /** Call it when a publish has to wait. */

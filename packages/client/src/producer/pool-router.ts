@@ -63,8 +63,12 @@ export class PoolRouter implements Router {
     return link
   }
 
+  get wrongPort(): Error | undefined {
+    return this.#nodes.wrongPort
+  }
+
   refusalOf(publish: Publish, link: Link | undefined): Error | undefined {
-    if (link?.pipeline === undefined) return undefined
+    if (link?.pipeline === undefined) return this.wrongPort
     // What is diverted to the gateway is within one node's limits, and must not take the room of
     // the gateway's own keys.
     const nodes = link === this.#gateway.link ? 2 : 1
@@ -128,6 +132,7 @@ export class PoolRouter implements Router {
 
   onChange(link: Link, change: LinkChange): void {
     if (link.pipeline === undefined) this.#gateway.onDisconnected(link)
+    if (link.wrongPort !== undefined) this.#wake()
     // Nodes often return together, as after a network outage. The first must not get the keys of
     // the others.
     if (change.kind !== 'connected' || !change.wasDown) return

@@ -28,9 +28,9 @@ import { SendQueue } from './send-queue.ts'
  */
 export type ProducerPoolOptions = GivenPoolOptions & {
   /** nsqd to publish to: `host:port`, or several. */
-  readonly nsqd?: string | readonly string[] | undefined
+  readonly nsqd?: string | URL | readonly (string | URL)[] | undefined
   /** nsqlookupd to discover nsqd from: `host:port` or a URL, or several. */
-  readonly lookupd?: string | readonly string[] | undefined
+  readonly lookupd?: string | URL | readonly (string | URL)[] | undefined
 }
 
 /**
@@ -112,6 +112,11 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
       address,
       isConnected: state === 'connected',
     }))
+  }
+
+  /** Replaces the one nsqd of a pool without nsqlookupd. @internal */
+  moveTo(nsqd: string): void {
+    this.#nodes.moveTo(nsqd)
   }
 
   /** Counters over all nsqd. A message that is retried counts once. */

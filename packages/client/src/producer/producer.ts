@@ -28,7 +28,7 @@ import { SingleRouter } from './single-router.ts'
  */
 export type ProducerOptions = GivenProducerOptions & {
   /** `host:port` of the nsqd, the path of its unix socket, or a broker in this process. */
-  readonly nsqd: string | EmbeddedNsqd
+  readonly nsqd: string | URL | EmbeddedNsqd
 }
 
 /**

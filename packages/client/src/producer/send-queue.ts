@@ -59,6 +59,8 @@ export interface Router {
   mayRetry?(publish: Publish, link: Link, error: Error): boolean
   /** Whether to give up an nsqd whose fast heartbeats have been missing for this long. */
   isLost?(silentMs: number): boolean
+  /** If set, waiting publishes fail with it. */
+  readonly wrongPort?: Error | undefined
   onChange(link: Link, change: LinkChange): void
   /** The queue is closing its links. */
   onClose(error: ClosedError): void
@@ -219,6 +221,8 @@ export class SendQueue implements LinkHost {
       else this.#send(publish, link)
     }
     this.#isDispatching = false
+    const { wrongPort } = this.#router
+    if (wrongPort !== undefined) this.rejectWaiting(wrongPort)
     if (this.#pending.isFlushing) this.#flushBatches()
   }
 

@@ -9,6 +9,7 @@ export type FrameSink = (type: number, buffer: Buffer, start: number, end: numbe
 
 /** `HTTP` read as a frame size: the peer speaks HTTP. */
 const HTTP_AS_SIZE = 0x48545450
+export const HTTP_RESPONSE = 'unexpected HTTP response, an nsqd TCP endpoint is required'
 const FIRST_ROOM_BYTES = 65_536
 const EMPTY = Buffer.alloc(0)
 
@@ -114,9 +115,7 @@ export class FrameReader {
   #sizeAt(source: Buffer, at: number): number {
     const size = readInt32(source, at)
     if (size >= FRAME_TYPE_BYTES && size <= this.#maxFrameBytes) return size
-    if (size === HTTP_AS_SIZE) {
-      throw new PeerError('unexpected HTTP response, an nsqd TCP endpoint is required')
-    }
+    if (size === HTTP_AS_SIZE) throw new PeerError(HTTP_RESPONSE)
     throw new PeerError(
       `frame size ${size} is not within ${FRAME_TYPE_BYTES}-${this.#maxFrameBytes}`,
     )

@@ -171,7 +171,7 @@ void test('queries every nsqlookupd and merges the results', async () => {
   await subscribed(two)
   assert.equal(one.sessions.length + two.sessions.length, 2)
   assert.equal(errors.length, 1)
-  assert.match(String(errors[0]?.message), /returned 500 no$/)
+  assert.match(String(errors[0]?.message), /returned 500 no, which is not nsqlookupd's response$/)
   const [request] = first.requests
   assert.equal(request?.url, '/lookup?topic=t')
   assert.equal(request.headers['accept'], 'application/vnd.nsq; version=1.0')

@@ -4,7 +4,12 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { LookupError } from '../../src/errors.ts'
-import { lookUpTopic, parseLookupdAddress, type LookupTarget } from '../../src/lookup/lookup.ts'
+import {
+  lookUpTopic,
+  parseLookupdAddress,
+  type LookupTarget,
+  UnknownTopicError,
+} from '../../src/lookup/lookup.ts'
 import { LookupPoller } from '../../src/lookup/lookup-poller.ts'
 import { TEST_CERT, TEST_KEY } from '@tsq/testing'
 
@@ -41,7 +46,7 @@ function makePoller(lookupds: readonly string[]) {
 }
 
 function unknownTopic(): LookupError {
-  return new LookupError('404', { address: '', status: 404 })
+  return new UnknownTopicError('404', { address: '', status: 404 })
 }
 
 /** Lets all pending requests complete. */

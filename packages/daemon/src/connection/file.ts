@@ -2,12 +2,21 @@
 
 import path from 'node:path'
 
+import { type AddressUse, LOOKUPD_HTTP, NSQD_TCP, readAddress } from '@tsq/protocol/values'
+
+import { addressList } from '../options/addresses.ts'
 import { ConfigError, readConfigFile } from '../options/config-file.ts'
-import { addressList, text } from '../options/kinds.ts'
+import { text } from '../options/kinds.ts'
 import type { Option } from '../options/option.ts'
 import { type OptionsOf, withDefaults } from '../options/table.ts'
 
-const list = (flag: string): Option<readonly string[]> => addressList({ flag, doc: '' })
+/** An invalid address is left to the option that it fills, since a command uses only some of them. */
+const list = (flag: string, use?: AddressUse): Option<readonly string[]> =>
+  addressList({
+    flag,
+    doc: '',
+    use: (written) => ({ address: use ? readAddress(written, use).address : written }),
+  })
 const word = (flag: string): Option<string> => text({ flag, default: '', doc: '' })
 
 const FILES = {
@@ -18,8 +27,8 @@ const FILES = {
 }
 
 const KEYS = {
-  lookupds: list('lookupd-http-addresses'),
-  nsqdTcp: list('nsqd-tcp-addresses'),
+  lookupds: list('lookupd-http-addresses', LOOKUPD_HTTP),
+  nsqdTcp: list('nsqd-tcp-addresses', NSQD_TCP),
   others: list('other-addresses'),
   nats: list('replicate-to'),
   clusterName: word('cluster-name'),
@@ -55,5 +64,6 @@ function hostPortOf(address: string): string {
   return address
     .replace(/^\w+:\/\//, '')
     .replace(/\/.*/, '')
+    .replace(/:80$/, '')
     .toLowerCase()
 }

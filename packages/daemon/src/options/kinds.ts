@@ -4,7 +4,6 @@ import { parseBoolean, parseDuration, parseInteger, parseSize } from '@tsq/proto
 
 import { formatGoDuration } from '../go/duration.ts'
 import { goQuote, parseGoFloat, parseGoInteger } from '../go/scalars.ts'
-import { splitAddresses } from './addresses.ts'
 import { describe, OptionValueError, showValue } from './option.ts'
 import type { Option, OptionDescription } from './option.ts'
 
@@ -204,26 +203,6 @@ export function textList(
     problem: (value) => (isTextList(value) ? spec.check?.(value) : 'must be an array of strings'),
     format: (value) => value.join(','),
   }
-}
-
-/** Several addresses or URLs. Like `textList`, but every value may be a comma-separated list. */
-export function addressList(spec: Parameters<typeof textList>[0]): Option<readonly string[]> {
-  const base = textList(spec)
-  return {
-    ...base,
-    parse: splitAddresses,
-    fromConfig: (value) =>
-      (typeof value === 'string' && value !== '' ? [value] : base.fromConfig(value)).flatMap(
-        splitAddresses,
-      ),
-    problem: (value) => base.problem(value) ?? barePortProblem(value as readonly string[]),
-  }
-}
-
-/** A URL parser would take the number for an IPv4 address. */
-function barePortProblem(addresses: readonly string[]): string | undefined {
-  const port = addresses.find((address) => /^\d+$/.test(address))
-  return port && `must be host:port, such as 127.0.0.1:${port}, not "${port}"`
 }
 
 /** Several numbers: the flag is repeated or has commas, the file holds an array or such a string. */

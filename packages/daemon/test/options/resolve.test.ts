@@ -6,10 +6,9 @@ import { test } from 'node:test'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import { splitAddresses } from '../../src/options/addresses.ts'
+import { addressList, splitAddresses } from '../../src/options/addresses.ts'
 import { environmentName } from '../../src/options/environment.ts'
 import {
-  addressList,
   boolean,
   duration,
   float,
@@ -28,7 +27,7 @@ const table = {
   bytes: size({ flag: 'bytes', default: 0, doc: '' }),
   factor: float({ flag: 'factor', default: 0, doc: '' }),
   snappy: boolean({ flag: 'snappy', default: true, doc: '' }),
-  peers: addressList({ flag: 'peer', doc: '' }),
+  peers: addressList({ flag: 'peer', use: { protocol: 'http', usualPort: 80 }, doc: '' }),
   headers: textList({ flag: 'header', doc: '' }),
   topics: tables({ flag: 'topics', doc: '' }),
 }
@@ -164,7 +163,7 @@ test('address lists split between addresses only', () => {
 })
 
 test('a port alone is not an address', () => {
-  const peers = addressList({ flag: 'peer', doc: '' })
+  const peers = addressList({ flag: 'peer', use: { protocol: 'http', usualPort: 80 }, doc: '' })
   assert.equal(peers.problem(['a:4151', 'node1', 'http://a/']), undefined)
   assert.equal(
     peers.problem(['a:4151', '4151']),

@@ -4,7 +4,6 @@ import {
   HttpError,
   type HttpReply,
   type HttpRequest,
-  isHostPort,
   LOG_LEVEL_NUMBERS,
   logLevelIn,
   maskSecrets,
@@ -12,6 +11,7 @@ import {
   type Route,
   tlsRequiredBy,
 } from '@tsq/daemon'
+import { LOOKUPD_TCP } from '@tsq/protocol/values'
 
 import { effectiveLimits } from '../options/time-limits.ts'
 import { nsqdOptions } from '../options/options.ts'
@@ -101,7 +101,7 @@ function change(nsqd: HttpHost, { params, body }: HttpRequest): void {
       nsqd.logger.level = logLevelIn(body)
       break
     case 'nsqlookupd_tcp_addresses':
-      nsqd.lookupds.addresses = addressesIn(body, isHostPort)
+      nsqd.lookupds.addresses = addressesIn(body, LOOKUPD_TCP)
       nsqd.logger.info(`nsqlookupd addresses are now [${nsqd.lookupds.addresses.join(' ')}]`)
       break
     default:

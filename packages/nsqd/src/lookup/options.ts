@@ -1,6 +1,6 @@
 import type { SecureContextOptions } from 'node:tls'
 
-import { addressList, boolean, isHostPort, loadClientTls, text } from '@tsq/daemon'
+import { addressList, boolean, loadClientTls, text } from '@tsq/daemon'
 
 const DISCOVERY = 'Discovery'
 
@@ -10,10 +10,6 @@ export const lookupOptions = {
     flag: 'lookupd-tcp-address',
     key: 'nsqlookupd_tcp_addresses',
     group: DISCOVERY,
-    check: (addresses) => {
-      const bad = addresses.find((address) => !isHostPort(address))
-      return bad === undefined ? undefined : `must be host:port, not ${JSON.stringify(bad)}`
-    },
     doc: 'nsqlookupd to register with, as host:port; every address that the host name resolves to is used',
   }),
   lookupdTls: boolean({

@@ -7,7 +7,7 @@ import {
   type Topic,
 } from '@tsq/broker'
 import { backoffMs, type HttpClient } from '@tsq/daemon'
-import { formatDuration, isObject } from '@tsq/protocol'
+import { errorCodeIn, formatDuration, isObject } from '@tsq/protocol'
 
 import {
   type Answer,
@@ -171,10 +171,10 @@ export class PeerSettings {
           throw error
         })
       this.#silent.delete(address)
-      if (status !== 200 && status !== 404) throw new Error(`status ${status}`)
-      const json = parsed(text)
-      if (status === 404) return { missing: json['message'] ?? 'NOT_FOUND' }
-      return json
+      const missing = status === 404 ? errorCodeIn(text) : undefined
+      if (missing !== undefined) return { missing }
+      if (status !== 200) throw new Error(`status ${status}`)
+      return parsed(text)
     }
     let json = await get('/topic/settings/copy')
     // Earlier releases have only the route that shows the settings.

@@ -1,5 +1,11 @@
 import { hostPort, type HttpClient } from '@tsq/daemon'
-import { type ChannelName, isEphemeralName, parseChannelName, type TopicName } from '@tsq/protocol'
+import {
+  type ChannelName,
+  errorCodeIn,
+  isEphemeralName,
+  parseChannelName,
+  type TopicName,
+} from '@tsq/protocol'
 
 import type { LookupdInfo } from './lookupd-info.ts'
 
@@ -15,6 +21,11 @@ function urlOf({ info, wantsTls }: LookupdApi, path: string): URL {
   const isSecure = wantsTls && info.httpsPort > 0
   const host = hostPort(info.broadcastAddress, isSecure ? info.httpsPort : info.httpPort)
   return new URL(`${isSecure ? 'https' : 'http'}://${host}${path}`)
+}
+
+/** A proxy's 404 says nothing about what nsqlookupd has. */
+function isNotFound(status: number, text: string): boolean {
+  return status === 404 && errorCodeIn(text) !== undefined
 }
 
 async function getJson({ client, signal }: LookupdApi, url: URL): Promise<unknown> {
@@ -83,7 +94,7 @@ export async function deleteName(
     const url = urlOf(api, path)
     url.search = new URLSearchParams({ topic, ...(channel && { channel }) }).toString()
     const { status, text } = await api.client.request(url, { method, signal: api.signal })
-    if (status === 200 || status === 404) return status === 200
+    if (status === 200 || isNotFound(status, text)) return status === 200
     throw new Error(`${url.href} returned ${status} ${text.slice(0, 200)}`)
   }
   const isKnown =
@@ -105,7 +116,7 @@ export async function forgetNode(api: LookupdApi, node: string): Promise<boolean
   url.searchParams.set('node', node)
   const { status, text } = await api.client.request(url, { method: 'POST', signal: api.signal })
   // An nsqlookupd without the route remembers no nodes.
-  if (status === 404) return false
+  if (isNotFound(status, text)) return false
   if (status !== 200) throw new Error(`${url.href} returned ${status} ${text.slice(0, 200)}`)
   return (JSON.parse(text) as { found?: unknown }).found === true
 }
@@ -120,7 +131,7 @@ export async function queryDeparted(api: LookupdApi, topic: string | undefined):
   if (topic !== undefined) url.searchParams.set('topic', topic)
   const { status, text } = await api.client.request(url, { method: 'GET', signal: api.signal })
   // An nsqlookupd without the route remembers no nodes.
-  if (status === 404) return []
+  if (isNotFound(status, text)) return []
   if (status !== 200) throw new Error(`${url.href} returned ${status} ${text.slice(0, 200)}`)
   return (JSON.parse(text) as { departed: { node: string }[] }).departed.map(({ node }) => node)
 }

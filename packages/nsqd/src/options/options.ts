@@ -12,11 +12,14 @@ import {
   connectionBytesOption,
   defineOptions,
   duration,
+  hostOption,
   integer,
   isSpecificAddress,
+  listenAddress,
   logOptions,
   maskSecrets,
   type OptionsOf,
+  readUrlOrAddress,
   size,
   text,
   textList,
@@ -48,21 +51,21 @@ const MAX_PORT = 65_535
 export const nsqdOptions = defineOptions({
   ...logOptions('nsqd'),
 
-  tcpAddress: text({
+  tcpAddress: listenAddress({
     flag: 'tcp-address',
     restricts: isSpecificAddress,
     default: '0.0.0.0:4150',
     group: LISTENING,
     doc: 'address to listen on for TCP clients: host:port or a Unix socket path',
   }),
-  httpAddress: text({
+  httpAddress: listenAddress({
     flag: 'http-address',
     restricts: isSpecificAddress,
     default: '0.0.0.0:4151',
     group: LISTENING,
     doc: 'address to listen on for HTTP clients; empty to disable',
   }),
-  broadcastAddress: text({
+  broadcastAddress: hostOption({
     flag: 'broadcast-address',
     default: os.hostname(),
     defaultText: 'the host name',
@@ -326,6 +329,7 @@ export const nsqdOptions = defineOptions({
 
   authHttpAddresses: addressList({
     flag: 'auth-http-address',
+    use: readUrlOrAddress,
     restricts: true,
     key: 'auth_http_addresses',
     group: AUTH,

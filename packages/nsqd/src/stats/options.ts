@@ -3,8 +3,8 @@ import {
   duration,
   floatList,
   integer,
-  isHostPort,
   type Option,
+  serverAddress,
   size,
   text,
 } from '@tsq/daemon'
@@ -15,11 +15,11 @@ const MAX_PACKET_BYTES = 65_507
 
 /** The options for statsd, Prometheus, latency percentiles and the debug routes. */
 export const statisticsOptions = {
-  statsdAddress: text({
+  statsdAddress: serverAddress({
     flag: 'statsd-address',
+    use: { protocol: 'tcp', usualPort: 8125 },
     default: '',
     group: GROUP,
-    check: (address) => (address === '' || isHostPort(address) ? undefined : 'must be host:port'),
     doc: 'UDP host:port of a statsd server to push metrics to; empty to disable',
   }),
   statsdIntervalMs: duration({

@@ -4,6 +4,7 @@ import {
   boolean,
   integer,
   isSpecificAddress,
+  listenAddress,
   text,
   tlsOptions as sharedTlsOptions,
 } from '@tsq/daemon'
@@ -13,7 +14,7 @@ const TLS = 'TLS'
 const COMPRESSION = 'Compression'
 
 export const tlsOptions = {
-  httpsAddress: text({
+  httpsAddress: listenAddress({
     flag: 'https-address',
     restricts: isSpecificAddress,
     default: '0.0.0.0:4152',

@@ -1,75 +1,59 @@
 // What `startOutboxRelay` puts around a relay.
 
-import { type Logger, Producer, ProducerPool } from '@tsq/client'
+import { connectionProblems } from '@tsq/admin/api'
+import { type Logger, OptionError } from '@tsq/client'
 import { postgresUrlProblem } from '@tsq/postgres'
 
 import { DEFAULT_TABLE, isTableName, TABLE_RULE } from '../names.ts'
-import { routerServersOf } from './job-router.ts'
-import { POOL_DEFAULTS, PRODUCER_DEFAULTS, Relay, type RelaySettings } from './relay.ts'
-import { TopicCheck } from './topic-check.ts'
+import { Destination } from './destination.ts'
+import { Relay, type RelaySettings } from './relay.ts'
 import type { OutboxRelay, OutboxRelayOptions } from './types.ts'
 
 const OPTIONS =
-  'postgresUrl, table, nsqd, lookupd, nsqdHttp, pollIntervalMs, maxMessageBytes, producer, logger'
+  'postgresUrl, table, connection, nsqd, lookupd, nsqdHttp, pollIntervalMs, maxMessageBytes, producer, logger'
 
 const print = (text: string): void => void process.stderr.write(`tsq outbox: ${text}\n`)
 const DEFAULT_LOGGER: Logger = { debug() {}, info() {}, warn: print, error: print }
 
 export async function startInProcess(given: OutboxRelayOptions): Promise<OutboxRelay> {
   const options = settingsOf(given)
-  const { nsqd, lookupd, nsqdHttp, logger = DEFAULT_LOGGER } = given
-  const common = {
-    ...PRODUCER_DEFAULTS,
-    ...given.producer,
-    maxMessageBytes: options.maxMessageBytes,
-  }
-  const broker = typeof nsqd === 'object' && 'close' in nsqd ? nsqd : undefined
-  if (broker !== undefined && (lookupd ?? nsqdHttp) !== undefined)
-    throw new TypeError('an embedded broker takes neither lookupd nor nsqdHttp')
-  const poolOptions = { ...POOL_DEFAULTS, ...common, nsqd: nsqd as string[] | undefined, lookupd }
-  const producer =
-    broker === undefined
-      ? new ProducerPool(poolOptions)
-      : new Producer({ ...common, nsqd: broker, keepConnected: true })
-  const nodes = (): readonly { isConnected: boolean }[] =>
-    producer instanceof Producer ? [producer] : producer.nodes
+  checkServers(given)
+  const { logger = DEFAULT_LOGGER } = given
   let relay: Relay | undefined
-  ;(producer as Producer).on('error', ({ message }) => (relay ?? logger).warn(message))
-
-  let topicCheck: TopicCheck | undefined
+  const warn = (text: string): void => (relay ?? logger).warn(text)
+  const destination = new Destination(given, options.maxMessageBytes, warn)
   try {
-    const direct = broker ?? nsqdHttp
-    const servers = direct === undefined ? lookupd && { lookupd } : { nsqd: direct }
-    if (!servers)
-      logger.warn(
-        'cannot check that topics deduplicate without the option nsqdHttp, nor find the node of a job to cancel or replace',
-      )
-    topicCheck = new TopicCheck(
-      servers
-        ? { ...servers, authSecret: given.producer?.authSecret, tls: given.producer?.lookupdTls }
-        : undefined,
-      () => nodes().length,
-      (topic, text) => logger.warn(`${topic}: ${text}`),
-    )
-    const isConnected = (): boolean => nodes().some((node) => node.isConnected)
+    await destination.open()
     relay = await Relay.start({
       options,
-      producer,
-      isConnected,
-      topicCheck,
       logger,
-      servers:
-        producer instanceof Producer ? undefined : routerServersOf(producer, poolOptions, nsqdHttp),
+      producer: destination,
+      isConnected: () => destination.isConnected,
+      get topicCheck() {
+        return destination.topicCheck
+      },
+      get servers() {
+        return destination.servers
+      },
     })
   } catch (error) {
-    topicCheck?.close()
-    await producer.close()
+    await destination.close()
     throw error
   }
-  return handleOf(relay, () => {
-    topicCheck.close()
-    return producer.close()
-  })
+  return handleOf(relay, () => destination.close())
+}
+
+function checkServers({ connection, nsqd, lookupd, nsqdHttp }: OutboxRelayOptions): void {
+  if (connection === undefined) {
+    if ((nsqd ?? lookupd) !== undefined) return
+    throw new OptionError([
+      "either nsqd or lookupd is required, or connection as for Queue, such as '127.0.0.1:4161'",
+    ])
+  }
+  if ((nsqd ?? lookupd ?? nsqdHttp) !== undefined)
+    throw new TypeError('give either connection, or nsqd, lookupd and nsqdHttp')
+  const problems = connectionProblems(connection)
+  if (problems.length > 0) throw new TypeError(problems.join('; '))
 }
 
 function handleOf(relay: Relay, closeRest: () => Promise<void>): OutboxRelay {

@@ -1,8 +1,9 @@
 // Without partitions, a cancellation or a replacement acts only on the node that gets it. So the
 // relay sends it to the node that has its job, and holds it while that may be a stopped one. See ADR 76.
 
-import { type AdminOptions, TopicNodes } from '@tsq/admin/api'
+import { type Addresses, type AdminOptions, TopicNodes } from '@tsq/admin/api'
 import { ProducerPool, type ProducerPoolOptions } from '@tsq/client'
+import { listedAddresses } from '@tsq/protocol/values'
 
 import type { Row } from '../sql/table.ts'
 import { supersedes } from './superseding.ts'
@@ -24,10 +25,10 @@ export interface RouterServers {
 export function routerServersOf(
   pool: ProducerPool,
   options: ProducerPoolOptions,
-  nsqdHttp: string | readonly string[] = [],
+  nsqdHttp: Addresses = [],
 ): RouterServers | undefined {
   const login = { authSecret: options.authSecret, tls: options.lookupdTls }
-  const [lookupd, nsqd] = [[options.lookupd ?? []].flat(), [nsqdHttp].flat()]
+  const [lookupd, nsqd] = [[options.lookupd ?? []].flat(), listedAddresses<string>(nsqdHttp)]
   if (lookupd.length === 0 && nsqd.length < 2) return undefined
   return { admin: { ...login, ...(lookupd.length > 0 ? { lookupd } : { nsqd }) }, pool, options }
 }

@@ -70,7 +70,7 @@ export class Relay {
   /** The topics whose last publish failed, and when. Their rows wait; those of other topics pass. */
   readonly refusedAt = new Map<string, number>()
   readonly #context: RelayContext
-  readonly #router: JobRouter | undefined
+  #jobRouter: JobRouter | undefined
   readonly #stopping = new AbortController()
   readonly #abandoning = new AbortController()
   #backlog = UNKNOWN
@@ -128,7 +128,12 @@ export class Relay {
 
   private constructor(context: RelayContext) {
     this.#context = context
-    this.#router = context.servers && new JobRouter(context.servers, (text) => this.warn(text))
+  }
+
+  /** The servers may become known only after the start. */
+  get #router(): JobRouter | undefined {
+    const { servers } = this.#context
+    return (this.#jobRouter ??= servers && new JobRouter(servers, (text) => this.warn(text)))
   }
 
   /** NaN while PostgreSQL cannot be read. */
@@ -155,7 +160,7 @@ export class Relay {
     const forPostgres = setTimeout(() => void this.#session.disconnect(), 2 * CLOSE_STEP_MS)
     try {
       await this.#loops
-      await Promise.all([this.#session[Symbol.asyncDispose](), this.#router?.close()])
+      await Promise.all([this.#session[Symbol.asyncDispose](), this.#jobRouter?.close()])
     } finally {
       clearTimeout(forNsqd)
       clearTimeout(forPostgres)

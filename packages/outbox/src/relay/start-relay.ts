@@ -6,10 +6,10 @@ import type { OutboxRelay, OutboxRelayOptions } from './types.ts'
  * Runs the relay of `tsq outbox relay` in this process. Every instance of an application may start one.
  *
  * ```ts
- * const relay = await startOutboxRelay({ postgresUrl: 'postgres://app@db/shop', nsqd: '127.0.0.1:4150' })
+ * const relay = await startOutboxRelay({ postgresUrl: 'postgres://app@db/shop', connection: '127.0.0.1:4161' })
  * ```
  *
- * @throws for an invalid option, or a wrong login, table or privilege. An unreachable database or nsqd is retried.
+ * @throws for an invalid option, or a wrong port, login, table or privilege. An unreachable database or nsqd is retried.
  */
 export async function startOutboxRelay(options: OutboxRelayOptions): Promise<OutboxRelay> {
   if (!isOptions(options))

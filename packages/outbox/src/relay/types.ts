@@ -1,8 +1,10 @@
+import type { ConnectionOptions as TlsOptions } from 'node:tls'
+
 import type { EmbeddedNsqd, Logger, ProducerPoolOptions } from '@tsq/client'
 import type { AdminBroker } from '@tsq/admin/api'
 
 /** What `openBroker` returns. */
-interface EmbeddedBroker extends EmbeddedNsqd, AdminBroker, AsyncDisposable {
+export interface EmbeddedBroker extends EmbeddedNsqd, AdminBroker, AsyncDisposable {
   close(): Promise<void>
 }
 
@@ -11,12 +13,26 @@ export interface OutboxRelayOptions {
   readonly postgresUrl: string
   /** `tsq_outbox` by default. */
   readonly table?: string | undefined
+  /** The servers to publish to, as for `Queue`. It replaces `nsqd`, `lookupd` and `nsqdHttp`. */
+  readonly connection?:
+    | string
+    | URL
+    | readonly (string | URL)[]
+    | EmbeddedBroker
+    | {
+        readonly address: string | URL | readonly (string | URL)[]
+        readonly authSecret?: string | undefined
+        readonly tls?: TlsOptions | undefined
+        readonly tcpAddress?: string | URL | undefined
+      }
+    | { readonly file: string }
+    | undefined
   /** nsqd to publish to: `host:port`, several, or an embedded broker. */
-  readonly nsqd?: string | readonly string[] | EmbeddedBroker | undefined
+  readonly nsqd?: string | URL | readonly (string | URL)[] | EmbeddedBroker | undefined
   /** nsqlookupd to discover nsqd from. */
-  readonly lookupd?: string | readonly string[] | undefined
+  readonly lookupd?: string | URL | readonly (string | URL)[] | undefined
   /** The HTTP address of each `nsqd`, to check that topics deduplicate and to find the node of a job. */
-  readonly nsqdHttp?: string | readonly string[] | undefined
+  readonly nsqdHttp?: string | URL | readonly (string | URL)[] | undefined
   /** How often to look for new rows while the outbox is empty; 100 by default. */
   readonly pollIntervalMs?: number | undefined
   /** Larger rows are set aside; 1 MiB by default. It should equal nsqd's limit. */

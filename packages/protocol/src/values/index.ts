@@ -1,6 +1,21 @@
 // Parsers and formatters for values that users type. Pure functions without Node APIs: browsers import
 // them from `@tsq/protocol/values`. Every parser returns undefined for invalid input.
 
+export {
+  addressParts,
+  type AddressUse,
+  isPlainScheme,
+  listedAddresses,
+  LOOKUPD_HTTP,
+  LOOKUPD_TCP,
+  NSQD_HTTP,
+  NSQD_TCP,
+  readAddress,
+  type ReadAddress,
+  shownAddress,
+  socketPathIn,
+  splitAddresses,
+} from './address.ts'
 export { formatDuration, parseDuration } from './duration.ts'
 export { filterWarnings, pointerMeantBy, pointerWarning } from './filter-warnings.ts'
 export type { ValueKind } from './kind.ts'

@@ -132,8 +132,10 @@ export function makeProducer(
 
 /** Consumers accept any URL. @throws {FatalError} for an address that is not a URL and has no port. */
 export function checkPort(address: string): void {
-  if (!/^https?:\/\//.test(address) && !/:\d+\/*$/.test(address))
-    throw new FatalError('missing port')
+  if (/^https?:\/\//.test(address) || /:\d+\/*$/.test(address)) return
+  throw new FatalError(
+    `--lookupd-http-address must be host:port, such as ${address}:4161, not "${address}": missing port`,
+  )
 }
 
 /** Converts an error about a name or address to NSQ's wording. */

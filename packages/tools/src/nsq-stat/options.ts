@@ -76,17 +76,7 @@ export function nsqStatProblem(values: NsqStatOptions): string | undefined {
   if (values.connectTimeoutMs <= 0) return '--http-client-connect-timeout should be positive'
   if (values.requestTimeoutMs <= 0) return '--http-client-request-timeout should be positive'
   if (count !== undefined && count <= 0) return '--count should be positive'
-  const address = addressProblem(nsqdHttpAddresses, lookupdHttpAddresses, '--nsqd-http-address')
-  if (address !== undefined) return address
-  const scheme = 'error - address should not contain scheme'
-  if (nsqdHttpAddresses.some(hasScheme)) return `--nsqd-http-address ${scheme}`
-  if (values.connectionFile === '' && lookupdHttpAddresses.some(hasScheme))
-    return `--lookupd-http-address ${scheme}`
-  return undefined
-}
-
-function hasScheme(address: string): boolean {
-  return address.startsWith('http')
+  return addressProblem(nsqdHttpAddresses, lookupdHttpAddresses, '--nsqd-http-address')
 }
 
 /** Decimal only. */

@@ -5,10 +5,11 @@ import {
   duration,
   float,
   integer,
+  maskSecrets,
   type OptionsOf,
+  readUrl,
   text,
   textList,
-  maskSecrets,
 } from '@tsq/daemon'
 
 import { addressProblem, sourceOptions } from '../common/sources.ts'
@@ -33,11 +34,13 @@ export const nsqToHttpOptions = defineOptions({
   }),
   post: addressList({
     flag: 'post',
+    use: readUrl,
     group: REQUESTS,
     doc: 'URL to POST each message to, as the request body',
   }),
   get: addressList({
     flag: 'get',
+    use: readUrl,
     group: REQUESTS,
     doc: 'URL to GET for each message; %s in the path or query is replaced by the message, %% by a percent sign',
   }),

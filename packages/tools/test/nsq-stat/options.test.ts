@@ -23,14 +23,8 @@ const CASES: readonly (readonly [string | undefined, readonly string[]])[] = [
     'use --nsqd-http-address or --lookupd-http-address not both',
     [...what, '--nsqd-http-address=h:1', '--lookupd-http-address=h:1'],
   ],
-  [
-    '--nsqd-http-address error - address should not contain scheme',
-    [...what, '--nsqd-http-address=http://h:1'],
-  ],
-  [
-    '--lookupd-http-address error - address should not contain scheme',
-    [...what, '--lookupd-http-address=http://h:1'],
-  ],
+  [undefined, [...what, '--nsqd-http-address=http://h:1']],
+  [undefined, [...what, '--lookupd-http-address=https://h:1/']],
   ['invalid value "0x10" for flag -count: parse error', ['--count=0x10']],
   ['invalid value "3000000000" for flag -count: value out of range', ['--count=3000000000']],
   [undefined, [...what, '--nsqd-http-address=h:1', '--count=3']],

@@ -2,6 +2,7 @@
 
 import { isIP, SocketAddress } from 'node:net'
 
+import { hostIn } from '@tsq/daemon'
 import { UsageError } from '@tsq/daemon/command'
 
 export const NATS_SERVERS = 3
@@ -13,6 +14,7 @@ export const PORTS = {
   route: 6222,
   monitor: 8222,
   gossip: 7946,
+  relay: 4182,
 } as const
 
 /** How programs on a machine reach its own nsqd. */
@@ -64,7 +66,7 @@ export function diskBudget(diskBytes: number): DiskBudget {
 
 /** The canonical form of a host name or IP address that other machines could reach; otherwise undefined. */
 export function parseHost(word: string): string | undefined {
-  const host = word.toLowerCase().replace(/^\[(.*)\]$/, '$1')
+  const host = hostIn(word).toLowerCase()
   if (isIP(host) === 0) return HOST_NAME.test(host) && host !== 'localhost' ? host : undefined
   const family = isIP(host) === 6 ? 'ipv6' : 'ipv4'
   const { address } = new SocketAddress({ address: host, family })

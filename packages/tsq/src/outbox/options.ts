@@ -4,10 +4,10 @@ import {
   connectionOption,
   defineOptions,
   duration,
+  listenAddress,
   logOptions,
   type OptionsOf,
   size,
-  text,
 } from '@tsq/daemon'
 import { clientOptions } from '@tsq/tools'
 
@@ -23,7 +23,7 @@ export const relayOptions = defineOptions({
     doc: 'how often to look for new rows while the outbox is empty',
     check: (ms) => (ms >= 1 && ms <= 60_000 ? undefined : 'must be between 1ms and 1m'),
   }),
-  httpAddress: text({
+  httpAddress: listenAddress({
     flag: 'http-address',
     default: '',
     doc: 'host:port on which to serve /live, /ready and /metrics; off if empty',

@@ -14,6 +14,7 @@ import {
   connectionOption,
   defineOptions,
   duration,
+  joinedAddresses,
   nsqdCaOption,
   nsqdSecretOption,
   nsqdTlsOf,
@@ -41,7 +42,7 @@ const MAX_FILE_MIB = 256
 const MESSAGE = 'Message'
 
 const pubOptions = defineOptions({
-  nsqdTcpAddress: text({
+  nsqdTcpAddress: joinedAddresses({
     flag: 'nsqd-tcp-address',
     default: '127.0.0.1:4150',
     group: CONNECTION,

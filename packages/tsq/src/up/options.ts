@@ -2,6 +2,7 @@ import {
   boolean,
   choice,
   defineOptions,
+  hostOption,
   integer,
   type Option,
   type OptionsOf,
@@ -40,7 +41,7 @@ const clusterOptions = defineOptions({
     group: CLUSTER,
     doc: 'data directory of the cluster',
   }),
-  bind: text({
+  bind: hostOption({
     flag: 'bind',
     default: '127.0.0.1',
     group: CLUSTER,

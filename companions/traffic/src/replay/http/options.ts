@@ -1,6 +1,15 @@
 // The flags of `tsq replay` that apply only to HTTP.
 
-import { boolean, choice, defineOptions, duration, text, textList } from '@tsq/daemon'
+import {
+  boolean,
+  choice,
+  defineOptions,
+  duration,
+  readUrl,
+  serverAddress,
+  text,
+  textList,
+} from '@tsq/daemon'
 
 import { httpOptions } from '../../command/options.ts'
 import { HTTP } from '../../pipeline/options.ts'
@@ -171,15 +180,17 @@ export const httpReplayOptions = defineOptions({
     group: COMPARE,
     doc: 'compare the status, headers and body of each response with the recorded one, and exit with code 1 on a difference',
   }),
-  baseline: text({
+  baseline: serverAddress({
     flag: 'baseline',
+    use: readUrl,
     default: '',
     group: COMPARE,
     doc: 'URL of the unchanged version, with its own copy of the data. It gets the same requests, writing ones too, and the target is compared with it instead of the recording. Implies --compare',
     check: baselineProblem,
   }),
-  secondBaseline: text({
+  secondBaseline: serverAddress({
     flag: 'second-baseline',
+    use: readUrl,
     default: '',
     group: COMPARE,
     doc: 'URL of another instance of the unchanged version, with its own copy of the data. Only what differs between the two baselines is noise',

@@ -10,6 +10,7 @@ import { statsIn } from '../../responses/stats/index.ts'
 import type { Getter } from '../../survey.ts'
 import type { Servers } from '../arguments.ts'
 import { discover } from '../discover.ts'
+import { AdminError } from '../error.ts'
 import { withReason } from '../missed-nodes.ts'
 import { type Discovered, type Reach, statsParams, type Transport } from '../transport.ts'
 import { ClusterTransport, Declined } from './cluster-transport.ts'
@@ -40,7 +41,26 @@ export class ClusterAccess {
     this.#hasOneAddress = lookupds.length === 0 && nsqds.length === 1
   }
 
-  async run<R>(
+  async run<R>(reach: Reach, work: (transport: Transport) => Promise<R>): Promise<R> {
+    const known = this.#known
+    try {
+      return await this.#run(reach, work)
+    } catch (error) {
+      if (known === undefined || !(error instanceof AdminError) || error.code !== 'NOT_SUPPORTED')
+        throw error
+      // Nothing was changed, and the verdict may rest on what a node reported before its upgrade.
+      await this.#learn(reach.topic)
+      if (this.#known?.info.features.join() === known.info.features.join()) throw error
+      return this.#run(reach, work)
+    }
+  }
+
+  /** After a failure, a node may have restarted with other features or peers. The next operation asks again. */
+  #doubt(): void {
+    this.#learnedMs = -Infinity
+  }
+
+  async #run<R>(
     { topic, isPerNode, needsEachNode }: Reach,
     work: (transport: Transport) => Promise<R>,
   ): Promise<R> {
@@ -58,6 +78,7 @@ export class ClusterAccess {
         return await work(this.#asOneNode(known))
       } catch (error) {
         if (!(error instanceof Declined)) throw error
+        this.#doubt()
         // The operation needs a discovery now, which also tells the next one whom not to ask.
         discovered = this.#hasOneAddress ? undefined : await this.#learn(topic)
       }
@@ -86,6 +107,7 @@ export class ClusterAccess {
         return await work(this.#asOneNode(known))
       } catch (error) {
         if (!(error instanceof Declined)) throw error
+        this.#doubt()
       }
     }
     if (isPartitioned) direct = await this.#toAdvertised(given, topic, true)
@@ -135,6 +157,7 @@ export class ClusterAccess {
       info,
       hasAlternatives: !this.#hasOneAddress,
       onFailure: () => {
+        this.#doubt()
         if (entries[0] === address) entries.push(entries.shift()!)
       },
     })

@@ -14,6 +14,7 @@ import {
 } from '../../responses/messages.ts'
 import type { Json } from '../../shapes.ts'
 import { SourceError } from '../../http/upstream-error.ts'
+import { nodeNamed } from '../addresses.ts'
 import { AdminError } from '../error.ts'
 import { partitionGaps } from '../members/topology.ts'
 import { type OnNode, type Operation, sum } from '../operation.ts'
@@ -232,7 +233,9 @@ async function nodesOf(
 ): Promise<{ addresses: string[]; gaps: readonly string[] }> {
   const { node } = filter
   const having = await operation.topicNodes(topic)
-  const chosen = having.filter((address) => node === undefined || address === node)
+  const chosen = having.filter(
+    (address) => node === undefined || address === nodeNamed(node, having),
+  )
   operation.expectSome(chosen, 'NODE_NOT_FOUND', `${node} is not an nsqd with topic ${topic}`)
   let able = await operation.supporting(chosen, 'dead', 'dead letters', operation.absent)
   if (publishIdsIn(filter).length > 0)

@@ -7,6 +7,7 @@ import { DRAINING, INFO } from '../../responses/nodes.ts'
 import { SETTINGS_COPY_STATE } from '../../responses/settings.ts'
 import { type ChannelSnapshot, statsIn, type TopicSnapshot } from '../../responses/stats/index.ts'
 import { SourceError } from '../../http/upstream-error.ts'
+import { nodeNamed } from '../addresses.ts'
 import { AdminError } from '../error.ts'
 import { type OnNode, Operation } from '../operation.ts'
 import { describeFailures, statsParams, targetParams } from '../transport.ts'
@@ -44,12 +45,12 @@ interface Move {
 
 export async function drainNode(
   operation: Operation,
-  address: string,
+  given: string,
   { dryRun = false }: DryRunOptions,
 ): Promise<TotalResult<Drained>> {
-  const states = await operation.each(await operation.allNodes(), (node) =>
-    stateOf(operation, node),
-  )
+  const all = await operation.allNodes()
+  const address = nodeNamed(given, all)
+  const states = await operation.each(all, (node) => stateOf(operation, node))
   const leaving = states.find(({ node }) => node === address)
   if (leaving === undefined) throw notAmong(operation, address, states)
   const others = states.filter((one) => one !== leaving)

@@ -3,12 +3,14 @@
 import { readAs } from '../../responses/fields.ts'
 import { UNREGISTERED } from '../../responses/nodes.ts'
 import { SourceError } from '../../http/upstream-error.ts'
+import { nodeNamed } from '../addresses.ts'
 import { AdminError } from '../error.ts'
 import { type OnNode, Operation } from '../operation.ts'
 import type { AdminResult, NodeFailure } from '../types.ts'
 
-export async function forgetNode(operation: Operation, address: string): Promise<AdminResult> {
+export async function forgetNode(operation: Operation, given: string): Promise<AdminResult> {
   const nodes = await operation.discover()
+  const address = nodeNamed(given, nodes)
   const isListed = nodes.includes(address)
   if (isListed && (await new Operation(operation.transport, true).features([address])).size > 0) {
     const message = `${address} is running; to retire it, use "tsq drain ${address}"`

@@ -1,5 +1,8 @@
+import { type AddressUse, readAddress } from '@tsq/protocol/values'
+
 import { goJson } from '../../go/json.ts'
 import { LOG_LEVELS } from '../../log/logger.ts'
+import { isHostPort } from '../../net/listen-address.ts'
 import type { Option } from '../../options/option.ts'
 import { HttpError } from '../http-error.ts'
 import { HttpReply, JSON_TYPE } from '../reply.ts'
@@ -43,7 +46,7 @@ export function logLevelIn(body: Buffer): (typeof LOG_LEVELS)[number] {
  *
  * @throws {HttpError} 400 `INVALID_VALUE`
  */
-export function addressesIn(body: Buffer, isAddress: (text: string) => boolean): readonly string[] {
+export function addressesIn(body: Buffer, use: AddressUse): readonly string[] {
   let parsed: unknown
   try {
     parsed = JSON.parse(body.toString())
@@ -52,9 +55,10 @@ export function addressesIn(body: Buffer, isAddress: (text: string) => boolean):
   }
   const list: unknown = parsed ?? []
   if (!Array.isArray(list)) return refuseValue()
-  return list.map((item: unknown) =>
-    typeof item === 'string' && isAddress(item) ? item : refuseValue(),
-  )
+  return list.map((item: unknown) => {
+    const address = typeof item === 'string' ? readAddress(item, use).address : ''
+    return isHostPort(address) ? address : refuseValue()
+  })
 }
 
 function json(body: string): HttpReply {

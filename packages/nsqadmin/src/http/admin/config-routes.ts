@@ -4,14 +4,14 @@ import {
   HttpError,
   type HttpReply,
   type HttpRequest,
-  isHostPort,
   LOG_LEVEL_NUMBERS,
-  logLevelIn,
   type Logger,
+  logLevelIn,
   maskSecrets,
   type Option,
   type Route,
 } from '@tsq/daemon'
+import { LOOKUPD_HTTP } from '@tsq/protocol/values'
 import type { ClusterInfo } from '@tsq/admin'
 
 import type { Audit } from '../../actions/audit.ts'
@@ -114,7 +114,7 @@ function change({ cluster, logger }: ConfigContext, { params, body }: HttpReques
       logger.level = logLevelIn(body)
       break
     case 'nsqlookupd_http_addresses': {
-      const addresses = addressesIn(body, isHostPort)
+      const addresses = addressesIn(body, LOOKUPD_HTTP)
       // Without any nsqlookupd, nsqadmin would need a list of nsqds, which it was not given.
       if (addresses.length === 0) throw new HttpError(400, 'INVALID_VALUE')
       cluster.lookupds = addresses
