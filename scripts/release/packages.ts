@@ -23,6 +23,7 @@ export const CONTRIB_FILES = [
     readdirSync(path.join(root, folder)).map((name) => `${folder}/${name}`),
   ),
   'contrib/prometheus/tsq-nsqd.rules.yml',
+  'contrib/prometheus/tsq-outbox.rules.yml',
 ]
 
 /** Packs the published packages. Returns the packages of others that are bundled in them. */

@@ -129,9 +129,23 @@ tls_root_ca_file = "ca.pem"
 ${user === 'admin' ? nats : ''}`
 }
 
-export function prometheusConfig(plan: Plan): string {
+/** @param own the user's options. */
+export function relayConfig({ host }: Machine, own: string): string {
+  return `${GENERATED} Add options to outbox-relay.cfg in the cluster's folder.
+connection_file = "/etc/tsq-outbox/connection.toml"
+http_address = "${listenOn(host, PORTS.relay)}"
+
+${own}`
+}
+
+export function prometheusConfig(plan: Plan, hasRelay: boolean): string {
+  const relayJob = `  - job_name: outbox
+    scrape_interval: 15s
+    static_configs:
+      - targets: ${list(addresses(hostsOf(plan), PORTS.relay))}
+`
   return `${GENERATED}
-rule_files: [tsq-nsqd.rules.yml]
+rule_files: [tsq-nsqd.rules.yml${hasRelay ? ', tsq-outbox.rules.yml' : ''}]
 scrape_configs:
   - job_name: nsqd
     scrape_interval: 15s
@@ -140,7 +154,7 @@ scrape_configs:
     authorization: { credentials_file: secret }
     static_configs:
       - targets: ${list(addresses(hostsOf(plan), PORTS.https))}
-`
+${hasRelay ? relayJob : ''}`
 }
 
 const CONSUMERS_PORT = 4250
@@ -211,7 +225,12 @@ ${listener('https-consumers', HTTPS_CONSUMERS_PORT, '/delivering', PORTS.https)}
 }
 
 /** The variables of the install and backup scripts. */
-export function machineVariables(plan: Plan, { host }: Machine, oldestNats: string): string {
+export function machineVariables(
+  plan: Plan,
+  { host }: Machine,
+  oldestNats: string,
+  hasRelay: boolean,
+): string {
   const others = addresses(
     natsHosts(plan).filter((one) => one !== host),
     PORTS.http,
@@ -225,5 +244,5 @@ host=${host}
 disk_kib=${Math.floor(plan.diskBytes / 1024)}
 backup_kib=${diskBudget(plan.diskBytes).backupBytes / 1024}
 oldest_nats=${oldestNats}
-${joining}`
+${joining}${hasRelay ? `relay_address='${hostPort(host, PORTS.relay)}'\n` : ''}`
 }

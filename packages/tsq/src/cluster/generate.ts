@@ -19,6 +19,7 @@ import {
 import * as configs from './configs.ts'
 import type { ClusterFolder } from './folder.ts'
 import { diskBudget, LOOPBACK, type Machine, type Plan } from './plan.ts'
+import { readRelayOptions } from './relay.ts'
 
 const PACKAGE_FILE = 'tsq.tgz'
 const SHARED = ['ca.pem', 'gossip.key', configs.USERS_FILE]
@@ -27,6 +28,7 @@ const CONTRIB = [
   'cluster/backup.sh',
   'cluster/tsq-backup.service',
   'cluster/tsq-backup.timer',
+  'cluster/tsq-outbox-relay.service',
   'systemd/nsqd.service',
 ]
 
@@ -66,6 +68,7 @@ export async function generate(
     throw new Error(`${folder.path} lacks ${missing.join(', ')}; restore from a copy of the folder`)
   loadUsers({ users: [], usersFile: folder.at(configs.USERS_FILE) }, '')
   const extra = readExtra(folder, plan)
+  const relay = readRelayOptions(folder)
   for (const text of await checkMachines(folder.at(configs.EXTRA_FILE), plan, extra)) warn(text)
   if (tarball !== undefined) folder.write(PACKAGE_FILE, tarball)
 
@@ -82,23 +85,38 @@ export async function generate(
   for (const user of ['admin', 'app'] as const)
     folder.write(`${user}/connection.toml`, configs.connectionFile(plan, user))
   folder.write('haproxy.cfg', configs.haproxyConfig(plan))
-  folder.write('prometheus/prometheus.yml', configs.prometheusConfig(plan))
-  folder.write('prometheus/tsq-nsqd.rules.yml', contribFile('prometheus/tsq-nsqd.rules.yml'))
+  folder.write('prometheus/prometheus.yml', configs.prometheusConfig(plan, relay !== undefined))
+  for (const name of ['prometheus/tsq-nsqd.rules.yml', 'prometheus/tsq-outbox.rules.yml'])
+    folder.write(name, contribFile(name))
   for (const { host } of plan.machines)
     certify(`machines/${host}/host`, [host, ...(plan.aliases ?? []), ...LOOPBACK])
-  for (const machine of plan.machines) writeMachine(folder, plan, machine, extra)
+  for (const machine of plan.machines) writeMachine(folder, plan, machine, extra, relay)
   folder.writePlan(plan)
 }
 
-function writeMachine(folder: ClusterFolder, plan: Plan, machine: Machine, extra: string): void {
+function writeMachine(
+  folder: ClusterFolder,
+  plan: Plan,
+  machine: Machine,
+  extra: string,
+  relay: string | undefined,
+): void {
   const write = (name: string, content: string | Buffer): void =>
     folder.write(`machines/${machine.host}/${name}`, content)
   const admin = ['ca.pem', 'secret', 'nats.pem', 'nats.key'].map((name) => `admin/${name}`)
   for (const name of [...SHARED, ...admin, PACKAGE_FILE]) write(name, folder.read(name))
   for (const name of CONTRIB) write(path.basename(name), contribFile(name))
   write('admin/connection.toml', configs.connectionFile(plan, 'admin', machine.host))
-  write('machine.env', configs.machineVariables(plan, machine, OLDEST_NATS_SERVER))
+  write(
+    'machine.env',
+    configs.machineVariables(plan, machine, OLDEST_NATS_SERVER, relay !== undefined),
+  )
   write('nsqd.cfg', configs.nsqdConfig(plan, machine, extra))
+  if (relay !== undefined) {
+    write('outbox/relay.cfg', configs.relayConfig(machine, relay))
+    for (const name of ['ca.pem', 'secret', 'connection.toml'])
+      write(`outbox/${name}`, folder.read(`app/${name}`))
+  }
   if (machine.nats === undefined) return
   const pins = configs
     .natsHosts(plan)

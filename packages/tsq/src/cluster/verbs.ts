@@ -25,6 +25,7 @@ import {
   withoutMachine,
   withReplacement,
 } from './plan.ts'
+import { readRelayOptions, RELAY_FILE } from './relay.ts'
 import { carryOver, readSingleConfig } from './single-machine.ts'
 
 const MIN_DISK_BYTES = 1e9
@@ -85,9 +86,10 @@ export const init = defineVerb({
   notes: [
     'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. `haproxy.cfg` is for an optional load balancer, which takes producers on port 4150 and the consumers of partitioned topics on 4250, or over HTTPS on 4152 and 4252. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
     "NATS is limited to a fifth of `--disk`, and stored backups to another. Two fifths are for nsqd's copies and history, and the rest stays free.",
-    'Repeat it, without hosts, after editing `users.toml` or `nsqd.extra.cfg`, or for another alias, disk size or version of tsq. Then install again. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
+    'Repeat it, without hosts, after editing `users.toml`, `nsqd.extra.cfg` or `outbox-relay.cfg`, or for another alias, disk size or version of tsq. Then install again. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
     'The install script restarts only what has changed, and then waits until `tsq ok-to-stop` succeeds. If the cluster had a problem before the restart, it warns and waits only for its own servers, so that it can be used for repairs. It refuses a machine that has another address, less than four fifths of `--disk` free at the first installation, or the configuration of another cluster.',
     "With `--from`, a single machine [grows into the cluster](../../guides/run/growing.md). Its options are copied to `nsqd.extra.cfg` and its users to `users.toml`, apart from its addresses, discovery and TLS. Its install script restarts nsqd only once the other machines are ready. It refuses if the configuration has changed since the copy, if the unit gives nsqd other flags or variables than the manual's, or if the data takes more than a twentieth of `--disk`.",
+    'Once `outbox-relay.cfg` names a database, every machine runs an [outbox relay](../../guides/run/machines.md#the-outbox-relay) as the user `app`, with its metrics on port 4182.',
     'Every night, each machine backs up its node and the cluster to `/var/backups/tsq`. It keeps the latest two files, and up to 14 within the budget. A backup fails rather than take more than half of the free space; `systemctl status tsq-backup` shows the result.',
   ],
   async run({ options, args: { host: hosts }, warn }) {
@@ -144,6 +146,12 @@ export const init = defineVerb({
         '',
         `For partitioned topics, set "auto_create_topics = false" in ${path.join(options.dir, EXTRA_FILE)} and repeat this command.`,
         'Otherwise a client that comes first creates the topic without partitions, order or deduplication.',
+      )
+    }
+    if (readRelayOptions(folder) === undefined) {
+      print(
+        '',
+        `If applications add jobs in PostgreSQL transactions, set postgres_url in ${path.join(options.dir, RELAY_FILE)} and repeat this command.`,
       )
     }
     printSteps(options.dir, installOrder(plan))

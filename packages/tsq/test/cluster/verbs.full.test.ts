@@ -1,13 +1,16 @@
 // interop/deploy/containers/machines installs and runs what these verbs write.
 
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { after, before, test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 
-import { type Outcome, TempFolder } from '@tsq/testing'
+import { resolveOptions } from '@tsq/daemon'
+import { commandMissing, type Outcome, TempFolder } from '@tsq/testing'
 
+import { relayOptions, relayRules } from '../../src/outbox/options.ts'
 import { startNsqd, tsq, tsqWith } from '../support/tsq.ts'
 
 const folder = new TempFolder('machines')
@@ -264,3 +267,63 @@ test("commands take a connection file's credentials for its own servers only", a
     /needs a value/,
   )
 })
+
+test('every machine gets an outbox relay once a database is named', async () => {
+  const dir = folder.at('with-relay')
+  const again = (...args: string[]): Promise<Outcome> =>
+    tsq('cluster', 'init', `--package=${folder.at('tsq.tgz')}`, `--dir=${dir}`, ...args)
+  const text = (name: string): string => readFileSync(`${dir}/${name}`, 'utf8')
+  assert.match((await again('--disk=50GB', 'http://a/', 'b', 'c')).out, /outbox-relay\.cfg/)
+  assert.doesNotMatch(
+    text('machines/a/machine.env') + text('prometheus/prometheus.yml'),
+    /relay|outbox/,
+  )
+
+  const url = 'postgres_url = "postgres://relay@db/shop"\n'
+  for (const [options, problem] of [
+    ['table = "t"\n', /postgres-url is required/],
+    [`${url}tabel = "t"\n`, /unknown key tabel/],
+    [`${url}nsqd_tcp_address = "x:1"\n`, /remove nsqd_tcp_address/],
+  ] as const) {
+    writeFileSync(`${dir}/outbox-relay.cfg`, options)
+    assert.match((await again()).err, problem)
+  }
+
+  writeFileSync(`${dir}/outbox-relay.cfg`, url)
+  assert.equal((await again()).err, '')
+  assert.match(text('machines/b/machine.env'), /^relay_address='b:4182'$/m)
+  assert.match(text('prometheus/prometheus.yml'), /tsq-outbox\.rules\.yml[^]*"a:4182", "b:4182"/)
+  assert.match(
+    text('machines/b/tsq-outbox-relay.service'),
+    /--config=\/etc\/tsq-outbox\/relay.cfg$/m,
+  )
+  const installed = text('machines/b/outbox/relay.cfg').replace(
+    '/etc/tsq-outbox',
+    `${dir}/machines/b/outbox`,
+  )
+  const input = {
+    program: 'outbox relay',
+    argv: ['--config=x'],
+    env: {},
+    readFile: () => installed,
+  }
+  const relay = resolveOptions(relayOptions, { ...input, rules: relayRules })
+  assert.ok(relay.kind === 'options')
+  assert.deepEqual(relay.warnings, [])
+  assert.deepEqual(relay.values.lookupdHttpAddresses, [
+    'https://a:4152',
+    'https://b:4152',
+    'https://c:4152',
+  ])
+  assert.equal(readFileSync(relay.values.nsqdSecretFile, 'utf8'), text('app/secret'))
+})
+
+test(
+  "the relay's alerts fire as their tests say",
+  { skip: commandMissing('promtool', 'apt-get install prometheus') },
+  () => {
+    const cwd = new URL('../../../../../contrib/prometheus', import.meta.url)
+    const output = execFileSync('promtool', ['test', 'rules', 'tsq-outbox.rules.test.yml'], { cwd })
+    assert.match(String(output), /SUCCESS/)
+  },
+)
