@@ -481,9 +481,7 @@ export class QueueConnector {
     const { connection = DEFAULT_ADDRESS, tracing, maxMessageBytes } = this.#options
     const { broker } = this
     const servers =
-      broker === undefined
-        ? await (await import('./servers.ts')).serversOf(connection)
-        : undefined
+      broker === undefined ? await (await import('./servers.ts')).serversOf(connection) : undefined
     this.#closing.signal.throwIfAborted()
     for (const text of servers?.warnings ?? []) this.#events.onWarning(text)
     const own = {

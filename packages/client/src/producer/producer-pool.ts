@@ -67,7 +67,11 @@ export type ProducerPoolEvents = {
 export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements AsyncDisposable {
   static {
     const lacks = { ...PRODUCER_API.lacks, 'connect ping': 'a pool connects by itself' }
-    guard<ProducerPool, EventEmitter>(this.prototype, { ...PRODUCER_API, lacks })
+    guard<ProducerPool, EventEmitter>(this.prototype, {
+      ...PRODUCER_API,
+      methods: { ...PRODUCER_API.methods, moveTo: 'internal' },
+      lacks,
+    })
   }
 
   readonly #nodes: PoolNodes

@@ -132,7 +132,10 @@ test('a queue and its worker follow their nsqd to another TCP port', async (t) =
   await using queue = open(proxy.address)
   const seen = collect(queue)
   await queue.add(1)
-  await until('the first job is finished', async () => (await queue.counts()).running === 0 && seen.includes(1))
+  await until(
+    'the first job is finished',
+    async () => (await queue.counts()).running === 0 && seen.includes(1),
+  )
   const failed = once(queue, 'error')
   proxy.target = second.httpAddress
   await first.close()
