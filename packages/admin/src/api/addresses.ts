@@ -17,9 +17,11 @@ import { AdminError } from './error.ts'
 export type Addresses = string | URL | readonly (string | URL)[]
 
 export function isAddresses(value: unknown): value is Addresses {
-  const isOne = (one: unknown): boolean =>
-    one instanceof URL || (typeof one === 'string' && one.trim() !== '')
-  return Array.isArray(value) ? value.length > 0 && value.every(isOne) : isOne(value)
+  return Array.isArray(value) ? value.length > 0 && value.every(isAddress) : isAddress(value)
+}
+
+function isAddress(value: unknown): boolean {
+  return value instanceof URL || (typeof value === 'string' && value.trim() !== '')
 }
 
 /** The standard spelling of an address. @throws {AdminError} `INVALID_ARGUMENT` */

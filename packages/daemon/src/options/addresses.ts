@@ -105,20 +105,28 @@ export function listenAddress(spec: TextSpec): Option<string> {
     const problem = `must be host:port, such as ${example}, not ${shownAddress(written)}${reason}`
     return { address: written, problem }
   }
-  const caution = (value: string): string | undefined =>
-    /^(?:localhost|\d+\.\d+\.\d+\.\d+|\[[\da-f:]+\])$/i.test(value)
-      ? `has no port, so it is the name of a Unix socket; to listen on a port, write ${value}:<port>`
-      : undefined
-  return serverAddress({ caution, ...spec, use })
+  return serverAddress({ caution: cautionOfSocket, ...spec, use })
+}
+
+function cautionOfSocket(value: string): string | undefined {
+  return /^(?:localhost|\d+\.\d+\.\d+\.\d+|\[[\da-f:]+\])$/i.test(value)
+    ? `has no port, so it is the name of a Unix socket; to listen on a port, write ${value}:<port>`
+    : undefined
 }
 
 /** A host name or IP address, whose ports are other options. */
 export function hostOption(spec: TextSpec): Option<string> {
-  const caution = (value: string): string | undefined =>
-    /^(?:[^:]+|\[.*\]):\d+$|\//.test(value)
-      ? `must be only a host name or IP address, without a port or path, not ${shownAddress(value)}`
-      : undefined
-  return serverAddress({ caution, ...spec, use: (written) => ({ address: hostIn(written) }) })
+  return serverAddress({
+    caution: cautionOfPort,
+    ...spec,
+    use: (written) => ({ address: hostIn(written) }),
+  })
+}
+
+function cautionOfPort(value: string): string | undefined {
+  return /^(?:[^:]+|\[.*\]):\d+$|\//.test(value)
+    ? `must be only a host name or IP address, without a port or path, not ${shownAddress(value)}`
+    : undefined
 }
 
 /** Without a scheme, a final slash or the brackets of an IPv6 address. Any other text is unchanged. */
