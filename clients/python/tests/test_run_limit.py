@@ -94,7 +94,7 @@ def test_a_jobs_own_limit_may_be_longer_than_the_queues(url, topic, caplog):
         assert reaches(queue, "own", "finished").completed
     errors = [record.getMessage() for record in caplog.records if record.levelname == "ERROR"]
     assert errors == [f"{topic}: usual (attempt 1) has failed"]
-    assert "may run again" not in caplog.text
+    assert "may run again" not in caplog.text and "lease lost" not in caplog.text
 
 
 def test_a_limit_that_nsqd_does_not_apply_draws_a_warning(queue, url, caplog):

@@ -285,7 +285,8 @@ class Worker:
         lease.abandon_at = min(lease.abandon_at, wait_until + _GRACE)
         if lease.run.is_lost:
             return
-        log.warning("%s: lease lost for %s: %s", self._topic, lease.label, reason)
+        if lease.run.overrun is None:  # That is reported as a failure.
+            log.warning("%s: lease lost for %s: %s", self._topic, lease.label, reason)
         lease.run.is_lost = True
         lease.notify()
         if lease in self._unstarted:
