@@ -59,22 +59,23 @@ func TestAHandlersTypeThatDoesNotFitIsExplained(t *testing.T) {
 	equal(t, s.log.count("stays empty"), 1)
 }
 
-func TestRetryFalseIsRefusedUnlessTheAttemptsAreStated(t *testing.T) {
+func TestRetryIsADelayAndFalseMeansOneAttempt(t *testing.T) {
 	s := newStage(t, nil)
 	declare := func(options tsq.QueueOptions) error {
 		return tsq.NewQueue[int](s.client, "q", &options).Declare(background)
 	}
-	says(t, declare(tsq.QueueOptions{Retry: "false"}), "Attempts: 1")
-	says(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"retry": false}}), "Attempts: 1")
 	says(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"retry": 3}}), "max_attempts")
 	says(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"timeout": time.Minute}}), "max_run_time")
 	equal(t, s.sent("/channel/declare"), 0)
-	equal(t, declare(tsq.QueueOptions{Retry: "false", Attempts: 1}), nil)
+	equal(t, declare(tsq.QueueOptions{Retry: "false", Attempts: 3}), nil)
 	equal(t, declare(tsq.QueueOptions{Retry: "0s"}), nil)
 	equal(t, s.log.without(), "")
+	equal(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"retry": false}}), nil)
 	equal(t, declare(tsq.QueueOptions{Retry: "off"}), nil)
 	equal(t, s.client.Declare(background, "t", "c", tsq.Settings{"retry": false}), nil)
-	equal(t, s.log.count("Attempts: 1"), 1)
+	equal(t, []int{s.log.count("retried at once"), s.sent(`"max_attempts":1`)}, []int{1, 0})
+	equal(t, declare(tsq.QueueOptions{Retry: "false"}), nil)
+	equal(t, []int{s.log.count("read as Attempts: 1"), s.sent(`"max_attempts":1`)}, []int{1, 1})
 }
 
 func TestAPostponementByNothingRunsAgainAtOnce(t *testing.T) {

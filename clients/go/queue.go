@@ -95,13 +95,17 @@ func (c *Client) queueSettings(given QueueOptions) (Settings, error) {
 		return nil, invalidSetting("Version must not be negative, but is %d", given.Version)
 	}
 	settings := withUnderscores(given.Settings)
+	if _, hasAttempts := settings["max_attempts"]; isFalse(given.Retry) && given.Attempts == 0 && !hasAttempts {
+		c.warnOnce("Retry is the delay before a retry, and this value is read as Attempts: 1; write that instead", "retry", given.Retry)
+		given.Attempts = 1
+	}
 	for name, value := range withoutZeros(Settings{"max_attempts": given.Attempts, "retry": given.Retry, "order_by": given.OrderBy}) {
 		if other, isGiven := settings[name]; isGiven && fmt.Sprint(other) != fmt.Sprint(value) {
 			c.warnOnce(fmt.Sprintf("%q in Settings is ignored, since a field of QueueOptions takes precedence", name), "value", value)
 		}
 		settings[name] = value
 	}
-	return settings, c.checkSettings(settings, true)
+	return settings, c.checkSettings(settings)
 }
 
 // Declare creates the queue with its settings and schedules. Calling it is optional, since any
@@ -193,11 +197,26 @@ func (q *Queue[T]) declare(ctx context.Context, n *node) error {
 	q.incarnation.Store(reply.Incarnation)
 	q.states[n].learnCeiling(n, reply)
 	q.states[n].ignoresKeys.Store(areOff(reply.Settings, "order_by", "fair_by"))
+	if err := q.divideRate(ctx, n, reply.Settings); err != nil {
+		return err
+	}
 	if err := q.enable(ctx, n, q.needed); err != nil {
 		return err
 	}
 	q.states[n].declared.Store(true)
 	return nil
+}
+
+// divideRate gives a node its share of the queue's rate, since nodes without replication cannot count
+// together. It never lowers their number, because another program may know more of them.
+func (q *Queue[T]) divideRate(ctx context.Context, n *node, settings Settings) error {
+	known, _ := settings["rate_nodes"].(float64)
+	count := len(q.client.nodes)
+	if n.isReplicated() || settings["rate_scope"] != "cluster" || int(known) >= count {
+		return nil
+	}
+	_, err := n.declare(ctx, channelQuery(q.topic, q.channel), declaration{Settings: Settings{"rate_nodes": count}})
+	return err
 }
 
 // enable turns settings on that have a cost, and so are left to the first job that needs them.

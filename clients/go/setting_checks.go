@@ -45,7 +45,7 @@ func invalidSetting(format string, args ...any) error {
 }
 
 // checkSettings takes settings whose names have underscores.
-func (c *Client) checkSettings(settings Settings, isQueue bool) error {
+func (c *Client) checkSettings(settings Settings) error {
 	for name, value := range settings {
 		plain := " " + strings.ToLower(strings.ReplaceAll(name, "_", "")) + " "
 		for names, advice := range otherNames {
@@ -63,25 +63,29 @@ func (c *Client) checkSettings(settings Settings, isQueue bool) error {
 	if settings["max_attempts"] == any(false) {
 		c.warnOnce(`"max_attempts": false in Settings retries without a limit; for no retry, give 1`)
 	}
-	return c.checkRetrySetting(settings["retry"], settings["max_attempts"] != nil, isQueue)
+	return c.checkRetrySetting(settings["retry"], settings["max_attempts"] != nil)
 }
 
 // checkRetrySetting catches a value that is meant to turn retries off, or to count them. nsqd reads
 // false as "no delay", so a failing job would use all its attempts at once.
-func (c *Client) checkRetrySetting(value any, hasAttempts, isQueue bool) error {
+func (c *Client) checkRetrySetting(value any, hasAttempts bool) error {
 	if _, isDuration := durationOf(value); isDuration || isNil(value) {
 		return nil
 	}
 	encoded, _ := json.Marshal(value) // checkSettings has tried that
 	text := strings.ToLower(strings.Trim(string(encoded), `" `))
-	isFalse := slices.Contains([]string{"false", "no", "f", "n"}, text)
 	switch {
-	case text == "off" || text == "0" || isFalse && (hasAttempts || !isQueue):
+	case text == "off" || text == "0" || isFalse(text):
 		c.warnIfRetryIsOff(text, hasAttempts)
 	case !strings.ContainsFunc(text, unicode.IsDigit) || !strings.ContainsFunc(text, unicode.IsLetter):
 		return invalidSetting("Retry cannot be %s: it %s", encoded, retryMeaning)
 	}
 	return nil
+}
+
+// isFalse has nsqd's words for false, apart from those that are also names for no delay.
+func isFalse(text string) bool {
+	return slices.Contains([]string{"false", "no", "f", "n"}, strings.ToLower(strings.TrimSpace(text)))
 }
 
 // warnIfRetryIsOff trusts a program that states its attempts to know that there will be retries.

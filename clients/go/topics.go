@@ -79,7 +79,7 @@ func (c *Client) Declare(ctx context.Context, topic, channel string, settings Se
 		return err
 	}
 	settings = withUnderscores(settings)
-	if err := c.checkSettings(settings, false); err != nil {
+	if err := c.checkSettings(settings); err != nil {
 		return err
 	}
 	scopes, err := c.scopes(ctx)
