@@ -24,7 +24,7 @@ assert.ok(
 )
 
 test(`${version} serves the data path after the guide's commands`, () => goBack(older, version))
-if (version === TARGETS[0])
+if (version === '0.7.0' || version === '0.6.0')
   test(`${version} serves a queue that has grown`, () => goBackAfterGrowing(older))
 test(`${version} does not start with what the guide removes`, () => checkObstacles(older, version))
 test(`${version} restores a newer backup`, () => restoreWithOlder(older, version))

@@ -29,9 +29,10 @@ import {
 import { natsProgram } from '../replication/nats-program.ts'
 
 /** Newest first. */
-export const TARGETS = ['0.6.0', '0.5.0', '0.4.0']
+export const TARGETS = ['0.7.0', '0.6.0', '0.5.0', '0.4.0']
 const GUIDE = readFileSync(path.join(THIS_CHECKOUT, 'docs/upgrading.md'), 'utf8')
 const NEW_FILES = ['.tsq-warnings', '.tsq-clock']
+const SCHEDULE = '[[schedules]]\nname = "a"\ntopic = "t"\nbody = "b"\nevery = "1h"\n'
 const SETTINGS_OF_0_5 = {
   priorities: 'yes',
   message_retries: 'yes',
@@ -50,9 +51,13 @@ interface Obstacle {
   readonly command?: 'feeds'
   readonly flag?: string
   readonly rule?: string
+  /** A line of a schedule in the configuration file. */
+  readonly schedule?: string
 }
 
 const OBSTACLES: readonly Obstacle[] = [
+  { target: '0.7.0', name: 'id', schedule: 'id = "poll"' },
+  { target: '0.7.0', name: 'max_run_time', schedule: 'max_run_time = "5m"' },
   { target: '0.6.0', name: 'alert_after', rule: 'alert_after = "5m"' },
   { target: '0.5.0', name: 'keep_finished', rule: 'keep_finished = "7d"' },
   { target: '0.5.0', name: 'PT1M30S', flag: '--msg-timeout=PT1M30S' },
@@ -141,12 +146,13 @@ export async function goBackAfterGrowing(older: string): Promise<void> {
 
 export function checkObstacles(older: string, target: string): void {
   using folder = new TempFolder('going-back')
-  for (const { name, command = 'nsqd', flag, rule } of OBSTACLES.filter(
+  for (const { name, command = 'nsqd', flag, rule, schedule } of OBSTACLES.filter(
     (one) => one.target === target,
   )) {
     assert.ok(stepsTo(target).includes(name), `the guide does not name ${name}`)
     if (rule !== undefined)
       writeFileSync(folder.at('nsqd.cfg'), `[[topics]]\nmatch = "*"\n${rule}\n`)
+    if (schedule !== undefined) writeFileSync(folder.at('nsqd.cfg'), `${SCHEDULE}${schedule}\n`)
     const args = [
       commandOf(older),
       command,
