@@ -53,7 +53,10 @@ test('it waits for an nsqd that is down, and without leases a restart waits for 
 test('a job outlasts the message timeout, and a TCP port is named as the mistake', async () => {
   await using nsqd = await NsqdProcess.start({ flags: ['--msg-timeout=1s'] })
   await using wrong = new Queue('mail', { connection: nsqd.tcpAddress }).on('error', ignore)
-  await assert.rejects(wrong.add(1), { code: 'INVALID_ARGUMENT', message: /is this a TCP port/ })
+  await assert.rejects(wrong.add(1), {
+    code: 'INVALID_ARGUMENT',
+    message: /is nsqd's TCP port; use/,
+  })
   await using queue = new Queue('mail', { connection: nsqd.httpAddress })
   const limits: number[] = []
   queue.work(({ message }) => (limits.push(message.timeUntilTimeoutMs(true)!), sleep(1_500)), {

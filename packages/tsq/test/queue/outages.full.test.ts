@@ -51,7 +51,8 @@ async function startProxy(t: TestContext, target: string) {
 }
 
 function open(connection: string, timeoutMs?: number): Queue {
-  return new Queue('mail', { connection, timeoutMs }).on('error', () => {})
+  // A worker would otherwise wait for a stopped node to confirm its last job.
+  return new Queue('mail', { connection, timeoutMs, closeTimeoutMs: 0 }).on('error', () => {})
 }
 
 for (const outage of OUTAGES) {
