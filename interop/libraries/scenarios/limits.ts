@@ -21,7 +21,7 @@ async function endsAtLimit(stage: Stage, worker: WorkerProcess): Promise<void> {
   assert.equal(worker.events('begin').length, 1)
   assert.match(worker.output, /error/i)
   assert.equal(worker.output.split(TOO_LONG).length - 1, 1, worker.output)
-  assert.doesNotMatch(worker.output, /may run again/)
+  assert.doesNotMatch(worker.output, /may run again|lease lost/)
 }
 
 export const LIMITS: Scenarios = {
