@@ -15,7 +15,7 @@ export function keepDeadProblems({ keepDead, settings }: Options): string[] {
   const { count = 0, for: age = '1s', ...others } = isOptions(keepDead) ? keepDead : { count: -1 }
   // A bare number would be milliseconds here, where other queues read it as seconds.
   const hasUnit = typeof age === 'string' && /[a-z]/i.test(age) && parseDuration(age) !== undefined
-  const isValid = Number.isSafeInteger(count) && Number(count) >= 0 && hasUnit
+  const isValid = Number.isSafeInteger(count) && count >= 0 && hasUnit
   if (isValid && Object.keys(others).length === 0) return []
   return [`keepDead must be like { count: 1000, for: '7d' }, with either or both`]
 }
