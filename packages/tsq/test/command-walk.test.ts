@@ -183,6 +183,7 @@ const GUESSES = {
   version: 'tsq --version',
   '-v': 'tsq --version',
   '--url x topic list': 'flags after the command',
+  'queue list --json': '"tsq channel list"',
   'topic list --url=x': 'write --nsqd-http-address',
   'pub a b --host x': 'write --nsqd-tcp-address',
   'status --lookupd=x': 'write --lookupd-http-address',

@@ -67,7 +67,8 @@ async function dispatch(
   handleOutputErrors(io, verb, warn)
   try {
     if (isHelp) print(commandHelp(table, entry, command))
-    else if (verb === undefined) refuseCommand(table, entry, line, io)
+    else if (verb === undefined)
+      refuseCommand(table, entry, line, found.argv[0]?.startsWith('-') === true, io)
     else if ((await runVerb(table, found, verb, line, warn, log)) === false) io.exitCode = 1
   } catch (error) {
     warn(error instanceof Error ? named(error).message : String(error))
@@ -123,6 +124,7 @@ function refuseCommand(
   table: readonly CommandEntry[],
   group: CommandEntry,
   { flags, words }: SplitLine,
+  startsWithFlag: boolean,
   io: Io,
 ): void {
   const [word] = words
@@ -133,7 +135,7 @@ function refuseCommand(
     : `unknown command ${JSON.stringify(word)}`
   // The value of an unknown flag is taken for the command. Kafka's tools write the verb as a flag.
   const advice =
-    flags.length > 0 && words.slice(1).some(isCommand) && !isMissing
+    startsWithFlag && words.slice(1).some(isCommand) && !isMissing
       ? '; write the flags after the command'
       : commandAdvice(table, group.name, words.length > 0 ? words : flags.map(flagName))
   // The whole help would push the advice off the screen.

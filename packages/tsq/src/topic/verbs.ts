@@ -1,6 +1,6 @@
 // `tsq topic list|create|delete|empty|pause|unpause`
 
-import type { TopicSummary } from '@tsq/admin/api'
+import type { Admin, TopicSummary } from '@tsq/admin/api'
 import { type Column, defineVerb, plain, tableLines, type Verb } from '@tsq/daemon/command'
 
 import { counted } from '../common/output.ts'
@@ -82,11 +82,30 @@ function discarding(
     notes: [note],
     run: (call) =>
       destroyOnCluster(call, {
-        operation: (admin, dryRun) => admin[method](call.args.topic, { dryRun }),
+        async operation(admin, dryRun) {
+          const result = await admin[method](call.args.topic, { dryRun })
+          // On a terminal a dry run comes first, and the advice must not be given twice.
+          const isLast = dryRun === call.options.dryRun
+          if (method === 'emptyTopic' && isLast && result.ok && result.messages === 0)
+            (await backlogAdvice(admin, call.args.topic)).forEach(call.warn)
+          return result
+        },
         question: ({ messages }) =>
           `${verb} topic ${call.args.topic} and discard ${counted(messages, 'unfinished message')}`,
         describe: ({ messages }) => `${done}, ${counted(messages, 'message')} discarded`,
         summary: alsoDiscardedLines,
       }),
   })
+}
+
+/** Whoever empties a topic that holds nothing usually means the messages that wait in its channels. */
+async function backlogAdvice(admin: Admin, topic: string): Promise<string[]> {
+  // The topic was emptied, so the command must not fail for lack of this advice.
+  const listed = await admin.listChannels(topic).catch(() => undefined)
+  return (listed?.channels ?? [])
+    .filter(({ depth, deferred }) => depth + deferred > 0)
+    .map(
+      ({ name, depth, deferred }) =>
+        `the channel ${name} keeps its ${counted(depth + deferred, 'message')}; to discard them, run "tsq channel empty ${topic} ${name}"`,
+    )
 }

@@ -39,3 +39,14 @@ test('every verb that lacks its channel names those of the topic', async (t) => 
   await post('channel/create?topic=mail&channel=audit')
   assert.match((await run('list', 'mail')).err, /the channels of mail are audit, workers\n/)
 })
+
+test('emptying a topic names the channels that keep their messages', async (t) => {
+  const { httpAddress } = await startNsqd(t)
+  const run = (...words: string[]) => tsq(...words, `--nsqd-http-address=${httpAddress}`)
+  await run('channel', 'create', 'mail', 'workers')
+  assert.equal((await run('topic', 'empty', 'mail', '--yes')).err, '')
+  await fetch(`http://${httpAddress}/mpub?topic=mail`, { method: 'POST', body: 'a\nb' })
+  const { code, err } = await run('topic', 'empty', 'mail', '--yes')
+  assert.equal(code, 0)
+  assert.match(err, /workers keeps its 2 messages; .*"tsq channel empty mail workers"/)
+})
