@@ -118,6 +118,22 @@ func (c *Client) newOutgoing(body []byte, options PublishOptions) (*outgoing, er
 	return m, nil
 }
 
+// newEvent is for Publish. A job's random id is how the job is found, so it has no such mark.
+func (c *Client) newEvent(body []byte, options PublishOptions) (*outgoing, error) {
+	m, err := c.newOutgoing(body, options)
+	if err == nil && !m.hasOwnID {
+		m.id = fallbackID()
+	}
+	return m, err
+}
+
+// fallbackID returns a random UUID of the form that nsqd ranks below an id in the body: it has
+// version 8, and ends with "tsq" and a zero byte.
+func fallbackID() string {
+	id := randomID()
+	return id[:8] + "-" + id[8:12] + "-8" + id[12:15] + "-8" + id[15:18] + "-" + id[18:22] + "74737100"
+}
+
 func (m *outgoing) delay() time.Duration {
 	if m.at.IsZero() {
 		return m.wait

@@ -95,6 +95,23 @@ def outgoing(job: NewJob, body: bytes) -> Outgoing:
     return Outgoing(body, job.id or unique, job.key, delay, headers, job.replace, token, run_time)
 
 
+def outgoing_event(given: NewJob, body: bytes) -> Outgoing:
+    """For a publish. A job's random id is how the job is found, so it has no such mark."""
+    message = outgoing(given, body)
+    if message.token is None:
+        message.id = _fallback_id()
+    return message
+
+
+def _fallback_id() -> str:
+    """A random UUID of the form that nsqd ranks below an id in the body.
+
+    It has version 8, and ends with "tsq" and a zero byte.
+    """
+    text = str(uuid.uuid4())
+    return f"{text[:14]}8{text[15:28]}74737100"
+
+
 def _headers_of(job: NewJob) -> dict[str, str]:
     if headers := dict_of(job.headers, "headers", '{"source": "shop"}'):
         encode_data(headers, "headers")
