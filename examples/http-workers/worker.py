@@ -9,4 +9,4 @@ def send_mail(job: Job) -> None:
 
 mail = Queue("mail", url="http://127.0.0.1:4151")
 mail.add({"to": "bob@example.com"}, id="trial-17", delay=timedelta(days=14))
-mail.work(send_mail, concurrency=10, shutdown_timeout=25)  # returns after SIGTERM or Ctrl-C
+mail.work(send_mail, concurrency=10, shutdown_timeout=25)  # blocks until SIGTERM or Ctrl-C

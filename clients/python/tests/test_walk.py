@@ -7,6 +7,8 @@ server and only the standard library: `npm test` runs it with `python3 -m unitte
 import dis
 import inspect
 import logging
+import math
+import pickle
 import types
 import typing
 import unittest
@@ -61,7 +63,9 @@ def wrong_values(coroutine):
         "None": None,
         "True": True,
         "a fraction": -1.5,
+        "NaN": math.nan,
         "a word": "high",
+        "a lone surrogate": "\udcff",
         "bytes": b"x",
         "a list": [object()],
         "a dict": {"a": object()},
@@ -69,6 +73,7 @@ def wrong_values(coroutine):
         "a date": date(2030, 1, 1),
         "a naive time": datetime(2030, 1, 1),
         "a function": lambda: None,
+        "a generator function": lambda job: (yield),
         "a coroutine": coroutine,
     }
 
@@ -217,6 +222,23 @@ class Walk(unittest.TestCase):
                 given = {other: value for other, value in call.required().items() if other != name}
                 self.check_refusal(call.label, call.outcome(**given)[0], name)
         self.assert_no_problems()
+
+    def test_an_assigned_option_is_reported(self):
+        for target in tsq.Queue, tsq.AsyncQueue, tsq.Client, tsq.AsyncClient:
+            instance = target(**Call(target).required())
+            calls = [call for call in self.calls if call.target is target]
+            for name in {name for call in calls for name in call.parameters}:
+                _runtime._warned.clear()
+                with self.subTest(f"{target.__name__}.{name}"), self.assertLogs("tsq") as logs:
+                    setattr(instance, name, 1)
+                    self.assertIn(f".{name} ", logs.output[0])
+
+    def test_every_object_is_true_and_can_be_pickled(self):
+        for call in self.calls:
+            if call.method is None:
+                instance = call.target(**call.required())
+                self.assertTrue(instance, call.label)
+                self.assertIs(type(pickle.loads(pickle.dumps(instance))), call.target)
 
     def test_a_wrong_value_is_refused_or_reported(self):
         with closing(fetch()) as coroutine:

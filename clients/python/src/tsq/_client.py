@@ -4,10 +4,11 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from functools import partial
 
+from ._arguments.assignments import watch_assignments
 from ._arguments.calls import explained
 from ._arguments.data import check_encoder, encode_data
 from ._arguments.foreign import CLIENT_ATTRIBUTES
-from ._arguments.values import check_name
+from ._arguments.values import check_name, check_unicode
 from ._calls import fake
 from ._calls.channel import Channel
 from ._calls.declaration import format_settings
@@ -26,6 +27,7 @@ from ._worker.session import Session
 from ._worker.signals import Stop
 
 
+@watch_assignments
 @explained(CLIENT_ATTRIBUTES)
 class _BaseClient:
     def __init__(
@@ -202,4 +204,7 @@ def _check_names(topic: str, channel: str) -> None:
 def _encode(body: object, encoder: Encoder | None) -> bytes:
     if isinstance(body, bytes | bytearray | memoryview):
         return bytes(body)
-    return (body if isinstance(body, str) else encode_data(body, "body", encoder)).encode()
+    if isinstance(body, str):
+        check_unicode(body, "body")
+        return body.encode()
+    return encode_data(body, "body", encoder).encode()

@@ -6,6 +6,7 @@ from datetime import datetime
 from ._arguments.calls import explained
 from ._arguments.durations import seconds_until, signed_seconds_of, warn_if_timestamp
 from ._models import Duration
+from ._runtime import running_job
 
 
 @explained()
@@ -47,6 +48,7 @@ class Reject(Exception):
 
     def __init__(self, *reason: object) -> None:
         super().__init__(*reason)
+        _note_response()
 
 
 @explained()
@@ -58,8 +60,14 @@ class Postpone(Exception):
 
     def __init__(self, delay: Duration | datetime) -> None:
         super().__init__(delay)
+        _note_response()
         if isinstance(delay, datetime):
             self.seconds = seconds_until(delay, "delay")
         else:
             self.seconds = max(signed_seconds_of(delay, "delay"), 0)
             warn_if_timestamp(self.seconds)
+
+
+def _note_response() -> None:
+    if (job := running_job.get()) is not None:
+        job.has_response = True

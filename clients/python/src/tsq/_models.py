@@ -10,6 +10,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
 
 from ._arguments import foreign
+from ._arguments.assignments import warn_of_assignment
 from ._arguments.calls import explained
 from ._arguments.durations import format_duration as format_duration
 from ._arguments.durations import seconds_of as seconds_of
@@ -75,6 +76,22 @@ class _LeaseLost:
             delivery._notices.is_lost = bool(value)
 
 
+_DELIVERY_FIELDS = frozenset(
+    [
+        "body",
+        "data",
+        "headers",
+        "id",
+        "key",
+        "lease_lost",
+        "name",
+        "published_ms",
+        "stopping",
+        "_notices",
+    ]
+)
+
+
 @dataclass(kw_only=True)
 class Delivery:
     """What a job and a message have in common."""
@@ -90,6 +107,14 @@ class Delivery:
     """When nsqd has stored it, in Unix milliseconds."""
     lease_lost: _LeaseLost = field(default=_LeaseLost(), repr=False, compare=False)
     """Becomes true when another worker may get it. Return or raise then: it will run again."""
+
+    if not TYPE_CHECKING:
+
+        def __setattr__(self, name, value):
+            # A test may set up a job of its own in any way. Only one from nsqd has this time.
+            if name not in _DELIVERY_FIELDS and self.published_ms is not None:
+                warn_of_assignment(type(self), name, foreign.DELIVERY_ASSIGNMENTS)
+            object.__setattr__(self, name, value)
 
     @cached_property
     def _notices(self) -> Notices:
@@ -219,6 +244,13 @@ class FoundJob:
     attempts: int | None
     due: datetime | None
     error: str | None
+
+
+def new_added(id: str, status: AddStatus) -> Added:
+    """Like `Added(…)`, without the cost of explaining a wrong call."""
+    added = object.__new__(Added)
+    vars(added).update(id=id, duplicate=status == "duplicate", _status=status)
+    return added
 
 
 # Other languages cannot read NaN.

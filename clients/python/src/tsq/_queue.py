@@ -1,10 +1,12 @@
 """Queues of background jobs."""
 
+import inspect
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Generic, Literal, overload
 
+from ._arguments.assignments import check_class_attributes, check_fields, watch_assignments
 from ._arguments.calls import explained
 from ._arguments.data import check_encoder, encode_data
 from ._arguments.foreign import QUEUE_ATTRIBUTES
@@ -34,8 +36,9 @@ from ._models import (
     Settings,
     read_job,
 )
-from ._runtime import warn_once
+from ._runtime import caller, printable, running_job, warn_once
 from ._worker.handlers import Around, Handler, Handlers
+from ._worker.mistakes import check_not_decorating
 from ._worker.session import Session
 from ._worker.signals import Stop
 
@@ -44,8 +47,11 @@ if TYPE_CHECKING:
 
 _Cancelled = bool | Literal["outbox"]
 _MAX_VERSION = 2**53 - 1
+_init_job = inspect.unwrap(NewJob.__init__)
+"""`add` knows its arguments, and saves the cost of explaining a wrong call."""
 
 
+@watch_assignments
 @explained(QUEUE_ATTRIBUTES)
 class _BaseQueue:
     def __init__(
@@ -89,6 +95,9 @@ class _BaseQueue:
         check_name(name, "name", "mail")
         check_name(channel, "channel", "workers")
         check_encoder(encoder)
+        check_class_attributes(
+            type(self), attempts=attempts, retry=retry, schedules=schedules, settings=settings
+        )
         if order_by:
             check_text(order_by, "order_by", "key")
         version = integer_of(version or 0, "version", 0, _MAX_VERSION)
@@ -114,6 +123,21 @@ class _BaseQueue:
             self._transport, name, channel, format_settings(declared), definitions, version
         )
         self._real_jobs = Jobs(self._channel, Outbox(name, outbox_table))
+        self._given_schedules = schedules if isinstance(schedules, dict) else {}
+        # Django's checks make queues only to test their options, and its worker declares them.
+        if not str(caller().f_globals.get("__name__")).startswith("tsq.django"):
+            self._channel.expect_use()
+
+    if not TYPE_CHECKING:
+
+        def __bool__(self):
+            return True  # Otherwise Python would ask the next method.
+
+        def __len__(self):
+            raise TypeError("a queue has no len(); use `tsq status` or the web UI for its depth")
+
+        def __contains__(self, id):
+            raise TypeError("a queue does not support `in`; write find(id)")
 
     @property
     def _jobs(self) -> "Jobs | _FakeTopic":
@@ -122,7 +146,7 @@ class _BaseQueue:
     async def _add(
         self, waiter: Waiter, jobs: Iterable[NewJob], transaction: object
     ) -> list[Added]:
-        if not isinstance(jobs, Iterable):
+        if type(jobs) is not list and not isinstance(jobs, Iterable):
             rule = "jobs must be a list such as [NewJob(data), NewJob(data)]"
             raise TypeError(f"{rule}, not {describe(jobs)}")
         checked = []
@@ -130,11 +154,25 @@ class _BaseQueue:
             if not isinstance(job, NewJob):
                 advice = "write add_bulk([NewJob(data) for data in items])"
                 raise TypeError(f"each of jobs must be a tsq.NewJob, not {describe(job)}; {advice}")
+            check_fields(job)
             if job.retry is False and not self._has_attempts:
                 job = replace(job, attempts=attempts_meant_by(job.retry, job.attempts))
-            check_retry_intent(job.retry, job.attempts or self._runs_once or None)
+            if job.retry is not None:
+                check_retry_intent(job.retry, job.attempts or self._runs_once or None)
             checked.append(outgoing(job, encode_data(job.data, "data", self._encoder).encode()))
-        return await self._jobs.add(waiter, checked, transaction)
+        results = await self._jobs.add(waiter, checked, transaction)
+        if running_job.get() is not None:
+            for one, result in zip(checked, results, strict=True):
+                # The relay would meet the same duplicate, and could not tell anyone.
+                is_dropped = result.duplicate or (result.status == "outbox" and not one.replace)
+                if is_dropped and self._is_running_here(one.id):
+                    advice = 'to run it again, write replace="after", or raise Postpone(seconds)'
+                    warn_once(f"a job that adds its own id makes only a duplicate; {advice}")
+        return results
+
+    def _is_running_here(self, id: str) -> bool:
+        job = running_job.get()
+        return job is not None and (job.topic, job.id) == (self.name, id)
 
     async def _cancel(
         self, waiter: Waiter, id: str, transaction: object, key: str | None
@@ -142,11 +180,31 @@ class _BaseQueue:
         id = id_of(id)
         check_id(key or None, "key")
         if transaction is None:
-            return await self._jobs.cancel(waiter, id)
+            if not (is_cancelled := await self._jobs.cancel(waiter, id)):
+                self._explain_not_cancelled(id)
+            return is_cancelled
         await self._jobs.cancel_in(waiter, transaction, id, key)
         return "outbox"
 
+    def _explain_not_cancelled(self, id: str) -> None:
+        if self._is_running_here(id):
+            warn_once("cancel() does not end a running job; in its handler, return or raise Reject")
+        elif {id, id.removeprefix(f"{self.name}.")} & self._channel.schedules().keys():
+            advice = "leave it out of schedules=, which is {} without any, and declare the queue"
+            warn_once(f"cancel() removes a job, not a schedule; to delete a schedule, {advice}")
+
+    def _check_schedules(self, handler: object = None) -> None:
+        schedules = self._channel.schedules()
+        if {f"{name}" for name in self._given_schedules} - schedules.keys():
+            warn_once("Queue() has copied its schedules, so one that is added later has no effect")
+        for name, one in schedules.items():
+            if isinstance(handler, Mapping) and "job_name" not in one:
+                problem = f"the jobs of schedule {name!r} have no name, so no handler runs them"
+                advice = "give its Schedule() a name= that is a key of the handlers"
+                warn_once(f"{printable(self.name)}: {problem}; {advice}")
+
     def _handlers(self, handler: Handler[Job[Any]], around: Around[Job[Any]] | None) -> Handlers:
+        self._check_schedules(handler)
         if self._has_only_call_timeout:
             advice = 'to limit how long they run, give settings={"max_run_time": "10m"}'
             warn_once(f"a queue's timeout limits its calls to nsqd, not its jobs; {advice}")
@@ -201,7 +259,7 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
                 An id must be unique in the queue, not only within a key, and a repeat must have
                 the same key. It is random by default.
             key: The key for `order_by` and `fair_by`.
-            delay: How long the job waits, or until when.
+            delay: How long the job waits, or until when. A negative one means now.
             priority: The lowest runs first.
             headers: Text that travels beside the data, such as a trace context.
             name: The kind of job, by which a worker chooses its handler.
@@ -222,7 +280,9 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
             RefusedError: For example with the code `TOPIC_FULL` or `AUTH_FAILED`.
             UnavailableError: The job may be stored. It is safe to add it with the error's `id`.
         """
-        job = NewJob(
+        job = object.__new__(NewJob)
+        _init_job(
+            job,
             data,
             id=id,
             key=key,
@@ -256,6 +316,7 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
 
     def declare(self) -> None:
         """Declare the queue with its settings and schedules now, instead of at its first use."""
+        self._check_schedules()
         run_blocking(self._jobs.declare(Waiter()))
 
     def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
@@ -291,7 +352,7 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
         processes: bool = False,
         max_jobs_per_child: int | None = None,
     ) -> None:
-        """Run jobs until SIGTERM or SIGINT, and return when the running ones have ended.
+        """Block and run jobs until SIGTERM or SIGINT, and return when the running ones have ended.
 
         A job is finished when its handler returns, and retried if that raises an exception other
         than `Reject` and `Postpone`. If its lease is lost, `job.lease_lost` becomes true and a
@@ -313,6 +374,7 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
             RefusedError: nsqd has refused the first request. Later failures are logged and retried.
         """
         handlers = self._handlers(handler, around)
+        check_not_decorating(handler)
         check_blocking_worker(handlers.are_coroutines and not processes)
         session = Session(
             self._channel, handlers, concurrency, shutdown_timeout, processes, max_jobs_per_child
@@ -343,7 +405,9 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
         timeout: Duration | None = None,
     ) -> Added:
         """Add a job. See `Queue.add`."""
-        job = NewJob(
+        job = object.__new__(NewJob)
+        _init_job(
+            job,
             data,
             id=id,
             key=key,
@@ -373,6 +437,7 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
 
     async def declare(self) -> None:
         """Declare the queue now. See `Queue.declare`."""
+        self._check_schedules()
         await self._jobs.declare(AsyncWaiter())
 
     async def find(self, id: str, *, transaction: object = None) -> FoundJob | None:

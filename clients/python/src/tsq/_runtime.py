@@ -2,8 +2,12 @@
 
 import logging
 import os
+import sys
 import threading
 from collections.abc import Callable
+from contextvars import ContextVar
+from dataclasses import dataclass
+from types import FrameType
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
@@ -18,6 +22,26 @@ def warn_once(text: str) -> None:
     if text not in _warned and len(_warned) < _MAX_WARNINGS:
         _warned.add(text)
         log.warning("%s", text)
+
+
+@dataclass(slots=True)
+class RunningJob:
+    topic: str
+    id: str
+    has_response: bool = False
+    """Whether its handler has created a `Reject` or a `Postpone`."""
+
+
+running_job: ContextVar[RunningJob | None] = ContextVar("tsq_running_job", default=None)
+"""The job or message in whose context this code runs."""
+
+
+def caller() -> FrameType:
+    """The innermost frame outside the library's private modules."""
+    frame = sys._getframe(1)
+    while frame.f_back and str(frame.f_globals.get("__name__")).startswith("tsq._"):
+        frame = frame.f_back
+    return frame
 
 
 class PerProcess(Generic[T]):
@@ -37,6 +61,10 @@ class PerProcess(Generic[T]):
             value = self._values.setdefault(pid, self._create())
             self._values = {pid: value}
         return value
+
+    def __reduce__(self) -> tuple[object, ...]:
+        """A pickle is for another process."""
+        return type(self), (self._create,)
 
 
 def start_thread(name: str, target: Callable[..., object], *args: object) -> threading.Thread:

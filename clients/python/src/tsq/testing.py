@@ -57,7 +57,7 @@ class FakeServer:
         self._was_entered = False
 
     def __enter__(self) -> "FakeServer":
-        self._was_entered = True
+        self._was_entered = fake.was_used = True
         fake.servers.append(self)
         return self
 
@@ -103,10 +103,9 @@ class FakeServer:
         handlers = Handlers(queue, read_job, handler, around)
         for entry in self._due(queue):
             with self._running(entry):
-                if remainder := handlers.new_context().run(
-                    handlers.call, entry.received(), Notices()
-                ):
-                    await asyncio.create_task(_complete(remainder))
+                context = handlers.new_context()
+                if remainder := context.run(handlers.call, entry.received(), Notices()):
+                    await context.run(asyncio.create_task, _complete(remainder))
 
     def _topic(self, name: str) -> "_FakeTopic":
         return self._topics.setdefault(name, _FakeTopic(self))

@@ -57,6 +57,9 @@ def _mistake_in(
     method: Callable[..., Any], owner: object, args: tuple[object, ...], options: dict[str, object]
 ) -> str:
     label = type(owner).__name__ + ("" if method.__name__ == "__init__" else f".{method.__name__}")
+    home = method.__qualname__.rpartition(".")[0]
+    if method.__name__ != "__init__" and home not in (one.__name__ for one in type(owner).__mro__):
+        return f"{method.__qualname__}() is called on the class; create an instance first"
     _, *parameters = inspect.signature(method).parameters.values()
     names = [one.name for one in parameters if one.kind is not one.VAR_POSITIONAL]
     positional = [one.name for one in parameters if one.kind is one.POSITIONAL_OR_KEYWORD]

@@ -149,6 +149,8 @@ _OPTIONS = [
         "how long a stopping worker waits for its jobs, in seconds",
         _WORKER,
     ),
+    _Option("signals", "handle_signals install_signal_handlers", "True or False", _WORKER),
+    _Option("enqueue_timeout", "", "in seconds", "Queue.add() or Client.publish()"),
     _Option("stop", "stop_event signal until", "a threading.Event or asyncio.Event", _WORKER),
     _Option(
         "around",
@@ -208,6 +210,11 @@ QUEUE_ATTRIBUTES = _by_name(
         "remove revoke delete abort cancel_job": "write cancel(id)",
         "schedule cron periodic_task repeat upsert_job_scheduler": "give Queue()"
         ' schedules={"nightly": Schedule(data, cron="0 2 * * *")}, or add() a delay=',
+        "conf config configure options settings update_settings": "give options and settings="
+        " to Queue()",
+        "schedules beat_schedule add_periodic_task add_schedule remove_schedule": "give Queue() all"
+        " its schedules=, and those that are missing there are deleted",
+        "join wait": "work() blocks until its worker stops, and find(id) tells a job's state",
         "on": "a queue has no events; work() takes around=, and failures go to the logger tsq",
         "stop shutdown": "give work() an event as stop=, and set that",
         "connect ready wait_until_ready": "it connects by itself, or at once with declare()",
@@ -241,6 +248,27 @@ _DELIVERY = {
 }
 JOB_ATTRIBUTES = _by_name(_DELIVERY | {"args kwargs payload body json value get": "use data"})
 MESSAGE_ATTRIBUTES = _by_name(_DELIVERY | {"data payload value text get": "use body or json()"})
+DELIVERY_ASSIGNMENTS = _by_name(
+    {
+        "state status failed finished done success error": _FAILING,
+        "delay countdown eta run_at retry_in": "raise Postpone(seconds)",
+        "attempts retry retries retries_left max_retries max_attempts": "give attempts= and"
+        " retry= to Queue() or add(), or raise Reject to end the attempts",
+        "progress result return_value meta": _NO_RESULTS,
+    }
+)
+_ASSIGNED = _by_name(
+    {
+        "conf config options defaults": "give each option to the constructor",
+        "is_async eager always_eager task_always_eager immediate testing": "in a test, use"
+        " tsq.testing.FakeServer",
+        "running stopped stopping should_stop closed": "give work() or consume() an event as"
+        " stop=, and set that",
+        "paused": _UI,
+        "jobs": "write add_bulk([NewJob(data), …])",
+        "settings": "give settings= to Queue() or Client.declare()",
+    }
+)
 RESULT_ATTRIBUTES = _by_name(
     {
         "get result wait return_value returnvalue wait_until_finished": _NO_RESULTS,
@@ -287,6 +315,20 @@ def advice_for_option(given: str, known: Collection[str]) -> str:
     if close := get_close_matches(name, known, 1, 0.75):
         return f"write {close[0]}="
     return f"it takes {', '.join(known) or 'none'}"
+
+
+def advice_for_assignment(given: str, owner: str, known: Collection[str]) -> str | None:
+    """None unless the name stands for an option. `known` are those of the constructor."""
+    name = _snake_case(given)
+    if name in known:
+        return f"give {name}= to {owner}()"
+    if name in _ASSIGNED:
+        return _ASSIGNED[name]
+    if (advice := _advice_by_meaning(name.removeprefix("task_"), known)) is None:
+        advice = _advice_by_meaning(name, known)
+    if advice is None and (close := get_close_matches(name, known, 1, 0.85)):
+        advice = f"write {close[0]}="
+    return f"in {owner}(), {advice}" if advice and advice.startswith("write") else advice
 
 
 def advice_for_setting(given: str) -> str | None:

@@ -5,7 +5,7 @@ from datetime import timedelta
 
 from .._runtime import warn_once
 from .durations import MAX_DELAY, format_duration, parse_duration, seconds_of
-from .values import describe, integer_of
+from .values import check_unicode, describe, integer_of
 
 _MAX_ATTEMPTS = 65_535
 _MAX_PRIORITY = 2**21
@@ -35,6 +35,7 @@ def check_job_name(name: object) -> None:
     if not isinstance(name, str):
         advice = 'a worker maps it to a function, as in work({"welcome": send_welcome})'
         raise TypeError(f"name must be a string, not {describe(name)}; {advice}")
+    check_unicode(name, "name")
 
 
 def attempts_meant_by(retry: object, attempts: int | None) -> int | None:

@@ -1,12 +1,15 @@
 """Reads integers, names, ids and mappings."""
 
 import inspect
+import re
 import reprlib
 from contextlib import suppress
 from datetime import date, time, timedelta
 from typing import Any
 
 from .._runtime import warn_once
+
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
 
 
 def describe(value: object) -> str:
@@ -45,6 +48,14 @@ def integer_of(value: Any, name: str, low: int, high: int, advice: str = "") -> 
 def check_text(value: object, name: str, example: str) -> None:
     if not isinstance(value, str):
         raise TypeError(f"{name} must be a string such as {example!r}, not {describe(value)}")
+    check_unicode(value, name)
+
+
+def check_unicode(text: str, name: str) -> None:
+    if not text.isascii() and _SURROGATE.search(text):
+        cause = "such as os.fsdecode() makes of bytes that are not UTF-8"
+        advice = 'write text.encode(errors="backslashreplace").decode()'
+        raise ValueError(f"{name} has a lone surrogate, {cause}; {advice}")
 
 
 def check_name(value: object, name: str, example: str) -> None:
@@ -58,7 +69,9 @@ def check_name(value: object, name: str, example: str) -> None:
 
 def check_id(value: object, name: str) -> None:
     """For the `id` or the `key` of a new job."""
-    if value is not None and not (isinstance(value, str) and value):
+    if isinstance(value, str) and value:
+        check_unicode(value, name)
+    elif value is not None:
         advice = f"; write {name}=str(value)" if _has_own_text(value) else ""
         raise ValueError(
             f"{name} must be a string that is not empty, not {describe(value)}{advice}"
@@ -68,6 +81,7 @@ def check_id(value: object, name: str) -> None:
 def id_of(value: object) -> str:
     """The id by which to look for a job. A number or a `UUID` stands for its text."""
     if isinstance(value, str) and value:
+        check_unicode(value, "id")
         return value
     if _has_own_text(value):
         return str(value)

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from datetime import datetime, timedelta, timezone, tzinfo
 
+from .._arguments.assignments import check_fields
 from .._arguments.data import encode_data
 from .._arguments.durations import (
     DAY,
@@ -88,6 +89,7 @@ def format_schedules(
         if not isinstance(one, Schedule):
             problem = f"schedule {name!r} must be a tsq.Schedule, not {describe(one)}"
             raise TypeError(f"{problem}; write schedules={example}")
+        check_fields(one)
         if (one.cron is None) == (one.every is None):
             raise ValueError(f"schedule {name!r} needs either cron or every, as in {example}")
         try:

@@ -24,6 +24,17 @@ def warn_of_ignored(option: str, topic: str) -> None:
     warn_once(f"{topic}: nsqd stores {option}=, but acts on it only with the setting {needed}")
 
 
+async def check_retry_delay(node: Node, waiter: Waiter, topic: str, channel: str) -> None:
+    with suppress(TsqError):
+        view = await node.send_json("GET", "/topic/settings", waiter, {"topic": topic})
+        if (view["settings"] | view["channels"].get(channel, {})).get("retry") == "off":
+            settings = '{"retry": "1s..1m", "max_attempts": 5}'
+            warn_once(
+                f"{topic}: a failed message comes back at once, since the channel has no setting"
+                f" retry; write declare({topic!r}, {channel!r}, {settings})"
+            )
+
+
 class TopicEffects:
     """Asks nsqd, since an operator or another program may have given a topic's settings."""
 

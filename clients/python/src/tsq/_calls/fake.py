@@ -7,3 +7,6 @@ if TYPE_CHECKING:
 
 servers: "list[FakeServer]" = []
 """The last one gets all calls."""
+
+was_used = False
+"""Whether this process is a test, which need not declare anything."""

@@ -1,6 +1,6 @@
 """Checks the arguments of an add or a publish, and turns them into a message."""
 
-import uuid
+import os
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
@@ -9,13 +9,13 @@ from .._arguments.data import encode_data
 from .._arguments.durations import (
     format_duration,
     run_time_of,
-    seconds_of,
     seconds_until,
+    signed_seconds_of,
     warn_if_timestamp,
 )
 from .._arguments.job import attempts_of, check_job_name, format_retry, priority_of
-from .._arguments.values import check_id, describe, dict_of
-from .._models import Added, AddStatus, Json, NewJob, encode_json
+from .._arguments.values import check_id, check_unicode, describe, dict_of
+from .._models import Added, AddStatus, Json, NewJob, encode_json, new_added
 from .._runtime import warn_once
 
 _SETTING_FOR = {
@@ -70,7 +70,7 @@ class Outgoing:
         elif status == "running":
             advice = 'with replace="after", the new job runs after it'
             warn_once(f"replace=True has added nothing, since the job with its id runs; {advice}")
-        return Added(self.id, status == "duplicate", status)
+        return new_added(self.id, status)
 
 
 def outgoing(job: NewJob, body: bytes) -> Outgoing:
@@ -86,11 +86,11 @@ def outgoing(job: NewJob, body: bytes) -> Outgoing:
         if delay := seconds_until(job.delay, "delay"):
             headers["##due"] = str(round(job.delay.timestamp() * 1000))
     elif job.delay is not None:
-        warn_if_timestamp(delay := seconds_of(job.delay, "delay"))
+        warn_if_timestamp(delay := max(signed_seconds_of(job.delay, "delay"), 0))
     if job.max_run_time is not None:
         run_time = run_time_of(job.max_run_time)
         headers["##max_run_time"] = format_duration(run_time)
-    unique = str(uuid.uuid4())
+    unique = _random_uuid()
     token = job.id and unique
     return Outgoing(body, job.id or unique, job.key, delay, headers, job.replace, token, run_time)
 
@@ -108,13 +108,21 @@ def _fallback_id() -> str:
 
     It has version 8, and ends with "tsq" and a zero byte.
     """
-    text = str(uuid.uuid4())
+    text = _random_uuid()
     return f"{text[:14]}8{text[15:28]}74737100"
 
 
+def _random_uuid() -> str:
+    """Like `str(uuid.uuid4())`, in a third of the time."""
+    text = os.urandom(16).hex()
+    variant = "89ab"[int(text[16], 16) % 4]
+    return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-{variant}{text[17:20]}-{text[20:]}"
+
+
 def _headers_of(job: NewJob) -> dict[str, str]:
-    if headers := dict_of(job.headers, "headers", '{"source": "shop"}'):
-        encode_data(headers, "headers")
+    headers = dict_of(job.headers, "headers", '{"source": "shop"}')
+    if headers and "\\ud" in encode_data(headers, "headers"):
+        check_unicode(encode_json(headers), "headers")
     if job.name is not None:
         check_job_name(job.name)
         headers["name"] = job.name

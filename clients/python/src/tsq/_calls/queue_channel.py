@@ -4,6 +4,7 @@ import math
 import re
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import TypeVar
@@ -17,6 +18,7 @@ from .._runtime import PerProcess, log, warn_once
 from .channel import Channel
 from .effects import is_ignored
 from .outgoing import settings_for
+from .reminder import remind_of_schedules
 
 T = TypeVar("T")
 Needs = frozenset[str]
@@ -52,8 +54,20 @@ class QueueChannel(Channel):
         self.ignores_keys = False
         self._run_time_limits: dict[Node, tuple[Json, float | None]] = {}
         """The longest `max_run_time` of a job, with the `/info` that was current at that time."""
+        self._cancel_reminder: Callable[[], object] | None = None
+
+    def expect_use(self) -> None:
+        if self._schedules:
+            self._cancel_reminder = remind_of_schedules(self, self.topic)
+
+    def schedules(self) -> dict[str, Json]:
+        """By the names that the program has given them."""
+        prefix = f"{self.topic}."
+        return {name.removeprefix(prefix): one for name, one in (self._schedules or {}).items()}
 
     async def declare(self, node: Node, waiter: Waiter, declaration: Json, **query: str) -> Json:
+        if self._cancel_reminder is not None:
+            self._cancel_reminder()
         try:
             declared = await super().declare(node, waiter, declaration, **query)
         except RefusedError as error:

@@ -1,14 +1,17 @@
 """Remembers what a client has declared, so that it creates no deleted topic without that."""
 
+from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
 from .._errors import RefusedError, UnavailableError
 from .._http.node import Node
 from .._http.transport import Attempt, Transport
-from .._http.waiting import Waiter
+from .._http.waiting import Waiter, run
 from .._models import Json
+from .._runtime import start_thread
 from .channel import Channel
+from .effects import check_retry_delay
 
 T = TypeVar("T")
 
@@ -57,6 +60,17 @@ class ClientChannel(Channel):
     ) -> None:
         super().__init__(transport, topic, name)
         self._declared = declared
+        self._has_failed = False
+
+    def note_failure(self, node: Node) -> None:
+        """Unlike a queue, a channel has no delay before a retry by default."""
+        if not self._has_failed:
+            self._has_failed = True
+            waiter = Waiter(self.transport.request_timeout)
+            with suppress(RuntimeError):  # Python starts no threads while it exits.
+                start_thread(
+                    "settings", lambda: run(check_retry_delay(node, waiter, self.topic, self.name))
+                )
 
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
         if (topic := self._declared.get(self.topic)) is None:

@@ -6,6 +6,7 @@ import re
 import socket
 import ssl
 from collections.abc import Mapping, Sequence
+from functools import partial
 from urllib.parse import quote, urlsplit
 
 from .._errors import RefusedError, TsqError, UnavailableError
@@ -60,7 +61,7 @@ class Node:
         authority = parts.netloc if parts.netloc.isascii() else f"{host}:{port}"
         self._prefix = quote(parts.path, safe="/%")
         self._head = "".join(f"{k}: {v}\r\n" for k, v in {"Host": authority, **headers}.items())
-        self._pool = PerProcess(lambda: Pool(host, port, _context_of(tls) if is_secure else None))
+        self._pool = PerProcess(partial(_new_pool, host, port, is_secure, tls))
 
     async def info(self, waiter: Waiter) -> Json:
         """What nsqd says of itself. After a failure it may have restarted, and is asked again."""
@@ -227,6 +228,10 @@ def _encode_query(query: Mapping[str, str]) -> str:
     if _UNRESERVED.fullmatch("".join(query.values())):
         return "&".join(map("=".join, query.items()))
     return "&".join(f"{name}={quote(value)}" for name, value in query.items())
+
+
+def _new_pool(host: str, port: int, is_secure: bool, tls: Trust) -> Pool:
+    return Pool(host, port, _context_of(tls) if is_secure else None)
 
 
 def _context_of(tls: Trust) -> ssl.SSLContext:

@@ -13,7 +13,7 @@ from .._arguments.durations import seconds_of
 from .._arguments.values import describe
 from .._errors import MissingOptionError, TsqError, UnavailableError
 from .._models import Duration, Json
-from .._runtime import PerProcess, start_thread
+from .._runtime import PerProcess, start_thread, warn_once
 from .address import urls_of
 from .node import Node, Tls, Trust
 from .waiting import CallLimit, Waiter, run, too_many_calls
@@ -95,8 +95,13 @@ class Transport:
         self.nodes = [Node(one, self.tls, headers) for one in urls_of(url, tls is not None)]
         self._current = self.nodes[0]
         self._calls = PerProcess(CallLimit)
+        self.workers: PerProcess[set[Callable[[], bool]]] = PerProcess(set)
+        """For each running worker, what tells whether it has been asked to stop."""
 
     def close(self) -> None:
+        if not all(is_stopping() for is_stopping in list(self.workers.get())):
+            advice = "give work() or consume() an event as stop=, and set that first"
+            warn_once(f"close() and the end of a with block stop no worker; {advice}")
         for node in self.nodes:
             node.disconnect()
 

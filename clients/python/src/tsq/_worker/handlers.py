@@ -18,10 +18,10 @@ from typing import Any, TypeVar
 
 from .._errors import Postpone, Reject
 from .._models import Delivery, Json, Notices, format_duration
-from .._runtime import log
+from .._runtime import RunningJob, log, running_job
 from .context import own_copy
 from .lease import FINISH, INTERRUPTED, TOO_LONG, Response, label_of
-from .mistakes import check_handlers, check_result, warn_of_result
+from .mistakes import check_handlers, check_result, warn_of_error, warn_of_result
 from .run import Run
 
 D = TypeVar("D", bound=Delivery)
@@ -88,17 +88,17 @@ class Handlers:
                 raise Unhandled(name)
         delivery = self._read(received)
         delivery._notices = notices
+        running_job.set(RunningJob(self.topic, delivery.id))
         if id(handler) in self._coroutines:
             return partial(self._call_coroutine, handler, delivery)
         with ExitStack() as stack:
             if self._around is not None:
                 stack.enter_context(self._around(delivery))
-            if (result := handler(delivery)) is None:
-                return None
-            check_result(result)
-            # A lambda or a decorator may hide a coroutine function.
-            if inspect.isawaitable(result):
-                return partial(_await_within, stack.pop_all(), result)
+            if (result := handler(delivery)) is not None:
+                check_result(result)
+                # A lambda or a decorator may hide a coroutine function.
+                if inspect.isawaitable(result):
+                    return partial(_await_within, stack.pop_all(), result)
             warn_of_result(result)
         return None
 
@@ -133,6 +133,7 @@ class Handlers:
             log.warning(_SIGNALLED, self.topic, label_of(received), exc_info=error)
             return INTERRUPTED
         self._log_failure(received, error)
+        warn_of_error(error)
         return "/reject" if isinstance(error, Reject) else "/requeue", {
             "error": "".join(traceback.format_exception_only(error)).strip()[:1024],
             "stack": "".join(traceback.format_exception(error))[-4096:],

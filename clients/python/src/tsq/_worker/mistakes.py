@@ -1,12 +1,31 @@
 """Finds handlers that cannot work, and results by which a handler means to respond."""
 
+import asyncio
 import inspect
+import sys
 from collections.abc import Mapping
-from types import AsyncGeneratorType, GeneratorType
+from functools import partial
+from types import (
+    AsyncGeneratorType,
+    CodeType,
+    CoroutineType,
+    FunctionType,
+    GeneratorType,
+    MethodType,
+)
 from typing import Any
 
 from .._errors import Postpone, Reject
-from .._runtime import warn_once
+from .._models import NewJob
+from .._runtime import caller, running_job, warn_once
+
+_BACKGROUND_WORK = [
+    ("concurrent.futures", "Future", "result"),
+    ("multiprocessing.pool", "AsyncResult", "get"),
+    ("multiprocessing.process", "BaseProcess", "join"),
+    ("subprocess", "Popen", "wait"),
+    ("threading", "Thread", "join"),
+]
 
 
 def check_handlers(handler: object, around: object) -> None:
@@ -16,8 +35,10 @@ def check_handlers(handler: object, around: object) -> None:
         for name in handler:
             if not isinstance(name, str):
                 warn_once(f"the handler for {name!r} never runs, since a job's name is a string")
-    if not functions or not all(map(_is_handler, functions.values())):
-        raise TypeError("handler must be a function, a coroutine function, or a dict of them")
+    for one in functions.values() or [handler]:
+        if not _is_handler(one):
+            rule = "handler must be a function, a coroutine function, or a dict of them"
+            raise TypeError(f"{rule}; {_advice_for_handler(one)}")
     for name, function in functions.items():
         _check_signature(function, name)
         if isinstance(function, type):
@@ -50,12 +71,79 @@ def check_result(result: object) -> None:
 
 
 def warn_of_result(result: object) -> None:
-    """pynsq requeues a message if its handler returns False."""
-    if result is False or isinstance(result, BaseException):
+    """Call this in the job's context, when its handler has returned."""
+    if (job := running_job.get()) is not None and job.has_response:
+        advice = "raise it, and do not catch it with `except Exception`"
+        warn_once(f"a handler has created a Reject or a Postpone, but finished its job; {advice}")
+    if result is None:
+        return
+    first = result[0] if type(result) in (list, tuple) and result else None  # type: ignore[index]
+    if text := _advice_for_result(result) or _advice_for_work(first):
+        warn_once(f"a handler's result is ignored, so its job counts as finished; {text}")
+
+
+def _advice_for_result(result: object) -> str | None:
+    is_error_class = isinstance(result, type) and issubclass(result, BaseException)
+    # pynsq requeues a message if its handler returns False.
+    if result is False or isinstance(result, BaseException) or is_error_class:
+        return "raise an exception to retry it"
+    if isinstance(result, (FunctionType, MethodType, partial)):
+        return "it has returned a function, so call that"
+    if isinstance(result, (map, filter)):
+        return "it has returned a lazy iterator, so write a for loop"
+    return _advice_for_work(result)
+
+
+def _advice_for_work(result: object) -> str | None:
+    """For work that has not ended, or whose failure nobody would see."""
+    if isinstance(result, NewJob):
+        return "to add the next job, call add()"
+    if isinstance(result, (asyncio.Future, CoroutineType)):
+        return "await its tasks and coroutines before it returns"
+    for module, name, method in _BACKGROUND_WORK:
+        if isinstance(result, getattr(sys.modules.get(module), name, ())):
+            return f"do the work in the handler, or wait for the {name} with {method}()"
+    return None
+
+
+def warn_of_error(error: BaseException) -> None:
+    """For failures that come from where a handler runs."""
+    text = error.args[0] if type(error) is RuntimeError and error.args else None
+    if not isinstance(text, str):
+        return
+    if text.startswith(("no running event loop", "There is no current event loop")):
+        advice = "write the handler with async def and await its work, or return the coroutine"
+        warn_once(f"a plain function runs on a thread without an event loop; {advice}")
+    elif text.startswith(("asyncio.run() cannot be called", "This event loop is already running")):
+        warn_once("an async def handler already runs on an event loop; use await in it")
+
+
+def check_not_decorating(handler: object) -> None:
+    """Only a decorator is called from the lines of a definition by the code around it."""
+    if not isinstance(handler, FunctionType):
+        return
+    code = getattr(inspect.unwrap(handler), "__code__", None)
+    frame = caller()
+    if not isinstance(code, CodeType) or code.co_name == "<lambda>":
+        return
+    last_line = max((line or 0 for _, _, line in code.co_lines()), default=0)
+    if code in frame.f_code.co_consts and code.co_firstlineno <= frame.f_lineno <= last_line:
         warn_once(
-            "a handler's result is ignored, so its job counts as finished;"
-            " raise an exception to retry it"
+            "work() is not a decorator: it blocks until the worker stops, so the code below it does"
+            f" not run; call work({code.co_name}) at the end of the program"
         )
+
+
+def _advice_for_handler(value: object) -> str:
+    if callable(value):
+        return "a function with yield is a generator, which nothing would run"
+    if isinstance(value, Mapping):
+        return "the dict is empty"
+    if isinstance(value, list | tuple | set):
+        return 'write {"name": function} for each, and add(data, name="name")'
+    if isinstance(value, str):
+        return "import the function, and pass it instead of its name"
+    return "pass the function itself, without calling it"
 
 
 def _is_handler(value: object) -> bool:

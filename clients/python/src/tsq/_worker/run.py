@@ -42,6 +42,10 @@ class Run(Notices):
     cancel_queries: Callable[[], object] | None = None
     """Set by a handler that knows the database connections of its thread. It must not block."""
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """A handler may send its job to another process, where only the notices have a meaning."""
+        return Notices, (self.is_stopping, self.is_lost, self.must_end, self.has_seen_loss)
+
     def enter_thread(self) -> None:
         self.thread = threading.get_ident()
 

@@ -56,6 +56,7 @@ class Session:
         self._max_jobs = max_jobs_per_child
         self._stop: Stop = threading.Event()
         self._is_cancelled = False
+        self._task: asyncio.Task[object] | None = None
         self._failure: BaseException | None = None
         self._ended: Future[None] = Future()
         self._needs_caller = threading.Event()  # To return, or to start an event loop.
@@ -84,6 +85,7 @@ class Session:
     async def run_async(self, stop: Stop | None, signals: bool) -> None:
         stop_event = _stop_event(stop, signals)
         self._prepare()
+        self._task = asyncio.current_task()
         with stop_event as self._stop:
             start_thread("worker", self._supervise)
             await self._serve_coroutines()
@@ -138,6 +140,12 @@ class Session:
     def _should_stop(self) -> bool:
         return self._is_cancelled or self._coroutines.is_loop_ending or self._stop.is_set()
 
+    def _is_asked_to_stop(self) -> bool:
+        """A task learns of its cancellation only when the loop runs it again."""
+        awaited = getattr(self._task, "_fut_waiter", None)
+        is_cancelling = self._task is not None and (awaited is None or awaited.cancelled())
+        return is_cancelling or self._should_stop()
+
     def _fail(self, error: BaseException) -> None:
         self._failure = self._failure or error
         self._is_cancelled = True
@@ -146,6 +154,8 @@ class Session:
         worker = self._worker
         try:
             with ExitStack() as stack:
+                (workers := self._channel.transport.workers.get()).add(self._is_asked_to_stop)
+                stack.callback(workers.discard, self._is_asked_to_stop)
                 if self._fork_server is not None:
                     stack.callback(self._fork_server.close)
                 self._start_runner()

@@ -61,6 +61,7 @@ class Worker:
     ) -> None:
         self.id = uuid.uuid4().hex
         self.backup = Backup(channel.transport, self.id)
+        self._channel = channel
         self._transport = channel.transport
         self._topic = channel.topic
         self._handlers = handlers
@@ -173,12 +174,15 @@ class Worker:
                 self._finished.append(lease)
                 return
             self.leases.respond(lease, response)
+            if response[0] == "/requeue" and "##retry" not in lease.received["headers"]:
+                self._channel.note_failure(lease.node)
             if response[1].get("reason") == "unhandled" and not self._has_passed_on:
                 self._has_passed_on = True
                 reason = response[1]["error"]
-                log.warning(
-                    "%s: %s, so it passes such jobs on to other workers", self._topic, reason
-                )
+                outcome = "so it passes such jobs on to other workers"
+                if "name" not in lease.received["headers"]:
+                    outcome += "; give add() or Schedule() a name= that is a key of its handlers"
+                log.warning("%s: %s, %s", self._topic, reason, outcome)
 
     def report(self, lease: Lease, error: Exception) -> None:
         """Report a failure for a handler that cannot. That runs the application's code."""
