@@ -303,3 +303,10 @@ def test_queues_clients_and_running_jobs_can_be_pickled(queue, url, topic):
     with working(queue, lambda job: seen.append(pickle.loads(pickle.dumps(job)).data)):
         until(lambda: len(seen) == 3)
     assert seen == [1, 2, 3]
+
+
+def test_only_the_random_id_of_a_publish_has_the_form_that_ranks_below_the_body(server):
+    Client().publish("orders", 1)
+    Client().publish("orders", 2, id="own")
+    random, own = (message.id for message in server.messages("orders"))
+    assert (uuid.UUID(random).version, random[-8:], own) == (8, "74737100", "own")

@@ -13,7 +13,7 @@ from ._calls import fake
 from ._calls.channel import Channel
 from ._calls.declaration import format_settings
 from ._calls.effects import TopicEffects
-from ._calls.outgoing import outgoing
+from ._calls.outgoing import outgoing_event
 from ._calls.topic import ClientChannel, DeclaredTopic
 from ._errors import TsqError
 from ._http.address import DEFAULT_URL
@@ -59,7 +59,7 @@ class _BaseClient:
 
     async def _publish(self, waiter: Waiter, name: str, given: NewJob) -> None:
         check_name(name, "topic", "orders")
-        message = outgoing(given, _encode(given.data, self._encoder))
+        message = outgoing_event(given, _encode(given.data, self._encoder))
         if fake.servers:
             fake.servers[-1]._topic(name).append(message)
             return
@@ -121,7 +121,7 @@ class Client(_BaseClient, Closing):
         """Publish bytes or a string as they are, or any other value as JSON.
 
         The options and errors are those of `Queue.add`, and `timeout` means `enqueue_timeout`. A
-        repeated request is stored once only if the topic has `dedupe_by=id`.
+        repeated request is stored once only if the topic has `dedupe_by`.
         """
         given = NewJob(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
         waiter = Waiter(call_timeout=enqueue_timeout_of(enqueue_timeout, timeout))
