@@ -219,6 +219,8 @@ def _limits(enqueue_timeout: Duration | None, timeout: Duration | None) -> dict[
 
 
 def _call_timeout(enqueue_timeout: Duration | None, timeout: Duration | None) -> float | None:
+    if enqueue_timeout is None and timeout is None:
+        return None
     seconds = enqueue_timeout_of(enqueue_timeout, timeout)
     if timeout is not None:
         advice = "write max_run_time= for that, or enqueue_timeout= for the call"

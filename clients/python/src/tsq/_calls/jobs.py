@@ -76,7 +76,7 @@ class Jobs:
         reply = await self._channel.call(
             waiter,
             lambda node, waiter: node.send("POST", "/pub", waiter, query, job.body),
-            needs=settings_for(job.headers),
+            needs=settings_for(job.headers) if job.headers else frozenset(),
             run_time=job.max_run_time or 0,
         )
         return job.result("duplicate" if reply == b"OK" else "added")

@@ -74,8 +74,9 @@ class Outgoing:
 
 
 def outgoing(job: NewJob, body: bytes) -> Outgoing:
-    check_id(job.id, "id")
-    check_id(job.key, "key")
+    if job.id is not None or job.key is not None:
+        check_id(job.id, "id")
+        check_id(job.key, "key")
     if job.replace not in (True, False, "after"):
         raise ValueError(f'replace must be True, False or "after", not {describe(job.replace)}')
     if job.replace and job.id is None:
@@ -120,7 +121,7 @@ def _random_uuid() -> str:
 
 
 def _headers_of(job: NewJob) -> dict[str, str]:
-    headers = dict_of(job.headers, "headers", '{"source": "shop"}')
+    headers = dict_of(job.headers, "headers", '{"source": "shop"}') if job.headers else {}
     if headers and "\\ud" in encode_data(headers, "headers"):
         check_unicode(encode_json(headers), "headers")
     if job.name is not None:
