@@ -63,11 +63,13 @@ func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added,
 	if err := q.check(ctx); err != nil {
 		return Added{}, err
 	}
+	q.client.warnIfForwarded(ctx, q.topic, options)
 	job, err := encodeJob(q.client, data, orZero(options))
 	if err != nil {
 		return Added{}, err
 	}
 	err = q.addOne(ctx, job)
+	q.warnIfOwnID(ctx, job)
 	return job.result(), err
 }
 
@@ -79,7 +81,7 @@ func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, erro
 	if err := q.check(ctx); err != nil {
 		return nil, err
 	}
-	all, err := encodeJobs(q.client, jobs)
+	all, err := q.encodeJobs(ctx, jobs)
 	if err != nil {
 		return nil, err
 	}
@@ -88,6 +90,7 @@ func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, erro
 		err = q.addSome(ctx, rest[:count], len(all)-len(rest))
 		rest = rest[count:]
 	}
+	q.warnIfOwnID(ctx, all...)
 	return resultsOf(all), err
 }
 
@@ -115,10 +118,11 @@ func encodeJob[T any](c *Client, data T, options AddOptions) (*outgoing, error) 
 	return job, nil
 }
 
-func encodeJobs[T any](c *Client, jobs []NewJob[T]) (all []*outgoing, err error) {
+func (q *Queue[T]) encodeJobs(ctx context.Context, jobs []NewJob[T]) (all []*outgoing, err error) {
 	all = make([]*outgoing, len(jobs))
 	for i, job := range jobs {
-		if all[i], err = encodeJob(c, job.Data, job.Options); err != nil {
+		q.client.warnIfForwarded(ctx, q.topic, &jobs[i].Options)
+		if all[i], err = encodeJob(q.client, job.Data, job.Options); err != nil {
 			return nil, atIndex(err, i, 1)
 		}
 	}

@@ -8,13 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"time"
 )
-
-const nameRule = `a name has 1 to 64 letters, digits, ".", "_" or "-"`
-
-var validName = regexp.MustCompile(`^[.\w-]+(#ephemeral)?$`)
 
 // check is the first step of every call.
 func (c *Client) check(ctx context.Context) error {

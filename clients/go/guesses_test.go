@@ -168,3 +168,117 @@ func TestKindsOfTransaction(t *testing.T) {
 	}
 	equal(t, s.log.count("pass the transaction"), 1)
 }
+
+func TestARefusedDueTimeIsShownWithItsLikelyCause(t *testing.T) {
+	s := newStage(t, nil)
+	s.refuseWith(tsq.CodeInvalidDelay, "/pub")
+	for want, options := range map[string]tsq.AddOptions{
+		"58000-01-01T00:00:00Z, more than 20 years ahead; time.Unix takes seconds": {At: time.Date(58000, 1, 1, 0, 0, 0, 0, time.UTC)},
+		"needs no further unit": {Delay: 5 * time.Second * time.Second},
+		"Delay is 9000h0m0s":    {Delay: 9000 * time.Hour},
+	} {
+		_, err := s.queue.Add(background, 1, &options)
+		says(t, err, want)
+		_, err = s.queue.AddBulk(background, []tsq.NewJob[int]{{}, {Options: options}})
+		says(t, err, want)
+		says(t, s.client.Publish(background, "t", []byte("1"), &options), want)
+	}
+}
+
+func TestAnAtThatHasPassedWarnsOnlyAfterDecades(t *testing.T) {
+	s := newStage(t, nil)
+	must(s.queue.Add(background, 1, &tsq.AddOptions{At: time.Now().AddDate(-5, 0, 0)}))
+	equal(t, s.log.without(), "")
+	must(s.queue.Add(background, 1, &tsq.AddOptions{At: must(time.Parse("15:04", "23:30"))}))
+	equal(t, []int{s.count(tsq.Waiting), s.log.count("it has no date")}, []int{2, 1})
+}
+
+func TestARefusedNameSaysWhatToWrite(t *testing.T) {
+	s := newStage(t, nil)
+	handler := func(context.Context, *tsq.Message) error { return nil }
+	s.refuseWith("INVALID_ARG_TOPIC", "topic")
+	s.intercept = func(url string) (int, string) {
+		if strings.Contains(url, "topic=") {
+			return 400, `{"message":"INVALID_ARG_TOPIC"}`
+		}
+		return 0, ""
+	}
+	for name, want := range map[string]string{"a.*": `"filter"`, "a.#": `"filter"`, "a.>": `"filter"`, "a,b": "for each", "a:b": "as its Name", "": "no default"} {
+		says(t, s.client.Consume(background, name, "c", handler, nil), want)
+		says(t, s.client.Declare(background, name, "c", nil), want)
+		says(t, s.client.Publish(background, name, []byte("1"), nil), want)
+		says(t, tsq.NewQueue[int](s.client, name, nil).Declare(background), want)
+		_, err := tsq.NewQueue[int](s.client, name, nil).AddTx(background, tsq.Pgx(&world{}), 1, nil)
+		says(t, err, want)
+	}
+	s.intercept = nil
+	s.refuseWith("INVALID_ARG_CHANNEL", "channel")
+	for name, want := range map[string]string{"": "A topic alone", "a.*": `"filter"`} {
+		says(t, s.client.Consume(background, "t", name, handler, nil), want)
+		says(t, s.client.Declare(background, "t", name, nil), want)
+	}
+}
+
+func TestAJobWithoutANameIsToldWhereNamesComeFrom(t *testing.T) {
+	s := newStage(t, nil)
+	s.add(1)
+	work := func(ctx context.Context) error {
+		return s.queue.WorkByName(ctx, tsq.Handlers{"report": tsq.Handle(succeed)}, nil)
+	}
+	equal(t, s.server.Drain(background, "q", work), nil)
+	equal(t, s.log.count("only from Schedule.Name"), 1)
+}
+
+// logAfter runs jobs with these bodies through a handler of the type T.
+func logAfter[T any](t *testing.T, bodies ...string) *logBuffer {
+	s := newStage(t, nil)
+	for _, body := range bodies {
+		equal(t, s.client.Publish(background, "q", []byte(body), nil), nil)
+	}
+	work := func(ctx context.Context) error {
+		return tsq.NewQueue[T](s.client, "q", nil).Work(ctx, func(context.Context, *tsq.Job[T]) error { return nil }, nil)
+	}
+	equal(t, s.server.Drain(background, "q", work), nil)
+	equal(t, s.count(tsq.Finished), len(bodies))
+	return &s.log
+}
+
+func TestKeysThatNoFieldTakesWarnOnce(t *testing.T) {
+	type base struct{ Shop string }
+	type order struct {
+		base
+		UserID int
+		Total  int `json:"total_cents,omitempty"`
+	}
+	for want, bodies := range map[string][]string{
+		"UserID stays empty":      {`{"user_id":5}`, `{"user_id":6}`},
+		"total_cents stays empty": {`{"shop":"a","totalCents":5}`},
+		"none of the keys a, b":   {`{"shop":"a"}`, `{"b":1,"a":1}`, `{"c":1}`},
+	} {
+		t.Run(want, func(t *testing.T) {
+			log := logAfter[*order](t, bodies...)
+			equal(t, []int{log.count("level="), log.count(want)}, []int{1, 1})
+		})
+	}
+	fitting := []string{`{"userid":0,"user_id":1}`, `{}`, `null`, `{"shop":"","extra":1}`, `{"total_cents":0}`}
+	for name, run := range map[string]func(*testing.T, ...string) *logBuffer{
+		"struct": logAfter[order], "pointer": logAfter[*order], "empty": logAfter[struct{}], "map": logAfter[map[string]any], "raw": logAfter[json.RawMessage],
+	} {
+		t.Run(name, func(t *testing.T) { equal(t, run(t, fitting...).without(), "") })
+	}
+}
+
+func TestWorkersOfTwoTypesOnOneQueueWarn(t *testing.T) {
+	s := newStage(t, nil)
+	s.add(1)
+	defer s.start(tsq.WorkOptions{}, succeed)()
+	s.await(1, tsq.Finished)
+	ended, cancel := context.WithCancel(background)
+	cancel()
+	ignore := func(context.Context, *tsq.Job[Mail]) error { return nil }
+	equal(t, s.queue.Work(ended, succeed, nil), nil)
+	equal(t, tsq.NewQueue[Mail](s.client, "other", nil).Work(ended, ignore, nil), nil)
+	equal(t, s.log.without(), "")
+	equal(t, tsq.NewQueue[Mail](s.client, "q", nil).Work(ended, ignore, nil), nil)
+	equal(t, s.log.count("call WorkByName"), 1)
+}

@@ -21,20 +21,22 @@ func Handle[T any](handler func(context.Context, *Job[T]) error) Handler {
 	if handler == nil {
 		return nil
 	}
-	isHidden := hidesAllFields(reflect.TypeFor[T]())
+	isHidden, fields := hidesAllFields(reflect.TypeFor[T]()), newFieldCheck(reflect.TypeFor[T]())
 	return func(ctx context.Context, message *Message) error {
 		if message == nil {
 			return errors.New("tsq: the message is nil")
 		}
-		if isHidden && ctx != nil {
-			if w, ok := ctx.Value(workerKey{}).(*worker); ok {
-				w.client.warnOnce(fmt.Sprintf("the Data of a Job[%v] stays empty, since JSON sets only exported fields", reflect.TypeFor[T]()))
-			}
+		w := workerOf(ctx)
+		if isHidden && w != nil {
+			w.client.warnOnce(fmt.Sprintf("the Data of a Job[%v] stays empty, since JSON sets only exported fields", reflect.TypeFor[T]()))
 		}
 		job := &Job[T]{Message: *message, Name: message.Headers["name"]}
 		// This is retried like any failure, since a newer worker may accept the data.
 		if err := json.Unmarshal(message.Body, &job.Data); err != nil {
 			return fmt.Errorf("cannot decode the job's JSON: %w%s", err, decodingAdvice(message.Body, &job.Data))
+		}
+		if w != nil {
+			fields.run(w, message.Body, &job.Data)
 		}
 		return handler(ctx, job)
 	}
@@ -57,7 +59,7 @@ func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[
 	if handler == nil {
 		return errNoHandler
 	}
-	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared, q.enable}, Handle(handler), orZero(options))
+	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared, q.enable, reflect.TypeFor[T]()}, Handle(handler), orZero(options))
 }
 
 // WorkByName is like [Queue.Work], with a handler for each job name. A job with another name is
@@ -85,7 +87,20 @@ func (q *Queue[T]) WorkByName(ctx context.Context, handlers Handlers, options *W
 		}
 		return unknownName(name)
 	}
-	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared, q.enable}, route, orZero(options))
+	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared, q.enable, nil}, route, orZero(options))
+}
+
+// warnOfOtherTypes is for a program that starts one Work for each kind of job in a queue.
+func (w *worker) warnOfOtherTypes() {
+	w.client.workers.Range(func(key, _ any) bool {
+		other := key.(*worker)
+		isShared := other.topic == w.topic && other.channel == w.channel && !other.isStopping()
+		if isShared && other.dataType != w.dataType && other.dataType != nil && w.dataType != nil {
+			w.client.warnOnce("two calls of Work take different types from one queue, and either may get any job; "+
+				"give each job a Name and call WorkByName, or use a queue for each type", "topic", w.topic, "types", fmt.Sprint(other.dataType, ", ", w.dataType))
+		}
+		return true
+	})
 }
 
 type unknownName string
@@ -97,16 +112,29 @@ func (name unknownName) Error() string {
 	return fmt.Sprintf("this worker has no handler for a job named %.256q", string(name))
 }
 
+func (name unknownName) advice() string {
+	if name == "" {
+		return "; a job gets a name only from AddOptions.Name, and a schedule's jobs only from Schedule.Name, not from the key in Schedules"
+	}
+	return "; a name must be in Handlers, with the same spelling, before WorkByName is called"
+}
+
 // workerKey finds the worker in the context of its handler.
 type workerKey struct{}
+
+// workerOf returns nil outside a worker, as in a test that calls a handler itself.
+func workerOf(ctx context.Context) *worker {
+	if ctx == nil {
+		return nil
+	}
+	w, _ := ctx.Value(workerKey{}).(*worker)
+	return w
+}
 
 // Stopping returns a channel that is closed when the handler's worker begins to shut down. A long
 // handler can then save its progress and return [Postpone]. Outside a worker it is never closed.
 func Stopping(ctx context.Context) <-chan struct{} {
-	if ctx == nil {
-		return nil
-	}
-	if w, ok := ctx.Value(workerKey{}).(*worker); ok {
+	if w := workerOf(ctx); w != nil {
 		return w.running.Done()
 	}
 	return nil

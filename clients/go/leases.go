@@ -15,6 +15,7 @@ type lease struct {
 	message    Message // belongs to the handler
 	id, token  string
 	node       *node
+	hasOwnID   bool // whether id is the publisher's
 	isSuspect  bool
 	receivedAt time.Time
 	// deadline is a limit on run time that has a timer: the job's own, or a max_run_time below the

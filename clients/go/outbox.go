@@ -26,11 +26,13 @@ func (q *Queue[T]) AddTx(ctx context.Context, tx Tx, data T, options *AddOptions
 	if err := q.check(ctx); err != nil {
 		return Added{}, err
 	}
+	q.client.warnIfForwarded(ctx, q.topic, options)
 	job, err := encodeJob(q.client, data, orZero(options))
 	if err != nil {
 		return Added{}, err
 	}
 	err = q.insert(ctx, tx, []*outgoing{job})
+	q.warnIfOwnID(ctx, job)
 	return job.result(), err
 }
 
@@ -39,11 +41,12 @@ func (q *Queue[T]) AddBulkTx(ctx context.Context, tx Tx, jobs []NewJob[T]) ([]Ad
 	if err := q.check(ctx); err != nil {
 		return nil, err
 	}
-	all, err := encodeJobs(q.client, jobs)
+	all, err := q.encodeJobs(ctx, jobs)
 	if err != nil {
 		return nil, err
 	}
 	err = q.insert(ctx, tx, all)
+	q.warnIfOwnID(ctx, all...)
 	return resultsOf(all), err
 }
 
@@ -79,7 +82,7 @@ func (q *Queue[T]) checkOutbox(tx Tx) (Tx, error) {
 		return nil, fmt.Errorf("tsq: OutboxTable must be name or schema.name in lower case, but is %q", q.outboxTable)
 	}
 	if len(q.topic) > 64 || !validName.MatchString(q.topic) {
-		return nil, fmt.Errorf("tsq: the queue cannot be named %q: %s", q.topic, nameRule)
+		return nil, fmt.Errorf("tsq: the queue cannot be named %q: %s%s", q.topic, nameRule, topicAdvice(q.topic))
 	}
 	return tx, nil
 }

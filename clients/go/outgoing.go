@@ -55,6 +55,7 @@ func (c *Client) checkOptions(options *PublishOptions) error {
 		return fmt.Errorf("tsq: ID must be text in UTF-8, but is %.64q; encode bytes with hex.EncodeToString", options.ID)
 	}
 	c.warnIfBare("Delay", options.Delay)
+	c.warnIfFarOff(options)
 	isText := utf8.ValidString(options.Key) && utf8.ValidString(options.Name)
 	for name, value := range options.Headers {
 		isText = isText && utf8.ValidString(value)

@@ -138,7 +138,7 @@ func (q *Queue[T]) whileAdding(jobs []*outgoing, send attempt) attempt {
 		if q.states[n].ignoresKeys.Load() && slices.ContainsFunc(jobs, func(job *outgoing) bool { return job.key != "" }) {
 			q.client.warnOnce(`a job's Key orders nothing without OrderBy: "key" in QueueOptions; to store a job once, give it an ID`, "topic", q.topic)
 		}
-		return send(ctx, n)
+		return explainDelay(send(ctx, n), jobs...)
 	})
 }
 
@@ -192,7 +192,7 @@ func (q *Queue[T]) declare(ctx context.Context, n *node) error {
 	}
 	reply, err := n.declare(ctx, query, wanted)
 	if err != nil {
-		return explainScheduleError(err)
+		return explainName(explainScheduleError(err), q.topic, q.channel)
 	}
 	q.incarnation.Store(reply.Incarnation)
 	q.states[n].learnCeiling(n, reply)

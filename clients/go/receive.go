@@ -88,6 +88,7 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 			id:         cmp.Or(m.PublishID, m.ID),
 			token:      m.Token,
 			node:       n,
+			hasOwnID:   m.PublishID != "",
 			isSuspect:  m.Suspect,
 			deadline:   time.Duration(cmp.Or(m.RunLimitMs, reply.MaxRunTimeMs)) * time.Millisecond,
 			receivedAt: now,

@@ -23,6 +23,7 @@ var runningSuspect atomic.Pointer[lease]
 // have learned of it has not stopped halfway, so its result counts.
 type watchedContext struct {
 	context.Context
+	lease     *lease
 	isWatched atomic.Bool
 }
 
@@ -40,6 +41,9 @@ func (c *watchedContext) Err() error {
 }
 
 func (c *watchedContext) Value(key any) any {
+	if key == (leaseKey{}) {
+		return c.lease
+	}
 	value := c.Context.Value(key)
 	if _, isForCause := value.(context.Context); isForCause {
 		c.isWatched.Store(true) // context.Cause finds the cancellable context in this way
@@ -71,7 +75,7 @@ func (w *worker) serve() {
 }
 
 func (w *worker) run(l *lease) response {
-	l.watched.Context = l.ctx
+	l.watched.Context, l.watched.lease = l.ctx, l
 	if !w.mayStart(l) {
 		return postponeBriefly()
 	}
@@ -126,7 +130,9 @@ func (w *worker) responseTo(l *lease, err error, stack string) response {
 		// nsqd takes a delay of 0 for a job that no handler has seen.
 		return response{path: "/postpone", Delay: formatDuration(max(time.Duration(delay), time.Millisecond))}
 	case errors.As(err, &name):
-		w.nameWarning.Do(func() { w.log.Warn("tsq: " + name.Error() + ", so it passes such jobs on to other workers") })
+		w.nameWarning.Do(func() {
+			w.log.Warn("tsq: " + name.Error() + ", so it passes such jobs on to other workers" + name.advice())
+		})
 		return response{path: "/postpone", Reason: "unhandled", Error: name.Error()}
 	// In the second case the handler has used the worker's context instead of its own.
 	case wasStopped, w.isStopping() && errors.Is(err, context.Canceled):

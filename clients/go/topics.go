@@ -58,7 +58,8 @@ type PublishOptions struct {
 	// Priority orders the waiting messages: the lowest is delivered first.
 	Priority int
 	// Name is the kind of job, by which a worker chooses its handler.
-	Name    string
+	Name string
+	// Headers travel beside the body. To pass on those of a received job, give its [Message.UserHeaders].
 	Headers Headers
 	// Attempts and Retry override those of [QueueOptions] for this job.
 	// A topic that is not a queue needs the setting message_retries.
@@ -92,7 +93,7 @@ func (c *Client) Declare(ctx context.Context, topic, channel string, settings Se
 			return err
 		})
 		if err != nil {
-			return err
+			return explainName(err, topic, channel)
 		}
 	}
 	c.remember(topic, channel, settings)
@@ -105,6 +106,7 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, options
 	if err := c.check(ctx); err != nil {
 		return err
 	}
+	c.warnIfForwarded(ctx, topic, options)
 	message, err := c.newOutgoing(body, orZero(options))
 	if err != nil {
 		return err
@@ -127,7 +129,7 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, options
 		query.Set("existing", known.channelNames())
 		send = known.whileDeclared(send)
 	}
-	return c.call(ctx, nil, send)
+	return explainName(explainDelay(c.call(ctx, nil, send), message), topic, "")
 }
 
 // Consume handles a channel's messages as [Queue.Work] does jobs. It creates a missing channel.
@@ -138,7 +140,7 @@ func (c *Client) Consume(ctx context.Context, topic, channel string, handler fun
 	if handler == nil {
 		return errNoHandler
 	}
-	return c.work(ctx, source{topic: topic, channel: channel}, handler, orZero(options))
+	return explainName(c.work(ctx, source{topic: topic, channel: channel}, handler, orZero(options)), topic, channel)
 }
 
 type declaration struct {

@@ -199,6 +199,6 @@ func isTiny(value any) bool { return value.(time.Duration) > 0 && value.(time.Du
 // isPassive reports whether a method only serves an interface or reads, and so has nothing to refuse.
 func isPassive(name string) bool {
 	owner, _, _ := strings.Cut(name, ".")
-	return slices.Contains([]string{"Error", "Headers", "Settings", "Stopping"}, owner) ||
+	return slices.Contains([]string{"Error", "Headers", "Message", "Settings", "Stopping"}, owner) ||
 		name == "Client.Close" || name == "Server.Jobs"
 }

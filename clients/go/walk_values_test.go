@@ -29,7 +29,7 @@ var entryPoints = map[string]any{
 	"NewClient": tsq.NewClient, "NewQueue": tsq.NewQueue[any], "Handle": tsq.Handle[any], "Pgx": tsq.Pgx[struct{}, pgxRow],
 	"Postpone": tsq.Postpone, "Reject": tsq.Reject, "Stopping": tsq.Stopping, "NewServer": tsqtest.NewServer,
 	"Client": &tsq.Client{}, "Queue": &tsq.Queue[any]{}, "Server": &tsqtest.Server{},
-	"Error": &tsq.Error{}, "Headers": &tsq.Headers{}, "Settings": tsq.Settings{},
+	"Error": &tsq.Error{}, "Headers": &tsq.Headers{}, "Settings": tsq.Settings{}, "Message": tsq.Message{},
 }
 
 // seenElsewhere has the options that change nothing in a call that succeeds at once, with their tests.
@@ -57,9 +57,15 @@ type hidden struct{ to string }
 func inputsFor(t *testing.T, place, field string, kind reflect.Type) []input {
 	switch reflect.New(kind).Interface().(type) {
 	case *time.Duration:
+		if field == "Delay" {
+			return append(inputsFor(t, place, "", kind), input{time.Until(time.Time{}), message}, input{5 * time.Second * time.Second, message})
+		}
 		return []input{{}, {time.Minute, effect}, {time.Duration(5), message}, {time.Duration(3600000), message}, {-time.Second, noPanic}}
 	case *time.Time:
-		return []input{{}, {time.Now().Add(time.Hour), effect}, {time.Unix(0, 0), noPanic}}
+		return []input{
+			{}, {time.Now().Add(time.Hour), effect}, {time.Now().Add(-time.Hour), noPanic},
+			{time.Unix(0, 0), message}, {must(time.Parse("15:04", "23:30")), message}, {time.Unix(time.Now().UnixMilli(), 0), message},
+		}
 	case *int:
 		if field == "Priority" {
 			return []input{{}, {-1, effect}, {1 << 30, message}}
@@ -88,7 +94,10 @@ func inputsFor(t *testing.T, place, field string, kind reflect.Type) []input {
 			{tsq.Settings{"retry": (*time.Duration)(nil)}, effect}, {tsq.Settings{"max_attempts": false}, message},
 		}
 	case *tsq.Headers:
-		return []input{{}, {tsq.Headers{"a": "b"}, effect}, {tsq.Headers{"x-delay": "5000"}, message}, {tsq.Headers{"##priority": "high"}, message}}
+		return []input{
+			{}, {tsq.Headers{"a": "b"}, effect}, {tsq.Headers{"x-delay": "5000"}, message}, {tsq.Headers{"##priority": "high"}, message},
+			{tsq.Headers{"##id": "a", "name": "resize"}, message}, {tsq.Headers{"##id": "a", "##max_attempts": "1"}, message},
+		}
 	case *tsq.Handlers:
 		return []input{{nil, message}, {tsq.Handlers{"": nil}, message}}
 	case *tsq.Tx:
@@ -106,7 +115,7 @@ func inputsFor(t *testing.T, place, field string, kind reflect.Type) []input {
 		return []input{{nil, message}, {reflect.New(kind.Elem()).Interface(), message}}
 	case **tsqtest.Server:
 		return []input{{nil, message}, {&tsqtest.Server{}, noPanic}}
-	case **tsq.Error, **tsq.Headers:
+	case **tsq.Error, **tsq.Headers, *tsq.Message:
 		return []input{{}}
 	}
 	switch {
@@ -157,7 +166,7 @@ func (w *world) stop() {
 func (w *world) usual(t *testing.T, kind reflect.Type) any {
 	succeed := func(context.Context, *tsq.Message) error { return nil }
 	for _, value := range []any{
-		w.client, w.queue, w.server, &tsq.Error{}, &tsq.Headers{}, tsq.Settings{}, "q", []byte("{}"), time.Hour,
+		w.client, w.queue, w.server, &tsq.Error{}, &tsq.Headers{}, tsq.Settings{}, tsq.Message{}, "q", []byte("{}"), time.Hour,
 		tsq.Config{Transport: w}, &tsq.AddOptions{}, &tsq.WorkOptions{}, &tsq.CancelOptions{}, []tsq.NewJob[any]{{Data: 1}, {Data: 2}},
 		&tsq.QueueOptions{Schedules: map[string]tsq.Schedule{"tick": {Every: time.Hour, Data: 1}}},
 		succeed, tsq.Handlers{"": succeed}, func(context.Context, *tsq.Job[any]) error { return nil },

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,6 +45,8 @@ type source struct {
 	// These are nil unless it is a queue's.
 	whileDeclared func(attempt) attempt
 	enable        func(ctx context.Context, n *node, settings []string) error
+	// dataType is what every job is decoded as, or nil if that depends on its name.
+	dataType reflect.Type
 }
 
 // A worker asks for as many messages as it has free slots, with one request at a time.
@@ -110,6 +113,7 @@ func (c *Client) work(ctx context.Context, from source, handler Handler, options
 	w.values = context.WithValue(values, workerKey{}, w)
 	c.workers.Store(w, true)
 	defer c.workers.Delete(w)
+	w.warnOfOtherTypes()
 	defer close(w.inbox)
 	for range concurrency {
 		go w.serve()
