@@ -109,9 +109,11 @@ func encodeJob[T any](c *Client, data T, options AddOptions) (*outgoing, error) 
 	if err != nil {
 		return nil, err
 	}
-	if job.replace != "" {
-		delete(job.headers, "##once") // it may have been copied from a received job
-	} else if job.hasOwnID {
+	if job.replace != "" || options.Headers["##id"] != "" {
+		// With the token of a received job, nsqd would take a duplicate for a retry, and report it as added.
+		delete(job.headers, "##once")
+	}
+	if job.replace == "" && job.hasOwnID {
 		// Without this, a retry could bring back a job that was cancelled after the first request.
 		job.headers["##once"] = cmp.Or(job.headers["##once"], randomID())
 	}

@@ -92,8 +92,8 @@ func (q *Queue[T]) isDroppedForOwnID(ctx context.Context, job *outgoing) bool {
 		return isDropped && q.isRunningHere(job.id) && isInHandler()
 	}
 	w := workerOf(ctx)
-	// Neither the outbox nor a request with the running job's own "##once" is told of a duplicate.
-	isUnreported := job.status != "" && job.replace == "" && l.hasOwnID && w.client == q.client
+	// A transaction is not told of a duplicate.
+	isUnreported := job.status == StatusOutbox && job.replace == "" && l.hasOwnID && w.client == q.client
 	return l.id == job.id && w.topic == q.topic && (isDropped || isUnreported)
 }
 

@@ -110,3 +110,12 @@ func TestTheHeadersOfAJobWithoutAnIDAreKnownByTheContext(t *testing.T) {
 	})
 	equal(t, []any{s.log.count("inherited=name"), s.server.Jobs("t")[0].Name}, []any{1, "report"})
 }
+
+func TestTheTokenOfAReceivedJobIsNotForwarded(t *testing.T) {
+	s := newStage(t, nil)
+	s.inHandler(tsq.AddOptions{}, func(ctx context.Context, job *tsq.Job[int]) {
+		must(s.queue.Add(ctx, 2, &tsq.AddOptions{ID: "b", Headers: job.Headers}))
+	})
+	first, second := s.server.Jobs("q")[0].Headers["##once"], s.server.Jobs("q")[1].Headers["##once"]
+	equal(t, []any{len(first), len(second), first == second, s.log.without()}, []any{32, 32, false, ""})
+}
