@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { after, test } from 'node:test'
 
 import { hashPassword } from '@tsq/daemon'
+import { isFallbackId } from '@tsq/protocol'
 import { NsqdProcess, startDaemon, TempFolder, until } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 import { Outbox, startOutboxRelay } from 'tsq'
@@ -33,6 +34,18 @@ test('a missing or foreign table is an error that names the remedy', { skip }, a
   await db.query('CREATE TABLE mine (a int)')
   assert.match((await command('create', 'mine')).err, /choose another --table/)
   await assert.rejects(db.query('SELECT FROM mine_failed'), /does not exist/)
+})
+
+test('the default id of a row ranks below the id in its body', { skip }, async () => {
+  await command('create', 'fallback')
+  await using db = await connect(url)
+  await db.query('BEGIN')
+  await db.query("INSERT INTO fallback (topic, body) VALUES ('t', 'a'), ('t', 'b')")
+  await new Outbox({ table: 'fallback' }).publish(db, 't', 'c')
+  await db.query('COMMIT')
+  const { rows } = await db.query('SELECT DISTINCT id::uuid::text FROM fallback')
+  assert.equal(rows.length, 3)
+  for (const { id } of rows) assert.ok(isFallbackId(Buffer.from(id), 0, id.length), id)
 })
 
 test('the relay reads the same variables as the other verbs', { skip }, async (t) => {

@@ -16,6 +16,7 @@ import {
 } from '@tsq/protocol/calls'
 
 import { checkTable, DEFAULT_TABLE, quoted } from './names.ts'
+import { FALLBACK_ID_SQL } from './sql/schema.ts'
 import { type OutboxTransaction, runnerFor } from './transactions.ts'
 
 export interface OutboxOptions {
@@ -29,7 +30,7 @@ export interface OutboxMessageOptions {
   /** The ordering key. */
   readonly key?: string | undefined
   /**
-   * The deduplication id; a random UUID by default.
+   * The deduplication id; by default a random UUID, which ranks below the id in the body with `dedupe_by=json:/…`.
    * It must be unique in the topic, not only within a key, and a repeat must have the same key.
    */
   readonly id?: string | undefined
@@ -149,7 +150,7 @@ export class Outbox<Topics extends object = Record<string, unknown>> {
  */
 export function insertSql(table: string, rowCount: number, condition?: string): string {
   // Drivers encode a value by the type of its parameter, and some would encode JSON text a second time.
-  const row = `($::text, $::text, $::bytea, $::text, coalesce($::text, gen_random_uuid()::text), $::text::json,
+  const row = `($::text, $::text, $::bytea, $::text, coalesce($::text, ${FALLBACK_ID_SQL}), $::text::json,
     clock_timestamp() + $::float8 * interval '1 ms')`
   let parameter = 0
   const rows = Array.from({ length: rowCount }, () => row.replaceAll('$', () => `$${++parameter}`))

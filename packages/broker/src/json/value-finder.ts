@@ -5,6 +5,7 @@ import {
   frameBytesAt,
   HeaderFinder,
   HEADERS_AT,
+  isFallbackId,
   MESSAGE_BODY_OFFSET,
 } from '@tsq/protocol'
 
@@ -17,18 +18,23 @@ const POINTER = 'json:'
 export class ValueFinder {
   /** The value that was found last. */
   readonly value = new JsonValue()
+  /** Whether it is a fallback id that stands in for a value at the pointer. */
+  isFallback = false
   readonly #header: HeaderFinder | undefined
   readonly #pointer: JsonPointer | undefined
   readonly #isBody: boolean
+  /** Whether the header can be a fallback id, and there is a pointer to prefer to one. */
+  readonly #ranksIds: boolean
 
   /**
    * @param source `body`, `json:` followed by a pointer into the body, or anything else for the header only.
-   * @param header takes precedence over the pointer.
+   * @param header takes precedence over the pointer, unless it is `##id` with a fallback id.
    */
   constructor(source: string, header: string | undefined) {
     if (header !== undefined) this.#header = new HeaderFinder(header)
     this.#isBody = source === 'body'
     if (source.startsWith(POINTER)) this.#pointer = new JsonPointer(source.slice(POINTER.length))
+    this.#ranksIds = header === '##id' && this.#pointer !== undefined
   }
 
   /** Like {@link find}, for the message whose frame is at `start`. */
@@ -53,12 +59,23 @@ export class ValueFinder {
       value.set(bytes, body, end)
       return true
     }
+    this.isFallback = false
     const header = this.#header
     if (headers < body && header?.find(bytes, headers, body) === true) {
+      if (this.#ranksIds && isFallbackId(bytes, header.start, header.end)) {
+        this.isFallback = !this.#findInBody(bytes, body, end)
+        if (this.isFallback) value.read(bytes, header.start - 1, header.end + 1)
+        return true
+      }
       // These headers are always strings, and are found without their quotes.
       value.read(bytes, header.start - 1, header.end + 1)
       if (!value.isEmptyString) return true
     }
+    return this.#findInBody(bytes, body, end)
+  }
+
+  #findInBody(bytes: Uint8Array, body: number, end: number): boolean {
+    const { value } = this
     const pointer = this.#pointer
     if (pointer?.find(bytes, body, end) !== true) return false
     value.read(bytes, pointer.start, pointer.end)

@@ -37,9 +37,9 @@ export function samplePointer(
     const start = offset + MESSAGE_BODY_OFFSET
     const bodyStart = hasHeaders ? start + extensionBytesAt(bytes, start) : start
     const end = offset + frameBytesAt(bytes, offset)
-    if (finder.find(bytes, hasHeaders ? start + HEADERS_AT : start, bodyStart, end)) {
-      return { isMatched: true, misses, body }
-    }
+    const isFound = finder.find(bytes, hasHeaders ? start + HEADERS_AT : start, bodyStart, end)
+    // A fallback id would hide a mistyped pointer.
+    if (isFound && !finder.isFallback) return { isMatched: true, misses, body }
     body ??= bytes.subarray(bodyStart, end)
     misses += 1
     leftBytes -= end - start

@@ -18,6 +18,14 @@ test('the partition is the documented hash of the key, however it is spelled', (
   assert.equal(partitionOf('{"key":"a-rather-long-customer-key"}'), 10)
 })
 
+test('a fallback id selects the partition only if the body has no id', () => {
+  const id = '0a1b2c3d-0a1b-8c3d-8a1b-2c3d74737100'
+  assert.equal(partitionOf('{"id":7}', `{"##id":"${id}"}`), partitionOf('{"id":7}'))
+  assert.equal(partitionOf('{"id":""}', `{"##id":"${id}"}`), partitionOf(`{"id":"${id}"}`))
+  // A key is always the application's choice.
+  assert.equal(partitionOf('{"key":"c7"}', `{"##key":"${id}"}`), partitionOf(`{"key":"${id}"}`))
+})
+
 test('without a key the id selects the partition, and without either none is selected', () => {
   assert.equal(partitionOf('{"key":"","id":7.0}'), 1)
   assert.equal(partitionOf('not JSON'), -1)

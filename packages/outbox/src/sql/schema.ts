@@ -1,6 +1,9 @@
-import { MAX_NAME_BYTES } from '@tsq/protocol'
+import { FALLBACK_ID_END, MAX_NAME_BYTES } from '@tsq/protocol'
 
 import { quoted } from '../names.ts'
+
+/** A random UUID of the form that nsqd ranks below an id in the body. */
+export const FALLBACK_ID_SQL = `overlay(overlay(gen_random_uuid()::text placing '8' from 15) placing '${FALLBACK_ID_END}' from 29)`
 
 /** The columns that make up a message, in both tables. */
 export const MESSAGE_COLUMNS = 'id, topic, key, body, body_bytes, headers, deliver_at'
@@ -14,7 +17,7 @@ export const BODY_SIZE = 'coalesce(octet_length(body), octet_length(body_bytes))
 export function schemaSql(table: string): string {
   return `${namespaceSql(table)}CREATE TABLE IF NOT EXISTS ${quoted(table)} (
   seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-  id text NOT NULL DEFAULT gen_random_uuid()::text,
+  id text NOT NULL DEFAULT ${FALLBACK_ID_SQL},
   topic text NOT NULL,
   key text,
   body text,

@@ -1,5 +1,7 @@
 // Lists, returns and drops dead letters.
 
+import { isFallbackId } from '@tsq/protocol'
+
 import { whereWarnings } from '@tsq/protocol/values'
 
 import { describeFailures, type Params, statsParams } from '../transport.ts'
@@ -143,7 +145,9 @@ async function checkIds(
   const publishIds = publishIdsIn(filter)
   // An id in the body is not visible here.
   const headers = listed.flatMap(({ messages }) => messages.map((one) => one.headers?.['##id']))
-  for (const id of isComplete && !headers.includes(undefined) ? publishIds : [])
+  const mayBeInBody = (id: unknown): boolean =>
+    typeof id !== 'string' || isFallbackId(Buffer.from(id), 0, id.length)
+  for (const id of isComplete && !headers.some(mayBeInBody) ? publishIds : [])
     if (!headers.includes(id)) operation.warnings.push(`no dead letter matches id ${id}`)
   for (const id of filter.ids?.filter((one) => MESSAGE_ID.test(one)) ?? []) {
     const hasId = (one: MessageBody): boolean =>
