@@ -42,6 +42,13 @@ const AFTER_CONDITION: Advice = [
 const BODY = /^(?:json|body|payload|data|message|msg)[.:]/i
 const HEADER = /^(?:headers?|attributes|properties)(?:[.:/]|\[["']?)([\w#-]+)/i
 
+/** The options of a publish that are stored as the header `##<option>`. */
+const OPTIONS: Advice = [
+  [/^(?:##|(?:routing|ordering|partition)[_-]?)?key$/i, 'key'],
+  [/^(?:##|publish[_-]?)?id$/i, 'id'],
+  [/^(?:##)?priority$/i, 'priority'],
+]
+
 export function fieldAdvice(rest: string): string {
   const known = adviceIn(ON_FIELD, rest)
   if (known !== '') return known
@@ -52,7 +59,9 @@ export function fieldAdvice(rest: string): string {
   if (path === rest.trimEnd())
     return `; name the field too, as in json:/type in ${prefixOf(path) ?? 'a,b'}`
   const pointer = pointerMeantBy(path.replace(BODY, ''))
-  return pointer === undefined ? '' : `; for a field of the body, write ${pointer}`
+  const option = OPTIONS.find(([pattern]) => pattern.test(path))?.[1]
+  const ofOption = option ? `; for a message's option ${option}, write header:##${option}` : ''
+  return pointer === undefined ? ofOption : `${ofOption}; for a field of the body, write ${pointer}`
 }
 
 export function operatorAdvice(rest: string): string {
