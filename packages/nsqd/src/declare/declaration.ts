@@ -36,11 +36,19 @@ import { widensFilter } from './widening.ts'
 /** How often a change is planned again because another node has changed the topic. */
 const MAX_ATTEMPTS = 10
 
+/** What a declaration does to a setting or a schedule. */
+interface Effect {
+  /** Such as `changed rate from 9 to 5`. */
+  readonly text: string
+  /** False for an addition. */
+  readonly replaces: boolean
+}
+
 interface Plan {
   readonly change: Values
   readonly warnings: readonly string[]
-  /** What it does to each setting of earlier declarations, such as `changed rate from 9 to 5`. */
-  readonly effects?: Readonly<Record<string, string>>
+  /** What it does to each setting of earlier declarations. */
+  readonly effects?: Readonly<Record<string, Effect>>
 }
 
 interface DeclarationHost {
@@ -150,16 +158,16 @@ export class Declaration {
   }
 
   /** Without a higher version, nsqd cannot distinguish a deploy from old code that undoes one. */
-  #report(name: string, effect: string): void {
+  #report(name: string, { text, replaces }: Effect): void {
     if (this.#earlier === undefined && !(this.#wasTopicDeclared && isForTopic(name))) return
     const isNewer =
       this.#version >
       Math.max(versionOf(this.#earlier ?? {}, name), this.#stored.highestOfOthers(name).version)
-    const text = `channel(${this.#channel}): a declaration has ${effect}`
-    this.topic.logger[isNewer ? 'info' : 'warn'](text)
-    if (isNewer) return
+    const level = isNewer || !replaces ? 'info' : 'warn'
+    this.topic.logger[level](`channel(${this.#channel}): a declaration has ${text}`)
+    if (level === 'info') return
     this.warnings.push(
-      `this declaration has ${effect}. To keep older code from doing that, give the newer code a higher version`,
+      `this declaration has ${text}. That is expected, once, if you have just changed the code. To keep older code from undoing a change, give the newer code a higher version`,
     )
   }
 
@@ -167,12 +175,13 @@ export class Declaration {
     if (this.#isLateRepeat) return { change: {}, warnings: [] }
     const { settings } = select(wanted, (name) => this.#veto(name) === undefined)
     const { change, warnings } = merge({ ...wanted, settings }, scope)
-    const effects: Record<string, string> = {}
+    const effects: Record<string, Effect> = {}
     for (const [name, value] of Object.entries(merge(wanted, scope).change)) {
       if (!Object.hasOwn(wanted.settings, name) || !isVersioned(name)) continue
       const veto = this.#veto(name)
-      if (veto === undefined)
-        effects[name] = `changed ${name} from ${scope.own[name] ?? 'unset'} to ${value ?? 'unset'}`
+      const before = scope.own[name]
+      const text = `changed ${name} from ${before ?? 'unset'} to ${value ?? 'unset'}`
+      if (veto === undefined) effects[name] = { text, replaces: before !== undefined }
       else warnings.push(`${name}=${wanted.settings[name]} is not applied: ${veto}`)
     }
     return { change, warnings, effects }
@@ -394,7 +403,7 @@ export class Declaration {
       declared: () => this.#stored.values,
       record: (edit) => this.#record(edit),
       veto: () => this.#veto(SCHEDULES),
-      onChanged: (change) => this.#report(SCHEDULES, change),
+      onChanged: (text, replaces) => this.#report(SCHEDULES, { text, replaces }),
     })
   }
 

@@ -14,6 +14,7 @@ import { doubtsOf } from '../schedules/doubts.ts'
 import { ScheduleError } from '../schedules/error.ts'
 import { MAX_SCHEDULES } from '../schedules/limits.ts'
 import type { Schedules } from '../schedules/schedules.ts'
+import { wildcardWarning } from '../schedules/wildcards.ts'
 
 const PREFIX = 'schedule:'
 /** Between the fingerprints of a schedule that is being changed. */
@@ -28,7 +29,7 @@ export interface ScheduleOwner {
   /** Why the declaration may change no schedule, if so. */
   veto(): string | undefined
   /** @param change such as `added schedule a`. */
-  onChanged(change: string): void
+  onChanged(change: string, replaces: boolean): void
 }
 
 export type WantedSchedules = Readonly<Record<string, Readonly<Record<string, unknown>>>>
@@ -49,11 +50,13 @@ export async function declareSchedules(
   const { warnings } = owner
   const before = owner.declared()
   const goals = new Map<string, string | undefined>()
+  const crons = new Map<string, string | undefined>()
   for (const key of Object.keys(before))
     if (key.startsWith(PREFIX)) goals.set(key.slice(PREFIX.length), undefined)
   for (const [name, given] of Object.entries(wanted)) {
     const definition = schedules.parse(name, { ...given, topic })
     goals.set(name, fingerprintOf(definition))
+    crons.set(name, definition.cron)
     for (const { text } of doubtsOf(definition)) warnings.push(`schedule ${name}: ${text}`)
   }
   if (goals.size === 0) return
@@ -91,7 +94,9 @@ export async function declareSchedules(
         continue
       }
       const verb = current === undefined ? 'added' : isWanted ? 'changed' : 'deleted'
-      owner.onChanged(`${verb} schedule ${name}`)
+      owner.onChanged(`${verb} schedule ${name}`, current !== undefined)
+      for (const text of wildcardWarning(crons.get(name)))
+        warnings.push(`schedule ${name}: ${text}`)
     }
   }
   if (differing.length > 0) await record()

@@ -174,9 +174,9 @@ test('concurrent declarations on three nodes all take effect, and none looks lik
         [value, value, value, 'key'],
       )
       assert.notEqual(topic.router, undefined)
-      // Each names only its own change, which has no version.
+      // Each names only its own change, which has no version. The first values replace nothing.
       for (const text of warnings) assert.match(text, /^this declaration has changed \w+ from /)
-      if (value === 3) assert.equal(warnings.length, 1)
+      assert.equal(warnings.length, value === 3 ? 1 : 0)
     }
   }
 })
@@ -216,6 +216,18 @@ test('a change without a higher version is named, also on a topic that is no que
   const declare = async (channel: string, settings = {}) =>
     (await admin.declare('t', channel, { settings })).warnings.join()
   assert.equal(await declare('a', { retain_for: '7d', rate: 5 }), '')
-  assert.match(await declare('a', { rate: 6 }), /changed rate from 5 to 6/)
-  assert.match(await declare('b', { retain_bytes: '1GB' }), /changed retain_bytes from unset/)
+  assert.match(await declare('a', { rate: 6 }), /changed rate from 5 to 6\. That is expected/)
+  assert.match(await declare('b', { retain_for: '1d' }), /changed retain_for from 7d to 1d/)
+  assert.match(await declare('a', { rate: null }), /changed rate from 6 to unset/)
+})
+
+test('adding a setting or a schedule gets no warning, but changing or deleting one does', async (t) => {
+  const { admin } = await withAdmin(t)
+  const declare = async (given: object) => (await admin.declare('t', 'c', given)).warnings.join()
+  assert.equal(await declare({ settings: { rate: 5 } }), '')
+  assert.equal(await declare({ settings: { retain_bytes: '1GB', max_attempts: 3 } }), '')
+  assert.equal(await declare({ schedules: daily('old', 1) }), '')
+  assert.equal(await declare({ schedules: daily('old', 2) }), '')
+  assert.match(await declare({ schedules: daily('old', 1) }), /deleted schedule s1/)
+  assert.match(await declare({ schedules: daily('new', 1) }), /changed schedule s0/)
 })

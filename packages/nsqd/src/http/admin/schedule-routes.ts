@@ -6,6 +6,7 @@ import { unreadFieldWarnings } from '../../schedules/headers.ts'
 import type { Schedules, Selector } from '../../schedules/schedules.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import type { ScheduleView } from '../../schedules/view.ts'
+import { wildcardWarning } from '../../schedules/wildcards.ts'
 import { mayDeclare } from '../middleware/require-auth.ts'
 import { paramsOf } from '../params.ts'
 import { missingArg } from '../spec/parameter.ts'
@@ -93,10 +94,11 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
       }
       const set = async (selector: Selector): Promise<ScheduleView> => {
         const view = await schedules.set(selector, { ...given, topic })
-        const unread = unreadFieldWarnings(view, host.broker.find(topic))
-        return unread.length > 0
-          ? { ...view, warnings: [...(view.warnings ?? []), ...unread] }
-          : view
+        const added = [
+          ...unreadFieldWarnings(view, host.broker.find(topic)),
+          ...(view.changed ? wildcardWarning(view.cron) : []),
+        ]
+        return added.length > 0 ? { ...view, warnings: [...(view.warnings ?? []), ...added] } : view
       }
       if (!httpAuth) return set({ name })
       const before = (await schedules.list(name))[0]?.().topic

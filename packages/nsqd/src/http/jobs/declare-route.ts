@@ -25,7 +25,9 @@ import {
 
 import { Declaration } from '../../declare/declaration.ts'
 import type { Values } from '../../declare/merge.ts'
+import { areOfQueue } from '../../declare/rate-scope.ts'
 import type { WantedSchedules } from '../../declare/schedules.ts'
+import { queuesBesideNew, secondChannelWarning } from '../../declare/second-channel.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import { checkSaved } from '../admin/save-timeout.ts'
 import { httpErrorOf } from '../admin/schedule-routes.ts'
@@ -96,7 +98,11 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     await host.lookupds?.pendingSettings?.(declaration.topic)
   }
   if (!declaration.checkRepeat(repeat)) {
+    // An instance that repeats its declaration, as on a new node, has had the warning.
+    const mayWarn = areOfQueue(settings) && repeat === undefined && !isDryRun
+    const queues = mayWarn ? queuesBesideNew(declaration.topic, channel) : []
     await declaration.applySettings({ settings, defaults }, isDryRun)
+    warnings.push(...secondChannelWarning(declaration.topic, channel, queues))
     if (schedules !== undefined && !isDryRun)
       await declaration.applySchedules(schedules, fields.schedules!)
   }
