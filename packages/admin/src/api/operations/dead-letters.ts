@@ -130,6 +130,11 @@ async function checkUnprotected(
   )
 }
 
+/** Whether a message with this `##id` may be known by an id in its body. */
+function mayBeInBody(header: unknown): boolean {
+  return typeof header !== 'string' || isFallbackId(Buffer.from(header), 0, header.length)
+}
+
 /** Refuses a message id that several nodes have, and warns of any id that none has. */
 async function checkIds(
   operation: Operation,
@@ -145,8 +150,6 @@ async function checkIds(
   const publishIds = publishIdsIn(filter)
   // An id in the body is not visible here.
   const headers = listed.flatMap(({ messages }) => messages.map((one) => one.headers?.['##id']))
-  const mayBeInBody = (id: unknown): boolean =>
-    typeof id !== 'string' || isFallbackId(Buffer.from(id), 0, id.length)
   for (const id of isComplete && !headers.some(mayBeInBody) ? publishIds : [])
     if (!headers.includes(id)) operation.warnings.push(`no dead letter matches id ${id}`)
   for (const id of filter.ids?.filter((one) => MESSAGE_ID.test(one)) ?? []) {
