@@ -101,13 +101,13 @@ func (c *Client) Declare(ctx context.Context, topic, channel string, settings Se
 }
 
 // Publish returns once nsqd has stored the message. The options may be nil.
-// A repeated request is stored once only if the topic has dedupe_by=id.
+// A repeated request is stored once only if the topic has dedupe_by.
 func (c *Client) Publish(ctx context.Context, topic string, body []byte, options *PublishOptions) error {
 	if err := c.check(ctx); err != nil {
 		return err
 	}
 	c.warnIfForwarded(ctx, topic, options)
-	message, err := c.newOutgoing(body, orZero(options))
+	message, err := c.newEvent(body, orZero(options))
 	if err != nil {
 		return err
 	}

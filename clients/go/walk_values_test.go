@@ -188,7 +188,7 @@ func (w *world) usual(t *testing.T, kind reflect.Type) any {
 	return nil
 }
 
-var byChance = regexp.MustCompile(`[\da-f]{32}|3[56]\d{5}(\.\d+e\+06|ms)?|3\.[56]\d*e\+06|1\d{12}`)
+var byChance = regexp.MustCompile(`[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{32}|3[56]\d{5}(\.\d+e\+06|ms)?|3\.[56]\d*e\+06|1\d{12}`)
 
 func (w *world) record(text string) {
 	w.mu.Lock()
