@@ -188,6 +188,11 @@ export class QueueConnector {
     return orderBy === 'off' ? undefined : orderBy
   }
 
+  /** Whether the queue's channel orders or shares out its jobs by some value. */
+  get groupsJobs(): boolean {
+    return this.orderBy !== undefined || (this.#declared?.settings['fair_by'] ?? 'off') !== 'off'
+  }
+
   /**
    * Refuses a call that does not name its job's key, if nsqd is known to need that. While a node runs
    * 0.6.0 or earlier, an ordered queue looks for an id only in the partition of the given key.

@@ -7,6 +7,7 @@ import type { JobWrite } from '@tsq/outbox'
 import { MAX_PRIORITY, RUN_TIME_HEADER } from '@tsq/protocol'
 
 import { delayMsOf } from './arguments/delay.ts'
+import { warnOfMissingPart } from './arguments/likely-mistakes.ts'
 import { RUN_TIME_SYNTAX, runTimeOf } from './arguments/run-time.ts'
 import type { OnDemandSetting, QueueConnector } from './connector.ts'
 import { checkText, jsonOf, refuse } from './options.ts'
@@ -32,8 +33,8 @@ export interface NewJob extends JobWrite {
 /** @throws {ArgumentError} */
 export function newJob(connector: QueueConnector, data: unknown, options: JobOptions): NewJob {
   const { id, key, replace = false, reuseId = false } = options
-  if (id !== undefined) checkText('id', id)
-  if (key !== undefined) checkText('key', key)
+  if (id !== undefined) checkLabel('id', id)
+  if (key !== undefined) checkLabel('key', key)
   if (typeof replace !== 'boolean' && replace !== 'after')
     refuse("replace must be true, false or 'after'")
   if (typeof reuseId !== 'boolean') refuse('reuseId must be true or false')
@@ -92,6 +93,11 @@ function headersOf(options: JobOptions, isDelayed: boolean): Record<string, stri
   if (maxRunTime !== undefined)
     headers = { ...headers, [RUN_TIME_HEADER]: runTimeOf(maxRunTime) ?? refuse(RUN_TIME_SYNTAX) }
   return headers
+}
+
+function checkLabel(option: string, text: string): void {
+  checkText(option, text)
+  warnOfMissingPart(option, text)
 }
 
 function checkInteger(name: string, value: number, min: number, max: number): void {

@@ -7,13 +7,29 @@ import { encodeJson, QueueFullError } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
 import { type JobWrite, type OutboxClient, OutboxJobs, type OutboxTransaction } from '@tsq/outbox'
 import { asError } from '@tsq/protocol'
-import { guard, isOptions, kindOf, warnOfArguments } from '@tsq/protocol/calls'
+import {
+  ClosedAtOnce,
+  guard,
+  isOptions,
+  kindOf,
+  unboundText,
+  warnOfArguments,
+} from '@tsq/protocol/calls'
 
 import { addJobs } from './adding.ts'
-import { checkAddArguments } from './arguments/add.ts'
+import { ADD, checkAddArguments } from './arguments/add.ts'
 import { JOB_ADVICE, WORK_ADVICE } from './arguments/advice.ts'
 import { NEW_QUEUE, QUEUE_API } from './arguments/api.ts'
 import { holdMsOf } from './arguments/delay.ts'
+import { IdleListenerWatch } from './arguments/idle-listener.ts'
+import {
+  explainAddResult,
+  explainCounts,
+  explainFoundJob,
+  warnOfIdleKeys,
+  warnOfRunningId,
+  warnOfScheduleName,
+} from './arguments/likely-mistakes.ts'
 import { hasSchema, schemaFor, withSchemas } from './arguments/schemas.ts'
 import { cancelJob, dataOf, findJob, hasNotStarted, labelsOf } from './by-id.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
@@ -92,6 +108,8 @@ export class Queue<Input = unknown, Output = Input>
     this.#connector.limited(wait, 'an earlier call with the same id or key has not ended'),
   )
   readonly #printed = new Set<string>()
+  readonly #idleListener = new IdleListenerWatch()
+  readonly #closedAtOnce = new ClosedAtOnce()
   readonly #drains: DrainWatcher
   readonly #ended: EndedRuns
   readonly #ownRunTime: OwnRunTimeCheck
@@ -150,8 +168,13 @@ export class Queue<Input = unknown, Output = Input>
    * @throws {ValidationError} if the data does not match the schema.
    */
   async add(data: Input, options: AddOptions = {}): Promise<AddResult> {
+    if (!this) refuse(unboundText(ADD))
     checkAddArguments(arguments, hasSchema(this.#options))
-    return (await this.#add([newJob(this.#connector, data, options)], options.transaction))[0]!
+    const job = newJob(this.#connector, data, options)
+    const result = (await this.#add([job], options.transaction))[0]!
+    if (result.status === 'duplicate' && [...this.#workers].some((one) => one.isRunning(job.id)))
+      warnOfRunningId()
+    return explainAddResult(result)
   }
 
   /**
@@ -210,6 +233,8 @@ export class Queue<Input = unknown, Output = Input>
       onClosed: () => void this.#workers.delete(worker),
     })
     this.#workers.add(worker)
+    this.#idleListener.stop()
+    this.#closedAtOnce.onStart('queue.work')
     return worker
   }
 
@@ -220,6 +245,10 @@ export class Queue<Input = unknown, Output = Input>
    */
   async find(id: string): Promise<FoundJob<Input> | undefined> {
     checkText('id', id)
+    return explainFoundJob(await this.#find(id))
+  }
+
+  #find(id: string): Promise<FoundJob<Input> | undefined> {
     return this.#inOrder('read', [`id ${id}`], async () => {
       const row = (await this.#outbox?.read([id]))?.get(id)
       if (row === undefined)
@@ -265,6 +294,8 @@ export class Queue<Input = unknown, Output = Input>
       // nsqd may have an earlier job with this id. Cancel it now, or it could start before the
       // relay applies the row. The relay also takes care of a node that is stopped.
       const result = await cancelJob(this.#connector, this.name, id, isInOutbox)
+      if (result === 'not_found' && Object.hasOwn(this.#options.schedules ?? {}, id))
+        warnOfScheduleName()
       return isInOutbox && result !== 'running' ? 'outbox' : result
     })
   }
@@ -363,7 +394,7 @@ export class Queue<Input = unknown, Output = Input>
 
   /** Counts the jobs in each state. Waits for a failover, and rejects if a node stays unreachable. */
   async counts(): Promise<JobCounts> {
-    return this.#track(() => countJobs(this.#connector, this.name))
+    return explainCounts(await this.#track(() => countJobs(this.#connector, this.name)))
   }
 
   /**
@@ -416,6 +447,8 @@ export class Queue<Input = unknown, Output = Input>
    * runs a job, that job can use this queue.
    */
   close(): Promise<void> {
+    this.#idleListener.stop()
+    this.#closedAtOnce.onClose()
     return (this.#closing ??= this.#shutDown())
   }
 
@@ -445,6 +478,7 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   #add(jobs: readonly NewJob[], transaction: OutboxTransaction | undefined): Promise<AddResult[]> {
+    this.#idleListener.onAdd(this.listenerCount('completed') > 0)
     if (transaction !== undefined) {
       // Send the INSERT before any await, unless the schema needs one. Otherwise the caller may
       // roll back first, and the INSERT would commit by itself.
@@ -496,6 +530,7 @@ export class Queue<Input = unknown, Output = Input>
     if (checking !== undefined) await checking
     // The queue may not have been declared when the jobs were validated.
     this.#checkKeys(direct)
+    warnOfIdleKeys(this.#connector, direct)
     await turn
     // The next add can be released early: it resumes only at this function's next await, and
     // `addJobs` has sent its first round by then.

@@ -5,6 +5,7 @@ import { systemTimers, withTimeout } from '@tsq/daemon'
 import { guard, handlerProblem } from '@tsq/protocol/calls'
 
 import { WORKER_API } from './arguments/api.ts'
+import { warnOfUnrecoverable } from './arguments/likely-mistakes.ts'
 import { DrainWatcher } from './draining.ts'
 import { type JobHost, MessageJob } from './job.ts'
 import { refuse } from './options.ts'
@@ -36,7 +37,7 @@ export interface WorkerSettings<Data> {
 
 export class Worker<Data> implements QueueWorker {
   static {
-    guard<QueueWorker, unknown>(this.prototype, WORKER_API)
+    guard<QueueWorker & Pick<Worker<unknown>, 'isRunning'>, unknown>(this.prototype, WORKER_API)
   }
 
   /** Resolves when the consumer first connects, fails or closes. Undefined until it is created. */
@@ -147,6 +148,11 @@ export class Worker<Data> implements QueueWorker {
     this.#applyPause()
   }
 
+  /** Whether a handler of this worker has the job with this id. */
+  isRunning(id: string): boolean {
+    return this.#consumer?.startedMessages.some(({ publishId }) => publishId === id) === true
+  }
+
   async #hold(delayMs: number): Promise<void> {
     this.#holds += 1
     this.#applyPause()
@@ -167,7 +173,9 @@ export class Worker<Data> implements QueueWorker {
     message.passOn(reason)
     if (this.#hasPassedOn) return
     this.#hasPassedOn = true
-    this.#settings.onWarning(`${reason}, so it passes such jobs on to other workers`)
+    const advice =
+      name === undefined ? '; a job, and also a schedule, gets its name from the option name' : ''
+    this.#settings.onWarning(`${reason}, so it passes such jobs on to other workers${advice}`)
   }
 
   #onSettled(message: Message, isFinished: boolean): void {
@@ -186,6 +194,7 @@ export class Worker<Data> implements QueueWorker {
 
   #onFailed(error: Error, message: Message): void {
     if (isHandedBack(message)) return
+    if (message.deadLetterReason === undefined) warnOfUnrecoverable(error)
     // A run is reported once, even if its handler both throws and calls `deadLetter()`.
     message.isFailureReported = true
     this.#settings.onFailed(error, new MessageJob(message as Message<Data>, this.#host))

@@ -65,6 +65,8 @@ export function connectionProblems(connection: unknown): string[] {
   if (isAddresses(connection)) return []
   if (!isObject(connection)) return [CONNECTION]
   if ('request' in connection) return []
+  // A client of this or another library may have an `address` too.
+  if ('emit' in connection) return [`${CONNECTION}; a client's connection cannot be shared`]
   const isFile = typeof connection['file'] === 'string'
   if (!isFile && !isAddresses(connection['address'])) {
     const isForeign = ['host', 'port', 'url'].some((name) => name in connection)

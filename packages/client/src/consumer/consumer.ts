@@ -7,7 +7,7 @@
 
 import { EventEmitter } from 'node:events'
 import type { ChannelName, TopicName } from '@tsq/protocol'
-import { guard } from '@tsq/protocol/calls'
+import { ClosedAtOnce, guard } from '@tsq/protocol/calls'
 import { onAbort } from '../abort.ts'
 import { addressesIn, checkConstructor } from '../api/constructors.ts'
 import { BATCH_HELP, checkHandler, CONSUMER_API } from '../api/consumer-api.ts'
@@ -111,6 +111,7 @@ export class Consumer<Data = unknown>
   #stopWatchingSignal: (() => void) | undefined
   #releaseClock: (() => void) | undefined
   readonly #onClosing = new Set<() => void>()
+  readonly #closedAtOnce = new ClosedAtOnce()
   #hasDefaultMaxInFlight: boolean
   #concurrency: number
   #isFullOfAbandoned = false
@@ -219,6 +220,15 @@ export class Consumer<Data = unknown>
   /** The current limit on messages in flight. */
   get maxInFlight(): number {
     return this.#subscriptions.ready.maxInFlight
+  }
+
+  /**
+   * The messages that handlers have, for `Queue`.
+   *
+   * @internal
+   */
+  get startedMessages(): readonly Message[] {
+    return this.#deliveries.started
   }
 
   /** A snapshot of the consumer's counters. */
@@ -443,6 +453,7 @@ export class Consumer<Data = unknown>
     if (except !== undefined && !(except instanceof Message)) {
       throw new ArgumentError('ERR_ARGUMENT', 'except must be the message of the calling handler')
     }
+    this.#closedAtOnce.onClose()
     const caller =
       except === undefined
         ? (this.#handlers?.findCaller() ?? this.#stream?.findCaller())
@@ -469,6 +480,8 @@ export class Consumer<Data = unknown>
       (running) => running < this.#concurrency && this.#hasRoomBesideLost(),
       batches,
     )
+    // A queue starts its consumer by itself, and warns in its own words.
+    if (this.observer === undefined) this.#closedAtOnce.onStart('consumer.run')
     this.#stopWatchingSignal = onAbort(signal, () => void this.#shutDown())
   }
 

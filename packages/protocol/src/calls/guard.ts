@@ -2,14 +2,16 @@
 
 import type { Advice } from './advice.ts'
 import { checkListener, type Events } from './listeners.ts'
+import { missingMembers } from './missing.ts'
 import {
   type Parameter,
   type Problem,
   problemsOf,
+  unboundText,
   type Signature,
   warnOfExtraArguments,
 } from './signature.ts'
-import { warnOnce, warnOnceNow } from './warnings.ts'
+import { warnOnce } from './warnings.ts'
 
 type Method = (this: unknown, ...given: unknown[]) => unknown
 type MethodName<T> = {
@@ -61,9 +63,10 @@ export function guard<T extends object, Inherited>(prototype: T, api: Api<T, Inh
       return inherited.call(this, event, listener)
     })
   }
-  for (const [names, advice] of Object.entries(lacks))
-    for (const name of names.split(' '))
-      defineMissing(prototype, `${api.name}.${name}`, name, advice)
+  Object.defineProperties(
+    prototype,
+    missingMembers(lacks, (name) => `${api.name}.${name} does not exist`),
+  )
   Object.defineProperty(prototype, API, { value: api })
 }
 
@@ -97,6 +100,7 @@ function checked(method: Method, signature: Signature, api: Pick<Api, 'invalid'>
     }
   }
   const wrapper: Method = function () {
+    if (this === undefined) throw api.invalid(unboundText(signature))
     if (arguments.length > signature.parameters.length) warnOfExtraArguments(signature, arguments)
     const problems = hasRules ? problemsOf(signature, arguments) : undefined
     if (problems === undefined || problems.length === 0)
@@ -104,21 +108,4 @@ function checked(method: Method, signature: Signature, api: Pick<Api, 'invalid'>
     return explaining(this, arguments, problems)
   }
   return Object.defineProperty(wrapper, 'length', { value: method.length })
-}
-
-/**
- * The member stays undefined and assignable, because a program may test for it to tell tsq from
- * another library, or may add it. Only reading it prints the advice.
- */
-function defineMissing(prototype: object, subject: string, name: string, advice: string): void {
-  Object.defineProperty(prototype, name, {
-    configurable: true,
-    get(): undefined {
-      warnOnceNow(subject, `${subject} does not exist; ${advice}`)
-    },
-    set(this: object, value: unknown) {
-      const plain = { value, writable: true, enumerable: true, configurable: true }
-      Object.defineProperty(this, name, plain)
-    },
-  })
 }

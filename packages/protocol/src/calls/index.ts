@@ -3,8 +3,10 @@
 
 export { type Advice, adviceOn, unknownOption } from './advice.ts'
 export { type Api, API, guard, type Methods } from './guard.ts'
-export { handlerProblem } from './handlers.ts'
+export { ClosedAtOnce } from './closed-at-once.ts'
+export { handlerProblem, warnOfResult } from './handlers.ts'
 export { jsonText } from './json.ts'
+export { lacking } from './missing.ts'
 export {
   type CheckedParameter,
   expecting,
@@ -14,6 +16,7 @@ export {
   type Rule,
   RULES,
   type Signature,
+  unboundText,
   warnOfArguments,
 } from './signature.ts'
 export { forgetWarnings, kindOf, warnOnce } from './warnings.ts'

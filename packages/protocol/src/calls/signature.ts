@@ -116,6 +116,12 @@ export function warnOfArguments(signature: Signature, given: ArrayLike<unknown>)
   for (const { subject, text } of problemsOf(signature, given)) warnOnce(subject, text)
 }
 
+/** For a method that was taken from its object, as by destructuring. */
+export function unboundText({ name }: Signature): string {
+  const [object] = name.split('.')
+  return `${name} was called without its ${object}; call it on the ${object}, or bind it`
+}
+
 function formOf({ name, parameters }: Signature): string {
   return `${name}(${parameters.map((one) => (typeof one === 'string' ? one : one.name)).join(', ')})`
 }

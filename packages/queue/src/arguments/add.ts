@@ -6,6 +6,7 @@ import { isOptions, kindOf, type Signature, warnOfArguments, warnOnce } from '@t
 import { JOB_OPTIONS } from '../new-job.ts'
 import { checkNames, refuse } from '../options.ts'
 import { JOB_ADVICE } from './advice.ts'
+import { warnOfWholeJob } from './likely-mistakes.ts'
 
 export const ADD: Signature = {
   name: 'queue.add',
@@ -31,7 +32,7 @@ export function checkAddArguments(given: IArguments, isValidated: boolean): void
   const isText = typeof data === 'string'
   if (isText && isObject(given[2])) refuse(`add takes two arguments, and ${ORDER}`)
   if (given.length > 2) warnOfArguments(ADD, given)
-  if (options === undefined) return
+  if (options === undefined) return warnOfWholeJob(data)
   if (!isOptions(options)) {
     const advice = `add takes options such as { delay, id } as its second argument, not ${kindOf(options)}`
     refuse(isText ? `${advice}; ${ORDER}` : advice)

@@ -83,7 +83,7 @@ export const QUEUE_API = {
 
 export const WORKER_API = {
   name: 'worker',
-  methods: { pause: [], resume: [], close: [] },
+  methods: { pause: [], resume: [], close: [], isRunning: 'internal' },
   hints: { pause: 'running jobs continue, and it does not wait for them', close: CLOSE_HINT },
   lacks: {
     'on once': "listen on the queue, as in queue.on('failed', (error, job) => { … })",

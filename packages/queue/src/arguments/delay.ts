@@ -2,6 +2,7 @@
 
 import { ArgumentError } from '@tsq/client'
 import { parseDuration } from '@tsq/protocol'
+import { warnOnce } from '@tsq/protocol/calls'
 
 import type { Duration } from '../types.ts'
 
@@ -20,6 +21,11 @@ const ASCTIME_DATE = /^[A-Z][a-z]{2} [A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d \d{4}$
  */
 export function delayMsOf(delay: Duration | Date, nowMs: number): number {
   if (typeof delay === 'number' && isTimestamp(delay, nowMs)) refuseTimestamp(delay, 'ms')
+  if (isUnixSeconds(delay instanceof Date ? delay.getTime() : delay, nowMs))
+    warnOnce(
+      'delay',
+      'a delay or its Date looks like a Unix time in seconds, but is read as milliseconds; write new Date(seconds * 1000)',
+    )
   let ms = typeof delay === 'string' ? parseDuration(delay) : delay
   if (ms instanceof Date) ms = ms.getTime() - nowMs
   if (typeof ms === 'number' && Number.isSafeInteger(Math.ceil(ms)))
@@ -55,6 +61,12 @@ export function holdMsOf(delay: Duration | Date, nowMs: number): number {
   const ms = retryAfterMsOf(delay, nowMs)
   if (Number.isNaN(new Date(nowMs + ms).getTime())) refuseDelay(delay, 'it is too long')
   return ms
+}
+
+/** Whether it is a time in the coming month. Whole hours are a duration, as for a hold. */
+function isUnixSeconds(value: unknown, nowMs: number): boolean {
+  if (typeof value !== 'number' || value % HOUR_MS === 0) return false
+  return isTimestamp(value * 1_000, nowMs + 15 * DAY_MS, 16 * DAY_MS)
 }
 
 function isTimestamp(ms: number, nowMs: number, rangeMs = TIMESTAMP_RANGE_MS): boolean {

@@ -185,3 +185,97 @@ test('the clients name what to write instead', async (t) => {
   await assertSays('warns', () => producer.publishJson('t', '{"a":1}'), /JSON already/)
   await assertSays('warns', () => consumer.run(() => {}, any({ concurrency: 5 })), /maxInFlight/)
 })
+
+test('values that are valid, but likely mistakes, are reported', async (t) => {
+  const { broker: nsqd, open } = await setUp(t)
+  const queue = open({ schedules: { nightly: { every: '1h', data: {} } } })
+  await using producer = new Producer({ nsqd })
+  const seconds = Math.floor(Date.now() / 1_000) + 3_600.5
+  await assertSays('warns', () => queue.add({}, { key: 'a' }), /unless its queue has orderBy/)
+  await assertSays('warns', () => queue.add({}, { id: 'user-undefined' }), /jobs may share it/)
+  await assertSays('warns', () => queue.add({}, { delay: seconds }), /seconds \* 1000/)
+  await assertSays('warns', () => queue.add({}, { delay: new Date(seconds) }), /seconds \* 1000/)
+  await assertSays('warns', () => queue.add({ data: {}, options: {} }), /whole first argument/)
+  await assertSays('warns', () => queue.cancel('nightly'), /does not stop a schedule/)
+  await assertSays(
+    'warns',
+    () => producer.publishJson('t', 'order.paid', { id: 'a' }),
+    /no routing key/,
+  )
+  await assertSays(
+    'refuses',
+    () => producer.publish('t', 'key', any(Buffer.from('a'))),
+    /no routing key/,
+  )
+  await assertSays(
+    'refuses',
+    () => new Queue('q', { connection: any(producer) }),
+    /cannot be shared/,
+  )
+  await assertSays('refuses', () => queue.work(any(Queue)), /not a class/)
+  for (const method of ['add', 'find'])
+    await assertSays(
+      'refuses',
+      () => loosely(queue)[method]!.call(undefined, 'a'),
+      /without its queue/,
+    )
+  assert.equal((await outcomeOf(() => open({ fairBy: 'key' }).add({}, { key: 'a' }))).text, '')
+})
+
+test("a result names what to read instead of other queues' fields, and stays plain", async (t) => {
+  const queue = (await setUp(t)).open()
+  const added = await queue.add({}, { id: 'a' })
+  const [found, counts] = [await queue.find('a'), await queue.counts()]
+  await assertSays('warns', () => loosely(counts)['failed'], /has no failed; read dead/)
+  await assertSays('warns', () => loosely(added)['finished'], /queue\.find\(id\)/)
+  await assertSays('warns', () => loosely(found!)['failedReason'], /read error/)
+  assert.deepEqual(added, { id: 'a', status: 'added' })
+  assert.deepEqual(structuredClone(counts), { waiting: 1, delayed: 0, running: 0, dead: 0 })
+})
+
+for (const [habit, handler, text] of [
+  ['returns an error', () => new Error('no'), /counts as a success; throw it/],
+  ['returns promises', async () => [Promise.resolve()], /Promise\.all/],
+  ['returns a function', () => () => {}, /is not called/],
+  ['adds its own id', (queue: Queue) => queue.add({}, { id: 'a' }), /replace: 'after'/],
+  [
+    "throws BullMQ's error",
+    () => Promise.reject(Object.assign(new Error('no'), { name: 'UnrecoverableError' })),
+    /job\.deadLetter/,
+  ],
+] as const) {
+  test(`a handler that ${habit} is told what to write`, async (t) => {
+    const { broker, open } = await setUp(t)
+    const queue = open()
+    queue.work(() => handler(queue))
+    await assertSays('warns', () => queue.add({}, { id: 'a' }).then(() => broker.advance(0)), text)
+  })
+}
+
+test('a program that closes right after its start is told that the start does not wait', async (t) => {
+  const { broker: nsqd, open } = await setUp(t)
+  const consumer = new Consumer({ nsqd, topic: 't', channel: 'c' })
+  const queue = open()
+  await assertSays('warns', () => (consumer.run(() => {}), consumer.close()), /returns at once/)
+  await assertSays('warns', () => (queue.work(() => {}), queue.close()), /returns at once/)
+})
+
+test("a listener for 'completed' on a queue that only adds is reported", async (t) => {
+  const { open } = await setUp(t)
+  const [adding, working] = [open(), open()]
+  await Promise.all([adding.ready(), working.ready()])
+  working.work(() => {})
+  for (const [queue, text] of [
+    [working, /^$/],
+    [adding, /only for the jobs of its own workers/],
+  ] as const) {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const outcome = await outcomeOf(() => {
+      const added = queue.on('completed', () => {}).add({})
+      t.mock.timers.tick(5_000)
+      t.mock.timers.reset()
+      return added
+    })
+    assert.match(outcome.warnings.filter((one) => !one.includes('MockTimers')).join(), text)
+  }
+})

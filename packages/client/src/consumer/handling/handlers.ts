@@ -5,6 +5,7 @@ import { AsyncResource } from 'node:async_hooks'
 import { performance } from 'node:perf_hooks'
 
 import { asError } from '@tsq/protocol'
+import { warnOfResult } from '@tsq/protocol/calls'
 
 import { messageEndChannel, messageStartChannel } from '../../diagnostics.ts'
 import { objectArray } from '../../object-array.ts'
@@ -67,7 +68,7 @@ interface Slot extends LimitedRun {
   ended: Promise<void> | undefined
   /** The name of the function that awaits that, which identifies the slot in an async stack trace. */
   readonly name: string
-  readonly onResolved: () => void
+  readonly onResolved: (result: unknown) => void
   readonly onRejected: (reason: unknown) => void
 }
 
@@ -275,6 +276,7 @@ export class Handlers {
       const settings = this.#settings
       const result = batch ? settings.handler(message, batch) : settings.handler(message)
       if (isThenable(result)) pending = NativePromise.resolve(result)
+      else if (result !== undefined) warnOfResult(result)
     } catch (error) {
       this.#end(slot, true, error)
       return
@@ -292,7 +294,10 @@ export class Handlers {
       receivedAtMs: 0,
       ended: undefined,
       name: `tsqHandler${++slotCount}`,
-      onResolved: () => this.#end(slot, false, undefined, true),
+      onResolved: (result) => {
+        if (result !== undefined) warnOfResult(result)
+        this.#end(slot, false, undefined, true)
+      },
       onRejected: (reason) => this.#end(slot, true, reason, true),
     }
     this.#slots.push(slot)

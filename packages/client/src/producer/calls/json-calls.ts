@@ -24,6 +24,7 @@ type Send<R> = (topic: string, bodies: readonly string[]) => Promise<R>
 
 /** The start of an object or of an array of objects, as JSON. */
 const ENCODED = /^\[?\{"/
+const ROUTING_KEY = /^[a-z][\w.:-]{0,63}$/i
 const ENCODED_TWICE =
   'publishJson got text that is JSON already, so consumers and filters see one string; pass the value itself, or call publish'
 
@@ -42,6 +43,7 @@ export class JsonCalls {
   }
 
   publish(target: Target, value: unknown, options: PublishOptions | undefined): Promise<void> {
+    warnOfRoutingKey(value, options)
     return this.#publish(target, [value], (topic, [body]) =>
       this.#calls.publish(topic, body!, options),
     )
@@ -52,6 +54,7 @@ export class JsonCalls {
     value: unknown,
     options: PublishOptions | undefined,
   ): Promise<string | undefined> {
+    warnOfRoutingKey(value, options)
     return this.#publish(target, [value], (topic, [body]) =>
       this.#calls.publishForId(topic, body!, options),
     )
@@ -150,6 +153,15 @@ function bodiesOf(values: readonly unknown[]): string[] {
     if (typeof value === 'string' && ENCODED.test(value)) warnOnce('publishJson', ENCODED_TWICE)
     return jsonText('the value', value, invalidBody)
   })
+}
+
+/** `publishJson(topic, 'order.paid', { id })` is valid, but is more likely amqplib's order of arguments. */
+function warnOfRoutingKey(value: unknown, options: PublishOptions | undefined): void {
+  if (typeof value !== 'string' || options === undefined || !ROUTING_KEY.test(value)) return
+  warnOnce(
+    'publishJson',
+    "publishJson publishes its second argument, here a string, and reads its third as options. There is no routing key; put the event's type in the value, as in { type: 'order.paid' }",
+  )
 }
 
 function invalidBody(text: string): Error {

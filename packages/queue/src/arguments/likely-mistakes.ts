@@ -1,0 +1,83 @@
+// Warnings about calls that are valid, but that the habits of other queues make likely mistakes.
+
+import { isOptions, lacking, warnOnce } from '@tsq/protocol/calls'
+
+import type { QueueConnector } from '../connector.ts'
+import type { NewJob } from '../new-job.ts'
+
+/** What a template makes of a value that is missing or is an object. */
+const MISSING_PART = /(?:^|[^a-z])(?:undefined|NaN)(?:$|[^a-z])|\[object \w+\]/
+
+/** @param option `id` or `key`. */
+export function warnOfMissingPart(option: string, text: string): void {
+  if (!MISSING_PART.test(text)) return
+  warnOnce(
+    option,
+    `a job's ${option} contains "undefined", "NaN" or "[object …]", so different jobs may share it; check the values that it is built from`,
+  )
+}
+
+/** pg-boss and BullMQ's `addBulk` take a job as one object. */
+export function warnOfWholeJob(data: unknown): void {
+  if (!isOptions(data) || !('data' in data) || !('options' in data || 'opts' in data)) return
+  warnOnce(
+    'queue.add',
+    "queue.add stores its whole first argument as the job's data, also its options; write add(data, { name, delay })",
+  )
+}
+
+/** Call it once the queue is declared. */
+export function warnOfIdleKeys(connector: QueueConnector, jobs: readonly NewJob[]): void {
+  if (connector.groupsJobs || jobs.every(({ key }) => key === undefined)) return
+  warnOnce(
+    'key',
+    "a job's key does not keep it in order or apart from others, unless its queue has orderBy: 'key' or fairBy: 'key'",
+  )
+}
+
+/** A handler that adds its own id again usually means to run once more, later. */
+export function warnOfRunningId(): void {
+  warnOnce(
+    'id',
+    "a job was not added, because the job with its id is running; to run it again afterwards, as from its own handler, add it with replace: 'after'",
+  )
+}
+
+/** BullMQ retries no job whose error has this name. */
+export function warnOfUnrecoverable(error: Error): void {
+  if (error.name !== 'UnrecoverableError') return
+  warnOnce(
+    'queue.work',
+    'a job that throws an UnrecoverableError is retried like any other; to give up, call job.deadLetter(reason)',
+  )
+}
+
+export function warnOfScheduleName(): void {
+  warnOnce(
+    'queue.cancel',
+    "queue.cancel takes a job's id, and does not stop a schedule; remove the schedule from the option schedules, or call Admin.pauseSchedule",
+  )
+}
+
+const BY_ID = 'call cancel(id), retry(id), promote(id) or update(id, changes) on the queue'
+
+/** These give a result the members of other queues' results, which only print advice. */
+export const explainAddResult = lacking('the result of add', {
+  'finished waitUntilFinished getState':
+    "it is { id, status }; call queue.find(id) for the job's state",
+  remove: BY_ID,
+})
+
+export const explainCounts = lacking('the result of counts', {
+  active: 'read running',
+  failed: 'read dead',
+  completed: 'read finished, which needs the option keepFinished',
+})
+
+export const explainFoundJob = lacking('the result of find', {
+  'getState status': 'read state',
+  'remove retry promote': BY_ID,
+  attemptsMade: 'read attempts',
+  failedReason: 'read error',
+  returnvalue: 'tsq stores no result, so keep it in your database',
+})
