@@ -164,6 +164,15 @@ export const CALLS: Scenarios = {
     assert.match(await stage.nsqd.get(`/topic/settings?${audit}`), /"max_attempts":"?7/)
   },
 
+  async 'stores an event once by the id in its body, unless it was given another'(stage) {
+    const caller = stage.caller()
+    await caller.declare('billing', { dedupe_by: 'json:/id' })
+    const [event, anonymous] = ['{"id":"e1"}', '{}'].map((one) => Buffer.from(one).toString('hex'))
+    for (const body of [event!, event!, anonymous!, anonymous!]) await caller.publish(body)
+    await caller.publish(event!, { id: 'own' })
+    assert.equal((await stage.nsqd.channel(stage.topic, 'billing'))!.depth, 4)
+  },
+
   async 'publishes bytes with headers and a key to the channels that exist'(stage) {
     const caller = stage.caller()
     await caller.declare('billing', { dedupe_by: 'id' })
