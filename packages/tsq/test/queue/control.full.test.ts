@@ -175,10 +175,8 @@ test('a declaration that changes an earlier one reports each change', async (t) 
   for (const options of [NEW, NEW, {}]) await open(options).ready()
   assert.equal(reports.length, 0)
   await open(OLD).ready()
-  assert.deepEqual(reports.map((text) => /has (.*)\. To keep/.exec(text)?.[1] ?? text).toSorted(), [
-    'added schedule mail.gone',
+  assert.deepEqual(reports.map((text) => /has (.*)\. That is/.exec(text)?.[1] ?? text).toSorted(), [
     'changed max_attempts from 3 to 2',
-    'changed rate from unset to 10',
     'changed schedule mail.both',
     'deleted schedule mail.added',
   ])
@@ -250,5 +248,6 @@ test('an add declares a deleted channel again, so that it misses no job', async 
     assert.equal((await queue.counts()).waiting, jobs.length)
     assert.equal((await settings())['max_attempts'], '7')
   }
-  assert.deepEqual([(await audit.counts()).waiting, reports], [5, []])
+  assert.deepEqual([(await audit.counts()).waiting, reports.length], [5, 1])
+  assert.match(reports[0]!, /Each channel gets every job/)
 })
