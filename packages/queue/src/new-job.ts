@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto'
 import { ArgumentError } from '@tsq/client'
 import type { JobWrite } from '@tsq/outbox'
 import { MAX_PRIORITY, RUN_TIME_HEADER } from '@tsq/protocol'
+import { kindOf } from '@tsq/protocol/calls'
 
 import { delayMsOf } from './arguments/delay.ts'
 import { warnOfMissingPart } from './arguments/likely-mistakes.ts'
@@ -102,7 +103,9 @@ function checkLabel(option: string, text: string): void {
 
 function checkInteger(name: string, value: number, min: number, max: number): void {
   if (!Number.isInteger(value) || value < min || value > max)
-    refuse(`${name} must be an integer from ${min} to ${max}`)
+    refuse(
+      `${name} must be an integer from ${min} to ${max}${typeof value === 'number' ? '' : `, not ${kindOf(value)}`}`,
+    )
 }
 
 /** The settings without which nsqd would ignore some option of these jobs. */

@@ -101,7 +101,10 @@ export function checkOptions(name: string, options: AnyOptions): void {
     "schedules must be an object, as in { nightly: { cron: '0 2 * * *', data } }",
   )
   for (const [key, one] of Object.entries(schedules ?? {})) {
-    expect(isObject(one) && one['data'] !== undefined, `schedule ${key} needs data`)
+    expect(
+      isObject(one) && one['data'] !== undefined,
+      `schedule ${key} needs data, as in { cron: '0 2 * * *', data }`,
+    )
     problems.push(...unknownIn(isObject(one) ? one : {}, SCHEDULE_OPTIONS, SCHEDULE_ADVICE))
     const { priority = 0, attempts = 1, retry = 0, maxRunTime = '1s' } = one ?? {}
     expect(Number.isInteger(priority), `schedule ${key}: priority must be an integer`)
@@ -196,11 +199,13 @@ export async function declarationOf(
 ): Promise<Declaration> {
   // nsqd takes only a range. It gets any other value as it was given, and says what is wrong with it.
   const isRange = String(options.retry).includes('..')
+  // The queue has warned of false already.
+  const delay = (options.retry as unknown) === false ? 'off' : options.retry
   const values = {
     ...options,
     // JSON has no form for Infinity, and nsqd reads 0 as no limit.
     attempts: meansNoRetry(options) ? 1 : options.attempts === Infinity ? 0 : options.attempts,
-    retry: (isRange ? undefined : retryOf(options.retry)) ?? options.retry,
+    retry: (isRange ? undefined : retryOf(delay)) ?? delay,
   }
   const named = Object.entries(SETTING_OF).map(([option, setting]) => [
     setting,

@@ -23,6 +23,7 @@ import { NEW_QUEUE, QUEUE_API } from './arguments/api.ts'
 import { holdMsOf } from './arguments/delay.ts'
 import { IdleListenerWatch } from './arguments/idle-listener.ts'
 import {
+  EXPLAINED_OBJECTS,
   explainAddResult,
   explainCounts,
   explainFoundJob,
@@ -118,6 +119,7 @@ export class Queue<Input = unknown, Output = Input>
   #lastSent: Promise<void> = Promise.resolve()
   #closing: Promise<void> | undefined
   #acceptsCalls = true
+  #adds = 0
 
   /**
    * @throws {OptionError} for invalid options. An option that only nsqd can find invalid makes
@@ -174,7 +176,7 @@ export class Queue<Input = unknown, Output = Input>
     const result = (await this.#add([job], options.transaction))[0]!
     if (result.status === 'duplicate' && [...this.#workers].some((one) => one.isRunning(job.id)))
       warnOfRunningId()
-    return explainAddResult(result)
+    return this.#adds++ < EXPLAINED_OBJECTS ? explainAddResult(result) : result
   }
 
   /**
@@ -190,6 +192,10 @@ export class Queue<Input = unknown, Output = Input>
     const all = Array.from(jobs, (job: JobOptions & { readonly data: Input }) => {
       if (!isOptions(job))
         refuse(`addBulk takes each job as { data, id, delay }, not ${kindOf(job)}`)
+      if (job.data === undefined)
+        refuse(
+          'the data of a job cannot be undefined; addBulk takes each job as { data, id, delay }',
+        )
       checkNames(job, BULK_FIELDS, JOB_ADVICE)
       return newJob(this.#connector, job.data, job)
     })

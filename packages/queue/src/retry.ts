@@ -33,6 +33,6 @@ export function warnOfRetryAsCount(retry: unknown, attempts: unknown): void {
     return
   warnOnce(
     'retry',
-    `retry: ${JSON.stringify(retry)} sets the delay before a retry, and a failing job still runs again. For the number of runs write attempts, where 1 never retries. For the delay write a unit, as in retry: '${isCount ? retry : 0}ms'`,
+    `retry: ${JSON.stringify(retry)} sets the delay before a retry, and a failing job still runs again. For the number of runs write attempts, where 1 never retries. For the delay write a unit, as in retry: '${isCount && retry > 0 ? 10 : 0}s'`,
   )
 }

@@ -2,10 +2,14 @@
 
 import { Consumer, type ConsumerOptions, type Message } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
-import { guard, handlerProblem } from '@tsq/protocol/calls'
+import { guard, handlerProblem, kindOf } from '@tsq/protocol/calls'
 
 import { WORKER_API } from './arguments/api.ts'
-import { warnOfUnrecoverable } from './arguments/likely-mistakes.ts'
+import {
+  EXPLAINED_OBJECTS,
+  warnIfCopied,
+  warnOfUnrecoverable,
+} from './arguments/likely-mistakes.ts'
 import { DrainWatcher } from './draining.ts'
 import { type JobHost, MessageJob } from './job.ts'
 import { refuse } from './options.ts'
@@ -53,6 +57,7 @@ export class Worker<Data> implements QueueWorker {
   #concurrency: number
   #isPaused = false
   #hasPassedOn = false
+  #jobs = 0
   /** How many holds of its jobs are on their way to nsqd. */
   #holds = 0
   #consumer: Consumer<Data> | undefined
@@ -117,6 +122,7 @@ export class Worker<Data> implements QueueWorker {
         if (this.#isPaused || this.#holds > 0) return message.returnUnread()
         if (message.attempts > 1) connector.attemptLimit.refresh()
         const job = new MessageJob(message, this.#host)
+        if (this.#jobs++ < EXPLAINED_OBJECTS) warnIfCopied(job)
         const handler = settings.findHandler(job)
         return handler === undefined ? this.#passOn(job) : handler(job)
       })
@@ -235,7 +241,10 @@ function isHandedBack(message: Message): boolean {
 
 /** @throws {ArgumentError} */
 export function checkConcurrency(count: number): void {
-  if (!Number.isSafeInteger(count) || count < 1) refuse('concurrency must be a positive integer')
+  if (!Number.isSafeInteger(count) || count < 1)
+    refuse(
+      `concurrency must be a positive integer${typeof count === 'number' ? '' : `, not ${kindOf(count)}`}`,
+    )
 }
 
 /** Checks the functions among the first argument of `work()`. @throws {ArgumentError} */

@@ -30,6 +30,11 @@ export function delayMsOf(delay: Duration | Date, nowMs: number): number {
   if (ms instanceof Date) ms = ms.getTime() - nowMs
   if (typeof ms === 'number' && Number.isSafeInteger(Math.ceil(ms)))
     return Math.max(Math.ceil(ms), 0)
+  if (typeof delay === 'string' && /^\d+$/.test(delay))
+    refuseDelay(
+      delay,
+      `it is a string without a unit; pass a number of milliseconds, or write "${delay}ms"`,
+    )
   return refuseDelay(delay, 'expected milliseconds, a duration such as "14d", or a Date')
 }
 

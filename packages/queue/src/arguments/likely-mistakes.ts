@@ -59,12 +59,34 @@ export function warnOfScheduleName(): void {
   )
 }
 
+/**
+ * Defining an accessor on an object is slow, so only this many jobs of a worker and results of a
+ * queue's adds get the ones that print advice. A program makes its mistake with the first ones too.
+ */
+export const EXPLAINED_OBJECTS = 100
+
+const COPIED = Symbol('the fields of a job are not copied')
+const ON_COPY: PropertyDescriptor = {
+  enumerable: true,
+  get: () =>
+    warnOnce(
+      'job',
+      "a copy such as { ...job } has none of the job's fields, which are read on demand; name them, as in { id: job.id, data: job.data }",
+    ),
+}
+
+/** Spread syntax and `Object.assign` also read the enumerable symbols, which JSON and `Object.keys` do not. */
+export function warnIfCopied(job: object): void {
+  Object.defineProperty(job, COPIED, ON_COPY)
+}
+
 const BY_ID = 'call cancel(id), retry(id), promote(id) or update(id, changes) on the queue'
 
 /** These give a result the members of other queues' results, which only print advice. */
 export const explainAddResult = lacking('the result of add', {
   'finished waitUntilFinished getState':
     "it is { id, status }; call queue.find(id) for the job's state",
+  'data name opts': 'it is { id, status }; call queue.find(id) for the job',
   remove: BY_ID,
 })
 

@@ -33,6 +33,8 @@ test('an add that would store or do something wrong is refused, and stores nothi
     [[{}, { max_retries: 5 }], /write attempts/],
     [[{}, { reuse_id: true }], /write reuseId/],
     [[{}, { dealy: 5 }], /did you mean delay/],
+    [[{}, { delay: '1500' }], /string without a unit/],
+    [[{}, { attempts: '3' }], /not a string/],
     [[{}, { retry: false }], /attempts: 1 never retries/],
     [[{}, { maxRunTime: 30 }], /from 1 s to 7 days, in milliseconds/],
   ]
@@ -82,7 +84,7 @@ for (const [options, runs, warning] of [
   [{ retry: '0s', attempts: Infinity }, 9, /^$/],
 ] as const) {
   test(`with ${inspect(options)}, a job that fails eight times has ${runs} runs`, async (t) => {
-    const { broker, open } = await setUp(t)
+    const { broker, open, reports } = await setUp(t)
     let count = 0
     const { text } = await outcomeOf(async () => {
       const queue = open(any(options))
@@ -92,6 +94,7 @@ for (const [options, runs, warning] of [
     })
     assert.match(text, warning)
     assert.equal(count, runs)
+    assert.doesNotMatch(reports.join(), /still retried/)
   })
 }
 
@@ -236,6 +239,7 @@ test("a result names what to read instead of other queues' fields, and stays pla
 for (const [habit, handler, text] of [
   ['returns an error', () => new Error('no'), /counts as a success; throw it/],
   ['returns promises', async () => [Promise.resolve()], /Promise\.all/],
+  ['copies its job', (_: Queue, job: object) => ({ ...job }), /none of the job.s fields/],
   ['returns a function', () => () => {}, /is not called/],
   ['adds its own id', (queue: Queue) => queue.add({}, { id: 'a' }), /replace: 'after'/],
   [
@@ -247,7 +251,7 @@ for (const [habit, handler, text] of [
   test(`a handler that ${habit} is told what to write`, async (t) => {
     const { broker, open } = await setUp(t)
     const queue = open()
-    queue.work(() => handler(queue))
+    queue.work((job) => handler(queue, job))
     await assertSays('warns', () => queue.add({}, { id: 'a' }).then(() => broker.advance(0)), text)
   })
 }
