@@ -116,6 +116,15 @@ class Delivery:
                 warn_of_assignment(type(self), name, foreign.DELIVERY_ASSIGNMENTS)
             object.__setattr__(self, name, value)
 
+    @property
+    def user_headers(self) -> dict[str, Any]:
+        """A copy of `headers` without the name and tsq's own, to pass on to `add` or `publish`."""
+        return {
+            name: value
+            for name, value in self.headers.items()
+            if name != "name" and not name.startswith("##")
+        }
+
     @cached_property
     def _notices(self) -> Notices:
         return Notices()

@@ -28,6 +28,7 @@ def warn_once(text: str) -> None:
 class RunningJob:
     topic: str
     id: str
+    headers: object = None
     has_response: bool = False
     """Whether its handler has created a `Reject` or a `Postpone`."""
 

@@ -16,13 +16,23 @@ from .._arguments.durations import (
 from .._arguments.job import attempts_of, check_job_name, format_retry, priority_of
 from .._arguments.values import check_id, check_unicode, describe, dict_of
 from .._models import Added, AddStatus, Json, NewJob, encode_json, new_added
-from .._runtime import warn_once
+from .._runtime import running_job, warn_once
 
 _SETTING_FOR = {
     "##priority": "priorities",
     "##max_attempts": "message_retries",
     "##retry": "message_retries",
 }
+_OPTION_FOR = {
+    "name": "name",
+    "##key": "key",
+    "##priority": "priority",
+    "##max_attempts": "attempts",
+    "##retry": "retry",
+    "##max_run_time": "max_run_time",
+}
+_WITHOUT_EFFECT = ("##id", "##once", "##due")
+_MARKS_OF_RECEIVED = frozenset(["##id", "##defer", "##trace_id"])
 
 
 @dataclass(slots=True)
@@ -99,6 +109,8 @@ def outgoing(job: NewJob, body: bytes) -> Outgoing:
 def outgoing_event(given: NewJob, body: bytes) -> Outgoing:
     """For a publish. A job's random id is how the job is found, so it has no such mark."""
     message = outgoing(given, body)
+    if given.headers and "##once" in given.headers:  # A relay passes it on.
+        message.headers["##once"] = given.headers["##once"]
     if message.token is None:
         message.id = _fallback_id()
     return message
@@ -124,6 +136,11 @@ def _headers_of(job: NewJob) -> dict[str, str]:
     headers = dict_of(job.headers, "headers", '{"source": "shop"}') if job.headers else {}
     if headers and "\\ud" in encode_data(headers, "headers"):
         check_unicode(encode_json(headers), "headers")
+    if headers and _are_received(job.headers, headers):
+        _warn_of_inherited(job, headers)
+        # The id and the token belong to the call that has added the received job.
+        headers.pop("##id", None)
+        headers.pop("##once", None)
     if job.name is not None:
         check_job_name(job.name)
         headers["name"] = job.name
@@ -134,6 +151,29 @@ def _headers_of(job: NewJob) -> dict[str, str]:
     if job.retry is not None:
         headers["##retry"] = format_retry(job.retry)
     return headers
+
+
+def _are_received(given: object, names: Iterable[str]) -> bool:
+    """Those of a message without an id have no mark, and are known only within its handler."""
+    running = running_job.get()
+    is_running = running is not None and given is running.headers
+    return is_running or not _MARKS_OF_RECEIVED.isdisjoint(names)
+
+
+def _warn_of_inherited(job: NewJob, headers: Iterable[str]) -> None:
+    """They stay in effect, because a program that relays messages depends on them."""
+    for header in headers:
+        if header in _OPTION_FOR:
+            is_inherited = not getattr(job, _OPTION_FOR[header])
+        else:
+            is_inherited = str(header).startswith("##") and header not in _WITHOUT_EFFECT
+        if is_inherited:
+            warn_once(
+                "the headers of a received job or message include its name and nsqd's own, so the"
+                " new one inherits options such as its attempts, priority and max_run_time;"
+                " pass job.user_headers or message.user_headers, and give the options it needs"
+            )
+            return
 
 
 def settings_for(headers: Iterable[str]) -> frozenset[str]:

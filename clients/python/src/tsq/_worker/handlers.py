@@ -88,7 +88,7 @@ class Handlers:
                 raise Unhandled(name)
         delivery = self._read(received)
         delivery._notices = notices
-        running_job.set(RunningJob(self.topic, delivery.id))
+        running_job.set(RunningJob(self.topic, delivery.id, delivery.headers))
         if id(handler) in self._coroutines:
             return partial(self._call_coroutine, handler, delivery)
         with ExitStack() as stack:
