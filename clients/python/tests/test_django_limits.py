@@ -68,6 +68,24 @@ def test_a_query_does_not_outlast_the_limit_with_its_lock(site, postgres, driver
 
 
 @pytest.mark.parametrize("driver", [2, 3])
+def test_a_query_does_not_outlast_a_killed_worker(site, postgres, driver):
+    site.use_postgres(postgres)
+    if driver == 2:
+        site.use_psycopg2()
+    lock = random.Random(site.queue.name).getrandbits(31)
+    site.queue.add({"args": [lock]}, name="shop.tasks.locking_query")
+    worker = site.worker("--queues=default")
+    with psycopg.connect(postgres, autocommit=True) as db:
+
+        def is_locked():
+            return db.execute("select from pg_locks where objid = %s::int::oid", [lock]).rowcount
+
+        until(is_locked)
+        worker.kill()
+        until(lambda: not is_locked())
+
+
+@pytest.mark.parametrize("driver", [2, 3])
 @pytest.mark.parametrize(
     ("name", "flags"), [("slow_query", []), ("slow_query", ["--threads"]), ("slow_async_query", [])]
 )

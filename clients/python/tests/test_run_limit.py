@@ -1,6 +1,8 @@
 """A job that reaches `max_run_time`, wherever its handler runs and whatever it does then."""
 
+import os
 import re
+import sys
 import time
 
 import psycopg
@@ -59,6 +61,44 @@ def test_a_child_that_holds_the_gil_is_reported_by_the_worker(queue, script):
         queue.work(handle, processes=True)
     """)
     assert worker.printed(r"> event: (\w+)") == ["TimeoutError"]
+
+
+@pytest.mark.parametrize("processes", [False, True])
+def test_a_successor_waits_for_the_cleanup(queue, url, script, processes):
+    queue.add("old", id="a", max_run_time=1)
+    worker = script(f"""
+        def handle(job):
+            say("start", job.data)
+            if job.data == "old":
+                try:
+                    queue.add("new", id="a", replace="after")
+                    while not job.lease_lost: time.sleep(0.01)
+                finally:
+                    time.sleep(0.3)
+                    say("end old")
+        queue = tsq.Queue(queue.name, {url!r}, lease=600)
+        queue.work(handle, concurrency=2, processes={processes})
+    """)
+    assert worker.printed("(?m)^(?:start|end) .*", 3) == ["start old", "end old", "start new"]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs prctl")
+def test_orphans_are_reaped_although_the_first_process_does_not(queue, script):
+    queue.add(1, max_run_time=2)
+    worker = script("""
+        ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)  # Orphans go to it, as to a container's first.
+        own = subprocess.Popen(["sh", "-c", "exit 7"])
+        def handle(job):
+            shell = subprocess.run("setsid sleep 0.1 & echo orphan $!; exit 3", shell=True)
+            say("status", shell.returncode)
+            subprocess.run("sleep 600 & echo orphan $!; wait", shell=True)
+        queue.work(handle, processes=True)
+        say("status", own.wait())
+    """)
+    orphans = worker.printed(r"orphan (\d+)", 2)
+    until(lambda: not any(os.path.exists(f"/proc/{pid}") for pid in orphans))
+    worker.stop()
+    assert worker.printed(r"status (\d+)") == ["3", "7"]
 
 
 def test_a_slow_report_is_not_cut_short(queue, script):

@@ -22,13 +22,13 @@ from .._http.waiting import is_ready
 from .._models import Json
 from .._runtime import start_thread
 from . import queries
+from .children import Children, adopt_orphans, kill_with_group
 from .handlers import Handlers, Remainder
 from .in_process import create_task
 from .lease import INTERRUPTED, Response
 from .run import Run
 
-_REAP_TIMEOUT = 5.0
-"""A killed process lives on while it waits for a hung disk."""
+_REAP_INTERVAL = 1.0
 _REACTION_TIME = 0.2
 """A handler that has not got its exception after this long is blocked outside Python."""
 REPORTING = "reporting"
@@ -163,49 +163,32 @@ def _flush() -> None:
 
 
 def serve_forks(link: Link, handlers: Handlers) -> None:
-    """A child is reaped only on request, so its id cannot be reused while the worker knows it."""
-    children: set[int] = set()
+    """Start and kill children at the worker's request, until that has ended."""
+    adopt_orphans()
+    children = Children()
     try:
         while True:
+            children.reap()
+            if not is_ready(link.socket, False, _REAP_INTERVAL):
+                continue
             command, descriptors, _, _ = socket.recv_fds(link.socket, 1, 1)
             if command == b"k":
-                children.remove(pid := link.receive())
-                _kill(pid)
-                link.send(_reap(pid))
+                link.send(children.kill(link.receive()))
             elif command == b"f":
                 with socket.socket(fileno=descriptors[0]) as sock:
                     sock.set_inheritable(False)
                     try:
-                        children.add(pid := fork(partial(_serve_jobs, sock, handlers)))
+                        number = children.add(fork(partial(_serve_jobs, sock, handlers)))
                     except OSError as error:
                         link.send(error)
                     else:
-                        link.send(pid)
+                        link.send(number)
             else:
                 return
     except (ConnectionError, EOFError):
         return  # The worker has died.
     finally:
-        for pid in children:
-            _kill(pid)
-        for pid in children:
-            _reap(pid)
-
-
-def _kill(pid: int) -> None:
-    for kill in os.killpg, os.kill:  # It may not have made its group yet.
-        with suppress(OSError):
-            kill(pid, signal.SIGKILL)
-
-
-def _reap(pid: int) -> int:
-    end = time.monotonic() + _REAP_TIMEOUT
-    while time.monotonic() < end:
-        reaped, status = os.waitpid(pid, os.WNOHANG)
-        if reaped:
-            return os.waitstatus_to_exitcode(status)
-        time.sleep(0.002)
-    return -signal.SIGKILL
+        children.close()
 
 
 def _serve_jobs(sock: socket.socket, handlers: Handlers) -> None:
@@ -297,7 +280,7 @@ class _Child:
             # The worker has abandoned the job, or has died, perhaps together with the fork server.
             _latest.is_abandoned = True
             queries.cancel(queries.busy_in_process())
-            _kill(os.getpid())
+            kill_with_group(os.getpid())
         self._jobs.put(None)
 
     def _apply(self, notice: Notice, run: Run, main_thread: int) -> None:

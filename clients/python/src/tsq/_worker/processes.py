@@ -43,17 +43,17 @@ class ForkServer:
         link = Link(ours)
         with self._lock, theirs:
             socket.send_fds(self._link.socket, [b"f"], [theirs.fileno()])
-            pid = self._link.receive()
-        if isinstance(pid, OSError):
+            number = self._link.receive()
+        if isinstance(number, OSError):
             link.close()
-            raise pid
-        return pid, link
+            raise number
+        return number, link
 
-    def kill_child(self, pid: int) -> str:
+    def kill_child(self, number: int) -> str:
         """Kill a child with its own subprocesses, and describe how it has ended."""
         with self._lock:
             self._link.socket.sendall(b"k")
-            self._link.send(pid)
+            self._link.send(number)
             code = self._link.receive()
         if code >= 0:
             return f"has exited with code {code}"
@@ -122,17 +122,19 @@ class ProcessRunner:
             except (OSError, EOFError) as error:
                 self._on_failure(RuntimeError(f"cannot manage child processes: {error!r}"))
                 child = None
+            # The programs that it has started must end before the job's next run can begin.
+            if child is not None and response == TOO_LONG:
+                child[1].close_and_wait(_EXIT_TIMEOUT)
+                with suppress(OSError, EOFError):  # The next job meets the same error.
+                    self._kill(*child)
+                child = None
             self._worker.handled(lease, response)
             if child is not None and is_spent:
                 child[1].close_and_wait(_EXIT_TIMEOUT)
-                if response == TOO_LONG:
-                    with suppress(OSError, EOFError):  # The next job meets the same error.
-                        self._kill(*child)
-                    child = None
         if child is not None:
             child[1].close_and_wait(_EXIT_TIMEOUT)
 
-    def _run(self, lease: Lease, pid: int, link: Link) -> tuple[Response, _ChildState]:
+    def _run(self, lease: Lease, number: int, link: Link) -> tuple[Response, _ChildState]:
         """Returns the response, and what has become of the child."""
 
         def on_notice() -> None:
@@ -158,16 +160,16 @@ class ProcessRunner:
         if response is not None and not is_abandoned and not lease.run.must_end:
             return response, "spent" if is_spent else "usable"
         lease.on_notice = None
-        ending = self._kill(pid, link)
+        ending = self._kill(number, link)
         if is_abandoned or lease.run.must_end:
             log.warning("%s: the process of %s is killed", self._topic, lease.label)
             return response or INTERRUPTED, "killed"
         self._worker.report(lease, ChildProcessError(f"its process {ending}"))
         return ("/requeue", {"error": f"its process {ending}"}), "killed"
 
-    def _kill(self, pid: int, link: Link) -> str:
+    def _kill(self, number: int, link: Link) -> str:
         try:
-            return self._server.kill_child(pid)
+            return self._server.kill_child(number)
         finally:
             link.close()
 

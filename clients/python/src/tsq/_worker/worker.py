@@ -167,6 +167,8 @@ class Worker:
             lease.on_notice = None
             if response != TOO_LONG and lease in self._running:
                 self._report_overrun(lease)  # The handler has ended without learning of it.
+            if lease.run.overrun is not None:
+                response = TOO_LONG
             self._abandoned.discard(lease)
             self._release(lease)
             is_open = lease.response is None and lease in self.leases.held
@@ -268,10 +270,10 @@ class Worker:
                 _cancel_queries(lease)
 
     def _end_at_limit(self, lease: Lease, now: float) -> None:
+        """The response waits for the handler's cleanup, since it lets the next run begin."""
         if lease.run.overrun is None and lease not in self._unstarted:
             lease.run.reach_limit(self.leases.limit_of(lease))
         self._tell(lease, "it has reached max_run_time", now)
-        self.leases.respond(lease, TOO_LONG)
 
     def _on_lost(self, lease: Lease) -> None:
         if lease not in self._running:
@@ -306,7 +308,7 @@ class Worker:
         self._report_overrun(lease)
         self.runner.abandon(lease)
         self._abandoned.add(lease)
-        self.leases.respond(lease, INTERRUPTED)
+        self.leases.respond(lease, INTERRUPTED if lease.run.overrun is None else TOO_LONG)
         self._release(lease)
         if (count := len(self._abandoned)) == max(_MAX_ABANDONED, self._concurrency):
             advice = "the worker takes no jobs until one ends; see processes=True"
