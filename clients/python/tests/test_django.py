@@ -278,10 +278,10 @@ def test_the_guide_runs(start, url, tmp_path):
         page = page.replace("django.tasks", "django_tasks")
         apps.append("django_tasks")
     blocks = re.findall(r"(?s)```python\n(.*?)```", page)
-    settings, task, enqueue, long_task, by_id, schedules, faked = blocks
+    settings, sentry, task, enqueue, long_task, by_id, schedules, faked = blocks
     (shop := tmp_path / "shop").mkdir()
     (shop / "__init__.py").touch()
-    (shop / "settings.py").write_text(f"INSTALLED_APPS = {apps}\n{settings}{schedules}")
+    (shop / "settings.py").write_text(f"INSTALLED_APPS = {apps}\n{settings}{sentry}{schedules}")
     (shop / "tasks.py").write_text(task + long_task)
     manage = partial(
         start,
@@ -289,7 +289,7 @@ def test_the_guide_runs(start, url, tmp_path):
         "-m",
         "django",
         cwd=tmp_path,
-        env={"DJANGO_SETTINGS_MODULE": "shop.settings"},
+        env={"DJANGO_SETTINGS_MODULE": "shop.settings", "SENTRY_DSN": ""},
     )
     shell = manage("shell", "-c", f"from shop.tasks import *\n{enqueue}{by_id}{faked}")
     assert (shell.wait(), shell.printed(r"order (\d+)")) == (0, ["19"])

@@ -31,6 +31,21 @@ def test_a_supported_version_runs_each_task_once(site, version):
     assert [worker.output.count(line) for line in ("echo is SUCCE", "fail is FAILED")] == [1, 2]
 
 
+@pytest.mark.parametrize("version", [None, "0.9", "0.10", "0.11", "0.12"])
+def test_enqueue_on_commit(site, version):
+    if version is not None:
+        site.install(f"django-tasks=={version}.")
+        site.env["SHOP_BACKPORT"] = "1"
+    site.env |= {"SHOP_ENTRY": '{"ENQUEUE_ON_COMMIT": true}', "SHOP_OTHER_DATABASE": "1"}
+    site.run("import commits; commits.when_on()")
+
+
+@pytest.mark.parametrize("entry", ["{}", '{"ENQUEUE_ON_COMMIT": false}'])
+def test_otherwise_a_task_is_sent_at_once(site, entry):
+    site.env |= {"SHOP_ENTRY": entry, "SHOP_OTHER_DATABASE": "1"}
+    site.run(f"import commits; commits.when_off(is_stated={entry != '{}'})")
+
+
 @pytest.mark.parametrize("version", ["0.8.1", "0.13.0"])
 def test_another_version_stops_the_project_at_its_start(site, version):
     site.install("django-tasks==0.8" if version == "0.8.1" else "django-tasks==0.12")

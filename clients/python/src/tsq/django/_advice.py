@@ -44,7 +44,7 @@ FOR_TASKS = _table(
         "name": "leave it out: a task's name is its import path",
         "args kwargs": "pass the arguments to enqueue",
         "link link_error": "let the task enqueue the next one",
-        "on_commit": "write transaction.on_commit(partial(task.enqueue, ...)), or use the outbox",
+        "on_commit": "write task.enqueue(...), with 'ENQUEUE_ON_COMMIT': True in TASKS",
         "cron crontab every": 'add it to "schedules" in the OPTIONS of TASKS',
     }
 )

@@ -3,21 +3,24 @@
 import uuid
 from collections.abc import Iterator
 from datetime import datetime
-from functools import partial
 from typing import Any, cast
 
 from asgiref.sync import sync_to_async
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import setting_changed
-from django.db import DEFAULT_DB_ALIAS, connection
+from django.db import DEFAULT_DB_ALIAS
 from django.utils import timezone
 
-from .._models import Job, Json
+from .._arguments.data import encode_data
+from .._calls.outgoing import outgoing
+from .._http.transport import enqueue_timeout_of
+from .._models import Job, Json, NewJob
 from .._queue import AsyncQueue, Queue
 from .._runtime import warn_once
 from .._worker.handlers import Unhandled
 from ._advice import FOR_TASKS
+from ._commit import send_after_commit, transactions_to_await
 from ._job_options import TsqTask, options_of
 from ._outbox_queue import OutboxQueue
 from ._running import check_arguments, find_task, placement_of, run_task
@@ -36,6 +39,13 @@ def _forget_queues(setting: str, **_: object) -> None:
 setting_changed.connect(_forget_queues)
 
 
+def _check_job(data: Json, enqueue_timeout: Any = None, **options: Any) -> None:
+    """Raise for a mistake while the transaction can still roll back."""
+    if enqueue_timeout is not None:
+        enqueue_timeout_of(enqueue_timeout, None)
+    outgoing(NewJob(data, **options), encode_data(data, "data").encode())
+
+
 class Backend(BaseTaskBackend):
     """A job's name is its task's import path, and its data is `{"args": [], "kwargs": {}}`."""
 
@@ -50,7 +60,7 @@ class Backend(BaseTaskBackend):
         check_entry(alias, params)
         super().__init__(alias, params)
         self._database = self.options.get("database", DEFAULT_DB_ALIAS)
-        self._commits_first = params.get("ENQUEUE_ON_COMMIT", True)
+        self._commits_first = params.get("ENQUEUE_ON_COMMIT")
 
     def queue(self, name: str = "default") -> Queue:
         """The `tsq.Queue` behind one of Django's queues, to find or cancel a job."""
@@ -60,18 +70,26 @@ class Backend(BaseTaskBackend):
 
     def enqueue(self, task: Any, args: object, kwargs: object) -> Any:
         result, data, options = self._prepare(task, args, kwargs)
-        add = partial(self.queue(task.queue_name).add, data)
-        if not (self._waits_for_commit(task) and connection.in_atomic_block):
-            return self._enqueued(result, add(**options).id)
+        queue = self.queue(task.queue_name)
+        if not (databases := self._transactions_to_await(task)):
+            return self._enqueued(result, queue.add(data, **options).id)
+        _check_job(data, **options)
         if options.get("id") is None:
             options["id"] = str(uuid.uuid4())
         update(result, id=options["id"])
-        connection.on_commit(lambda: self._enqueued(result, add(**options).id))
+        send_after_commit(
+            databases,
+            queue.name,
+            f"{result.id} ({task.module_path})",
+            lambda: self._enqueued(result, queue.add(data, **options).id),
+        )
         return result
 
     async def aenqueue(self, task: Any, args: object, kwargs: object) -> Any:
-        if self.options.get("outbox_table") or self._waits_for_commit(task):
-            return await super().aenqueue(task, args, kwargs)  # On the database's thread.
+        # Connections and their transactions belong to the thread of `sync_to_async`.
+        has_outbox = self.options.get("outbox_table")
+        if has_outbox or await sync_to_async(self._transactions_to_await)(task):
+            return await super().aenqueue(task, args, kwargs)
         result, data, options = self._prepare(task, args, kwargs)
         added = await self._shared(task.queue_name, AsyncQueue).add(data, **options)
         return await sync_to_async(self._enqueued)(result, added.id)
@@ -122,11 +140,14 @@ class Backend(BaseTaskBackend):
         signals.task_enqueued.send(type(self), task_result=result)
         return result
 
-    def _waits_for_commit(self, task: Any) -> bool:
-        """django-tasks 0.9 expects this by default. The outbox has the same effect."""
-        wanted = getattr(task, "enqueue_on_commit", False)
-        wanted = self._commits_first if wanted is None else wanted
-        return bool(wanted) and not self.options.get("outbox_table")
+    def _transactions_to_await(self, task: Any) -> list[Any]:
+        own = getattr(task, "enqueue_on_commit", ...)
+        wanted = self._commits_first if own in (None, ...) else own
+        if wanted is None and own is None:
+            wanted = True  # The default of django-tasks 0.9.
+        if self.options.get("outbox_table") or not (wanted or wanted is None):
+            return []
+        return transactions_to_await(self.alias, wanted)
 
     def _shared(self, name: str, kind: type, *extra: object) -> Any:
         key = self.alias, name, kind

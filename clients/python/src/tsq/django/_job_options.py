@@ -3,6 +3,7 @@
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, fields
 from functools import partial
+from types import EllipsisType
 from typing import Any, TypeVar, overload
 
 from .._runtime import warn_once
@@ -22,8 +23,8 @@ class TsqTask(Task):
 
     job_options: Mapping[str, Any] = field(default_factory=dict, hash=False)
     """`Task.using` keeps this, and other backends ignore it."""
-    enqueue_on_commit: bool | None = field(default=False, repr=False)
-    """django-tasks 0.9 passes this, as None if the backend is to decide."""
+    enqueue_on_commit: bool | EllipsisType | None = field(default=..., repr=False)
+    """Only django-tasks 0.9 always passes this, as None if the backend is to decide."""
 
     def __new__(cls, **given: object) -> "TsqTask":
         _refuse_unknown(given.keys() - cls.__dataclass_fields__.keys(), _DECORATOR, "@task")

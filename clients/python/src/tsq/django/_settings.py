@@ -12,10 +12,9 @@ from .._http.transport import enqueue_timeout_of
 from .._models import Json, Schedule
 from .._runtime import warn_once
 from .._worker.handlers import Unhandled
-from ._advice import FOR_OPTIONS, FOR_SCHEDULES, FOR_TASKS, Advice, advice_for
+from ._advice import FOR_OPTIONS, FOR_SCHEDULES, Advice, advice_for
 from ._job_options import options_of
 from ._running import check_arguments, find_task, placement_of
-from ._tasks import BACKPORT_VERSION
 
 _CONNECTION_OPTIONS = ("url", "secret", "tls", "lease", "enqueue_timeout", "timeout")
 _DECLARED_OPTIONS = ("channel", "attempts", "retry", "order_by", "settings", "version")
@@ -59,12 +58,13 @@ def check_entry(alias: str, entry: Json) -> None:
 
 def _warn_of_ignored_keys(entry: Json, where: str) -> None:
     """Django ignores a key that it does not know."""
-    for key in entry.keys() - {"BACKEND", "QUEUES", "OPTIONS"}:
+    if (on_commit := entry.get("ENQUEUE_ON_COMMIT")) not in (None, True, False):
+        meaning = f"{describe(on_commit)} counts as {bool(on_commit)}"
+        warn_once(f"{where}['ENQUEUE_ON_COMMIT'] should be True or False; {meaning}")
+    for key in entry.keys() - {"BACKEND", "QUEUES", "OPTIONS", "ENQUEUE_ON_COMMIT"}:
         name = str(key).lower()
-        if key == "ENQUEUE_ON_COMMIT":
-            if BACKPORT_VERSION == (0, 9) or not entry[key]:
-                continue
-            advice = FOR_TASKS["on_commit"]
+        if "commit" in name:
+            advice = "write 'ENQUEUE_ON_COMMIT'"
         elif name in ("queue", "queues", "option", "options"):
             advice = f"write '{name.upper().removesuffix('S')}S'"
         else:
@@ -138,6 +138,8 @@ def _check_names(given: object, known: Collection[str], table: Advice, where: st
             advice = advice_for(name, table, [one for one in known if one != "timeout"])
             if str(name).lower() == "timeout" and "enqueue_timeout" in known:
                 advice = f"{table['max_run_time']}, or 'enqueue_timeout'"
+            elif "commit" in str(name).lower():
+                advice = "write 'ENQUEUE_ON_COMMIT': True beside 'BACKEND'"
             elif name in OPTIONS and known == QUEUE_OPTIONS:
                 advice = "give it in 'OPTIONS', for all queues"
             raise ImproperlyConfigured(f"unknown option {name!r} in {where}; {advice}")

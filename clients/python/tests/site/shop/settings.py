@@ -20,10 +20,13 @@ if "SHOP_SET_UP" in os.environ:
     FORCE_SCRIPT_NAME = "/shop"
     INSTALLED_APPS.append("shop.set_up.Config")
 DATABASES = {"default": json.loads(os.environ["SHOP_DATABASE"])}
+if "SHOP_OTHER_DATABASE" in os.environ:
+    DATABASES["other"] = dict(DATABASES["default"])
 TASKS = {
     "default": {
         "BACKEND": "tsq.django.Backend",
         "QUEUES": ["default", "mail"],
         "OPTIONS": json.loads(os.environ["SHOP_OPTIONS"]),
+        **json.loads(os.environ.get("SHOP_ENTRY", "{}")),
     }
 }
