@@ -282,3 +282,26 @@ func TestWorkersOfTwoTypesOnOneQueueWarn(t *testing.T) {
 	equal(t, tsq.NewQueue[Mail](s.client, "q", nil).Work(ended, ignore, nil), nil)
 	equal(t, s.log.count("call WorkByName"), 1)
 }
+
+func TestAFailureOnAChannelWithoutARetryDelayWarnsOnce(t *testing.T) {
+	s := newStage(t, nil)
+	s.intercept = func(url string) (int, string) {
+		if !strings.Contains(url, "/topic/settings") {
+			return 0, ""
+		}
+		return 200, `{"settings":{"retry":"1s..1m"},"channels":{"c":{"retry":"off"}}}`
+	}
+	for range 2 {
+		equal(t, s.client.Publish(background, "t", []byte("1"), nil), nil)
+	}
+	ctx, cancel := context.WithTimeout(background, time.Minute)
+	defer cancel()
+	go func() {
+		for ctx.Err() == nil && (s.log.count("comes back at once") == 0 || s.log.count("has failed") < 2) {
+			time.Sleep(time.Millisecond)
+		}
+		cancel()
+	}()
+	equal(t, s.client.Consume(ctx, "t", "c", func(context.Context, *tsq.Message) error { return errors.New("no") }, nil), nil)
+	equal(t, []int{s.sent("/topic/settings"), s.log.count("comes back at once")}, []int{1, 1})
+}

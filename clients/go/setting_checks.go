@@ -112,14 +112,34 @@ var effects = []effect{
 
 type effectKey struct{ topic, option string }
 
+// A settingsView has the settings of a topic, and those that each of its channels overrides.
+type settingsView struct {
+	Settings Settings            `json:"settings"`
+	Channels map[string]Settings `json:"channels"`
+}
+
+// checkRetryDelay warns of a channel that redelivers a failed message without a pause.
+func (c *Client) checkRetryDelay(ctx context.Context, n *node, topic, channel string) {
+	ctx = context.WithValue(ctx, timeoutKey{}, c.requestTimeout)
+	var view settingsView
+	if n.sendJSON(ctx, "GET", "/topic/settings", url.Values{"topic": {topic}}, nil, &view) != nil {
+		return
+	}
+	inEffect := view.Settings
+	if own := view.Channels[channel]; own["retry"] != nil {
+		inEffect = own
+	}
+	if areOff(inEffect, "retry") {
+		c.warnOnce(`a failed message comes back at once, since the channel has no setting retry; `+
+			`call Declare with Settings{"retry": "1s..1m", "max_attempts": 5}`, "topic", topic, "channel", channel)
+	}
+}
+
 // checkEffects warns of options that no channel of a topic acts on. It asks nsqd after the first
 // publish with each, since an operator or another program may have given the settings. The message
 // is stored by then, so a failure here is no failure of the call.
 func (c *Client) checkEffects(ctx context.Context, n *node, topic string, options *PublishOptions) {
-	var view struct {
-		Settings Settings            `json:"settings"`
-		Channels map[string]Settings `json:"channels"`
-	}
+	var view settingsView
 	for _, e := range effects {
 		if !e.isGiven(options) || c.checkCount.Load() >= maxCheckedTopics {
 			continue

@@ -68,7 +68,7 @@ type worker struct {
 	changed     chan struct{}
 	runLimit    atomic.Int64 // max_run_time as a Duration; 0 with nsqd 0.6.0, which does not report it
 
-	scopeWarning, nameWarning sync.Once
+	scopeWarning, nameWarning, retryCheck sync.Once
 
 	mu          sync.Mutex
 	held        map[*lease]struct{} // the leases to renew
