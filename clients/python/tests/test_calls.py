@@ -117,7 +117,7 @@ def test_a_setting_that_release_0_6_0_took_is_not_refused(url, topic, caplog, na
 
 
 def test_a_failed_bulk_names_the_index(queue):
-    with pytest.raises(RefusedError, match=r"MSG_TOO_BIG.*the job at index 2\)"):
+    with pytest.raises(RefusedError, match=r"MSG_TOO_BIG.*the job at index 2\); the first 2 were"):
         queue.add_bulk([NewJob(0), NewJob(1), NewJob("x" * 2**20)])
     with pytest.raises(RefusedError, match=r"the jobs at index 0 to 1\)"):
         queue.add_bulk([NewJob(0), NewJob(1, delay=10**9)])

@@ -67,6 +67,8 @@ class Jobs:
                 error.detail += f" (the jobs at index {len(results)} to {len(results) + count - 1})"
             elif len(jobs) > 1:
                 error.detail += f" (the job at index {len(results)})"
+            if results:
+                error.detail += f"; the first {len(results)} were added, so do not add them again"
             raise
 
     async def _add_one(self, waiter: Waiter, job: Outgoing) -> Added:
