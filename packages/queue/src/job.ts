@@ -5,6 +5,7 @@ import { guard, type Signature, warnOfArguments } from '@tsq/protocol/calls'
 
 import { JOB_API, JOB_CALLS } from './arguments/api.ts'
 import { holdMsOf, retryAfterMsOf } from './arguments/delay.ts'
+import { warnOfUnnamedSchedule } from './arguments/likely-mistakes.ts'
 import type { QueueConnector } from './connector.ts'
 import type { Duration, Job } from './types.ts'
 
@@ -20,6 +21,8 @@ const INSPECT = Symbol.for('nodejs.util.inspect.custom')
 /** What a job needs of its worker. */
 export interface JobHost {
   readonly connector: QueueConnector
+  /** Whether the queue has a schedule whose jobs get no name. */
+  readonly hasUnnamedSchedule: boolean
   /** Takes no jobs until nsqd holds the queue back for this long. Never rejects. */
   hold(delayMs: number): Promise<void>
 }
@@ -50,6 +53,12 @@ export class MessageJob<Data> implements Job<Data> {
   }
 
   get name(): string | undefined {
+    const name = this.#readName()
+    if (name === undefined && this.#host.hasUnnamedSchedule) warnOfUnnamedSchedule()
+    return name
+  }
+
+  #readName(): string | undefined {
     const { name } = this.#message.headers
     return typeof name === 'string' ? name : undefined
   }
@@ -78,7 +87,8 @@ export class MessageJob<Data> implements Job<Data> {
 
   /** The fields are getters, which a logger would otherwise leave out. */
   toJSON(): Pick<Job, 'id' | 'name' | 'key' | 'attempts' | 'data'> {
-    const { id, name, key, attempts } = this
+    const { id, key, attempts } = this
+    const name = this.#readName()
     try {
       return { id, name, key, attempts, data: this.data }
     } catch {

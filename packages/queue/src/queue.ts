@@ -222,6 +222,7 @@ export class Queue<Input = unknown, Output = Input>
     const worker: Worker<Output> = new Worker(this.#connector, {
       options: { topic: this.name, schema, closeTimeoutMs, leases },
       concurrency,
+      hasUnnamedSchedule: Object.values(this.#options.schedules ?? {}).some(({ name }) => !name),
       findHandler,
       // A job must not wait for a stopped node. A job from that node will ask for a hold itself.
       hold: (delayMs) =>

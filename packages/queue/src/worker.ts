@@ -5,11 +5,7 @@ import { systemTimers, withTimeout } from '@tsq/daemon'
 import { guard, handlerProblem, kindOf } from '@tsq/protocol/calls'
 
 import { WORKER_API } from './arguments/api.ts'
-import {
-  EXPLAINED_OBJECTS,
-  warnIfCopied,
-  warnOfUnrecoverable,
-} from './arguments/likely-mistakes.ts'
+import { EXPLAINED_OBJECTS, explainJob, warnOfUnrecoverable } from './arguments/likely-mistakes.ts'
 import { DrainWatcher } from './draining.ts'
 import { type JobHost, MessageJob } from './job.ts'
 import { refuse } from './options.ts'
@@ -26,6 +22,7 @@ type HandlerFinder<Data> = (job: Job<Data>) => JobHandler<Data> | undefined
 export interface WorkerSettings<Data> {
   readonly options: Pick<ConsumerOptions<Data>, 'topic' | 'schema' | 'closeTimeoutMs' | 'leases'>
   readonly concurrency: number
+  readonly hasUnnamedSchedule: boolean
   readonly findHandler: HandlerFinder<Data>
   /** Holds the queue back. Never rejects. */
   hold(delayMs: number): Promise<void>
@@ -66,7 +63,11 @@ export class Worker<Data> implements QueueWorker {
   constructor(connector: QueueConnector, settings: WorkerSettings<Data>) {
     this.#settings = settings
     this.#concurrency = settings.concurrency
-    this.#host = { connector, hold: (delayMs) => this.#hold(delayMs) }
+    this.#host = {
+      connector,
+      hasUnnamedSchedule: settings.hasUnnamedSchedule,
+      hold: (delayMs) => this.#hold(delayMs),
+    }
     const { options } = settings
     this.#keepsJobs = options.closeTimeoutMs === undefined && connector.broker === undefined
     // Subscribe only after the declaration, or SUB would create the channel without its settings.
@@ -122,7 +123,7 @@ export class Worker<Data> implements QueueWorker {
         if (this.#isPaused || this.#holds > 0) return message.returnUnread()
         if (message.attempts > 1) connector.attemptLimit.refresh()
         const job = new MessageJob(message, this.#host)
-        if (this.#jobs++ < EXPLAINED_OBJECTS) warnIfCopied(job)
+        if (this.#jobs++ < EXPLAINED_OBJECTS) explainJob(job, message.text())
         const handler = settings.findHandler(job)
         return handler === undefined ? this.#passOn(job) : handler(job)
       })

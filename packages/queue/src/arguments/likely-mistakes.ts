@@ -75,9 +75,41 @@ const ON_COPY: PropertyDescriptor = {
     ),
 }
 
-/** Spread syntax and `Object.assign` also read the enumerable symbols, which JSON and `Object.keys` do not. */
-export function warnIfCopied(job: object): void {
+const MAX_EXPLAINED_FIELDS = 20
+const MAX_EXPLAINED_LENGTH = 16_384
+
+/**
+ * Makes a job warn if it is copied, or if its handler takes it for its data.
+ *
+ * @param body the job's data, as JSON.
+ */
+export function explainJob(job: object, body: string): void {
+  // Spread syntax and `Object.assign` also read the enumerable symbols, which JSON and `Object.keys` do not.
   Object.defineProperty(job, COPIED, ON_COPY)
+  // The engine reads `then` of any value that a handler returns.
+  const fields = fieldsIn(body).filter(
+    (name) => /^\w+$/.test(name) && name !== 'then' && !(name in job),
+  )
+  if (fields.length === 0) return
+  const names = fields.slice(0, MAX_EXPLAINED_FIELDS).join(' ')
+  lacking('a job', { [names]: 'a handler gets the job, so read that field of job.data' })(job)
+}
+
+function fieldsIn(body: string): string[] {
+  if (body.length > MAX_EXPLAINED_LENGTH || !body.startsWith('{')) return []
+  try {
+    return Object.keys(JSON.parse(body) as object)
+  } catch {
+    // The handler gets this error when it reads the data.
+    return []
+  }
+}
+
+export function warnOfUnnamedSchedule(): void {
+  warnOnce(
+    'job.name',
+    "job.name is undefined; a schedule's jobs get a name from its option name, and not from its key in schedules",
+  )
 }
 
 const BY_ID = 'call cancel(id), retry(id), promote(id) or update(id, changes) on the queue'

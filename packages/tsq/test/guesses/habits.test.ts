@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 
-import { Consumer, Producer, Queue } from '../../src/index.ts'
+import { Consumer, type Job, Producer, Queue } from '../../src/index.ts'
 import { setUp } from '../queue/set-up.ts'
 import { outcomeOf } from './outcome.ts'
 
@@ -240,6 +240,11 @@ for (const [habit, handler, text] of [
   ['returns an error', () => new Error('no'), /counts as a success; throw it/],
   ['returns promises', async () => [Promise.resolve()], /Promise\.all/],
   ['copies its job', (_: Queue, job: object) => ({ ...job }), /none of the job.s fields/],
+  [
+    'takes the job for its data',
+    (_: Queue, job: object) => loosely(job)['to'],
+    /no to; .*job\.data/,
+  ],
   ['returns a function', () => () => {}, /is not called/],
   ['adds its own id', (queue: Queue) => queue.add({}, { id: 'a' }), /replace: 'after'/],
   [
@@ -252,7 +257,11 @@ for (const [habit, handler, text] of [
     const { broker, open } = await setUp(t)
     const queue = open()
     queue.work((job) => handler(queue, job))
-    await assertSays('warns', () => queue.add({}, { id: 'a' }).then(() => broker.advance(0)), text)
+    await assertSays(
+      'warns',
+      () => queue.add({ to: 'ann' }, { id: 'a' }).then(() => broker.advance(0)),
+      text,
+    )
   })
 }
 
@@ -282,4 +291,14 @@ test("a listener for 'completed' on a queue that only adds is reported", async (
     })
     assert.match(outcome.warnings.filter((one) => !one.includes('MockTimers')).join(), text)
   }
+})
+
+test("a handler that looks for a schedule's key in job.name is told where a name comes from", async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open({ schedules: { nightly: { every: '1h', data: {} } } })
+  let read = (job: Job): unknown => JSON.stringify(job)
+  queue.work((job) => read(job))
+  assert.equal((await outcomeOf(() => broker.advance(3_600_000))).text, '')
+  read = (job) => job.name
+  await assertSays('warns', () => broker.advance(3_600_000), /from its option name/)
 })
