@@ -6,7 +6,6 @@ import { EventEmitter } from 'node:events'
 import { encodeJson, QueueFullError } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
 import { type JobWrite, type OutboxClient, OutboxJobs, type OutboxTransaction } from '@tsq/outbox'
-import { asError } from '@tsq/protocol'
 import {
   ClosedAtOnce,
   guard,
@@ -41,6 +40,7 @@ import { JOB_OPTIONS, type NewJob, newJob, settingsFor } from './new-job.ts'
 import { checkNames, checkOptions, checkText, refuse } from './options.ts'
 import { OwnRunTimeCheck } from './own-run-time.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
+import { QueueReporter } from './reporter.ts'
 import { dropJob, listJobs, promoteJob, rerunJob, retryJob, stateOf } from './support.ts'
 import type {
   DropResult,
@@ -74,7 +74,6 @@ import { checkConcurrency, checkHandlers, handlerFinderOf, Worker } from './work
 const BULK_FIELDS = [...JOB_OPTIONS, 'data']
 const BULK_ADVICE = { [JOB_OPTIONS.join(' ')]: 'give it to each job, beside its data' }
 const MAX_CALLS = 100_000
-const MAX_PRINTED = 100
 /** How long a test's clock waits for a hold that is on its way to nsqd. */
 const CLOCK_WAIT_MS = 2_000
 const POOL_IS_BUSY =
@@ -108,7 +107,7 @@ export class Queue<Input = unknown, Output = Input>
   readonly #order = new CallOrder((wait) =>
     this.#connector.limited(wait, 'an earlier call with the same id or key has not ended'),
   )
-  readonly #printed = new Set<string>()
+  readonly #events: QueueReporter<Output>
   readonly #idleListener = new IdleListenerWatch()
   readonly #closedAtOnce = new ClosedAtOnce()
   readonly #drains: DrainWatcher
@@ -134,12 +133,13 @@ export class Queue<Input = unknown, Output = Input>
     const { outbox, tracing } = options
     this.name = name
     this.#options = options
+    this.#events = new QueueReporter(this, name)
     const query: OutboxClient['query'] = (text, values) =>
       this.#connector.limited(outbox!.db.query(text, values), POOL_IS_BUSY)
     this.#outbox = outbox && new OutboxJobs(name, { query }, outbox.table, tracing)
     this.#connector = new QueueConnector(name, options, {
       onError: (error) => this.#onError(error),
-      onWarning: (text) => void this.#report(text, 'warning', text),
+      onWarning: (text) => void this.#events.report(text, 'warning', text),
     })
     this.#drains = new DrainWatcher()
     this.#ended = new EndedRuns(this.#connector, name)
@@ -230,13 +230,14 @@ export class Queue<Input = unknown, Output = Input>
           this.#onError(error),
         ),
       wantsCompleted: () => this.listenerCount('completed') > 0,
-      onCompleted: (job) => this.#ended.report(job, () => this.#report('', 'completed', job)),
+      onCompleted: (job) =>
+        this.#ended.report(job, () => this.#events.report('', 'completed', job)),
       wantsFailed: () => this.listenerCount('failed') > 0,
       onFailed: (error, job) =>
         this.#ended.report(job, () =>
-          this.#report(`a job failed: ${error.message}`, 'failed', error, job),
+          this.#events.report(`a job failed: ${error.message}`, 'failed', error, job),
         ),
-      onWarning: (text) => void this.#report(text, 'warning', text),
+      onWarning: (text) => void this.#events.report(text, 'warning', text),
       onClosed: () => void this.#workers.delete(worker),
     })
     this.#workers.add(worker)
@@ -643,35 +644,6 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   #onError(error: Error): void {
-    void this.#report(error.message, 'error', error)
-  }
-
-  /**
-   * Emits an event, and resolves when its listeners have ended. Without a listener, prints `text`
-   * instead, once per distinct text.
-   */
-  #report<E extends keyof QueueEvents>(
-    text: string,
-    event: E,
-    ...args: QueueEvents<Output>[E]
-  ): Promise<unknown> {
-    const emitter = this as EventEmitter
-    const print = (problem: string, error: unknown): void => {
-      // Warnings that name a job must leave room for errors.
-      const limit = event === 'warning' ? MAX_PRINTED / 2 : MAX_PRINTED
-      if (this.#printed.has(problem) || this.#printed.size >= limit) return
-      this.#printed.add(problem)
-      const detail = event === 'failed' ? (error as Error).stack : undefined
-      process.emitWarning(`queue ${this.name}: ${problem}`, { type: 'TsqWarning', detail })
-    }
-    const listeners = emitter.rawListeners(event)
-    if (listeners.length === 0) print(text, args[0])
-    // A listener that throws or rejects must not stop the queue.
-    const calls = listeners.map((listener) =>
-      new Promise((resolve) => resolve(Reflect.apply(listener, this, args))).catch((thrown) =>
-        print(`a listener for '${event}' failed: ${asError(thrown).message}`, asError(thrown)),
-      ),
-    )
-    return Promise.all(calls)
+    void this.#events.report(error.message, 'error', error)
   }
 }
