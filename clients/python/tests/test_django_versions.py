@@ -46,6 +46,15 @@ def test_otherwise_a_task_is_sent_at_once(site, entry):
     site.run(f"import commits; commits.when_off(is_stated={entry != '{}'})")
 
 
+def test_a_faked_outbox_follows_transactions_without_its_table(site, listener_url):
+    site.options |= {"outbox_table": "tsq.outbox", "url": listener_url}
+    site.run("import commits; commits.when_the_outbox_is_faked()")
+
+
+def test_a_test_that_reaches_nsqd_gets_a_warning(site):
+    site.run("import commits; commits.when_a_test_reaches_nsqd()")
+
+
 @pytest.mark.parametrize("version", ["0.8.1", "0.13.0"])
 def test_another_version_stops_the_project_at_its_start(site, version):
     site.install("django-tasks==0.8" if version == "0.8.1" else "django-tasks==0.12")

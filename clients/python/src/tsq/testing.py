@@ -56,6 +56,10 @@ class FakeServer:
         self._topics: dict[str, _FakeTopic] = {}
         self._was_entered = False
 
+    def start(self) -> "FakeServer":
+        """Get the calls for the rest of the process, except within another server's `with`."""
+        return self.__enter__()
+
     def __enter__(self) -> "FakeServer":
         self._was_entered = fake.was_used = True
         fake.servers.append(self)

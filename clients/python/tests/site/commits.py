@@ -10,6 +10,7 @@ from asgiref.sync import async_to_sync
 from django.db import transaction
 from django.db.transaction import atomic
 from django.test import TestCase
+from django.test.utils import setup_test_environment
 from shop.tasks import backend, echo
 
 import tsq
@@ -57,8 +58,11 @@ def when_on():
     with atomic(), pytest.raises(ValueError, match="replace"):
         job_options(echo, replace=True).enqueue("refused before the commit")
     works_in_tests()
+    cancels_with_the_transaction("on_commit")
+    survives_a_failing_callback()
     assert log.getvalue() == ""
     reports_each_failure()
+    reports_a_late_cancellation()
     transaction.set_autocommit(False)
     with atomic():
         assert is_sent(echo.enqueue("no callback would run"))
@@ -87,6 +91,76 @@ def works_in_tests():
     assert len(server.jobs(backend.queue().name)) == 1 and not is_sent(result)
 
 
+def fail():
+    raise KeyError
+
+
+def cancels_with_the_transaction(held):
+    queue, task = backend.queue(), job_options(echo, id="a")
+    task.enqueue("old")
+    with rolled_back():
+        assert queue.cancel("a") == held
+        task.enqueue("rolled back")
+    assert queue.find("a").data["args"] == ["old"]
+    with atomic():
+        assert queue.cancel("a") == held
+        assert queue.cancel("a") is False and queue.cancel("unknown") is False
+        task.enqueue("new")
+        with rolled_back():
+            assert queue.cancel("a") == held
+    assert queue.find("a").data["args"] == ["new"]
+    with mock.patch.object(tsq.Queue, "add") as add, atomic():
+        task.enqueue("never sent")
+        assert queue.cancel("a") == held
+    assert not add.called and queue.cancel("a") is False
+
+
+def reports_a_late_cancellation():
+    result = echo.enqueue("gone before the commit")
+    with atomic():
+        backend.queue().cancel(result.id)
+        assert tsq.Queue.cancel(backend.queue(), result.id)
+    assert f"too late to cancel {result.id}" in log.getvalue()
+
+
+def survives_a_failing_callback():
+    with FakeServer() as server, pytest.raises(KeyError), atomic():
+        transaction.on_commit(lambda: echo.enqueue(1))
+        echo.enqueue(2)
+        transaction.on_commit(fail)
+        with rolled_back():
+            echo.enqueue("dropped")
+        echo.enqueue(3)
+        transaction.on_commit(lambda: echo.enqueue("skipped by Django"))
+        echo.enqueue(4)
+    assert [job.data["args"][0] for job in server.jobs(backend.queue().name)] == [1, 2, 3, 4]
+
+
+def when_the_outbox_is_faked():
+    setup_test_environment()
+    FakeServer().start()
+    for enqueue in ENQUEUES:
+        with rolled_back():
+            dropped = enqueue("dropped")
+        with atomic():
+            kept = enqueue("kept")
+        with in_a_test_case():
+            assert is_sent(enqueue("at once"))
+        assert is_sent(kept) and not is_sent(dropped)
+    cancels_with_the_transaction("outbox")
+    assert log.getvalue() == ""
+
+
+def when_a_test_reaches_nsqd():
+    echo.enqueue("not a test")
+    setup_test_environment()
+    with FakeServer():
+        echo.enqueue("faked")
+    assert log.getvalue() == ""
+    assert all(is_sent(enqueue("real")) for enqueue in ENQUEUES)
+    assert log.getvalue().count("FakeServer().start()") == 1
+
+
 def reports_each_failure():
     with pytest.raises(tsq.RefusedError), atomic():
         large, small = echo.enqueue("a" * 1_100_000), echo.enqueue("small")
@@ -98,6 +172,10 @@ def reports_each_failure():
     with down as add, pytest.raises(tsq.UnavailableError), atomic():
         lost = [echo.enqueue("lost") for _ in range(3)]
     assert add.call_count == 1 and all(one.id in log.getvalue() for one in lost)
+    with down, pytest.raises(KeyError), atomic():
+        transaction.on_commit(fail)
+        lost = [echo.enqueue("lost") for _ in range(3)]
+    assert all(log.getvalue().count(one.id) == 1 for one in lost)
     with atomic():
         later = echo.enqueue("later")
     assert is_sent(later)

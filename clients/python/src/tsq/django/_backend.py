@@ -1,5 +1,6 @@
 """Adds a job for each task that is enqueued."""
 
+import sys
 import uuid
 from collections.abc import Iterator
 from datetime import datetime
@@ -13,6 +14,8 @@ from django.db import DEFAULT_DB_ALIAS
 from django.utils import timezone
 
 from .._arguments.data import encode_data
+from .._arguments.values import id_of
+from .._calls import fake
 from .._calls.outgoing import outgoing
 from .._http.transport import enqueue_timeout_of
 from .._models import Job, Json, NewJob
@@ -21,11 +24,12 @@ from .._runtime import warn_once
 from .._worker.handlers import Unhandled
 from ._advice import FOR_TASKS
 from ._commit import send_after_commit, transactions_to_await
+from ._commit_queue import CommitQueue
 from ._job_options import TsqTask, options_of
-from ._outbox_queue import OutboxQueue
+from ._outbox_queue import OutboxQueue, faked_transactions
 from ._running import check_arguments, find_task, placement_of, run_task
 from ._settings import arguments_of, check_entry, schedules_by_queue
-from ._tasks import BaseTaskBackend, new_result, signals, update
+from ._tasks import BACKPORT_VERSION, BaseTaskBackend, new_result, signals, update
 
 # Django creates a backend for each thread or context, and all of them should share connections.
 _queues: dict[tuple[str, str, type], Any] = {}
@@ -44,6 +48,16 @@ def _check_job(data: Json, enqueue_timeout: Any = None, **options: Any) -> None:
     if enqueue_timeout is not None:
         enqueue_timeout_of(enqueue_timeout, None)
     outgoing(NewJob(data, **options), encode_data(data, "data").encode())
+
+
+def _warn_if_a_test_is_not_faked() -> None:
+    # `setup_test_environment` sets this, under Django's runner and under pytest-django.
+    state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
+    if hasattr(state, "saved_data") and not fake.servers:
+        warn_once(
+            "a test enqueues a task for the real nsqd, where a worker may run it; unless that is"
+            " intended, call tsq.testing.FakeServer().start() in the settings of your tests"
+        )
 
 
 class Backend(BaseTaskBackend):
@@ -66,6 +80,8 @@ class Backend(BaseTaskBackend):
         """The `tsq.Queue` behind one of Django's queues, to find or cancel a job."""
         if self.options.get("outbox_table"):
             return cast(Queue, self._shared(name, OutboxQueue, self._database))
+        if self._commits_first or (self._commits_first is None and BACKPORT_VERSION == (0, 9)):
+            return cast(Queue, self._shared(name, CommitQueue, self.alias))
         return cast(Queue, self._shared(name, Queue))
 
     def enqueue(self, task: Any, args: object, kwargs: object) -> Any:
@@ -80,7 +96,8 @@ class Backend(BaseTaskBackend):
         send_after_commit(
             databases,
             queue.name,
-            f"{result.id} ({task.module_path})",
+            id_of(result.id),
+            f"enqueueing {result.id} ({task.module_path})",
             lambda: self._enqueued(result, queue.add(data, **options).id),
         )
         return result
@@ -118,6 +135,7 @@ class Backend(BaseTaskBackend):
 
     def _prepare(self, task: Any, args: object, kwargs: object) -> tuple[Any, Json, Json]:
         self.validate_task(task)
+        _warn_if_a_test_is_not_faked()
         try:
             find_task(task.module_path)
         except Unhandled:
@@ -141,11 +159,13 @@ class Backend(BaseTaskBackend):
         return result
 
     def _transactions_to_await(self, task: Any) -> list[Any]:
+        if self.options.get("outbox_table"):
+            return faked_transactions(self._database)
         own = getattr(task, "enqueue_on_commit", ...)
         wanted = self._commits_first if own in (None, ...) else own
         if wanted is None and own is None:
             wanted = True  # The default of django-tasks 0.9.
-        if self.options.get("outbox_table") or not (wanted or wanted is None):
+        if not (wanted or wanted is None):
             return []
         return transactions_to_await(self.alias, wanted)
 

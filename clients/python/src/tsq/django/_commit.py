@@ -1,7 +1,9 @@
-"""Holds tasks back until the transactions in which they were enqueued have committed."""
+"""Holds enqueues and cancellations back until their transactions have committed."""
 
 from collections.abc import Callable
 from contextlib import nullcontext
+from functools import partial
+from itertools import count
 from typing import Any
 from weakref import WeakKeyDictionary, WeakSet
 
@@ -15,12 +17,17 @@ _EARLY = "so a worker may run it before the commit, or after a rollback"
 _OUTBOX = "or use the outbox ('outbox_table' in 'OPTIONS')"
 
 
+def is_in_test_case(db: Any) -> bool:
+    """A `TestCase` never commits, not even the blocks within its own."""
+    return any(getattr(block, "_from_testcase", False) for block in db.atomic_blocks)
+
+
 def transactions_to_await(alias: str, wanted: bool | None) -> list[Any]:
     """This thread's connections that a task must wait for. `wanted` is None if nobody has said."""
     found = []
     for db in connections.all(initialized_only=True):
-        if any(getattr(block, "_from_testcase", False) for block in db.atomic_blocks):
-            continue  # A `TestCase` never commits, not even the blocks within its own.
+        if is_in_test_case(db):
+            continue
         is_atomic = db.in_atomic_block and db.commit_on_exit
         if not is_atomic and (db.connection is None or db.autocommit):
             continue
@@ -47,7 +54,7 @@ class _Batch:
     """
 
     def __init__(self) -> None:
-        self.waiting: WeakSet[_HeldTask] = WeakSet()
+        self.waiting: WeakSet[_HeldCall] = WeakSet()
         """Django has the only reference to a task, and drops that at a rollback."""
         self.has_begun = False
         self.error: Exception | None = None
@@ -56,32 +63,66 @@ class _Batch:
 
 
 _batches: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
+_committed: "WeakKeyDictionary[Any, set[_HeldCall]]" = WeakKeyDictionary()
+"""By connection, the calls that have committed and are still to be sent."""
+_numbers = count()
 
 
-class _HeldTask:
+class _HeldCall:
+    """An enqueue or a cancellation, which has two callbacks on each connection.
+
+    `note_commit` precedes all of the application's callbacks, so that the call is known to have
+    committed even if one of those raises. `take_turn` keeps the call's place among them.
+    """
+
     def __init__(
-        self, batch: _Batch, commits: int, queue: str, label: str, send: Callable[[], object]
+        self,
+        batch: _Batch,
+        commits: int,
+        target: tuple[str, str],
+        label: str,
+        send: Callable[[], object],
+        cancels: "list[_HeldCall] | None",
     ) -> None:
+        self.number = next(_numbers)
+        self.target = target
+        """The queue and the task's id."""
+        self.is_cancellation = cancels is not None
+        self._cancels = [call for call in cancels or [] if not call.is_cancellation]
+        self._is_cancelled = False
         self._batch = batch
         self._commits = commits
-        self._queue = queue
         self._label = label
         self._send = send
         self._fake_server = fake.servers[-1] if fake.servers else None
 
-    def on_commit(self) -> None:
+    def note_commit(self, db: Any) -> None:
         self._commits -= 1
         if self._commits > 0:
             return
-        batch = self._batch
-        batch.has_begun = True
+        self._batch.has_begun = True
+        _committed.setdefault(db, set()).add(self)
+        # If they were sent, a worker could start them before the cancellation arrives.
+        for call in self._cancels:
+            call._is_cancelled = True
+
+    def take_turn(self, db: Any) -> None:
+        if self not in _committed.get(db, ()):
+            return
+        self.send(db)
+        if self._batch.error is not None and not self._batch.waiting:
+            raise self._batch.error
+
+    def send(self, db: Any) -> None:
+        batch, queue = self._batch, self.target[0]
+        _committed[db].discard(self)
         batch.waiting.discard(self)
-        if (error := batch.unavailable.get(self._queue) or self._try_to_send()) is not None:
-            text = "%s: the transaction has committed, but enqueueing %s has failed"
-            log.error(text, self._queue, printable(self._label), exc_info=error)
+        if self._is_cancelled:
+            return
+        if (error := batch.unavailable.get(queue) or self._try_to_send()) is not None:
+            text = "%s: the transaction has committed, but %s has failed"
+            log.error(text, queue, printable(self._label), exc_info=error)
             batch.error = batch.error or error
-        if batch.error is not None and not batch.waiting:
-            raise batch.error
 
     def _try_to_send(self) -> Exception | None:
         # A test's task must not reach nsqd, even if its FakeServer has ended before the commit.
@@ -91,19 +132,69 @@ class _HeldTask:
                 self._send()
         except Exception as error:
             if isinstance(error, UnavailableError):
-                self._batch.unavailable[self._queue] = error
+                self._batch.unavailable[self.target[0]] = error
             return error
         return None
 
 
+class _Guard:
+    """Wraps a callback. If it raises, this sends the calls whose callbacks Django then skips."""
+
+    def __init__(
+        self, db: Any, callback: Callable[[], object], call: _HeldCall | None = None
+    ) -> None:
+        self.call = call
+        self._db = db
+        self._callback = callback
+
+    def __call__(self) -> None:
+        try:
+            self._callback()
+        except BaseException:
+            for call in sorted(_committed.get(self._db, ()), key=lambda call: call.number):
+                call.send(self._db)
+            raise
+
+
+def _guard_earlier_callbacks(db: Any) -> None:
+    for index in reversed(range(len(db.run_on_commit))):
+        savepoints, callback, is_robust = db.run_on_commit[index]
+        if isinstance(callback, _Guard):
+            return  # So are all before it.
+        if not is_robust:
+            db.run_on_commit[index] = savepoints, _Guard(db, callback), is_robust
+
+
+def held_calls(databases: list[Any], queue: str, id: str) -> list[_HeldCall]:
+    """The calls about one task that wait for these connections, in order."""
+    calls = {
+        callback.call
+        for db in databases
+        for _, callback, _ in db.run_on_commit
+        if isinstance(callback, _Guard) and callback.call and callback.call.target == (queue, id)
+    }
+    return sorted(calls, key=lambda call: call.number)
+
+
 def send_after_commit(
-    databases: list[Any], queue: str, label: str, send: Callable[[], object]
+    databases: list[Any],
+    queue: str,
+    id: str,
+    label: str,
+    send: Callable[[], object],
+    cancels: list[_HeldCall] | None = None,
 ) -> None:
-    """Call `send` once all of these connections have committed."""
+    """Call `send` once all of these connections have committed.
+
+    A cancellation gives the `held_calls` of its task as `cancels`.
+    """
     batch = _batches.get(databases[0])
     if batch is None or batch.has_begun:
         batch = _batches[databases[0]] = _Batch()
-    held = _HeldTask(batch, len(databases), queue, label, send)
-    batch.waiting.add(held)
+    call = _HeldCall(batch, len(databases), (queue, id), label, send, cancels)
+    batch.waiting.add(call)
     for db in databases:
-        db.on_commit(held.on_commit)
+        _guard_earlier_callbacks(db)
+        db.on_commit(_Guard(db, partial(call.take_turn, db), call))
+        db.on_commit(partial(call.note_commit, db))
+        db.run_on_commit.insert(0, db.run_on_commit.pop())

@@ -5,9 +5,20 @@ from typing import Any
 
 from django.db import connections
 
+from .._calls import fake
 from .._errors import UnavailableError
 from .._models import Added, FoundJob, NewJob
 from .._queue import Queue
+from ._commit import is_in_test_case
+from ._commit_queue import cancel_after_commit
+
+
+def faked_transactions(database: str) -> list[Any]:
+    """A `FakeServer` writes no rows that could roll back, so its calls wait for the commit."""
+    if not fake.servers:
+        return []
+    db = connections[database]
+    return [db] if db.in_atomic_block and db.commit_on_exit and not is_in_test_case(db) else []
 
 
 class OutboxQueue(Queue):
@@ -28,6 +39,8 @@ class OutboxQueue(Queue):
     def cancel(self, id: str, *, transaction: object = None, key: str | None = None) -> Any:
         if transaction is not None:
             return super().cancel(id, transaction=transaction, key=key)
+        if databases := faked_transactions(self._database):
+            return cancel_after_commit(databases, self, id, super().cancel) and "outbox"
         try:
             job = self.find(id)
         except UnavailableError:

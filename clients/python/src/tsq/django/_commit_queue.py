@@ -1,0 +1,41 @@
+"""The queue of a backend that enqueues after the commit."""
+
+from collections.abc import Callable
+from typing import Any
+
+from .._arguments.values import check_id, id_of
+from .._queue import Queue
+from .._runtime import log, printable
+from ._commit import held_calls, send_after_commit, transactions_to_await
+
+
+class CommitQueue(Queue):
+    """A cancellation within a transaction waits for the commit, in order with the enqueues."""
+
+    def __init__(self, alias: str, **arguments: Any) -> None:
+        super().__init__(**arguments)
+        self._alias = alias
+
+    def cancel(self, id: str, *, transaction: object = None, key: str | None = None) -> Any:
+        if transaction is not None or not (databases := transactions_to_await(self._alias, True)):
+            return super().cancel(id, transaction=transaction, key=key)
+        check_id(key or None, "key")
+        return cancel_after_commit(databases, self, id, super().cancel) and "on_commit"
+
+
+def cancel_after_commit(
+    databases: list[Any], queue: Queue, id: str, cancel: Callable[[str], object]
+) -> bool:
+    """Returns whether there is a task to cancel now."""
+    id = id_of(id)
+    earlier = held_calls(databases, queue.name, id)
+    job = None if earlier else queue.find(id)
+    is_waiting = job is not None and job.state in ("waiting", "delayed")
+
+    def send() -> None:
+        if not cancel(id) and is_waiting:
+            text = "%s: the transaction has committed too late to cancel %s"
+            log.warning(text, queue.name, printable(id))
+
+    send_after_commit(databases, queue.name, id, f"cancelling {id}", send, cancels=earlier)
+    return not earlier[-1].is_cancellation if earlier else is_waiting
