@@ -134,7 +134,7 @@ describe('dead letters in a browser', () => {
     await page.getByText('No dead letter matches the filter.').waitFor()
     await page.getByLabel('Value in the body').fill('customer=c7')
     await view.button('Filter').click()
-    await page.getByText('json:/customer/id=c7').waitFor()
+    await page.getByText('such as json:/customer=…').waitFor()
   })
 
   it('are all dropped only after typing the name', async () => {

@@ -1,9 +1,9 @@
 // Warnings about calls that are valid, but that the habits of other queues make likely mistakes.
 
+import type { JobWrite } from '@tsq/outbox'
 import { isOptions, lacking, warnOnce } from '@tsq/protocol/calls'
 
 import type { QueueConnector } from '../connector.ts'
-import type { NewJob } from '../new-job.ts'
 
 /** What a template makes of a value that is missing or is an object. */
 const MISSING_PART = /(?:^|[^a-z])(?:undefined|NaN)(?:$|[^a-z])|\[object \w+\]/
@@ -27,7 +27,7 @@ export function warnOfWholeJob(data: unknown): void {
 }
 
 /** Call it once the queue is declared. */
-export function warnOfIdleKeys(connector: QueueConnector, jobs: readonly NewJob[]): void {
+export function warnOfIdleKeys(connector: QueueConnector, jobs: readonly JobWrite[]): void {
   if (connector.groupsJobs || jobs.every(({ key }) => key === undefined)) return
   warnOnce(
     'key',
