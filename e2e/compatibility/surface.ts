@@ -1,6 +1,5 @@
 // Lists what programs can depend on, one name per line: commands, flags, exports, routes, parameters, JSON fields and metrics.
 
-import { EventEmitter } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { mock } from 'node:test'
@@ -11,7 +10,6 @@ import { Feeds } from '@tsq/feeds'
 import { Nsqadmin } from '@tsq/nsqadmin'
 import { Nsqd } from '@tsq/nsqd'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
-import { type Api, API } from '@tsq/protocol/calls'
 import { TempFolder, until } from '@tsq/testing'
 import { commands, loadCommands } from 'tsq/manual'
 
@@ -52,7 +50,7 @@ export async function listExports(): Promise<string[]> {
     )
     const members = Object.entries(values).flatMap(([name, { prototype = {} }]) =>
       Object.getOwnPropertyNames(prototype)
-        .filter((member) => member !== 'constructor' && !isOnlyChecked(prototype, member))
+        .filter((member) => member !== 'constructor')
         .map((member) => `${name}.${member}`),
     )
     lines.push(
@@ -60,13 +58,6 @@ export async function listExports(): Promise<string[]> {
     )
   }
   return lines
-}
-
-/** `guard()` also defines the listeners' methods, and the members of other tools, which stay undefined. */
-function isOnlyChecked(prototype: object, member: string): boolean {
-  const { lacks = {} } = (prototype as { [API]?: Api })[API] ?? {}
-  const isInherited = prototype instanceof EventEmitter && member in EventEmitter.prototype
-  return isInherited || Object.keys(lacks).some((names) => names.split(' ').includes(member))
 }
 
 /** The clients that are generated from the OpenAPI document have an argument for each of these. */

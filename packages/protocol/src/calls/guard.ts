@@ -55,18 +55,22 @@ export function guard<T extends object, Inherited>(prototype: T, api: Api<T, Inh
     const signature = { name: `${api.name}.${name}`, parameters, hint }
     defineMethod(prototype, name, checked(members[name]!, signature, api))
   }
+  // What follows goes into a prototype between the class and its parent, so that a program that lists
+  // the class's members finds only the real ones.
+  const between = Object.create(Object.getPrototypeOf(prototype) as object) as object
   // `once` and `prependOnceListener` call these.
   for (const name of events === undefined ? [] : ['on', 'addListener', 'prependListener']) {
     const inherited = members[name]!
-    defineMethod(prototype, name, function (event, listener) {
+    defineMethod(between, name, function (event, listener) {
       checkListener(api.name, events!, event, listener)
       return inherited.call(this, event, listener)
     })
   }
   Object.defineProperties(
-    prototype,
+    between,
     missingMembers(lacks, (name) => `${api.name}.${name} does not exist`),
   )
+  Object.setPrototypeOf(prototype, between)
   Object.defineProperty(prototype, API, { value: api })
 }
 

@@ -66,7 +66,12 @@ const nameOf = (parameter: Parameter): string =>
 function prototypesOf(instance: object): object[] {
   const prototype = Object.getPrototypeOf(instance) as object
   const isForeign = prototype === Object.prototype || prototype === EventEmitter.prototype
-  return isForeign ? [] : [prototype, ...prototypesOf(prototype)]
+  if (isForeign) return []
+  // guard() adds a prototype that belongs to no class.
+  return [
+    ...(Object.hasOwn(prototype, 'constructor') ? [prototype] : []),
+    ...prototypesOf(prototype),
+  ]
 }
 
 function apiOf(prototype: object): Api {
