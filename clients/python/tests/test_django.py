@@ -113,6 +113,21 @@ def test_a_task_sees_what_a_command_sees_and_nothing_of_the_last_task(site, flag
     assert worker.printed("> sees .*\n", 4) == [seen] * 4
 
 
+@pytest.mark.parametrize("has_outbox", [False, True])
+def test_rescheduling_a_task_that_has_run_says_what_to_write(site, request, has_outbox):
+    if has_outbox:
+        site.use_postgres(request.getfixturevalue("postgres"))
+        site.options["outbox_table"] = request.getfixturevalue("outbox_table")
+    with working(site.queue, lambda _: None):
+        reaches(site.queue, site.queue.add({}, id="ran").id, "finished")
+    output = site.run("""
+        for _ in range(2):
+            echo.get_backend().queue().cancel("ran")
+            job_options(echo, id="ran").enqueue(1)
+    """)
+    assert output.count("replace=True") == 1, output
+
+
 def test_a_replacement_runs_after_the_task_that_has_started(site, tmp_path):
     enqueue = 'job_options(wait_for, id="a", replace=True).enqueue({!r})'.format
     site.run(enqueue(str(first := tmp_path / "first")))

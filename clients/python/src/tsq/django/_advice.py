@@ -134,3 +134,9 @@ def advice_for(name: object, table: Advice, known: Collection[str]) -> str:
     if near := get_close_matches(plain, known, 1, 0.75):
         return f"did you mean {near[0]!r}?"
     return f"the options are {', '.join(known)}"
+
+
+TAKEN_ID = (
+    "a task's id stays taken while it is pending, and for an hour after its enqueue, even once it"
+    " has run; to move or repeat a task, enqueue it with job_options(id=..., replace=True)"
+)

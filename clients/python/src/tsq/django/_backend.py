@@ -18,11 +18,11 @@ from .._arguments.values import id_of
 from .._calls import fake
 from .._calls.outgoing import outgoing
 from .._http.transport import enqueue_timeout_of
-from .._models import Job, Json, NewJob
+from .._models import Added, Job, Json, NewJob
 from .._queue import AsyncQueue, Queue
 from .._runtime import warn_once
 from .._worker.handlers import Unhandled
-from ._advice import FOR_TASKS
+from ._advice import FOR_TASKS, TAKEN_ID
 from ._commit import send_after_commit, transactions_to_await
 from ._commit_queue import CommitQueue
 from ._job_options import TsqTask, options_of
@@ -88,7 +88,7 @@ class Backend(BaseTaskBackend):
         result, data, options = self._prepare(task, args, kwargs)
         queue = self.queue(task.queue_name)
         if not (databases := self._transactions_to_await(task)):
-            return self._enqueued(result, queue.add(data, **options).id)
+            return self._enqueued(result, queue.add(data, **options))
         _check_job(data, **options)
         if options.get("id") is None:
             options["id"] = str(uuid.uuid4())
@@ -98,7 +98,7 @@ class Backend(BaseTaskBackend):
             queue.name,
             id_of(result.id),
             f"enqueueing {result.id} ({task.module_path})",
-            lambda: self._enqueued(result, queue.add(data, **options).id),
+            lambda: self._enqueued(result, queue.add(data, **options)),
         )
         return result
 
@@ -109,7 +109,7 @@ class Backend(BaseTaskBackend):
             return await super().aenqueue(task, args, kwargs)
         result, data, options = self._prepare(task, args, kwargs)
         added = await self._shared(task.queue_name, AsyncQueue).add(data, **options)
-        return await sync_to_async(self._enqueued)(result, added.id)
+        return await sync_to_async(self._enqueued)(result, added)
 
     def run(self, job: Job, queue: str | None = None) -> None:
         """Run the task of a job. In a test, pass this to `FakeServer.run`."""
@@ -153,8 +153,10 @@ class Backend(BaseTaskBackend):
             options["delay"] = due if timezone.is_aware(due) else due.astimezone()
         return result, {"args": result.args, "kwargs": result.kwargs}, options
 
-    def _enqueued(self, result: Any, id: str) -> Any:
-        update(result, id=id, enqueued_at=timezone.now())
+    def _enqueued(self, result: Any, added: Added) -> Any:
+        if added.duplicate:  # A result has no status for that.
+            warn_once(f"{result.task.module_path} is not enqueued, since {TAKEN_ID}")
+        update(result, id=added.id, enqueued_at=timezone.now())
         signals.task_enqueued.send(type(self), task_result=result)
         return result
 

@@ -9,6 +9,8 @@ from .._calls import fake
 from .._errors import UnavailableError
 from .._models import Added, FoundJob, NewJob
 from .._queue import Queue
+from .._runtime import warn_once
+from ._advice import TAKEN_ID
 from ._commit import is_in_test_case
 from ._commit_queue import cancel_after_commit
 
@@ -49,6 +51,9 @@ class OutboxQueue(Queue):
         else:
             # A row would free the id of a job that has run, so that a repeated enqueue ran again.
             if job is None or job.state not in ("outbox", "waiting", "delayed"):
+                if job is not None:
+                    # The relay would drop a following enqueue of this id, and nobody would be told.
+                    warn_once(f"it is too late to cancel a task, and {TAKEN_ID}")
                 return False
             if job.state != "outbox" and not self._is_in_transaction():
                 return super().cancel(id)  # nsqd can tell at once whether it was in time.
