@@ -14,7 +14,7 @@ export class QueueReporter<Data> {
   readonly #printed = new Set<string>()
 
   constructor(queue: EventEmitter<QueueEvents<Data>>, name: string) {
-    this.#queue = queue as EventEmitter
+    this.#queue = queue
     this.#name = name
   }
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 
-import { Consumer, type Job, Producer, Queue } from '../../src/index.ts'
+import { Consumer, Producer, Queue } from '../../src/index.ts'
 import { setUp } from '../queue/set-up.ts'
 import { outcomeOf } from './outcome.ts'
 
@@ -296,9 +296,9 @@ test("a listener for 'completed' on a queue that only adds is reported", async (
 test("a handler that looks for a schedule's key in job.name is told where a name comes from", async (t) => {
   const { broker, open } = await setUp(t)
   const queue = open({ schedules: { nightly: { every: '1h', data: {} } } })
-  let read = (job: Job): unknown => JSON.stringify(job)
-  queue.work((job) => read(job))
+  let readsName = false
+  queue.work((job) => (readsName ? job.name : JSON.stringify(job)))
   assert.equal((await outcomeOf(() => broker.advance(3_600_000))).text, '')
-  read = (job) => job.name
+  readsName = true
   await assertSays('warns', () => broker.advance(3_600_000), /from its option name/)
 })
