@@ -3,6 +3,7 @@ import socket
 import subprocess
 import sys
 import textwrap
+import threading
 import uuid
 from contextlib import ExitStack
 
@@ -16,6 +17,11 @@ from tsq import Queue, _runtime
 def fresh_warnings():
     """A warning that is logged once must not depend on the tests before."""
     _runtime._warned.clear()
+    yield
+    # A declaration in the background would otherwise log its failure during a later test.
+    for thread in threading.enumerate():
+        if thread.name == "tsq-declare":
+            thread.join()
 
 
 @pytest.fixture(scope="session")

@@ -19,6 +19,7 @@ from datetime import date, datetime
 import tsq
 import tsq.testing
 from tsq import _runtime
+from tsq._calls import fake
 from tsq._http.waiting import run
 from tsq.testing import FakeServer
 
@@ -178,6 +179,8 @@ class Walk(unittest.TestCase):
     calls = tuple(public_calls())
 
     def setUp(self):
+        # The walk calls `FakeServer.start`, which would keep the calls of later tests from nsqd.
+        self.addCleanup(fake.servers.clear)
         self.problems = []
 
     def check_refusal(self, label, error, word):
