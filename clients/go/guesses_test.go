@@ -124,6 +124,36 @@ func TestAnOptionThatNoChannelActsOnWarnsOnce(t *testing.T) {
 	equal(t, []int{s.sent("/topic/settings"), s.log.count("level="), s.log.count("message_retries")}, []int{1, 1, 1})
 }
 
+func TestAKeyThatTheFirstJobLacksWarnsOnce(t *testing.T) {
+	for source, want := range map[string]string{
+		"json:/User":         "no string or number",
+		"json:/items":        "no string or number",
+		"key":                "reads Key in AddOptions",
+		"json:/user":         "",
+		"json:/items/0/a~1b": "",
+	} {
+		t.Run(source, func(t *testing.T) {
+			s := newStage(t, nil)
+			s.intercept = func(url string) (int, string) {
+				if !strings.Contains(url, "/declare") {
+					return 0, ""
+				}
+				return 200, `{"settings":{"order_by":"` + source + `"}}`
+			}
+			queue := tsq.NewQueue[json.RawMessage](s.client, "q", &tsq.QueueOptions{OrderBy: source})
+			for _, body := range []string{`{"user":"ann","key":"a","items":[{"a/b":0}]}`, `{}`} {
+				_, err := queue.Add(background, json.RawMessage(body), nil)
+				equal(t, err, nil)
+			}
+			if want == "" {
+				equal(t, s.log.count("level="), 0)
+			} else {
+				equal(t, []int{s.log.count("level="), s.log.count(want)}, []int{1, 1})
+			}
+		})
+	}
+}
+
 func TestCloseWarnsOfARunningWorker(t *testing.T) {
 	s := newStage(t, nil)
 	s.add(1)

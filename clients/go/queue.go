@@ -61,6 +61,7 @@ type queueState struct {
 	enabled     sync.Map // by the names of the settings that jobs have needed
 	ceiling     atomic.Pointer[runTimeCeiling]
 	ignoresKeys atomic.Bool
+	unchecked   atomic.Pointer[Settings] // the settings in effect, until a job has been checked against them
 }
 
 // NewQueue returns a queue, which its first call declares to nsqd. The options may be nil.
@@ -138,6 +139,9 @@ func (q *Queue[T]) whileAdding(jobs []*outgoing, send attempt) attempt {
 		if q.states[n].ignoresKeys.Load() && slices.ContainsFunc(jobs, func(job *outgoing) bool { return job.key != "" }) {
 			q.client.warnOnce(`a job's Key orders nothing without OrderBy: "key" in QueueOptions; to store a job once, give it an ID`, "topic", q.topic)
 		}
+		if settings := q.states[n].unchecked.Load(); settings != nil && q.states[n].unchecked.CompareAndSwap(settings, nil) {
+			q.client.warnOfMissingKey(q.topic, *settings, jobs[0])
+		}
 		return explainDelay(send(ctx, n), jobs...)
 	})
 }
@@ -197,6 +201,7 @@ func (q *Queue[T]) declare(ctx context.Context, n *node) error {
 	q.incarnation.Store(reply.Incarnation)
 	q.states[n].learnCeiling(n, reply)
 	q.states[n].ignoresKeys.Store(areOff(reply.Settings, "order_by", "fair_by"))
+	q.states[n].unchecked.Store(&reply.Settings)
 	if err := q.divideRate(ctx, n, reply.Settings); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import inspect
 import json
 import re
 import sqlite3
+import threading
 import uuid
 from contextlib import closing
 from datetime import datetime, timedelta, timezone
@@ -252,6 +253,49 @@ def test_an_option_that_a_topic_ignores_names_its_setting(url, topic, caplog, op
     assert caplog.messages == []
     Client(url).publish(f"{topic}2", DATA, **option)
     assert [next(iter(setting)) in message for message in caplog.messages] == [True]
+
+
+@pytest.mark.parametrize("setting", ["order_by", "fair_by"])
+@pytest.mark.parametrize(
+    ("source", "key", "advice"),
+    [
+        ("json:/data/user", None, "no string or number at json:/data/user"),
+        ("json:/items", None, "no string or number at json:/items"),
+        ("key", None, "reads the argument key"),
+        ("json:/items/0/a~1b", None, None),
+        ("json:/data/user", "ann", None),
+    ],
+)
+def test_a_key_that_the_first_job_lacks_is_named(url, topic, caplog, setting, source, key, advice):
+    queue = Queue(topic, url, settings={setting: source})
+    for data in {"user": "ann", "key": "a", "items": [{"a/b": 0}]}, {}:
+        queue.add(data, key=key)
+    assert [advice in message for message in caplog.messages] == ([True] if advice else [])
+
+
+def test_attempts_of_none_says_how_to_retry_without_a_limit(caplog):
+    Queue("mail")
+    assert caplog.messages == []
+    AsyncQueue("mail", attempts=None)
+    assert '{"max_attempts": 0}' in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("name", "handler", "count"),
+    [
+        (None, lambda job: job.name, 1),
+        (None, lambda job: job.data.name, 0),
+        ("report", lambda job: job.name, 0),
+    ],
+)
+def test_a_handler_that_reads_the_name_of_an_unnamed_schedule_is_told(
+    url, topic, caplog, name, handler, count
+):
+    stop = threading.Event()
+    stop.set()
+    schedules = {"nightly": Schedule({}, every="1h", name=name)}
+    Queue(topic, url, schedules=schedules).work(handler, stop=stop)
+    assert caplog.text.count("and not its key") == count
 
 
 @pytest.mark.parametrize(("order_by", "count"), [(None, 1), ("key", 0)])

@@ -269,6 +269,18 @@ def test_a_signal_to_all_processes_costs_a_job_with_a_subprocess_no_attempt(queu
     assert "KillMode=mixed" in worker.output
 
 
+def test_a_worker_below_another_says_why_it_starts_late(queue, script):
+    queue.add(1)
+    worker = script("""
+        queue.work(lambda job: say("running"))
+        queue.work(lambda job: None)
+    """)
+    worker.printed("running")
+    assert "blocks" not in worker.output
+    worker.terminate()
+    worker.printed("starts only now")
+
+
 @pytest.mark.parametrize("is_first_process", [False, True])
 def test_a_second_signal_ends_the_worker(queue, script, is_first_process):
     queue.add(1)

@@ -188,9 +188,15 @@ export class QueueConnector {
     return orderBy === 'off' ? undefined : orderBy
   }
 
+  /** The `fair_by` that nsqd has reported for the queue's channel. */
+  get fairBy(): string | undefined {
+    const fairBy = this.#declared?.settings['fair_by']
+    return fairBy === 'off' ? undefined : fairBy
+  }
+
   /** Whether the queue's channel orders or shares out its jobs by some value. */
   get groupsJobs(): boolean {
-    return this.orderBy !== undefined || (this.#declared?.settings['fair_by'] ?? 'off') !== 'off'
+    return this.orderBy !== undefined || this.fairBy !== undefined
   }
 
   /**

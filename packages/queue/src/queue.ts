@@ -30,6 +30,7 @@ import {
   warnOfRunningId,
   warnOfScheduleName,
 } from './arguments/likely-mistakes.ts'
+import { MissingKeyCheck } from './arguments/missing-key.ts'
 import { hasSchema, schemaFor, withSchemas } from './arguments/schemas.ts'
 import { cancelJob, dataOf, findJob, hasNotStarted, labelsOf } from './by-id.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
@@ -113,6 +114,7 @@ export class Queue<Input = unknown, Output = Input>
   readonly #drains: DrainWatcher
   readonly #ended: EndedRuns
   readonly #ownRunTime: OwnRunTimeCheck
+  readonly #missingKey = new MissingKeyCheck()
   readonly #releaseClock: (() => void) | undefined
   /** Resolves when the latest add has reached the producer, or has failed before that. */
   #lastSent: Promise<void> = Promise.resolve()
@@ -539,6 +541,7 @@ export class Queue<Input = unknown, Output = Input>
     // The queue may not have been declared when the jobs were validated.
     this.#checkKeys(direct)
     warnOfIdleKeys(this.#connector, direct)
+    this.#missingKey.check(this.#connector, direct[0])
     await turn
     // The next add can be released early: it resumes only at this function's next await, and
     // `addJobs` has sent its first round by then.

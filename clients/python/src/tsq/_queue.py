@@ -10,7 +10,12 @@ from ._arguments.assignments import check_class_attributes, check_fields, watch_
 from ._arguments.calls import explained
 from ._arguments.data import check_encoder, encode_data
 from ._arguments.foreign import QUEUE_ATTRIBUTES
-from ._arguments.job import attempts_meant_by, attempts_of, check_retry_intent
+from ._arguments.job import (
+    attempts_meant_by,
+    attempts_of,
+    check_retry_intent,
+    warns_if_attempts_is_none,
+)
 from ._arguments.values import check_id, check_name, check_text, describe, id_of, integer_of
 from ._calls import fake
 from ._calls.declaration import format_schedules, format_settings, settings_of
@@ -38,7 +43,7 @@ from ._models import (
 )
 from ._runtime import caller, printable, running_job, warn_once
 from ._worker.handlers import Around, Handler, Handlers
-from ._worker.mistakes import check_not_decorating
+from ._worker.mistakes import check_not_decorating, may_read_name
 from ._worker.session import Session
 from ._worker.signals import Stop
 
@@ -52,6 +57,7 @@ _init_job = inspect.unwrap(NewJob.__init__)
 
 
 @watch_assignments
+@warns_if_attempts_is_none
 @explained(QUEUE_ATTRIBUTES)
 class _BaseQueue:
     def __init__(
@@ -198,6 +204,9 @@ class _BaseQueue:
         if {f"{name}" for name in self._given_schedules} - schedules.keys():
             warn_once("Queue() has copied its schedules, so one that is added later has no effect")
         for name, one in schedules.items():
+            if "job_name" not in one and may_read_name(handler):
+                problem = f"job.name is None for the jobs of schedule {name!r}, and not its key"
+                warn_once(f"{printable(self.name)}: {problem}; give its Schedule() a name=")
             if isinstance(handler, Mapping) and "job_name" not in one:
                 problem = f"the jobs of schedule {name!r} have no name, so no handler runs them"
                 advice = "give its Schedule() a name= that is a key of the handlers"

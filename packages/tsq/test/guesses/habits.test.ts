@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 
-import { Consumer, Producer, Queue } from '../../src/index.ts'
+import { Consumer, Producer, Queue, type QueueOptions } from '../../src/index.ts'
 import { setUp } from '../queue/set-up.ts'
 import { outcomeOf } from './outcome.ts'
 
@@ -187,6 +187,19 @@ test('the clients name what to write instead', async (t) => {
   await assertSays('warns', () => producer.publish('t', 'a', any(5_000)), /{ delayMs: 5000 }/)
   await assertSays('warns', () => producer.publishJson('t', '{"a":1}'), /JSON already/)
   await assertSays('warns', () => consumer.run(() => {}, any({ concurrency: 5 })), /maxInFlight/)
+})
+
+test('a key that the first job lacks is reported', async (t) => {
+  const data = { user: 'ann', key: 'a', items: [{ 'a/b': 0 }] }
+  const saidBy = async (options: QueueOptions, key?: string) => {
+    const queue = (await setUp(t)).open(options)
+    return (await outcomeOf(() => queue.addBulk([{ data, key }, { data: {} }]))).text
+  }
+  assert.equal(await saidBy({ orderBy: 'json:/items/0/a~1b' }), '')
+  assert.equal(await saidBy({ orderBy: 'json:/data/user' }, 'ann'), '')
+  assert.match(await saidBy({ orderBy: 'json:/data/user' }), /at "json:\/data\/user", so orderBy/)
+  assert.match(await saidBy({ fairBy: 'json:/items' }), /at "json:\/items", so fairBy/)
+  assert.match(await saidBy({ orderBy: 'key' }), /reads the option key of add/)
 })
 
 test('values that are valid, but likely mistakes, are reported', async (t) => {

@@ -2,10 +2,14 @@
 
 import re
 from datetime import timedelta
+from functools import wraps
+from typing import Any, TypeVar
 
-from .._runtime import warn_once
+from .._runtime import caller, warn_once
 from .durations import MAX_DELAY, format_duration, parse_duration, seconds_of
 from .values import check_unicode, describe, integer_of
+
+C = TypeVar("C", bound=type)
 
 _MAX_ATTEMPTS = 65_535
 _MAX_PRIORITY = 2**21
@@ -21,6 +25,22 @@ _RETRY_RULE = (
 def attempts_of(attempts: object) -> int:
     advice = "; it counts the first run, and a queue's setting max_attempts=0 has no limit"
     return integer_of(attempts, "attempts", 1, _MAX_ATTEMPTS, advice)
+
+
+def warns_if_attempts_is_none(cls: C) -> C:
+    """In Celery, None means no limit. Only a wrapper can tell it from an omitted argument."""
+    initialize = vars(cls)["__init__"]
+
+    @wraps(initialize)
+    def check_and_initialize(*args: Any, **options: Any) -> None:
+        initialize(*args, **options)
+        is_none = "attempts" in options and options["attempts"] is None
+        if is_none and not str(caller().f_globals.get("__name__")).startswith("tsq.django"):
+            advice = 'to retry without a limit, write settings={"max_attempts": 0}'
+            warn_once(f"attempts=None keeps the queue's limit, which is 5 by default; {advice}")
+
+    cls.__init__ = check_and_initialize  # type: ignore[misc]
+    return cls
 
 
 def priority_of(priority: object) -> int:

@@ -1,12 +1,13 @@
 """Warns of an option that nsqd stores with a message, but acts on only with some setting."""
 
+import json
 from contextlib import suppress
 
 from .._errors import TsqError
 from .._http.node import Node
 from .._http.waiting import Waiter
 from .._models import Json
-from .._runtime import warn_once
+from .._runtime import printable, warn_once
 from .outgoing import Outgoing
 
 _SETTINGS_FOR = {"id": ["dedupe_by"], "key": ["order_by", "fair_by"], "priority": ["priorities"]}
@@ -22,6 +23,35 @@ def is_ignored(option: str, settings: Json) -> bool:
 def warn_of_ignored(option: str, topic: str) -> None:
     needed = " or ".join(_SETTINGS_FOR[option])
     warn_once(f"{topic}: nsqd stores {option}=, but acts on it only with the setting {needed}")
+
+
+def warn_of_missing_key(topic: str, settings: Json, job: Outgoing) -> None:
+    """For a job that lacks the value by which its queue orders or shares out jobs."""
+    if job.key:
+        return
+    for name in "order_by", "fair_by":
+        source = settings.get(name, "off")
+        if source == "key" and _has_key_at("key", job.body):
+            advice = f'write add(data, key=…), or {name}="json:/key"'
+            warn_once(f'{topic}: {name}="key" reads the argument key, and not the data; {advice}')
+        if source.startswith("json:/") and not _has_key_at(source.removeprefix("json:/"), job.body):
+            warn_once(
+                f"{topic}: a job's data has no string or number at {printable(source)}, so {name}"
+                " does not apply to that job; the path starts at the data, as in json:/customer/id"
+                ' for {"customer": {"id": 7}}'
+            )
+
+
+def _has_key_at(path: str, body: bytes) -> bool:
+    """`path` is a JSON pointer without its first slash."""
+    value = json.loads(body)
+    for token in path.split("/"):
+        if isinstance(value, list):
+            value = {str(index): item for index, item in enumerate(value)}
+        if not isinstance(value, dict):
+            return False
+        value = value.get(token.replace("~1", "/").replace("~0", "~"))
+    return type(value) in (str, int, float)
 
 
 async def check_retry_delay(node: Node, waiter: Waiter, topic: str, channel: str) -> None:

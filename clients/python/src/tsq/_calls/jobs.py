@@ -9,7 +9,7 @@ from .._http.node import Node
 from .._http.transport import Attempt
 from .._http.waiting import Waiter
 from .._models import Added, FoundJob, Json, encode_json, merge_ended, read_found
-from .effects import warn_of_ignored
+from .effects import warn_of_ignored, warn_of_missing_key
 from .outbox import Outbox
 from .outgoing import Outgoing, settings_for
 from .queue_channel import QueueChannel
@@ -29,6 +29,7 @@ class Jobs:
         self._transport = channel.transport
         self._outbox = outbox
         self._target = {"topic": channel.topic, "declared": "true", "existing": channel.name}
+        self._has_checked_key = False
 
     async def declare(self, waiter: Waiter) -> None:
         await self._channel.declare_now(waiter)
@@ -41,6 +42,10 @@ class Jobs:
         results = await self._send(waiter, jobs)
         if self._channel.ignores_keys and any(job.key for job in jobs):
             warn_of_ignored("key", self._channel.topic)
+        # A mistyped path misses the first job too, and nsqd reports one that stops matching later.
+        if jobs and not self._has_checked_key:
+            self._has_checked_key = True
+            warn_of_missing_key(self._channel.topic, self._channel.settings_in_effect, jobs[0])
         return results
 
     async def _send(self, waiter: Waiter, jobs: list[Outgoing]) -> list[Added]:

@@ -52,6 +52,7 @@ class QueueChannel(Channel):
         self._declared: dict[Node, Needs] = {}
         self._declaring: PerProcess[set[Needs]] = PerProcess(set)
         self.ignores_keys = False
+        self.settings_in_effect: Json = {}
         self._run_time_limits: dict[Node, tuple[Json, float | None]] = {}
         """The longest `max_run_time` of a job, with the `/info` that was current at that time."""
         self._cancel_reminder: Callable[[], object] | None = None
@@ -76,6 +77,7 @@ class QueueChannel(Channel):
                 advice = f"upgrade it to a release after 0.7.0 ({node.url})"
                 raise MissingOptionError("NOT_SUPPORTED", f"{detail}: {advice}") from None
             raise
+        self.settings_in_effect = declared["settings"]
         self.ignores_keys = is_ignored("key", declared["settings"])
         limit_ms = declared.get("limits", {}).get("max_own_run_time")
         self._run_time_limits[node] = node.known_info, limit_ms and limit_ms / 1000

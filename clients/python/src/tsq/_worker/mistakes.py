@@ -1,10 +1,12 @@
 """Finds handlers that cannot work, and results by which a handler means to respond."""
 
 import asyncio
+import dis
 import inspect
 import sys
 from collections.abc import Mapping
 from functools import partial
+from itertools import pairwise
 from types import (
     AsyncGeneratorType,
     CodeType,
@@ -132,6 +134,21 @@ def check_not_decorating(handler: object) -> None:
             "work() is not a decorator: it blocks until the worker stops, so the code below it does"
             f" not run; call work({code.co_name}) at the end of the program"
         )
+
+
+def may_read_name(handler: object) -> bool:
+    """Whether a function's own code reads `name` of its first parameter."""
+    code = getattr(handler, "__code__", None)
+    is_method = isinstance(handler, MethodType)
+    if not isinstance(code, CodeType) or code.co_argcount <= is_method:
+        return False
+    job = code.co_varnames[is_method]
+    for load, read in pairwise(dis.get_instructions(code)):
+        # Since Python 3.13, one instruction may load two variables.
+        loaded = load.argval[-1] if isinstance(load.argval, tuple) and load.argval else load.argval
+        if read.opname == "LOAD_ATTR" and read.argval == "name" and loaded == job:
+            return True
+    return False
 
 
 def _advice_for_handler(value: object) -> str:

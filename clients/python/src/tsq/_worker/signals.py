@@ -8,6 +8,8 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import Any, Protocol
 
+from .._runtime import warn_once
+
 
 class Stop(Protocol):
     """An event of `threading`, `asyncio` or `multiprocessing`."""
@@ -18,6 +20,7 @@ class Stop(Protocol):
 _HANGUP: int | None = getattr(signal, "SIGHUP", None)
 _workers: dict[threading.Event, threading.Thread] = {}
 _previous: dict[int, Any] = {}
+_has_stopped_main = threading.Event()
 
 
 @contextmanager
@@ -29,6 +32,11 @@ def stop_on_signals() -> Iterator[Stop]:
     """
     thread = threading.current_thread()
     is_main = thread is threading.main_thread()
+    if is_main and _has_stopped_main.is_set():
+        warn_once(
+            "work() blocks, so this worker starts only now that a signal has stopped the one before"
+            " it; to serve two queues in one process, gather the work() of two AsyncQueues"
+        )
     event = threading.Event()
     _workers[event] = thread
     if is_main and not _previous:
@@ -41,6 +49,8 @@ def stop_on_signals() -> Iterator[Stop]:
         yield event
     finally:
         _workers.pop(event, None)
+        if is_main and event.is_set():
+            _has_stopped_main.set()
         if is_main and thread not in list(_workers.values()):
             _restore_handlers()
 
