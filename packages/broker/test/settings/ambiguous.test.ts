@@ -13,7 +13,6 @@ for (const [name, text, stored] of [
   ['rate', '10/1.5M', '10/90s'],
   ['keep_finished', '1,5d', '5d,1'],
   ['keep_finished', '1,095d', '95d,1'],
-  ['keep_finished', '604,800s', '800s,604'],
 ] as const) {
   test(`${name}=${text} is refused in a request, and loads from a file with a warning`, () => {
     const topic = { [name]: text }
@@ -27,6 +26,21 @@ for (const [name, text, stored] of [
       assert.deepEqual([settings.view().settings[name], settings.isDamaged], [stored, false])
   })
 }
+
+test('a count before a duration is accepted, with a warning if it could be one number', () => {
+  for (const [text, stored, warns] of [
+    ['50,7d', '7d,50', false],
+    ['10,30m', '30m,10', false],
+    ['5,7d', '7d,5', true],
+    ['50,5d', '5d,50', true],
+    ['500,180d', '180d,500', true],
+    ['604,800s', '800s,604', true],
+  ] as const) {
+    const topic = { keep_finished: text }
+    assert.deepEqual(checkSettings(topic, 'topic', LIMITS), { keep_finished: stored })
+    assert.equal(/the comma may be part of a number/.test(warningsOf(topic).join()), warns, text)
+  }
+})
 
 test('similar values that are clear stay valid', () => {
   for (const rate of ['5/1m', '5/1MIN', '5/100MS', '5/PT1M', '5/1H', '5/M'])

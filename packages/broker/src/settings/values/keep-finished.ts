@@ -11,7 +11,11 @@ export interface KeepFinished {
 export const MAX_KEPT: KeepFinished = { forMs: 3_650 * DAY_MS, count: 10_000_000 }
 const MIN_MS = 1_000
 /** A count before a duration can look like one number, as in `1,5d`, `365,25d` and `604,800s`. */
-const LIKE_ONE_NUMBER = /^\s*\+?(?:\d{1,2},\d|\d{3},(?:[27]?5|\d{3})(?!\d))/
+const LIKE_ONE_NUMBER = /^\s*\+?(?:\d,\d|\d{2,3},(?:[27]?5|\d{3})(?!\d))/
+/** Those that are refused, because nobody is likely to want so few records. The others get a warning. */
+const LIKELY_ONE_NUMBER = /^\s*\+?\d,(?:[27]?5|\d{3})(?!\d)/
+const ADVICE =
+  'the comma may be part of a number; write a duration as 1.5d or 1095d, and a count after it, as in 7d,100'
 
 export const keepFinished: Setting<KeepFinished | 'off'> = {
   name: 'keep_finished',
@@ -29,9 +33,10 @@ export const keepFinished: Setting<KeepFinished | 'off'> = {
     const isCount = Number.isInteger(count) && count >= 1 && count <= MAX_KEPT.count
     return isCount && forMs >= MIN_MS && forMs <= MAX_KEPT.forMs ? { forMs, count } : undefined
   },
-  ambiguity: (text) =>
-    LIKE_ONE_NUMBER.test(text)
-      ? 'the comma may be part of a number; write a duration as 1.5d or 1095d, and a count after it, as in 7d,100'
+  ambiguity: (text) => (LIKELY_ONE_NUMBER.test(text) ? ADVICE : undefined),
+  caution: (value, raw) =>
+    value !== 'off' && LIKE_ONE_NUMBER.test(String(raw))
+      ? `this keeps ${value.count} records for ${formatSpan(value.forMs)}, but ${ADVICE}`
       : undefined,
   write: (value) => {
     if (value === 'off') return value
