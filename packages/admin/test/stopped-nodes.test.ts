@@ -23,9 +23,13 @@ interface Faults {
   readonly departedStatus?: number
   /** Whether the nodes replicate, though not this topic. */
   readonly isExempt?: boolean
+  /** Set if nsqlookupd has restarted, so that it remembers no departure. */
+  readonly reconnected?: number
+  readonly lookupds?: readonly string[]
 }
 
-function adminOf({ isRunning, departedStatus, isExempt }: Faults): Admin {
+function adminOf(faults: Faults): Admin {
+  const { isRunning, departedStatus, isExempt, reconnected, lookupds = ['lookupd:1'] } = faults
   let requests = 0
   const request: Transport['request'] = async (node, { path }) => {
     const running = isRunning(requests++) ? [OWNER, OTHER] : [OTHER]
@@ -34,7 +38,9 @@ function adminOf({ isRunning, departedStatus, isExempt }: Faults): Admin {
       return { producers: running.map((one) => ({ ...producer(one), ...topics })) }
     if (path === '/departed') {
       if (departedStatus !== undefined) throw new SourceError('failed', node, departedStatus)
-      return { departed: running.includes(OWNER) ? [] : [{ node: OWNER, age_ms: 5 }] }
+      return {
+        departed: running.includes(OWNER) || reconnected ? [] : [{ node: OWNER, age_ms: 5 }],
+      }
     }
     if (!running.includes(node)) throw new SourceError('connection refused', node, 0)
     if (path === '/info') return { features: ['jobs', 'manage_jobs', 'dead'] }
@@ -46,7 +52,7 @@ function adminOf({ isRunning, departedStatus, isExempt }: Faults): Admin {
       }
       return isExempt
         ? { topics: [{ ...topic, replicated: false }], replication: { home: '1_a' } }
-        : { topics: [topic] }
+        : { topics: [topic], reconnected_lookupds: reconnected }
     }
     if (path === '/channel/pause') return {}
     if (node === OTHER)
@@ -57,7 +63,6 @@ function adminOf({ isRunning, departedStatus, isExempt }: Faults): Admin {
     get: async (node, path, params, read) =>
       read(await request(node, { method: 'GET', path, params })),
   }
-  const lookupds = ['lookupd:1']
   const transport: Transport = {
     lookupds,
     discover: (topic) => discover(api, { lookupds, nsqds: [] }, topic),
@@ -92,6 +97,14 @@ for (const [name, call] of Object.entries(CALLS)) {
     }
   })
 
+  test(`${name} cannot tell while its only nsqlookupd may lack a running node`, async () => {
+    const restarted = { isRunning: () => false, reconnected: 1 }
+    await assert.rejects(call(adminOf(restarted)), /lookupd:1.*its list may lack some/)
+    const lookupds = ['lookupd:1', 'lookupd:2']
+    assert.ok(await call(adminOf({ isRunning: () => true, reconnected: 1, lookupds })))
+    await assert.rejects(call(adminOf({ ...restarted, reconnected: 2, lookupds })), cannotTell)
+  })
+
   test(`${name} names a stopped node, and does not take a failure of nsqlookupd for none`, async () => {
     for (const isExempt of [false, true])
       await assert.rejects(
@@ -105,6 +118,17 @@ for (const [name, call] of Object.entries(CALLS)) {
     )
   })
 }
+
+test('a replacement adds nothing while nsqlookupd may lack a running node', async () => {
+  const admin = adminOf({ isRunning: () => false, reconnected: 1 })
+  await assert.rejects(admin.replace('t', 'job', 'x'), /its list may lack some/)
+})
+
+test('an nsqlookupd that lists no node does not prove that a job is absent', async (t) => {
+  const lookupd = await upstream(t, { '/nodes': { producers: [] }, '/departed': { departed: [] } })
+  using admin = new Admin({ lookupd: lookupd.address })
+  await assert.rejects(admin.cancel('t', JOB), { code: 'UNREACHABLE', message: /lists no nsqd/ })
+})
 
 test('a node that gossip reports as down stops no replacement, and nothing once it is forgotten', async (t) => {
   const nsqd = await upstream(t, {

@@ -6,6 +6,7 @@ import {
   encodeChange,
   encodeMessage,
   encodeState,
+  isDrained,
   type Message,
 } from './messages.ts'
 import { Names, type NameTimes } from './names.ts'
@@ -158,6 +159,7 @@ export class Gossip {
     const message = decodeMessage(bytes, this.#context.now() + MAX_AHEAD_MS)
     switch (message.kind) {
       case 'changes':
+        if (isDrained(message)) return void this.directory.forget(message.node)
         return this.#receiveChanges(message)
       case 'ask':
         return this.#respond(message)

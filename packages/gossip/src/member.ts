@@ -1,7 +1,14 @@
 import { randomBytes } from 'node:crypto'
 
 import type { GossipView } from '@tsq/admin/stats'
-import { backoffMs, hostPort, type Logger, StartupError } from '@tsq/daemon'
+import {
+  backgroundTimers,
+  backoffMs,
+  hostPort,
+  type Logger,
+  StartupError,
+  withTimeout,
+} from '@tsq/daemon'
 import { type Member, Memberlist, type MemberlistStats } from '@tsq/memberlist'
 
 import { decodeMeta, encodeMeta, isSameNode, LAYOUT, type NodeMeta } from './node-meta.ts'
@@ -10,6 +17,7 @@ import { advertisedAddress } from './advertised-address.ts'
 import type { Change, Directory, Topics } from './directory.ts'
 import { Gossip } from './gossip.ts'
 import { followKeyFile } from './key-file.ts'
+import { encodeDrained } from './messages.ts'
 import { UnicastQueue } from './unicast-queue.ts'
 import { bindOf, type GossipOptions, readKeys, targetsIn } from './options.ts'
 import { Tombstones } from './tombstones.ts'
@@ -132,6 +140,15 @@ export class GossipMember {
   /** Announces a local change; see `Gossip.change`. */
   change(kind: Change['kind'], topic: string, channel?: string): void {
     this.#gossip.change(kind, topic, channel)
+  }
+
+  /** Tells the members not to remember this node's departure. It may reach them before or after that. */
+  async announceDrained(httpAddress: string): Promise<void> {
+    const others = [...this.directory.nodes.values()].filter(
+      ({ name, isAlive }) => isAlive && name !== this.#list?.self.name,
+    )
+    const sent = Promise.all(others.map(({ name }) => this.#send(name, encodeDrained(httpAddress))))
+    await withTimeout(backgroundTimers, LEAVE_TIMEOUT_MS, sent, () => [])
   }
 
   /** Announces that this node is leaving, so that the others stop sending clients to it. */

@@ -76,6 +76,18 @@ export function encodeMessage(message: Message): Uint8Array {
   return writer.bytes
 }
 
+/**
+ * Says that the node with this HTTP address leaves without messages. It is a `changes` message of
+ * version 0, which no list has, because nodes up to 0.7.0 ignore that and warn of an unknown kind.
+ */
+export function encodeDrained(httpAddress: string): Uint8Array {
+  return encodeMessage({ kind: 'changes', node: httpAddress, version: 0, changes: [] })
+}
+
+export function isDrained({ version, changes }: Message & { readonly kind: 'changes' }): boolean {
+  return version === 0 && changes.length === 0
+}
+
 export function encodeChange({ kind, topic, channel, at }: Change): Uint8Array {
   const writer = new ByteWriter().number(CHANGE_KINDS.indexOf(kind), 1)
   return writer.text(topic).text(channel).time(at).bytes

@@ -2,8 +2,12 @@ import { goJson, HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route }
 
 import type { Directory, KnownNode } from './directory.ts'
 
-/** nsqlookupd's query routes, served from the gossip directory. */
-export function directoryRoutes(directory: Directory): Route[] {
+/**
+ * nsqlookupd's query routes, served from the gossip directory.
+ *
+ * @param joined resolves once the node has joined the others, or has found none.
+ */
+export function directoryRoutes(directory: Directory, joined: () => Promise<void>): Route[] {
   return [
     {
       method: 'GET',
@@ -34,7 +38,9 @@ export function directoryRoutes(directory: Directory): Route[] {
     {
       method: 'GET',
       path: '/departed',
-      handle: ({ query }) => {
+      handle: async ({ query }) => {
+        // Callers confirm a "not found" by this route and then by `/nodes`. A node that has just started lists only itself.
+        if (directory.listed().length <= 1) await joined()
         const present = directory.listed().map(({ about }) => about)
         return { departed: directory.departures.list(present, Date.now(), query.get('topic')) }
       },

@@ -1,6 +1,6 @@
 import os from 'node:os'
 
-import { HttpClient, tlsRequiredBy } from '@tsq/daemon'
+import { hostPort, HttpClient, tlsRequiredBy } from '@tsq/daemon'
 import { isFull } from '@tsq/protocol/system-errors'
 
 import { gossipIdentity } from './gossip/identity.ts'
@@ -107,6 +107,25 @@ export class Discovery {
     )
     for (const topic of broker.list()) if (topic.isUnlisted) this.#watcher?.announce(topic)
     this.lookupds.start()
+  }
+
+  /**
+   * Call before {@link leave} if a drain has left no message. Otherwise discovery remembers the node as
+   * one that may return with messages, and calls that depend on it fail. See ADR 76.
+   */
+  async announceDrained(): Promise<void> {
+    const { options, logger, gossip, broadcastHttpPort } = this.#node
+    if (broadcastHttpPort === 0) return
+    const self = hostPort(options.broadcastAddress, broadcastHttpPort)
+    const [{ failed }] = await Promise.all([
+      this.lookupds.forget(self),
+      gossip?.announceDrained(self),
+    ])
+    for (const { lookupd, error } of failed) {
+      logger.info(
+        `DRAIN: could not tell nsqlookupd ${lookupd} that this node leaves empty - ${error}; if "tsq status" names it, run "tsq forget ${self}"`,
+      )
+    }
   }
 
   async leave(): Promise<void> {

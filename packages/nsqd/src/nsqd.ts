@@ -211,6 +211,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     const isDrained = this.isDraining && this.messagesLeft === 0
     this.#drain.close()
     this.flow.close()
+    if (isDrained && !this.#drain.isIncomplete) await this.#discovery.announceDrained()
     const left = this.#discovery.leave()
     this.replication?.beginStop()
     // 3. No new connections. Commands that were read are committed and answered.
@@ -461,6 +462,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       certificates: certificateExpiries(this.#tls, this.broker.clock.wallMs()),
       replication: this.replication,
       gossip: this.gossip,
+      lookupds: this.lookupds,
     }
   }
 

@@ -65,7 +65,8 @@ export async function namingDeparted<R extends AdminResult>(
 ): Promise<R> {
   const result = await work().catch(async (error: unknown) => {
     if (!(error instanceof AdminError) || !NO_SUCH_NAME.has(error.code)) throw error
-    const away = await nodesAway(operation, topic)
+    const away = [...(await nodesAway(operation, topic))]
+    if (away.length === 0 && kind === 'message') away.push(...emptyLists(operation))
     if (away.length === 0) throw error
     const partial = withFailures(error.result ?? NO_RESULT, away, kind)
     // The code tells the caller of a replacement to create the topic, so that adding goes on.
@@ -178,7 +179,24 @@ async function departedNodes(operation: Operation, topic?: string): Promise<Node
       Math.max(ms, 1),
     ),
   )
-  return topic === undefined ? departed : [...departed, ...failed.map(asUnknown)]
+  const unknown = topic === undefined ? [] : failed.map(asUnknown)
+  return [...departed, ...unknown, ...incompleteLists(operation)]
+}
+
+/** The nsqlookupds, if they may not list all running nodes yet. That ends by itself within seconds. */
+export function incompleteLists(operation: Operation): NodeFailure[] {
+  if (operation.discovered?.mayBeIncomplete !== true) return []
+  return doubtsOf(operation, 'nodes are still registering with it again, so its list may lack some')
+}
+
+/** The nsqlookupds, if they list no node. No node can then say whether they have just restarted. */
+export function emptyLists(operation: Operation): NodeFailure[] {
+  if (operation.discovered?.fleet?.asked.length !== 0) return []
+  return doubtsOf(operation, 'it lists no nsqd, as just after its restart')
+}
+
+function doubtsOf(operation: Operation, message: string): NodeFailure[] {
+  return lookupdsOf(operation).map((one) => ({ ...notAsked(one, message, 0), kind: 'nsqlookupd' }))
 }
 
 async function lateNodes(operation: Operation, topic: string): Promise<NodeFailure[]> {

@@ -29,6 +29,7 @@ export async function discover(
   const answers = await survey.stats(asked, statsParams(topic ?? NO_TOPIC), (stats) => ({
     found: stats.topics?.find((one) => one.topic_name === topic),
     replication: stats.replication,
+    reconnected: stats.reconnected_lookupds ?? 0,
     down: hasLookupds ? (stats.gossip?.absent ?? []) : [],
   }))
 
@@ -82,6 +83,9 @@ export async function discover(
     failed,
     warnings,
     missed,
+    // Addresses may differ between Admin and the nodes, so only a surplus proves that one has run throughout.
+    mayBeIncomplete:
+      hasLookupds && valuesOf(answers).some(({ reconnected }) => reconnected >= responding.length),
     hasReplication: replicated.length > 0,
     isPartitioned: copies.some((one) => one.partitions !== undefined),
     isExempt: copies.some((one) => one.replicated === false),

@@ -5,7 +5,7 @@ import { readAs } from '../responses/fields.ts'
 import { CANCELLED } from '../responses/messages.ts'
 import { INFO } from '../responses/nodes.ts'
 import { serversOf } from './arguments.ts'
-import { departureAges } from './departed.ts'
+import { departureAges, emptyLists, incompleteLists } from './departed.ts'
 import { AdminError } from './error.ts'
 import { Operation } from './operation.ts'
 import { describeFailures, type Transport } from './transport.ts'
@@ -21,7 +21,7 @@ type StoppedNodes = ReadonlyMap<string, number>
 export interface TopicSurvey {
   /** For the HTTP address of each running node with the topic, its TCP address. */
   readonly running: ReadonlyMap<string, string>
-  /** Includes those that are listed but fail to respond, with the age 0. */
+  /** Includes, with the age 0, those that are listed but fail to respond, and nsqlookupds that may not list all nodes. */
   readonly stopped: StoppedNodes
   /** Set if nodes are listed and none has ever answered, as when their HTTP ports are closed to this process. */
   readonly lacksAccess?: boolean
@@ -81,8 +81,9 @@ export class TopicNodes {
       this.departed(topic),
     ])
     const failed = operation.failed.filter(({ kind }) => kind === 'nsqd')
+    const doubts = [...incompleteLists(operation), ...emptyLists(operation)]
     const stopped = new Map([
-      ...[...failed, ...operation.missed].map(({ node }) => [node, 0] as const),
+      ...[...failed, ...operation.missed, ...doubts].map(({ node }) => [node, 0] as const),
       ...before,
       ...after,
     ])

@@ -22,6 +22,8 @@ export interface Discovered {
   readonly warnings: readonly string[]
   /** Nodes of a replicated cluster that are not among the others, and may have messages. */
   readonly missed?: readonly NodeFailure[]
+  /** Whether every nsqlookupd that has answered may have just restarted, so that running nodes may be missing. */
+  readonly mayBeIncomplete?: boolean
   /** Whether any node runs with `--replicate-to`. */
   readonly hasReplication?: boolean
   /** Whether such a node has the topic and does not replicate it. */

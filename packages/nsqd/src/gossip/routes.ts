@@ -3,7 +3,7 @@ import { HttpError, type HttpRequest, type Logger, type Route } from '@tsq/daemo
 
 import { paramsOf } from '../http/params.ts'
 
-type Gossip = Pick<GossipMember, 'change' | 'directory' | 'tombstones'>
+type Gossip = Pick<GossipMember, 'change' | 'directory' | 'joined' | 'tombstones'>
 
 const UNGUARDED =
   'AUTH: /topic/tombstone was used, which needs no secret, so anyone can turn the deletion of a partitioned topic into a handover. Set --http-auth-tombstones once its senders have the permission "manage" (logged once)'
@@ -41,7 +41,8 @@ export function withLookupDeletes(routes: readonly Route[], gossip: Gossip): Rou
  *
  * @param warnings where to warn that a tombstone was accepted without a secret, if that matters.
  */
-export function lookupRoutes({ directory, tombstones }: Gossip, warnings?: Logger): Route[] {
+export function lookupRoutes(gossip: Gossip, warnings?: Logger): Route[] {
+  const { directory, tombstones } = gossip
   let hasWarned = false
   const { topic, node, relayed } = paramsOf('POST /topic/tombstone')
   const tombstone: Route = {
@@ -54,7 +55,7 @@ export function lookupRoutes({ directory, tombstones }: Gossip, warnings?: Logge
       return added
     },
   }
-  return [...directoryRoutes(directory), tombstone]
+  return [...directoryRoutes(directory, () => gossip.joined), tombstone]
 }
 
 function forget({ query }: HttpRequest, gossip: Gossip): void {

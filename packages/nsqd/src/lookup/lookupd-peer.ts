@@ -16,6 +16,8 @@ const RESPONSE_TIMEOUT_MS = 5_000
 const PING_INTERVAL_MS = 15_000
 const MIN_RETRY_MS = 100
 const BACKOFF = { firstMs: 500, maxMs: 15_000 }
+/** Once an nsqlookupd listens again, every tsq node has registered with it within this time. */
+export const MAX_RECONNECT_MS = BACKOFF.maxMs + 2 * CONNECT_TIMEOUT_MS
 /** How many commands may be unanswered at a time. */
 const MAX_UNANSWERED = 128
 /** A peer this many commands behind is reconnected, and so gets the whole state instead. */
@@ -56,6 +58,7 @@ export class LookupdPeer {
   #socket: Socket | undefined
   #reader = new ResponseReader()
   #isLive = false
+  #connectedMs = -Infinity
   #reconnectedMs = -Infinity
   #recoveredMs = -Infinity
   #isClosed = false
@@ -83,6 +86,11 @@ export class LookupdPeer {
 
   get isLive(): boolean {
     return this.#isLive
+  }
+
+  /** The age of the current connection, or 0 while there is none. */
+  get sinceConnectMs(): number {
+    return this.#isLive ? this.#host.clock.now() - this.#connectedMs : 0
   }
 
   /** The time since a lost connection was replaced: 0 while there is none, and Infinity during the first. */
@@ -186,6 +194,7 @@ export class LookupdPeer {
       this.#fail(`invalid IDENTIFY response ${JSON.stringify(response.slice(0, 200))}`)
       return
     }
+    this.#connectedMs = this.#host.clock.now()
     if (this.info !== undefined) this.#reconnectedMs = this.#host.clock.now()
     if (this.#failures > 0) this.#recoveredMs = this.#host.clock.now()
     this.info = info

@@ -22,7 +22,7 @@ import {
   type Registration,
 } from './queries.ts'
 import { type Endpoint, Endpoints, type Resolve, systemResolve } from './endpoints.ts'
-import { LookupdPeer } from './lookupd-peer.ts'
+import { LookupdPeer, MAX_RECONNECT_MS } from './lookupd-peer.ts'
 import { type LiveChannel, MissedChannels } from './missed-channels.ts'
 import { NewTopics } from './new-topics.ts'
 import { type Peers, PeerSettings } from './peer-settings.ts'
@@ -84,10 +84,13 @@ export class Lookupds implements TopicWatcher {
   readonly #nodeQueries = new Map<LookupdPeer, Promise<readonly ListedNode[]>>()
   /** When an nsqlookupd that had been reached was last removed, as when its name resolves to another address. */
   #removedMs = -Infinity
+  /** Whether the node has started with topics, so that it rejoins a fleet rather than founding one. */
+  readonly #hasRunBefore: boolean
   #isStarted = false
 
   constructor(options: LookupdsOptions) {
     this.#options = options
+    this.#hasRunBefore = options.topics().length > 0
     this.#endpoints = new Endpoints({
       clock: options.clock,
       logger: options.logger,
@@ -232,6 +235,21 @@ export class Lookupds implements TopicWatcher {
 
   get hasDiscovery(): boolean {
     return this.addresses.length > 0 || this.#options.gossip !== undefined
+  }
+
+  /**
+   * How many nsqlookupds this node has only just reached again. Each may have restarted, and may not
+   * list the other nodes yet. An nsqlookupd cannot tell that itself, since it stores nothing.
+   */
+  get reconnectedCount(): number {
+    const sinceMs = (peer: LookupdPeer): number => {
+      // In a container, an nsqlookupd returns at another address.
+      if (this.#removedMs > -Infinity) return peer.sinceConnectMs
+      return Math.min(peer.sinceReconnectMs, this.#hasRunBefore ? peer.sinceRecoveryMs : Infinity)
+    }
+    return [...this.#peers.values()].filter(
+      (peer) => peer.isLive && sinceMs(peer) < MAX_RECONNECT_MS,
+    ).length
   }
 
   /** The HTTP addresses of the other nodes that have a topic or have left with it, or of all. */

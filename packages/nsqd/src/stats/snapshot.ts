@@ -90,6 +90,7 @@ export interface StatsSource {
     | undefined
   /** Undefined without `--gossip-address`. */
   readonly gossip: { readonly view: GossipView } | undefined
+  readonly lookupds?: { readonly reconnectedCount: number }
 }
 
 const MAX_FAILING = 100
@@ -112,6 +113,7 @@ export function statsSnapshot(
       ? source.topics
       : source.topics.filter((topic) => topic.name === filter.topic)
   const failing = filter.topic === undefined ? (source.schedules.current?.failing ?? []) : []
+  const reconnected = source.lookupds?.reconnectedCount ?? 0
   const isUnknown = filter.topic !== undefined && chosen.length === 0
   return {
     version,
@@ -124,6 +126,7 @@ export function statsSnapshot(
     ...(source.flow && { flow: source.flow.snapshots(filter.topic) }),
     ...(replication === undefined ? {} : { replication: replicationSnapshot(replication) }),
     ...(gossip === undefined ? {} : { gossip: gossip.view }),
+    ...(reconnected > 0 && { reconnected_lookupds: reconnected }),
     ...(failing.length > 0 && { failing_schedules: failing.slice(0, MAX_FAILING) }),
   }
 }

@@ -182,8 +182,7 @@ void test('a retired node is not named afterwards, unless it returns and stops a
   assert.doesNotMatch(await world.must('topic create t'), /not reached/)
 
   await world.restart(world.first)
-  await world.http(world.first, 'POST', '/drain')
-  await world.settle()
+  await world.stop(world.first)
   assert.match(await world.must('topic create t'), /not reached/)
 })
 

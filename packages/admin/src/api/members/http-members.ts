@@ -1,7 +1,7 @@
 import { readAs, type Shape } from '../../responses/fields.ts'
 import { CANCELLED, COUNTS, MESSAGE_STATUS, PROMOTED } from '../../responses/messages.ts'
 import type { Answers, Bodies, Members } from '../../search/index.ts'
-import { isRefused, nodesAway } from '../departed.ts'
+import { incompleteLists, isRefused, nodesAway } from '../departed.ts'
 import type { Operation } from '../operation.ts'
 import { describeFailures, type Params } from '../transport.ts'
 
@@ -42,8 +42,10 @@ export class HttpMembers implements Members {
       return { node: operation.holderOf(json, node), body: readAs(SHAPES[route], json) }
     })
     const gaps = async (): Promise<string[]> => {
-      const ignoresAway = this.#ignoresDeparted || isRefused(operation.result(replies))
-      const away = ignoresAway ? [] : await nodesAway(operation, params['topic'])
+      if (isRefused(operation.result(replies))) return [...(await this.gaps())]
+      const away = this.#ignoresDeparted
+        ? incompleteLists(operation)
+        : await nodesAway(operation, params['topic'])
       return [...(await this.gaps()), ...away.map((one) => describeFailures([one]))]
     }
     return { replies, gaps }

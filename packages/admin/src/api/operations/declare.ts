@@ -28,7 +28,13 @@ export async function declare(
   // First, since it may forgive the failures so far.
   const scheduling =
     schedules &&
-    (await nodesForSchedules(operation, topic, Object.keys(schedules), Boolean(given.version)))
+    (await nodesForSchedules(
+      operation,
+      topic,
+      Object.keys(schedules),
+      Boolean(given.version),
+      Object.keys(appliedOn),
+    ))
   const able = await operation.supporting(await operation.allNodes(), 'jobs', 'declarations')
   // A repetition must reach a node that has returned, even while another is away.
   if (

@@ -4,6 +4,7 @@ import { readAs } from '../../responses/fields.ts'
 import { REPLACED } from '../../responses/messages.ts'
 import { homeAmong, locate } from '../../search/index.ts'
 import { invalid } from '../arguments.ts'
+import { incompleteLists } from '../departed.ts'
 import { AdminError } from '../error.ts'
 import type { Replaced, ReplaceOptions } from '../job-types.ts'
 import { type Described, topologyOf } from '../members/topology.ts'
@@ -61,7 +62,8 @@ async function nodeFor(
 ): Promise<string> {
   const { nodes, members, isRouted } = await topologyOf(operation, topic)
   if (isRouted) return nodes.toSorted(bestForwarderFirst)[0]!.node
-  if (nodes.length === 1 && (await members.gaps()).length === 0) return nodes[0]!.node
+  const isOnlyNode = nodes.length === 1 && incompleteLists(operation).length === 0
+  if (isOnlyNode && (await members.gaps()).length === 0) return nodes[0]!.node
   const { kind, replies, gaps } = await locate(members.ignoringDeparted(), topic, publishId)
   if (replies[0] !== undefined && kind === 'unknown')
     operation.warnings.push(

@@ -1,8 +1,10 @@
 import { readAs } from '../../responses/fields.ts'
+import { INFO } from '../../responses/nodes.ts'
 import { SCHEDULE, type ScheduleBody, SCHEDULES } from '../../responses/schedules.ts'
 import { statsIn } from '../../responses/stats/index.ts'
 import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
+import { nodesAway } from '../departed.ts'
 import { AdminError } from '../error.ts'
 import { type OnNode, Operation } from '../operation.ts'
 import type { Schedule, ScheduleChange, ScheduleDefinition } from '../schedule-types.ts'
@@ -16,6 +18,9 @@ const FIELDS =
 
 /** How nsqd 0.7.0 and earlier refuse the fields that came later. */
 const NEWER_FIELD = /unknown field "(id|max_run_time)"/
+
+/** How long a declaration waits for a node that has left. After that, nsqd counts a run as missed. */
+const RESTART_MS = 60_000
 
 /** A set of schedules: a node's own, or its cluster's. */
 interface Store {
@@ -94,8 +99,10 @@ async function homeForNew(operation: Operation, stores: readonly Store[]): Promi
 }
 
 /**
- * For each node that has schedules of the topic or is to get some, which of `names` it gets. The choice is that of {@link setSchedule}.
+ * For each node that has schedules of the topic or is to get some, which of `names` it gets. The choice is that of {@link setSchedule},
+ * except that a schedule which runs on several nodes is given to one. The others then delete it, unless an operator has defined it.
  *
+ * @param appliedOn the nodes for which the declaration is a repetition, and changes nothing.
  * @param isVersioned also lists the nodes that get none, so that they refuse a lower version's schedules.
  */
 export async function nodesForSchedules(
@@ -103,6 +110,7 @@ export async function nodesForSchedules(
   topic: string,
   names: readonly string[],
   isVersioned: boolean,
+  appliedOn: readonly string[],
 ): Promise<Map<string, string[]>> {
   const warned = operation.warnings.length
   const stores = await readStores(operation)
@@ -116,10 +124,62 @@ export async function nodesForSchedules(
   for (const name of names) {
     const holders = stores.filter(({ schedules }) => schedules.some((one) => one.name === name))
     if (holders.length === 0) expectAllResponded(operation, name)
-    const targets = holders.length > 0 ? holders : (home ??= await homeForNew(operation, stores))
+    if (holders.length === 0 && home === undefined) {
+      home = await homeForNew(operation, stores)
+      if (home.some(({ node, isCluster }) => !isCluster && !appliedOn.includes(node)))
+        await expectNoneRestarting(operation, topic, name)
+    }
+    const targets =
+      holders.length > 0 ? await withoutCopies(operation, holders, topic, name) : home!
     for (const { node } of targets) byNode.set(node, [...(byNode.get(node) ?? []), name])
   }
   return byNode
+}
+
+/**
+ * A node that restarts may have the schedule, and makes up for its runs when it is back. Waiting
+ * longer would keep every new schedule from starting once a node is gone for good.
+ *
+ * @throws {AdminError} `UNREACHABLE`
+ */
+async function expectNoneRestarting(
+  operation: Operation,
+  topic: string,
+  name: string,
+): Promise<void> {
+  const away = await nodesAway(operation, topic)
+  // The declaration's own requests follow, and nodes may leave during them.
+  operation.away = undefined
+  const recent = away.filter(({ awayMs }) => awayMs! < RESTART_MS)
+  if (recent.length === 0) return
+  const nodes = recent.map(({ node }) => node).join(', ')
+  const message = `cannot tell whether schedule ${name} exists, for up to a minute: ${nodes} may be restarting`
+  throw new AdminError('UNREACHABLE', message, operation.result([]))
+}
+
+/**
+ * Of the nodes that each run a schedule, keeps the one that has been up longest. The others have returned
+ * with the definition of before their absence. Every caller chooses alike, so they do not delete all copies.
+ */
+async function withoutCopies(
+  operation: Operation,
+  holders: readonly Store[],
+  topic: string,
+  name: string,
+): Promise<readonly Store[]> {
+  const running = holders.filter(
+    ({ isCluster, schedules }) =>
+      !isCluster &&
+      schedules.some((one) => one.name === name && one.topic === topic && !one.paused),
+  )
+  if (running.length < 2) return holders
+  const nodes = running.map(({ node }) => node).toSorted()
+  const starts = await operation.read(nodes, '/info', {}, (json) => ({
+    at: readAs(INFO, json).start_time,
+  }))
+  expectAllResponded(operation, name)
+  const kept = starts.toSorted((a, b) => a.at - b.at)[0]!.node
+  return holders.filter((one) => one.node === kept || !running.includes(one))
 }
 
 export async function actOnSchedule(

@@ -216,6 +216,9 @@ const STATS = object(
       ref('FlowStats', FLOW),
       'The topics that have refused, stalled or discarded messages, or a JSON pointer that matches no message.',
     ),
+    reconnected_lookupds: integer(
+      'How many nsqlookupds the node has reached again within the last 17 s. Each may have restarted, and may not list all nodes yet. Absent if there is none.',
+    ),
     failing_schedules: list(
       FAILING_SCHEDULE,
       'Up to 100 schedules that cannot publish, each with `name`, `topic` and `error`.',

@@ -1,0 +1,122 @@
+// What a queue on nodes without replication knows of a node that discovery does not list.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Nsqlookupd } from '@tsq/nsqlookupd'
+import { until } from '@tsq/testing'
+
+import { Admin, Queue } from '../../src/index.ts'
+import { PlainWorld } from '../matrix/plain-world.ts'
+import { startNsqd } from '../support/tsq.ts'
+
+const LOCAL = { broadcastAddress: '127.0.0.1' }
+const NIGHTLY = { schedules: { nightly: { cron: '0 3 * * *', body: '1' } } }
+
+async function getJson<T>(address: string, path: string): Promise<T> {
+  return (await (await fetch(`http://${address}${path}`)).json()) as T
+}
+
+async function listedCount(address: string, path: string): Promise<number | undefined> {
+  return (await getJson<{ producers?: unknown[] }>(address, path)).producers?.length
+}
+
+for (const discovery of ['nsqlookupd', 'gossip'] as const) {
+  for (const isEmpty of [true, false]) {
+    test(`with ${discovery}, calls ${isEmpty ? 'go on after a complete' : 'fail after an interrupted'} drain`, async (t) => {
+      const anyPort = { tcpAddress: '127.0.0.1:0', httpAddress: '127.0.0.1:0' }
+      await using lookupd = await Nsqlookupd.start({ ...LOCAL, ...anyPort })
+      const options =
+        discovery === 'gossip'
+          ? { gossipAddress: '127.0.0.1:0' }
+          : { nsqlookupdTcpAddresses: [lookupd.tcpAddress] }
+      const staying = await startNsqd(t, 1, options)
+      const gossipJoin = staying.gossip ? [staying.gossip.address] : []
+      const leaving = await startNsqd(t, 2, { ...options, gossipJoin })
+      const connection = (discovery === 'gossip' ? staying : lookupd).httpAddress
+      await until('two nodes', async () => (await listedCount(connection, '/nodes')) === 2)
+      using admin = new Admin({ lookupd: connection })
+      await admin.declare('mail', 'workers', { settings: { track_ids: 'yes' } })
+      await until('both', async () => (await listedCount(connection, '/lookup?topic=mail')) === 2)
+      if (!isEmpty)
+        await fetch(`http://${leaving.httpAddress}/pub?topic=mail`, { method: 'POST', body: '1' })
+
+      leaving.drain()
+      await leaving.close()
+      await until('it has left', async () => (await listedCount(connection, '/nodes')) === 1)
+      if (!isEmpty) {
+        await assert.rejects(admin.countMessages('mail', 'workers'), /tsq forget/)
+        return
+      }
+      await until('no departure is remembered', async () => {
+        return (
+          (await getJson<{ departed: unknown[] }>(connection, '/departed')).departed.length === 0
+        )
+      })
+      await using queue = new Queue('mail', { connection })
+      await queue.pause()
+      assert.deepEqual(
+        [(await queue.counts()).waiting, await queue.find('a'), await queue.cancel('a')],
+        [0, undefined, 'not_found'],
+      )
+    })
+  }
+}
+
+test('after a restart of nsqlookupd, a job on a node that has yet to register is not "not found"', async (t) => {
+  const anyPort = { tcpAddress: '127.0.0.1:0', httpAddress: '127.0.0.1:0' }
+  const first = await Nsqlookupd.start({ ...LOCAL, ...anyPort })
+  const { tcpAddress, httpAddress: connection } = first
+  const early = await startNsqd(t, 1, { nsqlookupdTcpAddresses: [tcpAddress] })
+  const late = await startNsqd(t, 2)
+  for (const { httpAddress } of [early, late]) {
+    await using direct = new Queue('mail', { connection: httpAddress })
+    await direct.add(1, { id: httpAddress === late.httpAddress ? 'late' : 'early', delay: '1h' })
+  }
+  await until('it is listed', async () => (await listedCount(connection, '/nodes')) === 1)
+  await first.close()
+  await using _second = await Nsqlookupd.start({ ...LOCAL, tcpAddress, httpAddress: connection })
+  await until('it is back', async () => (await listedCount(connection, '/nodes')) === 1)
+
+  using admin = new Admin({ lookupd: connection })
+  await assert.rejects(admin.cancel('mail', { publishId: 'late' }), { code: 'UNREACHABLE' })
+  await assert.rejects(admin.declare('mail', 'workers', NIGHTLY), /cannot tell whether schedule/)
+  await using queue = new Queue('mail', { connection })
+  assert.equal(await queue.cancel('early'), 'cancelled')
+  const cancelled = queue.cancel('late')
+  late.lookupds.addresses = [tcpAddress]
+  assert.equal(await cancelled, 'cancelled')
+})
+
+async function holders(admin: Admin): Promise<(string | undefined)[]> {
+  return (await admin.listSchedules()).schedules.map(({ owner }) => owner)
+}
+
+test('a schedule that is declared while its node restarts stays on that node', async (t) => {
+  const world = await PlainWorld.start(t)
+  using admin = new Admin({ lookupd: world.lookupds[0]!.httpAddress })
+  await admin.declare('t', 'c', NIGHTLY)
+  const [owner] = await holders(admin)
+  const home = world.nodes.find(({ address }) => address === owner)!
+  await world.stop(home)
+  await assert.rejects(admin.declare('t', 'c', NIGHTLY), /cannot tell whether schedule nightly/)
+  assert.ok((await admin.declare('t', 'c')).ok)
+  await world.restart(home)
+  await admin.declare('t', 'c', NIGHTLY)
+  assert.deepEqual(await holders(admin), [owner])
+})
+
+test('a schedule that was created again without its node is on one node after the next declaration', async (t) => {
+  const world = await PlainWorld.start(t)
+  using admin = new Admin({ lookupd: world.lookupds[0]!.httpAddress })
+  await admin.declare('t', 'c', NIGHTLY)
+  const [owner] = await holders(admin)
+  const home = world.nodes.find(({ address }) => address === owner)!
+  await world.stop(home)
+  await world.must(`forget ${owner}`)
+  await admin.declare('t', 'c', NIGHTLY)
+  await world.restart(home)
+  assert.equal((await holders(admin)).length, 2)
+  await Promise.all([1, 2, 3].map(() => admin.declare('t', 'c', NIGHTLY)))
+  assert.equal((await holders(admin)).length, 1)
+})
