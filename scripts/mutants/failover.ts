@@ -92,18 +92,18 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   vacancies(
     'delivers during the former lease',
     'partitions/shards/shard-leader.js',
-    'this.#hasMandate && this.#hasFormerMandateEnded',
-    'this.#hasMandate',
+    'this.#mandate.isHeld && this.#mandate.hasFormerEnded',
+    'this.#mandate.isHeld',
   ),
   vacancies(
     'releases a shard during the former lease',
     'partitions/shards/shard-leader.js',
-    'await this.#waitOutFormerMandate();',
+    'await this.#mandate.whenFormerEnded();',
     ';',
   ),
   vacancies(
     'confirms a change during the former lease',
-    'partitions/shards/shard-leader.js',
+    'partitions/shards/leader/catalog-updates.js',
     "throw new NotDelivered('its former leader may still deliver');",
     ';',
   ),

@@ -149,14 +149,14 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
   ),
   seen(
     'replaces a lost shard silently',
-    `${CLUSTER}/shards/shard-leader.js`,
+    `${CLUSTER}/shards/leader/catalog-updates.js`,
     'if (isLost)',
     'if (false)',
   ),
   reported(
     'reports a loss without a lease',
-    `${CLUSTER}/shards/shard-leader.js`,
-    '!this.#hasMandate && hasHadLog',
+    `${CLUSTER}/shards/leader/catalog-updates.js`,
+    '!this.#mandate.isHeld && hasHadLog',
     'false && hasHadLog',
   ),
   missed(

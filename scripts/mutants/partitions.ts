@@ -116,7 +116,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   leadership(
     'delivers without a lease',
     `${CLUSTER}/shards/shard-leader.js`,
-    'this.takesPublishes && this.#hasMandate',
+    'this.takesPublishes && this.#mandate.isHeld',
     'this.takesPublishes',
   ),
   handover(

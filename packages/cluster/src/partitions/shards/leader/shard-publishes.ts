@@ -1,0 +1,54 @@
+import type { TopicPart } from '@tsq/broker'
+
+import type { StreamWriter } from '../../../replication/stream/writer.ts'
+import { NotDelivered } from '../../../replication/transport.ts'
+import { appendBatch } from '../../forwarding/append.ts'
+import type { Target } from '../../peers/messages.ts'
+import type { CatalogUpdates } from './catalog-updates.ts'
+import type { Mandate } from './mandate.ts'
+import type { ShardLogs } from './shard-logs.ts'
+
+/** Takes the publishes that nodes forward to a shard's leader, for as long as it has the mandate. */
+export class ShardPublishes {
+  readonly #logs: ShardLogs
+  readonly #updates: CatalogUpdates
+  readonly #writer: StreamWriter
+  readonly #mandate: Mandate
+  #openBatches = 0
+
+  constructor(logs: ShardLogs, updates: CatalogUpdates, writer: StreamWriter, mandate: Mandate) {
+    this.#logs = logs
+    this.#updates = updates
+    this.#writer = writer
+    this.#mandate = mandate
+  }
+
+  /** Whether every batch has its result. */
+  get isIdle(): boolean {
+    return this.#openBatches === 0
+  }
+
+  /** Appends a forwarded batch. @throws {NotDelivered} if nothing was appended. */
+  async append(batch: Buffer): Promise<Buffer> {
+    this.#checkMandate()
+    this.#openBatches += 1
+    this.#writer.countBatch()
+    try {
+      return await appendBatch(batch, (target) => this.#updates.partitionOf(target))
+    } finally {
+      this.#openBatches -= 1
+    }
+  }
+
+  /** A topic's log under the target's layout or a later one, if no other node can have changed it. @throws {NotDelivered} */
+  currentPart(target: Target): TopicPart | undefined {
+    this.#checkMandate()
+    return this.#updates.partitionOf(target) ?? this.#logs.find(target.topic)
+  }
+
+  #checkMandate(): void {
+    if (!this.#logs.takesPublishes || this.#mandate.isRevoked)
+      throw new NotDelivered('its leader is changing')
+    if (!this.#mandate.isHeld) throw new NotDelivered('its leader has no quorum of NATS servers')
+  }
+}
