@@ -37,7 +37,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   ),
   natsFaults(
     'replaces a deleted stream one poll late',
-    'replication/primary/primary-stream.js',
+    'replication/primary/repairs.js',
     'const DAMAGED_POLLS = 2;',
     'const DAMAGED_POLLS = 3;',
   ),

@@ -243,7 +243,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'resumes a stream that has lost records',
-    file: 'cluster/dist/src/replication/primary/primary-stream.js',
+    file: 'cluster/dist/src/replication/primary/new-stream.js',
     text: 'hasLostSince(ownerRecord, streamName, last)',
     replacement: 'false',
     caughtBy: OPERATOR_ACTIONS,

@@ -62,7 +62,7 @@ export const ROLLBACK_MUTANTS: readonly Mutant[] = [
   ),
   staged(
     'trusts the position in .home',
-    `${REPLICATION}/primary/primary-stream.js`,
+    `${REPLICATION}/primary/new-stream.js`,
     'position?.stream === streamName',
     'false',
   ),
