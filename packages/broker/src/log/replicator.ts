@@ -49,6 +49,8 @@ export interface TopicReplica {
    * publishes, they may use reserved space.
    */
   readonly deadLetterRefusal: string | undefined
+  /** How long a caller should wait for {@link written}. A publish fails after the same time. */
+  readonly timeoutMs: number
   /** Why one of the messages `from`…`to` (exclusive) failed, or undefined. All must be below `ackedSequence`. */
   failureOf(from: number, to: number): PublishFailure | undefined
   /** Submits what the log has just written, each run as one batch. */
@@ -67,6 +69,11 @@ export interface TopicReplica {
   /** Asks for the channel's whole checkpoint to be stored again soon, which supersedes its changes. */
   rewriteChannel(name: string): void
   channelDeleted(name: string): void
-  /** Always the last call. */
+  /** Always the last update. */
   topicDeleted(): void
+  /**
+   * Resolves once the replica has every update so far, so that a node which continues the log finds them. It waits for as
+   * long as there is no quorum, and rejects once the updates can no longer be stored. It may be called on a closed log.
+   */
+  written(): Promise<void>
 }

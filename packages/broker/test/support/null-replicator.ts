@@ -19,5 +19,7 @@ export const replicator: Replicator = {
     rewriteChannel: () => undefined,
     channelDeleted: () => undefined,
     topicDeleted: () => undefined,
+    timeoutMs: 5_000,
+    written: async () => undefined,
   }),
 }

@@ -74,6 +74,8 @@ export class ReplicatedBroker implements Replicator {
       rewriteChannel: () => undefined,
       channelDeleted: (name) => add(ENTRY.channelGone, [Buffer.from(name)]),
       topicDeleted: () => add(ENTRY.topicGone, []),
+      timeoutMs: 5_000,
+      written: () => Promise.reject(new Error('no test of this double waits for its stream')),
     }
   }
 

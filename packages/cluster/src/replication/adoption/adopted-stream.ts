@@ -260,6 +260,7 @@ export class AdoptedStream implements AdoptedView {
         `replica stream ${streamName} is delivered except for its lost records, and stays in NATS`,
       )
     this.#isSettled = true
+    this.#term?.writer.markObsolete()
     await this.#leave('settled')
   }
 

@@ -54,6 +54,14 @@ export class ReplicatedTopic implements TopicReplica, Acknowledged {
     return this.#writer.refusalFor(true, this.#epoch)
   }
 
+  get timeoutMs(): number {
+    return this.#writer.quorumTimeoutMs
+  }
+
+  written(): Promise<void> {
+    return this.#writer.written()
+  }
+
   failureOf(from: number, to: number): PublishFailure | undefined {
     return this.#failed.countIn(from, to) > 0 ? this.#failure : undefined
   }

@@ -73,6 +73,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
   lastAckedMs: number
   /** When that record was first sent. No other node owned the stream then. */
   lastConfirmedMs = -Infinity
+  readonly quorumTimeoutMs: number
   readonly #heartbeatMs: number
   readonly #clock: Clock
   readonly #replicaStreams: Pick<ReplicaStreams, 'fullBecause' | 'error' | 'space'> | undefined
@@ -81,7 +82,6 @@ export class StreamWriter implements EntrySink, Dispatchable {
   readonly #turn: Turn
   readonly #metrics: ReplicationMetrics
   readonly #recordBytes: number
-  readonly #quorumTimeoutMs: number
   readonly #events: WriterEvents
   readonly topics = new Set<WriterTopic>()
   readonly #appender: FencedAppender
@@ -105,6 +105,10 @@ export class StreamWriter implements EntrySink, Dispatchable {
   #isWaitingLong = false
   /** Set once the writer is closed. */
   #isOver = false
+  /** Set once the last record of the term is queued. Resolves to whether the stream has got it, and every change before it. */
+  #lastRecord: Promise<boolean> | undefined
+  /** Whether no node will read the stream again. */
+  #isObsolete = false
   /** Rejects the pending {@link settled} calls if the stream is lost. */
   readonly #waiting = new Set<(error: Error) => void>()
   #cancelPoll: (() => void) | undefined
@@ -142,7 +146,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
     this.#turn = context.turn
     this.#metrics = context.metrics
     this.#recordBytes = context.recordBytes
-    this.#quorumTimeoutMs = context.quorumTimeoutMs
+    this.quorumTimeoutMs = context.quorumTimeoutMs
     this.#appender = owner.appender
     this.#term = owner.term
     this.#ownerRecord = owner.ownerRecord
@@ -201,7 +205,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
     const sinceMs = topic === undefined ? undefined : this.#fragments.sinceMs(topic)
     if (sinceMs === undefined) return bytes > MAX_WAITING_BYTES + SPARE_BYTES
     const waitedMs = this.lastAckedMs - sinceMs
-    return waitedMs > this.#quorumTimeoutMs || bytes > MAX_WAITING_BYTES
+    return waitedMs > this.quorumTimeoutMs || bytes > MAX_WAITING_BYTES
   }
 
   join(topic: WriterTopic): void {
@@ -282,14 +286,20 @@ export class StreamWriter implements EntrySink, Dispatchable {
     })
   }
 
-  /** Resolves once everything done so far is in the stream. @throws {StreamLost} */
+  /** Resolves once everything done so far is in the stream, or is no longer needed there. @throws {StreamLost} */
   async written(): Promise<void> {
-    let wasRefusing: boolean
-    do {
-      // Changes made without a quorum are queued only when it returns, so wait once more.
-      wasRefusing = this.isRefusing
-      await this.settled()
-    } while (wasRefusing)
+    try {
+      while (this.#lastRecord === undefined) {
+        // Changes made without a quorum are queued only when it returns, so wait once more.
+        const wasRefusing = this.isRefusing
+        await this.settled()
+        if (!wasRefusing) return
+      }
+      if (!(await this.#lastRecord))
+        throw new StreamLost('the term has ended without its last changes')
+    } catch (error) {
+      if (!this.#isObsolete) throw error
+    }
   }
 
   #seal(): void {
@@ -415,7 +425,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
         about: 'cluster',
       })
     }
-    if (waitedMs < this.#quorumTimeoutMs || this.#noQuorum !== undefined) return
+    if (waitedMs < this.quorumTimeoutMs || this.#noQuorum !== undefined) return
     const reason = this.#replicaStreams?.error ? ` (${this.#replicaStreams.error})` : ''
     this.#noQuorum = `no quorum: NATS has not acknowledged for ${seconds(waitedMs)} s${reason}`
     if (!this.#isAdopted()) {
@@ -454,7 +464,19 @@ export class StreamWriter implements EntrySink, Dispatchable {
   /** Writes the owner record of a graceful shutdown, and waits for everything that is queued. */
   async end(ownerRecord: OwnerRecord): Promise<void> {
     this.#addOwnerRecord(ENTRY.stopped, ownerRecord)
-    await this.settled()
+    // Without a quorum, the logs' last checkpoints have gone to `changes`, which nothing writes any more.
+    const hasAll = !this.isRefusing
+    const settled = this.settled()
+    this.#lastRecord = settled.then(
+      () => hasAll,
+      () => false,
+    )
+    await settled
+  }
+
+  /** Call before {@link close} if the stream's backlog is delivered, and no node will adopt it again. */
+  markObsolete(): void {
+    this.#isObsolete = true
   }
 
   /** Stops writing, and fails the publishes that are still waiting. */
