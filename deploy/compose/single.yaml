@@ -15,7 +15,8 @@ services:
       TSQ_NSQD_BROADCAST_ADDRESS: nsqd-1
       TSQ_NSQD_GOSSIP_ADDRESS: 0.0.0.0:7946
     volumes: ['nsqd-1:/data']
-    ports: ['127.0.0.1:4150:4150', '127.0.0.1:4151:4151']
+    # 4161 is nsqlookupd's port, and the default of a Queue. This nsqd answers lookups itself.
+    ports: ['127.0.0.1:4150:4150', '127.0.0.1:4151:4151', '127.0.0.1:4161:4151']
     restart: unless-stopped
     stop_grace_period: 55s
     healthcheck:

@@ -18,11 +18,13 @@ type Located =
       readonly isReplicated: boolean
       /** Whether it is replicated, and has `cluster=true`. */
       readonly answersForCluster: boolean
+      /** Whether it gossips, and is the whole cluster. */
+      readonly isLone: boolean
     }
 
 /**
  * @param addresses those of nsqlookupd or of nsqd that gossip, or the address of one other nsqd.
- * @param prefersOne takes one address for a single nsqd if that answers for its cluster, although it gossips.
+ * @param prefersOne takes one address for a single nsqd if that answers for its cluster or is all of it, although it gossips.
  * @throws {AdminError} `UNREACHABLE` if a later attempt may succeed, and otherwise `INVALID_ARGUMENT`.
  */
 export async function locate(
@@ -68,7 +70,7 @@ async function ask(
 ): Promise<Located> {
   if (await listsNodes(api, address)) {
     const one = prefersOne && all.length === 1 ? await describe(api, address) : undefined
-    return one?.answersForCluster === true ? one : { lookupd: all }
+    return one !== undefined && (one.answersForCluster || one.isLone) ? one : { lookupd: all }
   }
   if (all.length > 1)
     throw new Error(`${address} lists no nodes; give the addresses of nsqlookupd, or one nsqd`)
@@ -94,6 +96,7 @@ async function describe(
     tcp_port: port,
     peers,
     features,
+    lone,
   } = await api.get(address, '/info', {}, (json) => readAs(INFO, json))
   return {
     nsqdHttp: address,
@@ -101,6 +104,7 @@ async function describe(
     hasPeers: Boolean(peers?.length),
     isReplicated: peers !== undefined,
     answersForCluster: peers !== undefined && features.includes('cluster'),
+    isLone: lone === true,
   }
 }
 

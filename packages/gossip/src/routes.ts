@@ -6,8 +6,14 @@ import type { Directory, KnownNode } from './directory.ts'
  * nsqlookupd's query routes, served from the gossip directory.
  *
  * @param joined resolves once the node has joined the others, or has found none.
+ * @param isLone whether this node is the whole cluster, so that a client may use any address at which it reaches the node.
  */
-export function directoryRoutes(directory: Directory, joined: () => Promise<void>): Route[] {
+export function directoryRoutes(
+  directory: Directory,
+  joined: () => Promise<void>,
+  isLone: () => boolean,
+): Route[] {
+  const loneField = (): string => (isLone() ? ',"lone":true' : '')
   return [
     {
       method: 'GET',
@@ -18,7 +24,9 @@ export function directoryRoutes(directory: Directory, joined: () => Promise<void
         const nodes = directory.listed().filter(({ topics }) => topics.has(topic))
         const producers = nodes.map(({ jsonFields }) => `{${jsonFields}}`)
         const channels = goJson(directory.channels(topic))
-        return jsonReply(`{"channels":${channels},"producers":[${producers.join(',')}]}`)
+        return jsonReply(
+          `{"channels":${channels},"producers":[${producers.join(',')}]${loneField()}}`,
+        )
       },
     },
     { method: 'GET', path: '/topics', handle: () => ({ topics: directory.topics() }) },
@@ -32,7 +40,7 @@ export function directoryRoutes(directory: Directory, joined: () => Promise<void
       path: '/nodes',
       handle: () => {
         const producers = directory.listed().map((node) => `{${nodeFields(node)}}`)
-        return jsonReply(`{"producers":[${producers.join(',')}]}`)
+        return jsonReply(`{"producers":[${producers.join(',')}]${loneField()}}`)
       },
     },
     {

@@ -20,6 +20,7 @@ import type { Access } from './auth/access.ts'
 import { HttpAuth } from './auth/http-auth.ts'
 import { type DescriptorShares, lendableToHttp, segmentLimit } from './system/descriptors.ts'
 import type { Refusals } from './flow/refusals.ts'
+import { isLone } from './gossip/lone.ts'
 import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
 import { awaitReplication } from './http/middleware/await-replication.ts'
 import { requireAuth } from './http/middleware/require-auth.ts'
@@ -183,7 +184,10 @@ export function routesOf(nsqd: HttpHost, { authenticator }: Access): Route[] {
   // optional. A tombstone affects only partitioned topics, which need replication.
   const guardsLookups = needsSecret && nsqd.options.httpAuthTombstones
   const warns = needsSecret && !guardsLookups && replication !== undefined
-  const lookups = gossip === undefined ? [] : lookupRoutes(gossip, warns ? nsqd.logger : undefined)
+  const lookups =
+    gossip === undefined
+      ? []
+      : lookupRoutes(gossip, warns ? nsqd.logger : undefined, () => isLone(nsqd))
   if (!needsSecret) return [...routes, ...lookups]
   const auth = new HttpAuth(authenticator)
   return [

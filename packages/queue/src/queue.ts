@@ -85,7 +85,7 @@ const POOL_IS_BUSY =
  * their settings and schedules, and stays connected until {@link close}.
  *
  * ```ts
- * const mail = new Queue<{ to: string }>('mail', { connection: '127.0.0.1:4161' })
+ * const mail = new Queue<{ to: string }>('mail', { connection: '127.0.0.1:4151' })
  * await mail.add({ to: 'ann@example.com' }, { id: 'trial-17', delay: '14d' })
  * mail.work(({ data }) => send(data.to), { concurrency: 10 })
  * ```

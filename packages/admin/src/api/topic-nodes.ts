@@ -27,6 +27,8 @@ export interface TopicSurvey {
   readonly lacksAccess?: boolean
   /** Set if a running node may adopt the jobs of a stopped one. */
   readonly isReplicated?: boolean
+  /** Set if the one running node is the whole cluster. Its address in `running` may then be one that only it knows. */
+  readonly isLone?: boolean
 }
 
 export class TopicNodes {
@@ -96,7 +98,14 @@ export class TopicNodes {
     const fleet = operation.discovered!.fleet!
     this.#hasReachedNode ||= fleet.asked.some((node) => !fleet.failed.includes(node))
     const lacksAccess = !this.#hasReachedNode && failed.length > 0
-    return { running, stopped, lacksAccess, ...(this.#hasReplication && { isReplicated: true }) }
+    const isLone = operation.transport.lookupds.length === 1 && infos.some(({ info }) => info.lone)
+    return {
+      running,
+      stopped,
+      lacksAccess,
+      ...(isLone && { isLone }),
+      ...(this.#hasReplication && { isReplicated: true }),
+    }
   }
 
   /** What a cancellation would do on one node; undefined if that does not know the id. Rejects if it cannot tell. */

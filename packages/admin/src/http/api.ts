@@ -19,6 +19,7 @@ import type { AdminRequest, Params } from '../api/transport.ts'
 import { codeIn, needsExplanation, reasonIn } from './codes.ts'
 import { type Json, objectIn, ShapeError } from '../shapes.ts'
 import { CircuitBreaker } from './circuit-breaker.ts'
+import { LoneNodes } from './lone-nodes.ts'
 import { SourceError } from './upstream-error.ts'
 
 /** Large enough for the statistics of about 100,000 clients. */
@@ -68,6 +69,7 @@ export class Api {
   readonly #skipsSilent: boolean
   readonly #secretHint: string
   readonly #breaker = new CircuitBreaker((address) => this.#ping(address))
+  readonly #loneNodes = new LoneNodes()
   readonly #reads: HttpClient
   readonly #writes: HttpClient
 
@@ -101,7 +103,7 @@ export class Api {
     read: (json: Json) => T,
     skipsSilent = this.#skipsSilent,
   ): Promise<T> {
-    const url = urlOf(address, path, params)
+    const url = this.#urlOf(address, path, params)
     const silentMs = skipsSilent ? this.#breaker.of(address) : undefined
     if (silentMs !== undefined) {
       const silence = formatGoDuration(Math.ceil(silentMs / 1_000) * 1_000)
@@ -114,7 +116,11 @@ export class Api {
       const parse = WITH_USER_JSON.has(path)
         ? (await import('@tsq/daemon/json')).parseJson
         : JSON.parse
-      return this.#readJson(`Get "${url}"`, address, text, read, parse)
+      const noteAndRead = (json: Json): T => {
+        if (path === '/nodes' || path === '/lookup') this.#loneNodes.note(address, json)
+        return read(json)
+      }
+      return this.#readJson(`Get "${url}"`, address, text, noteAndRead, parse)
     } catch (error) {
       if (this.#skipsSilent && isTimeout(error)) this.#breaker.add(address)
       const wanted = PORT_WITH[path]
@@ -137,7 +143,7 @@ export class Api {
 
   /** Which of tsq's HTTP ports this is. Undefined if it does not tell. */
   #identify(address: string): Promise<FoundPort | undefined> {
-    return this.#reads.request(new URL(urlOf(address, '/info', {})), { method: 'GET' }).then(
+    return this.#reads.request(new URL(this.#urlOf(address, '/info', {})), { method: 'GET' }).then(
       ({ status, text }) => portOfInfo(status, text),
       () => undefined,
     )
@@ -146,19 +152,19 @@ export class Api {
   /** Like {@link get}, for a caller that does not know yet what the server is. @throws {SourceError} */
   async probe(address: string, path: string): Promise<Json> {
     const text = await this.getText(address, path)
-    return this.#readJson(`Get "${urlOf(address, path, {})}"`, address, text, (json) => json)
+    return this.#readJson(`Get "${this.#urlOf(address, path, {})}"`, address, text, (json) => json)
   }
 
   /** @throws {SourceError} */
   getText(address: string, path: string): Promise<string> {
-    return this.#request('Get', this.#reads, address, urlOf(address, path, {}), {})
+    return this.#request('Get', this.#reads, address, this.#urlOf(address, path, {}), {})
   }
 
   /** Any request with a JSON response. A write without content gives `{}`. @throws {SourceError} */
   async request(address: string, { method, path, params, body }: AdminRequest): Promise<Json> {
     if (method === 'GET') return this.get(address, path, params, (json) => json)
     const verb = method === 'PUT' ? 'Put' : 'Post'
-    const url = urlOf(address, path, params)
+    const url = this.#urlOf(address, path, params)
     const text = await this.#request(verb, this.#writes, address, url, { body })
     return this.#readJson(`${verb} "${url}"`, address, text || '{}', (json) => json)
   }
@@ -189,7 +195,7 @@ export class Api {
     body?: Uint8Array,
     headers?: Params,
   ): Promise<void> {
-    const url = urlOf(address, path, params)
+    const url = this.#urlOf(address, path, params)
     const text = await this.#request('Post', this.#writes, address, url, { body, headers })
     // A proxy may serve its maintenance page with the status 200.
     if (!/^(?:$|OK|\{)/.test(text)) throw foreign(`Post "${url}": ${NOT_OURS}`, address, 200)
@@ -200,10 +206,14 @@ export class Api {
     this.#writes.close()
   }
 
+  #urlOf(address: string, path: string, params: Params): string {
+    return urlOf(this.#loneNodes.reachedAt(address), path, params)
+  }
+
   /** Whether the server responds at all, even with an error. */
   async #ping(address: string): Promise<boolean> {
     try {
-      await this.#request('Get', this.#reads, address, urlOf(address, '/ping', {}), {})
+      await this.#request('Get', this.#reads, address, this.#urlOf(address, '/ping', {}), {})
       return true
     } catch (error) {
       return !isTimeout(error)

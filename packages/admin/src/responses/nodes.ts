@@ -23,6 +23,10 @@ const identity = {
 }
 const topology = { topology_zone: text(), topology_region: text() }
 
+const lone = boolean(
+  'True from an nsqd that gossips and is the whole cluster: it does not replicate, has no node to join, and knows of no other. A client may then keep the address at which it has reached the node. Otherwise absent.',
+)
+
 export const INFO = object(
   {
     ...identity,
@@ -50,6 +54,7 @@ export const INFO = object(
       'The HTTP addresses of the other replicated nodes. Absent without replication.',
     ),
     draining: boolean('True if the node is draining. Otherwise absent.'),
+    lone,
   },
 )
 
@@ -98,8 +103,8 @@ const REGISTERED_NODE = ref('Node', object(identity, { ...registration, ...topol
 /** Anyone can register anything, so an invalid entry must not hide the others. */
 const producers = lenientList(REGISTERED_NODE)
 
-export const LOOKUP = object({ channels: names(), producers })
-export const NODES = object({ producers })
+export const LOOKUP = object({ channels: names(), producers }, { lone })
+export const NODES = object({ producers }, { lone })
 export const TOPICS = object({ topics: names() })
 export const CHANNELS = object({ channels: names() })
 /** nsqlookupd's `/debug`. It also lists the connected nodes that have stopped pinging. */

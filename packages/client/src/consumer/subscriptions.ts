@@ -386,6 +386,7 @@ function lookupRequestOf(options: ConsumerSettings): LookupRequest {
     timeoutMs: options.lookupdPollTimeoutMs,
     authSecret: options.lookupdAuthorization ? options.authSecret : '',
     tls: options.lookupdTls,
+    verifiesNodes: options.tls !== false,
   }
 }
 

@@ -23,6 +23,7 @@ import { ArgumentError, LookupError } from '../errors.ts'
 import { parseObject } from '../json.ts'
 import { retryAfterPause, startTimeout } from '../timers.ts'
 import { guardedCheck } from '../transport/socket.ts'
+import { loneNodeAddress } from './lone-node.ts'
 
 const MAX_RESPONSE_BYTES = 16_777_216
 
@@ -69,6 +70,8 @@ export interface LookupRequest {
   readonly authSecret: string
   /** For `https://`: `ca`, `cert`, `key` and so on. */
   readonly tls?: TlsOptions | undefined
+  /** Whether connections to nsqd use TLS, which checks the name that they are given. */
+  readonly verifiesNodes?: boolean
   readonly signal?: AbortSignal | undefined
 }
 
@@ -144,8 +147,12 @@ async function queryNodes(
     .filter(isObject)
     .filter((node) => path === '/lookup' || !isTombstoned(node, topic))
   const channels = data?.['channels']
+  const listed = wanted.flatMap(nodeAddress)
+  const isLone = data?.['lone'] === true && listed.length === 1
   return {
-    nodes: wanted.flatMap(nodeAddress),
+    nodes: isLone
+      ? [await loneNodeAddress(url, listed[0]!, wanted[0]!['http_port'], request)]
+      : listed,
     channels: Array.isArray(channels) ? channels : undefined,
   }
 }

@@ -46,6 +46,7 @@ export class PoolNodes {
       timeoutMs: options.lookupdPollTimeoutMs,
       authSecret: options.lookupdAuthorization ? options.authSecret : '',
       tls: options.lookupdTls,
+      verifiesNodes: options.tls !== false,
     }
     this.#poller = new LookupPoller(lookupds, {
       intervalMs: options.lookupdPollIntervalMs,

@@ -41,7 +41,7 @@ export function withLookupDeletes(routes: readonly Route[], gossip: Gossip): Rou
  *
  * @param warnings where to warn that a tombstone was accepted without a secret, if that matters.
  */
-export function lookupRoutes(gossip: Gossip, warnings?: Logger): Route[] {
+export function lookupRoutes(gossip: Gossip, warnings?: Logger, isLone = () => false): Route[] {
   const { directory, tombstones } = gossip
   let hasWarned = false
   const { topic, node, relayed } = paramsOf('POST /topic/tombstone')
@@ -55,7 +55,7 @@ export function lookupRoutes(gossip: Gossip, warnings?: Logger): Route[] {
       return added
     },
   }
-  return [...directoryRoutes(directory, () => gossip.joined), tombstone]
+  return [...directoryRoutes(directory, () => gossip.joined, isLone), tombstone]
 }
 
 function forget({ query }: HttpRequest, gossip: Gossip): void {

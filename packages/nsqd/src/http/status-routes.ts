@@ -11,6 +11,7 @@ import {
   TEXT_TYPE,
 } from '@tsq/daemon'
 
+import { isLone } from '../gossip/lone.ts'
 import { jsonInSteps } from '../stats/long-text.ts'
 import { findRemovedFiles, statsSnapshot } from '../stats/snapshot.ts'
 import { statsText } from '../stats/text.ts'
@@ -97,6 +98,7 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
         peers: peersOf(nsqd),
         ...(nsqd.isDraining && { draining: true }),
         ...(nsqd.gossip === undefined ? {} : { gossip_address: nsqd.gossip.address }),
+        ...(isLone(nsqd) && { lone: true }),
       }),
     },
     statsRoute(nsqd, (request) => !options.httpAuth || grantOf(request)?.mayOperate === true),

@@ -6,7 +6,7 @@ import type { OutboxRelay, OutboxRelayOptions } from './types.ts'
  * Runs the relay of `tsq outbox relay` in this process. Every instance of an application may start one.
  *
  * ```ts
- * const relay = await startOutboxRelay({ postgresUrl: 'postgres://app@db/shop', connection: '127.0.0.1:4161' })
+ * const relay = await startOutboxRelay({ postgresUrl: 'postgres://app@db/shop', connection: '127.0.0.1:4151' })
  * ```
  *
  * @throws for an invalid option, or a wrong port, login, table or privilege. An unreachable database or nsqd is retried.

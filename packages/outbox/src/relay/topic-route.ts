@@ -55,6 +55,8 @@ export class TopicRoute {
   #stoppedAt = new Map<string, number>()
   /** Whether discovery has answered yet. */
   #isSurveyed = false
+  /** Whether the one running node is the whole cluster. The pool then knows best how to reach it. */
+  #isLone = false
   /** False after a survey that has failed or was slow, since no batch should wait for such a survey again. */
   #wasSurveyQuick = true
   /** Infinity during a survey. */
@@ -171,7 +173,7 @@ export class TopicRoute {
     const tcpAddress = this.#running.get(node)
     if (tcpAddress === undefined) return false
     try {
-      await send(this.#context.producerFor(tcpAddress))
+      await send(this.#isLone ? undefined : this.#context.producerFor(tcpAddress))
       return true
     } catch (thrown) {
       const error = thrown as Error
@@ -223,7 +225,9 @@ export class TopicRoute {
     const startMs = now()
     this.#nextSurveyMs = Infinity
     try {
-      const { running, stopped, lacksAccess, isReplicated } = await nodes.survey(this.#topic)
+      const { running, stopped, lacksAccess, isReplicated, isLone } = await nodes.survey(
+        this.#topic,
+      )
       if (!this.#isSurveyed && this.heldRows.length > 0) this.#retryAtMs = 0
       this.#isSurveyed = true
       // The cluster may then have replication, and waiting would never end.
@@ -239,6 +243,7 @@ export class TopicRoute {
       )
         for (const { cleared } of this.#progress.values()) cleared.clear()
       this.#running = new Map(running)
+      this.#isLone = isLone === true
       this.#stoppedAt = new Map(
         Array.from(stopped, ([node, ageMs]) => [node, before.get(node) ?? now() - ageMs]),
       )

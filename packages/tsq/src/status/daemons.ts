@@ -1,9 +1,13 @@
 // The processes of a cluster of `tsq up`.
 
+import { isIP } from 'node:net'
+import path from 'node:path'
+
 import { finding, type Finding } from '@tsq/admin'
 import { getOnce, hostPort } from '@tsq/daemon'
 
 import type { ClusterState } from '../up/cluster.ts'
+import { readState } from '../up/state.ts'
 
 const PING_LIMIT_MS = 2_000
 
@@ -38,6 +42,27 @@ export function serversOf(daemons: readonly Daemon[]): { lookupds: string[]; nsq
     name.startsWith('nsqd-') && http !== undefined ? [hostPort(host, http)] : [],
   )
   return { lookupds: [], nsqds }
+}
+
+/**
+ * The state of the `tsq up` that runs these nodes, whichever folder it has. Undefined if there is none, or if the first
+ * node does not tell its data path or that cannot be read. The caller then says that it found none in its own folder.
+ */
+export async function stateOfSupervisor([node]: readonly string[]): Promise<
+  ClusterState | undefined
+> {
+  if (node === undefined) return undefined
+  try {
+    const url = new URL(`http://${node}/config/data_path`)
+    // The name of a container would be slow to fail.
+    if (isIP(url.hostname.replace(/^\[|\]$/g, '')) === 0 && url.hostname !== 'localhost')
+      return undefined
+    const { status, text } = await getOnce(url.href, PING_LIMIT_MS)
+    const state = status === 200 ? await readState(path.dirname(text)) : undefined
+    return state !== undefined && serversOf(state.daemons).nsqds.includes(node) ? state : undefined
+  } catch {
+    return undefined
+  }
 }
 
 export function daemonFindings(daemons: readonly CheckedDaemon[]): Finding[] {

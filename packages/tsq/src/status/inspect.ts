@@ -15,9 +15,10 @@ import { defineOptions, nsqdTlsOf } from '@tsq/daemon'
 import type { Invocation } from '@tsq/daemon/command'
 
 import { clusterOptions } from '../common/nodes.ts'
+import type { ClusterState } from '../up/cluster.ts'
 import { upOptions } from '../up/options.ts'
 import { readState } from '../up/state.ts'
-import { checkDaemons, daemonFindings, serversOf } from './daemons.ts'
+import { checkDaemons, daemonFindings, serversOf, stateOfSupervisor } from './daemons.ts'
 import { type Report, reportOf } from './report.ts'
 
 const { wholeCluster: _, ...connectionOptions } = clusterOptions
@@ -55,7 +56,13 @@ export function inspector(call: Call, scope: Scope, query = clusterStatus): () =
   return () => inspect(call, scope, query)
 }
 
-async function inspect(call: Call, scope: Scope, query: typeof clusterStatus): Promise<Report> {
+/** @param found the state of a `tsq up` with another folder, which has turned out to be on the default ports. */
+async function inspect(
+  call: Call,
+  scope: Scope,
+  query: typeof clusterStatus,
+  found?: ClusterState,
+): Promise<Report> {
   const { options: given, isGiven } = call
   const { lookupds, data } = given
   const folder = path.resolve(data || upOptions.data.default)
@@ -66,7 +73,7 @@ async function inspect(call: Call, scope: Scope, query: typeof clusterStatus): P
     call.warn(`cannot tell whether "tsq up" runs on ${folder}: ${error.message}`)
     return undefined
   }
-  const state = isAddressed ? undefined : await readState(folder).catch(unreadable)
+  const state = isAddressed ? undefined : (found ?? (await readState(folder).catch(unreadable)))
   const isRemote = state === undefined && lookupds.length + given.nsqds.length > 0
   const nsqds = lookupds.length === 0 || isGiven('nsqds') ? given.nsqds : []
   const daemons = await checkDaemons(state?.daemons ?? [])
@@ -99,6 +106,8 @@ async function inspect(call: Call, scope: Scope, query: typeof clusterStatus): P
     if (isAddressed || isRemote || scope.strict) return report
     // Scripts use the exit code to decide whether to start or restart `tsq up`.
     if (state !== undefined) return { ...report, ok: unhealthy.length === 0 }
+    const elsewhere = await stateOfSupervisor(cluster.nodes.map(({ address }) => address))
+    if (elsewhere !== undefined) return await inspect(call, scope, query, elsewhere)
     const other = finding('NO_CLUSTER', {
       cause: `no cluster runs on ${folder}; this report is of the one on the default ports`,
       advice: 'other',

@@ -49,7 +49,7 @@ export const status = defineVerb({
     'It lists the nodes, NATS and the leaders of partitions, then every problem with its cause and the next step. Without an address or `--data`, it shows the cluster of `tsq up` in this folder, or else the one in `TSQ_CLI_*`, in the connection file or on the default ports of this machine.',
     'The last line starts with `healthy` only if there is no error or warning, every known node has answered, nothing was left unchecked and nothing keeps failing. The line before it has the answer of [`tsq ok-to-stop`](tsq-ok-to-stop.md).',
     'With `--check`, the exit code is 0 if the last line would start with `healthy`, and nothing is printed then, unless you add `--json`. Otherwise it is 1.',
-    'Without `--check`, and with an address on the command line or in `TSQ_CLI_*`, a connection file or `--strict`, the exit code is 1 if there is an error or a warning, and 0 if there are only notices. Otherwise it is 1 unless `tsq up` runs and every process is healthy. A running `tsq up` takes precedence over `TSQ_CLI_*`.',
+    'Without `--check`, and with an address on the command line or in `TSQ_CLI_*`, a connection file or `--strict`, the exit code is 1 if there is an error or a warning, and 0 if there are only notices. Otherwise it is 1 unless `tsq up` runs, in this folder or on the default ports, and every process is healthy. A running `tsq up` takes precedence over `TSQ_CLI_*`.',
   ],
   async run(call) {
     const { check, json, strict, allNotices } = call.options

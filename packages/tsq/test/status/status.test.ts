@@ -4,12 +4,14 @@ import path from 'node:path'
 import { test } from 'node:test'
 
 import type { Clock } from '@tsq/broker'
+import { clusterStatus } from '@tsq/admin'
 import { lockDataPath } from '@tsq/daemon'
 import { runCommand } from '@tsq/daemon/command'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
 import { CapturedIo, Client, findFreePort, TempFolder, until } from '@tsq/testing'
 
 import { commands } from '../../src/commands.ts'
+import { inspector } from '../../src/status/inspect.ts'
 import type { Report } from '../../src/status/report.ts'
 import { stateFile } from '../../src/up/cluster.ts'
 import { upOptions } from '../../src/up/options.ts'
@@ -128,6 +130,29 @@ test('the processes of tsq up decide its exit code, whatever address the environ
     process.chdir(before)
     await lock.release()
   }
+})
+
+test('a tsq up on the default ports counts, whichever folder it has', async (t) => {
+  using folder = new TempFolder('status')
+  mkdirSync(folder.at('nsqd-1'))
+  const nsqd = await startNsqd(t, undefined, { dataPath: folder.at('nsqd-1') })
+  // A test cannot listen on the default ports, so this node stands in for what is found there.
+  const found = { lookupds: [], nsqds: [nsqd.httpAddress] }
+  const options = { lookupds: [], nsqds: [], data: '', nsqdSecretFile: '', nsqdCaFile: '' }
+  const inspect = inspector(
+    { options, isGiven: () => false } as never,
+    { wholeCluster: false, strict: false, maxUnconsumedMs: 0 },
+    (given) => clusterStatus({ ...given, servers: given.servers ?? found }),
+  )
+  const daemons = [{ name: 'nsqd-1', state: 'up', host: '127.0.0.1', http: nsqd.httpPort }]
+  writeFileSync(stateFile(folder.path), JSON.stringify({ pid: process.pid, daemons }))
+  const lock = await lockDataPath(folder.path)
+  const supervised = await inspect()
+  await lock.release()
+  assert.deepEqual([supervised.ok, supervised.daemons.length], [true, 1])
+  const orphaned = await inspect()
+  assert.deepEqual([orphaned.ok, orphaned.findings[0]?.code], [false, 'NO_CLUSTER'])
+  await nsqd.close()
 })
 
 test('without tsq up, an address in the environment counts like a flag', async (t) => {
