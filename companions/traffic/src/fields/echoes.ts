@@ -26,7 +26,7 @@ const MAX_ESCAPE_CHARS = 6
 /** The start of a link's place, which has the link's text. */
 const LINK_TEXT = /(?<=^link ).*?(?= [/?;]|$)/s
 /** These are masked whole already, or kept on purpose. */
-const CREDENTIAL_HEADER = /cookie$|authorization$/i
+const CREDENTIAL_HEADER = /^(?:(?:set-)?cookie|(?:proxy-)?authorization)\s*$/i
 /** A message cannot be read or sent without these. */
 const STRUCTURAL_HEADER =
   /^(?:content-(?:type|length|encoding)|transfer-encoding|connection|host)$/i

@@ -131,6 +131,11 @@ export function isSecretName(name: string): boolean {
   return TOKEN.test(words) || PASSWORD.test(words) || SECRETS.test(words)
 }
 
+/** Whether it names a password or a store of secrets, whose parts can have any names. */
+export function isStoredSecretName(name: string): boolean {
+  return isPasswordName(name) || SECRETS.test(snakeCase(name))
+}
+
 /** Whether it has one of the usual names of secrets, or is a JSON Web Token. */
 export function isSecret(field: Field): boolean {
   const { kind, path, value, type } = field

@@ -36,7 +36,9 @@ import { Fingerprints, isDummyPassword, valueOf } from './fingerprints.ts'
 import { GeneratedWords } from './generated-words.ts'
 import { mentionedSecrets } from './mentioned-secrets.ts'
 import { PasswordInputs } from './password-inputs.ts'
+import { withoutRepeatedCookies } from './repeated-cookies.ts'
 import { type RouteOf, routesWith } from './route.ts'
+import { mayHoldSecretByPath } from './secret-paths.ts'
 import { searchableText, unlocatedSecret } from './unlocated-secrets.ts'
 
 const CREDENTIALS = ['authorization', 'proxy-authorization', 'cookie', 'set-cookie']
@@ -112,12 +114,16 @@ export class Masking {
   /** The names of fields that look like secrets and were kept, and of those that repeat a masked value. */
   readonly #clearNames = new Set<string>()
   readonly #leaks = new Set<string>()
+  /** The headers that have the value of a masked cookie. A second pass does not look for those again. */
+  readonly #cookieHeaders = new Set<string>()
   readonly #keyNames = new Set<string>()
   /** The places that still repeat a masked value, and the fields whose values cannot be searched for. */
   readonly #repeats = new Set<string>()
   readonly #unsearched = new Set<string>()
   /** By a secret's name, the routes whose bodies have it without a masked value. */
   readonly #mentions = new Map<string, Set<string>>()
+  /** The routes whose path names a secret, and that still have readable values. */
+  readonly #secretPaths = new Set<string>()
   /** Set if a flag asks for more than the default masking, which changes no body. */
   readonly #echoes: Echoes | undefined
   /** Those that were masked because they look like secrets. */
@@ -207,7 +213,7 @@ export class Masking {
       'passwords or other secrets are in clear text (--redact-secrets masks them)':
         this.#clearNames,
       'values that are masked elsewhere are in clear text (--redact masks a field)': new Set(
-        [...this.#leaks].filter((name) => !this.#clearNames.has(name)),
+        [...this.#leaks, ...this.#cookieHeaders].filter((name) => !this.#clearNames.has(name)),
       ),
       'values that look generated, and may be credentials, are in clear text (--redact masks a field)':
         new Set([...this.#keyNames].filter((name) => !this.#leaks.has(name))),
@@ -218,6 +224,11 @@ export class Masking {
         ([name, routes]) =>
           `read these bodies before you share them, since they mention "${name}": ${this.#listed(routes)}`,
       ),
+      ...(this.#secretPaths.size > 0
+        ? [
+            `read these exchanges before you share them, since their paths name a secret (--redact masks a field): ${this.#listed(this.#secretPaths)}`,
+          ]
+        : []),
       ...this.repeatWarnings,
       ...this.#redaction.warnings,
       ...[...this.#unusedHeaders].map((name) => `--redact-header=${name} matched no header`),
@@ -227,7 +238,18 @@ export class Masking {
     ]
   }
 
-  apply({ connection, request, response }: Exchange): Exchange {
+  apply(given: Exchange): Exchange {
+    const masked = this.#withoutSecrets(given)
+    const isReported = this.#isStored || this.#echoes !== undefined
+    if (isReported && mayHoldSecretByPath(masked))
+      note(this.#secretPaths, this.#labelOf(masked.request))
+    if (!this.#hasSeenCredentials) return masked
+    return withoutRepeatedCookies(given, masked, (header) => {
+      if (isReported) note(this.#cookieHeaders, header)
+    })
+  }
+
+  #withoutSecrets({ connection, request, response }: Exchange): Exchange {
     this.#hasSeenCredentials = false
     this.#echoes?.beginExchange(!this.needsSecondPass)
     const route = this.#redaction.isEmpty ? '' : this.#routeOf(request)
@@ -480,7 +502,8 @@ export class Masking {
     if (this.#echoes === undefined) return
     const { kind, name, place } = field
     // Other cookies hold such things as a language or a user's name.
-    if (kind === 'cookie' && !isSecretName(name) && !/sess/i.test(name)) return
+    const isSession = isSecretName(name) || /sess/i.test(name) || looksGenerated(valueOf(field))
+    if (kind === 'cookie' && !isSession) return
     this.#searchFor(valueOf(field), name, isNamed || isPassword(field))
     if (kind === 'header' && / basic$/i.test(place)) {
       const login = Buffer.from(field.value, 'base64').toString()

@@ -455,3 +455,41 @@ test('a value from XML, or from a body that is masked entirely, is masked where 
     assert.doesNotMatch(mask({ redactsSecrets: true }, given).text, /SECRET|fingerprints/)
   }
 })
+
+test('a route is named if only its path says that a value is a secret', () => {
+  const secret = json({ value: 'Winter-9931' })
+  for (const [request, sides, isNamed] of [
+    ['PUT /users/7/password', { request: secret }, true],
+    ['PUT /users/7/password?new=Winter-9931', {}, true],
+    [
+      'POST /change-password',
+      { request: json({ password: 'Otter-77', next: 'Winter-9931' }) },
+      true,
+    ],
+    ['PUT /settings/api_key.json', { request: typed('text/plain', 'Winter-9931') }, true],
+    ['GET /v1/secret/data/db', { response: secret }, true],
+    ['PUT /users/7/password', { request: json({ password: 'Winter-9931' }) }, false],
+    ['POST /oauth/token', { request: json({ user: 'anna', password: 'Winter-9931' }) }, false],
+    ['GET /auth/profile', { response: secret }, false],
+  ] as const) {
+    const { report } = mask({ redactsSecrets: true }, exchange(request, 0, sides))
+    assert.equal(/paths name a secret.*: [A-Z]+ \//.test(report), isNamed, request)
+  }
+})
+
+test('a masked cookie or token is masked in every header of its exchange', () => {
+  const session = 'Qm7xT2vLp9RkW4sZc8NdY3hF.b1KwAg'
+  const uuid = '0b7c1d52-66a3-4f0e-9a51-3c2d8e7f1a90'
+  for (const [options, value, repeated] of [
+    [{}, session, ['X-Set-Cookie', `comment-7=${session}; Path=/`]],
+    [{}, uuid, ['X-Debug', `sent comment-7=${uuid}`]],
+    [{ redactsSecrets: true }, session, ['X-Set-Cookie', `comment-7=${session}; Path=/`]],
+    [{ redactsSecrets: true }, session, ['X-Old-Cookie', session]],
+  ] as const) {
+    const response = json(1, ['Set-Cookie', `comment-7=${value}; Path=/`], [...repeated])
+    const { text } = mask(options, exchange('POST /new', 0, { response }))
+    assert.ok(!text.includes(value), text)
+  }
+  const request = json(1, ['Cookie', `cart=${uuid}`], ['X-Cart', uuid])
+  assert.match(mask({}, exchange('GET /', 0, { request })).report, /masked elsewhere.*: x-cart/)
+})

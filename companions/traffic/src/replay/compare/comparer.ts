@@ -79,7 +79,7 @@ export class Comparer {
   readonly #hasAllHeaders: boolean
   /** Those of `--compare-header` that no response has had. */
   readonly #unseenHeaders: Set<string>
-  readonly #bodies: CompareOptions['comparedBodies']
+  readonly bodies: CompareOptions['comparedBodies']
   readonly #hasBaseline: boolean
 
   constructor(options: CompareOptions, concealer = new Concealer()) {
@@ -89,7 +89,7 @@ export class Comparer {
     this.#headers = new Set(['content-type', ...this.#unseenHeaders])
     this.#hasBaseline = Boolean(options.baseline)
     const byDefault = this.#hasBaseline ? 'all' : 'json'
-    this.#bodies = options.comparedBodies === 'auto' ? byDefault : options.comparedBodies
+    this.bodies = options.comparedBodies === 'auto' ? byDefault : options.comparedBodies
     this.ignored = new IgnoredPaths(options.ignoredPaths, options.absentPaths)
     this.concealer = concealer
   }
@@ -242,7 +242,7 @@ export class Comparer {
       this.omissions.note(`bodies not compared because ${why}`)
       return []
     }
-    if (this.#bodies === 'none')
+    if (this.bodies === 'none')
       return response.body.length > 0 ? skip('of --compare-bodies=none') : []
     const type = headerOf(response.headers, 'content-type') ?? ''
     const isCut = response.flaw !== undefined
@@ -265,7 +265,7 @@ export class Comparer {
     const format = formatOf(recorded, type)
     const expected = format && documentsIn(recorded, format, isCut)
     if (expected === undefined) {
-      if (this.#bodies === 'all' || (recorded.length === 0 && /json/i.test(type)))
+      if (this.bodies === 'all' || (recorded.length === 0 && /json/i.test(type)))
         return this.#inText(sides)
       const kind =
         /^(?:text\/(?:html|plain|css|javascript|xml|csv)|application\/(?:xml|javascript|pdf)|image)/i.exec(
@@ -467,8 +467,8 @@ export class Comparer {
     }
     const isCompared = place.startsWith('header ')
       ? isInLocation || (kind === 'header' && this.comparesHeader(name))
-      : this.#bodies === 'all' ||
-        (this.#bodies === 'json' && /^(?:(?:line|event) \d+ )?\$/.test(place))
+      : this.bodies === 'all' ||
+        (this.bodies === 'json' && /^(?:(?:line|event) \d+ )?\$/.test(place))
     if (!isCompared) return []
     const inJson = kind === 'json' ? field.path : (field.within ?? [])
     const path = place.startsWith('event ') ? ['data', ...inJson] : inJson

@@ -53,6 +53,19 @@ export function pageDifferences(recorded: string, replayed: string): PageDiffere
   return found
 }
 
+/** In the order of the page. @throws {RangeError} as {@link pageDifferences} does */
+export function elementsOf(html: string): Element[] {
+  const found: Element[] = []
+  const visit = ({ children }: Node): void => {
+    for (const child of children) {
+      if (child.name !== TEXT) found.push(child)
+      visit(child)
+    }
+  }
+  visit(treeOf(html, new Map()))
+  return found
+}
+
 function compareNodes(one: Node, other: Node, found: PageDifference[]): void {
   if (one.content === other.content) return
   if (one.name === TEXT) {

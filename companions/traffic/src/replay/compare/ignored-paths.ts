@@ -67,7 +67,10 @@ export class IgnoredPaths {
     return this.#covers(rules, route, path, isAbsent)
   }
 
-  coversInPage(route: string, { element, attribute, selector }: PageDifference): boolean {
+  coversInPage(
+    route: string,
+    { element, attribute, selector }: Pick<PageDifference, 'element' | 'attribute' | 'selector'>,
+  ): boolean {
     if (this.#rules.length === 0) return false
     return (
       namesOf(element).some((name) => this.coversOutsideBody(route, ['html', name])) ||

@@ -83,7 +83,7 @@ export const httpReplayOptions = defineOptions({
   setFields: textList({
     flag: 'set-field',
     group: HTTP,
-    doc: 'replace a field wherever a form, a query or a JSON body has it, such as password=test, or a masked value in XML. It takes the paths of --ignore',
+    doc: 'replace a field wherever a form, a query or a JSON body has it, such as password=test, or a masked value in XML. It takes the paths of --ignore; $.password is only the top-level field',
     check: problemIn(parseSetting),
   }),
   host: text({

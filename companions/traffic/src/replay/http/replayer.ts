@@ -92,6 +92,7 @@ export class HttpReplayer {
         planner.supplied.logins,
         this.#baselines,
         this.#comparison,
+        options.speed,
       )
     const streams: StreamHandlers = {
       onProgress: (job, reply) => {
@@ -170,6 +171,7 @@ export class HttpReplayer {
     } finally {
       while (this.open > 0) await this.#nextResult()
       results.settle()
+      results.divergence?.settle()
       results.tookMs = performance.now() - beganMs
       this.#close()
     }

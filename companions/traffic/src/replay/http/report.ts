@@ -234,10 +234,11 @@ function summaryLines({ planner, results, isTimed }: Outcome): string[] {
   const skipped = results.acceptsUnreplayable
     ? results.unreplayableCount
     : results.notReplayableCount
+  const lacking = results.divergence?.count ?? 0
   return [
     ...lines,
     ...[...omissions.counts].map(([what, count]) => `${safe(what)}: ${whole(count)}`),
     ...notes.map((line) => safe(line)),
-    `${counted(compared - skipped, 'response')} compared, ${whole(total.differing)} different${skipped > 0 ? `, ${whole(skipped)} not replayable` : ''}`,
+    `${counted(compared - skipped, 'response')} compared, ${whole(total.differing)} different${skipped > 0 ? `, ${whole(skipped)} not replayable` : ''}${lacking > 0 ? `, ${whole(lacking)} with parts not compared` : ''}`,
   ]
 }

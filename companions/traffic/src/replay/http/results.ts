@@ -4,6 +4,7 @@ import { detached } from '../../fields/recent-map.ts'
 import { latencyOf, pathAndQueryOf, readable } from '../../http/exchange.ts'
 import { Durations } from '../../measure/durations.ts'
 import { Coverage } from '../baseline/coverage.ts'
+import { Divergence } from '../baseline/divergence.ts'
 import type { Noise } from '../baseline/noise.ts'
 import type { Comparer } from '../compare/comparer.ts'
 import type { Difference } from '../compare/difference.ts'
@@ -64,6 +65,8 @@ export class Results {
   readonly correlation: CorrelationTally | undefined
   /** Set with `--baseline`. */
   readonly noise: Noise | undefined
+  /** Set with `--baseline`. */
+  readonly divergence: Divergence | undefined
   baselineFailures = 0
   /** Requests of sessions that began before the recording, by their credential. */
   readonly notReplayable = new Map<string, number>()
@@ -101,6 +104,8 @@ export class Results {
     this.correlation = correlation
     this.#hasSeveralTargets = hasSeveralTargets
     this.comparer = comparer
+    if (comparer !== undefined && noise !== undefined)
+      this.divergence = new Divergence(comparer, (advice) => this.advise(advice))
   }
 
   /** Those with differences first, and then the busiest. */

@@ -21,6 +21,8 @@ const MIN_SECRET_CHARS = 4
 
 interface Setting extends PathRule {
   readonly value: string
+  /** Whether it is one name, which also matches at any depth of JSON. `$.password` does not. */
+  readonly isName: boolean
   isUsed: boolean
 }
 
@@ -29,7 +31,10 @@ export function parseSetting(given: string): Setting[] {
   const [, path = '', value = ''] = /^([^=]+)=(.*)$/s.exec(given) ?? []
   const rules = parseRules(path)
   if (rules === undefined) throw new Error('must have the form path=value, such as password=test')
-  return rules.map((rule) => ({ ...rule, value, isUsed: false }))
+  return rules.map((rule) => {
+    const isName = rule.text.split(' ').at(-1) === rule.pattern[0]
+    return { ...rule, value, isName, isUsed: false }
+  })
 }
 
 export class SuppliedFields {
@@ -79,7 +84,7 @@ export class SuppliedFields {
 
   supplies(field: Field, route: string): boolean {
     if (!isParameter(field)) return false
-    if (this.#settings.some((one) => isAt(one, field, route))) return true
+    if (this.#settingFor(field, route) !== undefined) return true
     return field.value === MASK && this.#accounts.some((one) => valueIn(one, field) !== undefined)
   }
 
@@ -94,7 +99,7 @@ export class SuppliedFields {
     const supplied = (field: Field): string | undefined => {
       if (!isParameter(field)) return undefined
       if (wasRefused?.(field) === true && this.supplies(field, route)) return REFUSED
-      const setting = this.#settings.findLast((one) => isAt(one, field, route))
+      const setting = this.#settingFor(field, route)
       if (field.value === MASK) {
         accounts ??= this.#accountsOf(exchange.request)
         const value = accounts
@@ -111,10 +116,20 @@ export class SuppliedFields {
       : []
     const passwords = this.#signUps.passwordsFor(exchange, fields, supplied)
     return editMessage(this.logins.apply(exchange, request), (field) => {
-      const isChosen = this.#settings.some((one) => one.route === route && isAt(one, field, route))
+      const isChosen = this.#settings.some(
+        (one) => one.route === route && (isAt(one, field, route) || hasNameOf(one, field, route)),
+      )
       if (isChosen || field.value !== MASK) return supplied(field)
       return passwords.get(field.place) ?? supplied(field)
     })
+  }
+
+  /** A setting that spells out the field's path wins over one with its name alone. */
+  #settingFor(field: Field, route: string): Setting | undefined {
+    return (
+      this.#settings.findLast((one) => isAt(one, field, route)) ??
+      this.#settings.findLast((one) => hasNameOf(one, field, route))
+    )
   }
 
   /** Those that agree with the request's unmasked fields, such as its user name. The best match is first. */
@@ -150,6 +165,16 @@ function isAt({ text, route: only, pattern }: Setting, field: Field, route: stri
   if ((only ?? route) !== route) return false
   if (kind !== 'json' && (text === name || text === nameOf(path))) return true
   return covers(pattern, path, true)
+}
+
+function hasNameOf(
+  { isName, route: only, pattern }: Setting,
+  field: Field,
+  route: string,
+): boolean {
+  const { type, name, path } = field
+  if (!isName || type === 'other' || (only ?? route) !== route) return false
+  return pattern[0] === name || pattern[0] === nameOf(path)
 }
 
 type NamedValue = Pick<Field, 'name' | 'path' | 'value'>

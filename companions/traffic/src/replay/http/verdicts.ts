@@ -21,6 +21,7 @@ export class Verdicts {
   readonly #logins: SuppliedLogins
   readonly #baselines: readonly string[]
   readonly #comparison: BaselineComparison | undefined
+  readonly #speed: number
   /** The requests that a baseline or a target has yet to finish. */
   readonly #waiting = new Map<Plan, Answer[]>()
 
@@ -30,7 +31,9 @@ export class Verdicts {
     logins: SuppliedLogins,
     baselines: readonly string[],
     comparison: BaselineComparison | undefined,
+    speed: number,
   ) {
+    this.#speed = speed
     this.#results = results
     this.#logins = logins
     this.#baselines = baselines
@@ -56,6 +59,26 @@ export class Verdicts {
       if (one.result.kind !== 'answered') this.#results.addBaselineFailure(one.result)
     const found = this.#comparison.compare(plan, baselines, targets)
     for (const [i, one] of targets.entries()) this.#decideByBaseline(one, baselines[0]!, found[i])
+    this.#compareWithRecording(baselines[0]!)
+  }
+
+  /** A baseline that fails outright is reported as such, so this looks only at one that seems to succeed. */
+  #compareWithRecording(baseline: Answer): void {
+    const { job, result, site } = baseline
+    const { concealer } = this.#results.comparer!
+    if (result.kind !== 'answered' || result.reply.status >= 400) return
+    if (failureOf(job.plan.exchange, result.reply, site, concealer) !== undefined) return
+    this.#results.divergence!.add(job.plan, result.reply, () => {
+      const advice = [...maskingAdvice(job), ...adviceFor(baseline)]
+      if (advice.length > 0) return advice
+      if (!job.plan.isWriting && this.#speed > 1)
+        return ['--speed=1, since the baseline may need as much time as the recorded server']
+      if (job.step === undefined)
+        return ['--correlate, since the baseline may generate other values than the recorded ones']
+      return [
+        '--link for a value that the requests repeat, a newer snapshot, or --ignore for what the baseline lacks',
+      ]
+    })
   }
 
   #decideByRecording(answer: Answer, pair: (() => Pairing) | undefined): void {

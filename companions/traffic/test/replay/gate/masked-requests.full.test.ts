@@ -110,7 +110,8 @@ test('a value is masked before the field that shows it to be a secret, and is st
   const { code, all } = await gate(lines, (server) => (url, response) => {
     const own = `abcdef123456789${server}`
     const isRefused = url === '/me' && response.req.headers.authorization !== `Token ${own}`
-    send(response, url === '/login' ? { key: own } : {}, isRefused ? 401 : 200)
+    const data = url === '/rows' ? [['anna', 'test']] : { password: 'test' }
+    send(response, url === '/login' ? { key: own } : data, isRefused ? 401 : 200)
   })
   assert.equal(code, 0, all)
 })

@@ -144,3 +144,17 @@ test('with a baseline, overlapping reads are sent one at a time', async () => {
   )
   assert.deepEqual([target.seen.length, target.seen.at(-1)], [3, 'GET /b'])
 })
+
+test('--set-field with one name replaces that field at any depth', async () => {
+  const request = json({ password: 'a', user: { password: 'b' }, all: [{ password: 'c' }] })
+  for (const [flags, expected] of [
+    [['password=x'], 'xxx'],
+    [['$.password=x'], 'xbc'],
+    [['user.password=y', 'password=x'], 'xyx'],
+  ] as const) {
+    using target = await serve()
+    const lines = [line('POST /', 0, { request })]
+    await replay(lines, target.to, ...flags.map((flag) => `--set-field=${flag}`))
+    assert.equal(target.seen[0]!.match(/(?<="password":")\w/g)!.join(''), expected)
+  }
+})
