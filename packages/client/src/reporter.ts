@@ -4,6 +4,9 @@ import { asError } from '@tsq/protocol'
 
 import { silentLogger, type Logger } from './logger.ts'
 
+/** The event for a failure that `error` has reported already. `Queue` and the outbox relay use it to follow a node to another port. */
+const STILL_FAILING = Symbol.for('tsq.stillFailing')
+
 /**
  * Calls a client's listeners and logger, so that nothing they throw reaches the client.
  *
@@ -49,6 +52,12 @@ export class Reporter<Events extends Record<keyof Events, unknown[]>> {
   /** Reports a failure in the background: as an `error` event, else as a warning. */
   error(error: Error): void {
     if (!this.#emit('error', [error])) this.warn('error', error.message)
+  }
+
+  /** Reports a failure to connect. @param isRepeated see `Outage`. */
+  connectFailed(error: Error, isRepeated: boolean): void {
+    if (isRepeated) this.#emitter.emit(STILL_FAILING, error)
+    else this.error(error)
   }
 
   /** @param event the event that reports every such failure. */

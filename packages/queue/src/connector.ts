@@ -1,4 +1,4 @@
-import { setMaxListeners } from 'node:events'
+import { type EventEmitter, setMaxListeners } from 'node:events'
 
 import {
   ArgumentError,
@@ -57,6 +57,8 @@ const UNDECLARED: ReadonlySet<string> = new Set<HttpErrorCode>([
   'INVALID_ARG_PUBLISH_ID',
   'INVALID_DEFER',
 ])
+/** The client's event for a failure to connect that `error` has reported already. */
+const STILL_FAILING = Symbol.for('tsq.stillFailing')
 
 /** A setting that is turned on by the first job that needs it, since it has a cost. */
 export type OnDemandSetting = 'priorities' | 'message_retries'
@@ -358,13 +360,16 @@ export class QueueConnector {
    */
   watch(client: Producer | ProducerPool | Consumer, subscribes = false): void {
     const seen = new Set<string>()
+    const follow = (error: NsqError): void => {
+      this.#recheck?.((nsqd) => this.#moveTo(nsqd))
+      if (client instanceof Consumer) this.#followNode(client, error.address)
+    }
+    ;(client as EventEmitter).on(STILL_FAILING, follow)
     ;(client as Producer).on('error', (error) => {
       const isLost = error instanceof ServerError && error.serverCode === 'E_UNDECLARED'
       if (isLost) this.#on('doubt')
       else this.#events.onError(error)
-      if (!(error instanceof NsqError) || error instanceof ServerError) return
-      this.#recheck?.((nsqd) => this.#moveTo(nsqd))
-      if (client instanceof Consumer) this.#followNode(client, error.address)
+      if (error instanceof NsqError && !(error instanceof ServerError)) follow(error)
     })
     ;(client as Producer).on('connect', (address) => {
       const isFirst = !seen.has(address)
@@ -423,6 +428,7 @@ export class QueueConnector {
 
   /** Declares the queue, and retries until that succeeds or the queue is closed. */
   async #keepDeclaring(): Promise<void> {
+    let reported: string | undefined
     for (let retries = 0; needsAttempt(this.#state);) {
       this.#on('start')
       try {
@@ -432,7 +438,9 @@ export class QueueConnector {
         if (this.#state === 'closed') return
         const error = (this.#problem = withOptionNames(asError(thrown), this.#options))
         this.#on(isTemporary(error) ? 'fail' : 'refuse')
-        this.#events.onError(error)
+        // An absent node fails every attempt alike.
+        if (!isTemporary(error) || error.message !== reported) this.#events.onError(error)
+        reported = error.message
         if (this.#state === 'refused') for (const waiter of this.#waiters) waiter.reject(error)
         await this.#pause(isTemporary(error) ? backoffMs(BACKOFF, retries++) : REFUSED_PAUSE_MS)
       }

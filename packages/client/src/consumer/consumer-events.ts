@@ -15,6 +15,7 @@ export type ConsumerEvents = {
   /**
    * A background failure: of a connection, a lookup, a FIN, REQ or TOUCH, or a listener. Never
    * thrown. Without a listener or a `logger`, the first one is printed on standard error.
+   * A server that stays unreachable is reported once, and again if it fails in another way.
    */
   error: [error: Error]
   /**

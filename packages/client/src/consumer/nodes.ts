@@ -6,6 +6,7 @@ import { asError } from '@tsq/protocol'
 
 import { parseAddress, type Address } from '../connection/address.ts'
 import { reconnectDelayMs, type ReconnectLimits } from '../backoff.ts'
+import { Outage } from '../outage.ts'
 
 /** The longest wait before a reconnect that may still save a lease. */
 const URGENT_RETRY_MS = 500
@@ -18,7 +19,7 @@ export interface NodeConnection {
 export interface NodesSettings<C extends NodeConnection> extends ReconnectLimits {
   /** Connects and subscribes. {@link Nodes.onClosed} must be called when the connection closes. */
   connect(address: Address, signal: AbortSignal): Promise<C>
-  onConnectFailed(address: Address, error: Error): void
+  onConnectFailed(address: Address, error: Error, isRepeated: boolean): void
   /** A discovered node disconnected, so nsqlookupd should be polled again. */
   onDiscoveredNodeLost(): void
   /** Whether leases need a connection to this node, and how soon. */
@@ -30,6 +31,7 @@ interface Node<C> {
   isConfigured: boolean
   connection: C | undefined
   failures: number
+  readonly outage: Outage
   retryTimer: NodeJS.Timeout | undefined
 }
 
@@ -142,6 +144,7 @@ export class Nodes<C extends NodeConnection> {
       isConfigured,
       connection: undefined,
       failures: 0,
+      outage: new Outage(),
       retryTimer: undefined,
     }
     this.#nodes.set(address.key, node)
@@ -154,13 +157,16 @@ export class Nodes<C extends NodeConnection> {
       const connection = await this.#settings.connect(node.address, signal)
       node.connection = connection
       node.failures = 0
+      node.outage.end()
       // It was removed while it connected.
       if (!this.#isWanted(node)) connection.drain()
     } catch (error) {
       node.failures++
       // That a node which only leases need is gone is no news.
-      if (!signal.aborted && this.#isListed(node))
-        this.#settings.onConnectFailed(node.address, asError(error))
+      if (!signal.aborted && this.#isListed(node)) {
+        const failure = asError(error)
+        this.#settings.onConnectFailed(node.address, failure, node.outage.repeats(failure))
+      }
       this.#retryLater(node)
       throw error
     }

@@ -236,7 +236,8 @@ export class Subscriptions {
           for (const readiness of this.#waiting) readiness.onError(asError(error))
           throw error
         }),
-      onConnectFailed: (_address, error) => this.#reporter.error(error),
+      onConnectFailed: (_address, error, isRepeated) =>
+        this.#reporter.connectFailed(error, isRepeated),
       needOf: (address) => this.#holder?.needOf(address) ?? 'none',
       onDiscoveredNodeLost: () => this.poller.pollAfterLoss(),
     })

@@ -3,6 +3,7 @@
 import { asError } from '@tsq/protocol'
 
 import { WrongLookupdError } from '../connection/wrong-port.ts'
+import { Outage } from '../outage.ts'
 import { type LookupTarget, UnknownTopicError } from './lookup.ts'
 import { LookupNames, type Resolve } from './lookup-names.ts'
 
@@ -19,7 +20,7 @@ export interface PollerSettings {
   lookUp(lookupd: LookupTarget, signal: AbortSignal): Promise<string[]>
   /** Called with the addresses that any of them lists, without duplicates. */
   onNodes(addresses: string[]): void
-  /** Called for every failure but an unknown topic. */
+  /** Called for a failure, unless it is an unknown topic or has lasted since the previous poll. */
   onError(error: Error): void
   /** Resolves nsqlookupd host names; the system resolver by default. */
   readonly resolve?: Resolve
@@ -34,6 +35,8 @@ export class LookupPoller {
    * unreachable.
    */
   readonly #responses = new Map<string, Map<string, string[]>>()
+  /** Of the nsqlookupds that have failed in the last poll, by URL and then by IP address. */
+  readonly #outages = new Map<string, Map<string, Outage>>()
   readonly #names: LookupNames
   readonly #lookupds = new Map<string, URL>()
   readonly #aborter = new AbortController()
@@ -88,6 +91,7 @@ export class LookupPoller {
   /** @returns whether it was there. */
   remove(lookupd: URL): boolean {
     this.#responses.delete(lookupd.href)
+    this.#outages.delete(lookupd.href)
     return this.#lookupds.delete(lookupd.href)
   }
 
@@ -164,9 +168,28 @@ export class LookupPoller {
       if (known !== undefined) responses.set(ip, known)
     }
     const failures = await Promise.all(targets.map((target) => this.#queryOne(target, responses)))
+    this.#report(lookupd, targets, failures)
     if (before === undefined || responses.size > 0 || failures.includes(undefined)) return failures
     if (this.#responses.get(lookupd.href) === responses) this.#responses.set(lookupd.href, before)
     return failures
+  }
+
+  #report(
+    lookupd: URL,
+    targets: readonly LookupTarget[],
+    failures: readonly (Error | undefined)[],
+  ): void {
+    if (this.#aborter.signal.aborted) return
+    const before = this.#outages.get(lookupd.href)
+    const outages = new Map<string, Outage>()
+    if (this.#lookupds.has(lookupd.href)) this.#outages.set(lookupd.href, outages)
+    for (const [i, { ip = '' }] of targets.entries()) {
+      const error = failures[i]
+      if (error === undefined) continue
+      const outage = before?.get(ip) ?? new Outage()
+      outages.set(ip, outage)
+      if (!outage.repeats(error)) this.#settings.onError(error)
+    }
   }
 
   /** @returns why it has failed; undefined if it responded, even that it does not know the topic. */
@@ -180,12 +203,10 @@ export class LookupPoller {
       return undefined
     } catch (thrown) {
       const error = asError(thrown)
-      if (this.#aborter.signal.aborted) return error
-      if (error instanceof UnknownTopicError) {
+      if (!this.#aborter.signal.aborted && error instanceof UnknownTopicError) {
         responses.delete(ip)
         return undefined
       }
-      this.#settings.onError(error)
       return error
     }
   }

@@ -11,6 +11,7 @@ import { Connection } from '../connection/connection.ts'
 import { WrongPortError } from '../connection/wrong-port.ts'
 import { disconnectChannel } from '../diagnostics.ts'
 import type { NsqError } from '../errors.ts'
+import { Outage } from '../outage.ts'
 import type { Reporter } from '../reporter.ts'
 import { startTimeout, type Ticker } from '../timers.ts'
 import { Pipeline, type CloseReason } from './pipeline.ts'
@@ -50,6 +51,7 @@ export class Link {
   readonly #aborter = new AbortController()
   /** Failed attempts since the last connection. */
   #failures = 0
+  readonly #outage = new Outage()
   #checkedAt = 0
   #grace: Ticker | undefined
   #retryTimer: NodeJS.Timeout | undefined
@@ -142,6 +144,7 @@ export class Link {
     const host = this.#host
     const wasDown = this.#failures > 0
     this.#failures = 0
+    this.#outage.end()
     this.wrongPort = undefined
     this.#endGrace()
     this.state = 'connected'
@@ -173,7 +176,7 @@ export class Link {
     this.#endGrace()
     this.#retryAfter(reconnectDelayMs(this.#failures - 1, this.#host.options))
     this.#host.onChange(this, { kind: 'connectFailed', error })
-    this.#host.reporter.error(error)
+    this.#host.reporter.connectFailed(error, this.#outage.repeats(error))
   }
 
   #onDisconnected(error: NsqError | undefined, reason: CloseReason): void {

@@ -13,7 +13,8 @@ export type ProducerEvents = {
   disconnect: [address: string, error: NsqError | undefined]
   /**
    * Something failed in the background. Never thrown. Without a listener or a `logger`, the first
-   * one is printed on standard error.
+   * one is printed on standard error. A server that stays unreachable is reported once, and again if
+   * it fails in another way.
    */
   error: [error: Error]
 }

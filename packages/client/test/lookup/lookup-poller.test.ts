@@ -104,7 +104,7 @@ void test('a failing nsqlookupd keeps its previous result', async () => {
   await poller.poll()
   const all = ['a:1', 'b:1', 'c:1']
   assert.deepEqual(results, [all, all, all])
-  assert.equal(errors.length, 4)
+  assert.equal(errors.length, 2)
   responses['10.0.0.1'] = unknownTopic()
   await poller.poll()
   assert.deepEqual(results.at(-1), ['b:1', 'c:1'], 'a 404 removes its nodes')

@@ -1,5 +1,6 @@
 // Where a relay in the application's process publishes to: the servers that its options name.
 
+import type { EventEmitter } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { type ConnectedServers, type RemoteConnection, serversAt } from '@tsq/admin'
@@ -14,6 +15,8 @@ import type { EmbeddedBroker, OutboxRelayOptions } from './types.ts'
 
 /** The pause between attempts to find out what is behind a `connection`. */
 const RETRY_MS = 1_000
+/** The client's event for a failure to connect that `error` has reported already. */
+const STILL_FAILING = Symbol.for('tsq.stillFailing')
 
 export class Destination {
   /** These two are replaced once the servers behind a `connection` have responded. */
@@ -111,11 +114,11 @@ export class Destination {
     const pool = new ProducerPool(options)
     this.#use(pool, admin)
     this.servers = routerServersOf(pool, options)
-    pool.on('error', () =>
+    const follow = (): void =>
       recheck?.((to) => {
         if (!this.#closing.signal.aborted) pool.moveTo(to)
-      }),
-    )
+      })
+    ;(pool as EventEmitter).on('error', follow).on(STILL_FAILING, follow)
   }
 
   #use(producer: Producer | ProducerPool, admin: AdminOptions | undefined): void {
