@@ -429,6 +429,7 @@ export const FINDINGS = {
     advice: {
       consumers:
         'Start or add consumers, or lift a pause or rate. If it may wait longer: tsq {kind} set {target} alert_after=<duration>',
+      dead: 'Return or drop them with "tsq dead". If they may wait longer: tsq channel set {target} alert_after=<duration>',
     },
   },
   FALLING_BEHIND: {

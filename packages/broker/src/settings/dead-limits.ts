@@ -4,7 +4,10 @@
 import type { ChannelValues } from './table.ts'
 import { MAX_KEPT } from './values/keep-finished.ts'
 
-export type DeadLimits = Pick<ChannelValues, 'maxDead' | 'keepDeadForMs' | 'droppedTo'>
+export type DeadLimits = Pick<ChannelValues, 'maxDead' | 'keepDeadForMs' | 'droppedTo'> & {
+  /** The channel's `alert_after`, if that is a duration. Only monitoring reads it. */
+  readonly alertAfterMs?: number | undefined
+}
 
 export const NO_DEAD_LIMITS: DeadLimits = { maxDead: Infinity, keepDeadForMs: 0 }
 

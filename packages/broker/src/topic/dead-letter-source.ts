@@ -39,9 +39,10 @@ function deadLimitsOf(
   topic: Topic,
   { name, settings }: Pick<Channel, 'name' | 'settings'>,
 ): DeadLimits {
-  const { maxDead, keepDeadForMs, keepFinished } = settings
+  const { maxDead, keepDeadForMs, keepFinished, alertAfterMs: waitMs } = settings
   const droppedTo = keepFinished === 'off' ? undefined : recordTopicName(topic.name, name)
-  return { maxDead, keepDeadForMs, droppedTo }
+  const alertAfterMs = waitMs === 'unset' || waitMs === Infinity ? undefined : waitMs
+  return { maxDead, keepDeadForMs, droppedTo, alertAfterMs }
 }
 
 /**

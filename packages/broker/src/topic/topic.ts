@@ -336,11 +336,12 @@ export class Topic implements PartSet, PartOwner, Publisher {
   }
 
   /** For a dead-letter topic: applies the limits of the channel that its messages come from. */
-  limitDeadLetters({ maxDead, keepDeadForMs, droppedTo }: DeadLimits): void {
+  limitDeadLetters(limits: DeadLimits): void {
+    const { maxDead, keepDeadForMs, droppedTo } = limits
     const before = this.settings.deadLimits
+    this.settings.deadLimits = limits
     const isSame = maxDead === before.maxDead && keepDeadForMs === before.keepDeadForMs
     if (this.isExiting || (isSame && droppedTo === before.droppedTo)) return
-    this.settings.deadLimits = { maxDead, keepDeadForMs, droppedTo }
     this.channels.get(KEPT)?.apply(this.settings.forChannel(KEPT))
     this.#forEachPart((part) => part.applyTtl())
   }

@@ -19,7 +19,9 @@ export class Waits {
   readonly #backlogs = new WeakMap<ChannelLog | TopicPart, Backlog>()
 
   sample(topic: Topic, wallMs: number): WaitSnapshot[] {
-    if (!topic.settings.mentions('alert_after')) return []
+    const { settings } = topic
+    if (!settings.mentions('alert_after') && settings.deadLimits.alertAfterMs === undefined)
+      return []
     // A topic without channels is judged as its first channel would be.
     const channels = topic.channels.size === 0 ? [undefined] : [...topic.channels.values()]
     return channels.flatMap((channel): WaitSnapshot[] => {
@@ -49,7 +51,9 @@ function limitOf({ name, settings }: Topic, channel: Channel | undefined): numbe
   const isKept = channel.name === KEPT && isKeptTopic(name)
   const isWatching = isEphemeralName(channel.name) && !isEphemeralName(name)
   if (limitMs === Infinity || !(isKept || isWatching)) return limitMs
-  return settings.originOf('alert_after', channel.name).scope === 'channel' ? limitMs : 'unset'
+  if (settings.originOf('alert_after', channel.name).scope === 'channel') return limitMs
+  // Dead letters may wait as long as the messages of the channel in which they failed.
+  return (isKept ? settings.deadLimits.alertAfterMs : undefined) ?? 'unset'
 }
 
 /** The sequence number of the oldest message that waits in the channel, or in its paused topic. */

@@ -119,6 +119,49 @@ for (const [id, settings] of [
   })
 }
 
+/** A node on which a message of channel c has just become a dead letter. */
+function withDeadLetter(settings: object): Node {
+  const node = monitored({ max_attempts: 1, ...settings })
+  const consumer = node.broker.consume()
+  node.broker.pub('m')
+  consumer.requeue(consumer.newest, 0)
+  node.pass(1)
+  return node
+}
+
+test("dead letters follow their channel's alert_after, unless that is never", () => {
+  const node = withDeadLetter({})
+  node.pass(120)
+  assert.deepEqual(wrong(node), [])
+  for (const [value, expected] of [
+    ['1m', ['BACKLOG_OVERDUE']],
+    ['1h', []],
+    ['never', []],
+    ['1m', ['BACKLOG_OVERDUE']],
+    [null, []],
+  ] as const) {
+    node.broker.t.changeSettings({ alert_after: value }, 'c' as ChannelName)
+    node.pass(10)
+    assert.deepEqual(wrong(node), expected, String(value))
+    assert.match(node.status(), /DEAD_LETTERS/)
+  }
+})
+
+testAdvice('BACKLOG_OVERDUE.dead', async (follow) => {
+  const node = withDeadLetter({ alert_after: '1m' })
+  node.pass(40)
+  assert.deepEqual(wrong(node), [])
+  node.pass(40)
+  assert.match(node.status(), /t\.c\.dead has had a dead letter waiting/)
+  await follow(
+    () => findingsOf([node]),
+    ({ commands }) => {
+      assert.equal(commands.at(-1), 'channel set t.c.dead kept alert_after=<duration>')
+      node.broker.topic('t.c.dead').changeSettings({ alert_after: '1h' }, 'kept' as ChannelName)
+    },
+  )
+})
+
 for (const settings of [{}, { alert_after: '5m' }]) {
   test(`a nightly channel, a canary, ephemeral readers and a rolling deploy are always healthy, with ${JSON.stringify(settings)}`, () => {
     const nodes = ['a', 'b', 'c'].map((name) => monitored(settings, name))

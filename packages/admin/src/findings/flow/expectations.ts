@@ -85,9 +85,13 @@ export class Expectations {
       const late = all.filter(isOverdue).toSorted((a, b) => b.waited_ms! - a.waited_ms!)
       const [longest] = late
       if (longest === undefined) return []
+      const isDead = longest.topic.endsWith('.dead') && longest.channel === 'kept'
+      const what = isDead
+        ? `${longest.topic} has had a dead letter`
+        : `${nameOf(longest)} has had a message`
       const found = finding('BACKLOG_OVERDUE', {
-        cause: `${nameOf(longest)} has had a message waiting for ${waitText(longest.waited_ms!)} on ${nodesOf(late)}, and its alert_after is ${formatDuration(longest.limit_ms!)}`,
-        advice: 'consumers',
+        cause: `${what} waiting for ${waitText(longest.waited_ms!)} on ${nodesOf(late)}, and its alert_after is ${formatDuration(longest.limit_ms!)}`,
+        advice: isDead ? 'dead' : 'consumers',
         ...targetOf(longest),
         link: linkOf(longest),
       })

@@ -10,7 +10,7 @@ export const alertAfter: Setting<number | 'unset'> = {
   default: 'unset',
   kind: 'duration',
   allowed: `never, or a duration from 1s to ${formatSpan(MAX_MS)}`,
-  doc: 'how long a message may wait before "tsq status", the web UI and the alert rules report the backlog. With never, they judge neither its consumers nor which nodes have the channel',
+  doc: 'how long a message may wait before "tsq status", the web UI and the alert rules report the backlog. A duration also applies to the channel\'s dead letters. With never, they judge neither its consumers nor which nodes have the channel',
   read: (raw) => {
     if (isOff(raw) || (typeof raw === 'string' && /^never$/i.test(raw.trim()))) return Infinity
     const ms = millisecondsOf(raw)
