@@ -107,7 +107,9 @@ describe('replicated topics in nsqadmin', () => {
     const reading = { state: 'reading', message_count: null, depth: null, read_bytes: 150 * MIB }
     heir!.replication = { ...HEALTHY, adopted: [{ ...TAKEN, ...reading }] }
     await view.open('/')
-    await page.getByText('127.0.0.9 is down. 127.0.0.1 is adopting its messages: 44%').waitFor()
+    await page
+      .getByText('127.0.0.9 is down. 127.0.0.1 is adopting its replicated messages: 44%')
+      .waitFor()
     heir!.replication = { ...HEALTHY, adopted: [TAKEN] }
     await page.getByText('120,431 of 120,431 are left').waitFor()
     assert.deepEqual(await look('taken-over'), [])

@@ -85,17 +85,17 @@ test('the page shows the failover of a dead node until it completes', async (t) 
     await reads('lost', /ECONNREFUSED/)
     await reads(
       'silent',
-      /^localhost:\d+ has stopped sending heartbeats\. Unless it recovers, another node adopts its messages/,
+      /^localhost:\d+ has stopped sending heartbeats\. Unless it recovers, another node adopts its replicated messages/,
     )
     const taken =
-      /^localhost:\d+ is down\. 127\.0\.0\.1:\d+ has adopted its messages and is delivering them: /
+      /^localhost:\d+ is down\. 127\.0\.0\.1:\d+ has adopted its replicated messages and is delivering them: /
     await reads('taken-over', new RegExp(`${taken.source}600 of 600 are left`))
     allowed = 200
     await reads('delivering', new RegExp(`${taken.source}400 of 600 are left`))
     allowed = MESSAGES
     await reads(
       'over',
-      /127\.0\.0\.1:\d+ has delivered all 600 adopted messages\. No action is needed/,
+      /127\.0\.0\.1:\d+ has delivered all 600 adopted messages of its replicated topics\. No action is needed/,
     )
     assert.equal(received.size, 3 * MESSAGES)
 

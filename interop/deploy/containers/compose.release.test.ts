@@ -105,7 +105,7 @@ async function replicated(engine: Engine): Promise<void> {
   })
   await engine.shows(
     ['curl', '-s', `${ADMIN}/overview`],
-    /has adopted its messages and is delivering/,
+    /has adopted its replicated messages and is delivering/,
   )
   await consume(project, 'nsqd-2', 'lost', lost)
   await engine.shows(

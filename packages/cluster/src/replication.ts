@@ -449,6 +449,10 @@ export class Replication implements ReplicationView {
     }
   }
 
+  get topicPatterns(): string {
+    return this.#settings.replicatedTopics
+  }
+
   isReplicated(topic: string): boolean {
     return this.#own.isReplicated(topic)
   }

@@ -1,6 +1,6 @@
 // Findings about NATS and about the backlogs of failed nodes, worded to need no knowledge of the internals.
 
-import { formatSize } from '@tsq/protocol'
+import { formatSize, isEphemeralName } from '@tsq/protocol'
 
 import type { AdoptedStream, NatsSnapshot, ReplicationSnapshot } from '../responses/stats/index.ts'
 import {
@@ -68,27 +68,27 @@ export function replicationFindings(
     reports.every(({ state }) => state === 'open' || state === 'stating') &&
     degraded.length === 0 &&
     damaged.length === 0
-  // Partitions move to another leader by themselves, and are no part of an adoption.
-  const hasPartitions = nodes.some(({ topics }) =>
-    [...topics.values()].some(({ partitions }) => partitions !== undefined),
-  )
-  const kind = hasPartitions ? 'unpartitioned ' : ''
+  // An adoption covers replicated topics only. Partitions move to another leader by themselves.
+  const local = localTopicsText(nodes)
+  const describeLocal = (address: string): string => (isResponding(address) ? '' : local)
   return [
     ...fullFindings(reports, nameOf, nodes),
     ...quorumFindings(reports, nameOf),
     ...degraded,
     ...(isHealthy ? catchUpFindings(nodes) : []),
     ...damaged,
-    ...silentFindings(reports, nameOf, describeFailure, isResponding, kind),
+    ...silentFindings(reports, nameOf, describeFailure, isResponding, describeLocal),
     ...unreplicatedFindings(reports, nameOf),
     ...reports.flatMap(({ address, adopted }) =>
       [...groupBy(adopted, ({ from }) => from)].map(([from, streams]): Finding => {
-        const progress = adoptionProgress(nameOf(address), streams, kind)
-        const isOver =
-          progress.level === 'done' && !isResponding(from) && !isMissed(from) && isHealthy
+        const progress = adoptionProgress(nameOf(address), streams)
+        const missing = describeLocal(from)
+        const isDone = progress.level === 'done' && missing === ''
+        const isOver = isDone && !isResponding(from) && !isMissed(from) && isHealthy
         return finding('ADOPTION', {
           ...(isOver ? { level: 'done', advice: 'over', node: nameOf(from) } : progress),
-          cause: `${describeFailure(from)} ${progress.cause}`,
+          ...(progress.level === 'done' && !isDone && { level: 'notice' }),
+          cause: `${describeFailure(from)} ${progress.cause}${missing}`,
           link: nodeLink(address),
         })
       }),
@@ -102,8 +102,22 @@ interface Replicating extends ReplicationSnapshot {
 }
 
 type NameOf = (address: string) => string
-/** Goes before "messages" or "backlog". */
-type MessageKind = '' | 'unpartitioned '
+
+/**
+ * The sentence about an absent node's local topics, or nothing if every topic is replicated. No other node
+ * knows which of them it had, or how many messages.
+ */
+function localTopicsText(nodes: readonly NodeReport[]): string {
+  const names = nodes
+    .filter(({ replication }) => replication !== undefined)
+    .flatMap(({ topics }) => [...topics.values()])
+    .filter(({ topic_name: name, replicated }) => replicated === false && !isEphemeralName(name))
+    .map(({ topic_name: name }) => name)
+  if (names.length === 0 && !nodes.some(({ replication }) => replication?.replicated_topics))
+    return ''
+  const examples = names.length === 0 ? '' : `, such as ${listed([...new Set(names)].toSorted())},`
+  return ` Local topics${examples} are not replicated: any messages that it had in them are missing, unless it returns with its disk.`
+}
 
 /** Hosts without their ports, unless two nodes share one. */
 function shortNames(addresses: readonly string[]): NameOf {
@@ -147,7 +161,7 @@ function quorumFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[
       finding('NO_QUORUM', {
         cause:
           `Nothing can be published to replicated topics on ${namesOf(withoutQuorum, nameOf)}: NATS has not acknowledged a write for ` +
-          `${waitText(longest)}. Stored messages of unpartitioned topics are still delivered.`,
+          `${waitText(longest)}. Stored messages are still delivered, except those of partitioned topics.`,
         ...quorumAdvice(withoutQuorum, nodes, nameOf),
         link: linkToAll(withoutQuorum),
       }),
@@ -295,7 +309,7 @@ function silentFindings(
   nameOf: NameOf,
   describeFailure: (address: string) => string,
   isResponding: (address: string) => boolean,
-  kind: MessageKind,
+  describeLocal: (address: string) => string,
 ): Finding[] {
   const adoptedNames = new Set(nodes.flatMap(({ adopted }) => adopted.map(({ home }) => home)))
   const waiting = nodes.flatMap(({ address, silent }) =>
@@ -308,14 +322,14 @@ function silentFindings(
     // A node has several streams if it had adopted others.
     const sizes = new Map(streams.map(({ home, bytes }) => [home, bytes]))
     const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0)
-    const messages = `${kind}messages (${formatSize(bytes)})`
+    const messages = `replicated messages (${formatSize(bytes)})`
     const soonest = (why: string): string | undefined => {
       const due = streams.flatMap((stream) => (stream.why === why ? [stream.due_ms ?? 0] : []))
       return due.length === 0 ? undefined : waitText(Math.min(...due))
     }
     const absent = (cause: string): Finding =>
       finding('NODE_ABSENT', {
-        cause,
+        cause: cause + describeLocal(from),
         advice: isResponding(from) ? 'running' : 'silent',
         node: name,
       })
@@ -336,7 +350,7 @@ function silentFindings(
       .slice(0, MAX_NAMED)
       .map(({ reporter, why }) => `${nameOf(reporter)} ${REASONS[why] ?? `reports "${why}"`}`)
     return finding('NOT_ADOPTED', {
-      cause: `${describeFailure(from)} No other node can adopt its ${messages}: ${reasons.join(', ')}.`,
+      cause: `${describeFailure(from)} No other node can adopt its ${messages}: ${reasons.join(', ')}.${describeLocal(from)}`,
       advice: 'wait',
       node: name,
     })
@@ -349,11 +363,7 @@ const REASONS: Readonly<Record<string, string>> = {
 }
 
 /** The progress of an adoption. It covers several streams if the dead node had adopted some itself. */
-function adoptionProgress(
-  adopter: string,
-  streams: readonly AdoptedStream[],
-  kind: MessageKind,
-): Details<'ADOPTION'> {
+function adoptionProgress(adopter: string, streams: readonly AdoptedStream[]): Details<'ADOPTION'> {
   const open = streams.filter(({ state }) => state !== 'settled')
   const shown = open.length > 0 ? open : streams
   const sum = (value: (stream: AdoptedStream) => number | null): number =>
@@ -361,16 +371,21 @@ function adoptionProgress(
   if (shown.some(({ state }) => state === 'reading')) {
     const bytes = sum((stream) => stream.bytes)
     const percent = Math.floor((100 * sum((stream) => stream.read_bytes)) / Math.max(bytes, 1))
-    const cause = `${adopter} is adopting its messages: ${percent}% of ${formatSize(bytes)} restored.`
+    const cause = `${adopter} is adopting its replicated messages: ${percent}% of ${formatSize(bytes)} restored.`
     return { level: 'warning', cause, advice: 'reading' }
   }
   const count = sum((stream) => stream.message_count)
   const left = sum((stream) => stream.depth)
   if (left > 0) {
-    const cause = `${adopter} has adopted its messages and is delivering them: ${countText(left)} of ${countText(count)} are left.`
+    const cause = `${adopter} has adopted its replicated messages and is delivering them: ${countText(left)} of ${countText(count)} are left.`
     return { level: 'notice', cause, advice: 'delivering', adopter }
   }
-  if (count === 0) return { level: 'done', cause: `It had no ${kind}backlog.`, advice: 'none' }
-  const cause = `${adopter} has delivered all ${countText(count)} adopted messages.`
+  if (count === 0)
+    return {
+      level: 'done',
+      cause: 'NATS held no backlog of its replicated topics.',
+      advice: 'none',
+    }
+  const cause = `${adopter} has delivered all ${countText(count)} adopted messages of its replicated topics.`
   return { level: 'done', cause, advice: 'none' }
 }

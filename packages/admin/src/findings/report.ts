@@ -90,7 +90,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
       consumers: one.client_count,
       ...(one.declared === true && { isDeclared: true }),
     })),
-    ...(topic.replicated === true && { replicated: true }),
+    ...(topic.replicated !== undefined && { replicated: topic.replicated }),
     ...(fingerprint !== undefined && { settings_fingerprint: fingerprint }),
     ...(hashes && { setting_hashes: hashes }),
     ...(topic.unlisted === true && { unlisted: true }),

@@ -94,15 +94,15 @@ describe('findings about replication', () => {
         node('b3:4151', { silent: [{ ...quiet[0], due_ms: 6_000 }] }),
       ),
       [
-        'warning: b1 has stopped sending heartbeats. Unless it recovers, another node adopts its messages (40 MiB) in about 6 s. Restart b1, or wait for that.',
+        'warning: b1 has stopped sending heartbeats. Unless it recovers, another node adopts its replicated messages (40 MiB) in about 6 s. Restart b1, or wait for that.',
       ],
     )
     const expected = [
-      /^warning: b1 is down\. Another node is about to adopt its messages \(40 MiB\)\. Restart b1/,
-      /^warning: b1 is down\. b2 is adopting its messages: 45% of 40 MiB restored/,
+      /^warning: b1 is down\. Another node is about to adopt its replicated messages \(40 MiB\)\. Restart b1/,
+      /^warning: b1 is down\. b2 is adopting its replicated messages: 45% of 40 MiB restored/,
       /^notice: b1 is down\. b2 .* 120,431 of 120,431 are left\. Keep consumers connected to b2\.$/,
       /^notice: b1 is down\. b2 .* 7 of 120,431 are left\./,
-      /^done: b1 is down\. b2 has delivered all 120,431 adopted messages\. No action is needed; b1 can/,
+      /^done: b1 is down\. b2 has delivered all 120,431 adopted messages of its replicated topics\. No action is needed; b1 can/,
     ]
     for (const [i, texts] of steps.entries()) {
       assert.equal(texts.length, 1, texts.join('\n'))
@@ -117,7 +117,7 @@ describe('findings about replication', () => {
       warningsFor(node('b2:4151', { ...degraded, adopted: over }), node('b3:4151', degraded)),
       [
         'warning: Only two of three NATS servers hold the messages of b2 and b3. The next NATS failure stops publishing to replicated topics. Check that nats-a is running, that its disk works, and that it reaches the other servers.',
-        'done: b1 is down. b2 has delivered all 120,431 adopted messages.',
+        'done: b1 is down. b2 has delivered all 120,431 adopted messages of its replicated topics.',
       ],
     )
     assert.deepEqual(warningsFor(node('b2:4151', { available_replicas: 3 })), [])
@@ -131,9 +131,31 @@ describe('findings about replication', () => {
     for (const one of [node('b2:4151', { ...over, silent }), gossiping]) {
       assert.equal(
         warningsFor(one).at(-1),
-        'done: b1 is down. b2 has delivered all 120,431 adopted messages.',
+        'done: b1 is down. b2 has delivered all 120,431 adopted messages of its replicated topics.',
       )
     }
+  })
+
+  it('say that the messages of local topics are missing, and never that all is over', () => {
+    const empty = [adopted({ state: 'settled', message_count: 0, depth: 0 })]
+    const topics = [
+      { topic_name: 'clicks', replicated: false },
+      { topic_name: 'tail#ephemeral', replicated: false },
+      { topic_name: 'invoices', replicated: true },
+    ]
+    const withTopics = (given: object) =>
+      report('b2:4151', { replication: { ...HEALTHY, ...given }, topics })
+    assert.deepEqual(warningsFor(withTopics({ adopted: empty })), [
+      'notice: b1 is down. NATS held no backlog of its replicated topics. Local topics, such as clicks, are not replicated: any messages that it had in them are missing, unless it returns with its disk.',
+    ])
+    for (const why of ['quiet', 'due', 'stopped', 'no room']) {
+      const silent = [{ home: '17_b1', from: 'b1:4151', bytes: MIB, why, due_ms: 1 }]
+      assert.match(warningsFor(withTopics({ silent }))[0]!, /replicated messages.* such as clicks/)
+    }
+    // Only the absent node may have had a local topic.
+    const [text] = warningsFor(node('b2:4151', { adopted: empty, replicated_topics: 'invoices' }))
+    assert.match(text!, /^notice: .* Local topics are not replicated/)
+    assert.doesNotMatch(warningsFor(node('b1:4151'), withTopics({ adopted: empty }))[0]!, /Local/)
   })
 
   it('report a node that has returned after its stream was adopted', () => {
@@ -141,7 +163,7 @@ describe('findings about replication', () => {
     assert.match(text!, /^notice: b1 was unresponsive\. b2 has adopted/)
     const over = adopted({ state: 'settled', depth: 0 })
     assert.deepEqual(warningsFor(node('b1:4151'), node('b2:4151', { adopted: [over] })), [
-      'done: b1 was unresponsive. b2 has delivered all 120,431 adopted messages.',
+      'done: b1 was unresponsive. b2 has delivered all 120,431 adopted messages of its replicated topics.',
     ])
   })
 
@@ -158,7 +180,7 @@ describe('findings about replication', () => {
     const own = { home: '17_b1', from: 'b1:4151', bytes: 40 * MIB, why: 'due' }
     const silent = [own, { ...own, home: '18_b0', bytes: 2 * MIB }]
     assert.deepEqual(warningsFor(node('b2:4151', { silent }), node('b3:4151', { silent })), [
-      'warning: b1 is down. Another node is about to adopt its messages (42 MiB). Restart b1, or wait for that.',
+      'warning: b1 is down. Another node is about to adopt its replicated messages (42 MiB). Restart b1, or wait for that.',
     ])
   })
 
@@ -177,14 +199,17 @@ describe('findings about replication', () => {
     const full = node('b2:4151', { silent: [{ ...stream, why: 'no room' }] })
     const old = node('b3:4151', { silent: [{ ...stream, why: 'needs a newer tsq' }] })
     const [stuck] = warningsFor(full, old)
-    assert.match(stuck!, /^error: b1 is down\. No other node can adopt its messages \(40 MiB\): /)
+    assert.match(
+      stuck!,
+      /^error: b1 is down\. No other node can adopt its replicated messages \(40 MiB\): /,
+    )
     assert.match(stuck!, /b2 has too little disk space, b3 needs a newer tsq\./)
     const [stopped] = warningsFor(
       node('b2:4151', { silent: [{ ...stream, why: 'stopped', due_ms: 240_000 }] }),
     )
     assert.match(
       stopped!,
-      /^warning: b1 was stopped\. Its messages \(40 MiB\) wait for it; .* in about 4 min\. Restart b1/,
+      /^warning: b1 was stopped\. Its replicated messages \(40 MiB\) wait for it; .* in about 4 min\. Restart b1/,
     )
   })
 

@@ -46,6 +46,8 @@ export interface ReplicationView {
   readonly silent: readonly SilentStream[]
   readonly totals: ReplicationTotals
   readonly cluster?: ClusterView
+  /** The patterns of `--replicated-topics`. */
+  readonly topicPatterns?: string
   isReplicated(topic: string): boolean
 }
 
@@ -122,7 +124,7 @@ export function messagesLeft(topics: Iterable<TopicPart>): number {
 
 /** `replication` in `/stats?format=json`. */
 export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot {
-  const { nats, diagnosis } = view
+  const { nats, diagnosis, topicPatterns = '*' } = view
   return {
     home: view.streamName ?? null,
     state: view.state,
@@ -153,6 +155,7 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
       why,
       due_ms: dueMs ?? null,
     })),
+    ...(topicPatterns !== '*' && { replicated_topics: topicPatterns }),
     ...(nats && { nats }),
     ...(diagnosis && { diagnosis }),
     ...(view.cluster && clusterSnapshot(view.cluster)),

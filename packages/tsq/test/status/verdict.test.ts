@@ -287,8 +287,8 @@ test('a server that is still copying does not count as available', () => {
 test('partitions are not said to be delivered without a quorum, or to wait for a stopped node', () => {
   const silent = [{ home: 'd', from: 'd:4151', why: 'stopped', due_ms: 1 }]
   const text = linesOf(onOne({ state: 'no quorum', silent }, partitioned())).join('\n')
-  assert.match(text, /messages of unpartitioned topics are still delivered/)
-  assert.match(text, /Its unpartitioned messages .* wait for it/)
+  assert.match(text, /messages are still delivered, except those of partitioned topics/)
+  assert.match(text, /Its replicated messages .* wait for it/)
 })
 
 test('a channel that a node lacks is a warning if that node fills a deleted one that nobody consumes', () => {

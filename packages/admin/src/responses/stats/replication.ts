@@ -143,6 +143,9 @@ export const REPLICATION = object(
   },
   {
     address: address('The HTTP address by which other nodes know this one.'),
+    replicated_topics: text(
+      'The value of `--replicated-topics`. Absent if every topic is replicated.',
+    ),
     peers: list(
       object({ address: address(), home: text() }),
       "The other replica streams that may have messages, each with its `home` and its last owner's `address`.",
