@@ -1,10 +1,10 @@
-// A node as docs/guides/migrate/move-from-nsq.md describes it, on this machine: the guide's paths lie in a folder, its addresses are
-// local, and a stand-in for systemd runs the unit, so that the guide's commands run as they are written.
+// A node as the guides in docs/guides/migrate describe it, on this machine: a guide's paths lie in a folder, its addresses are
+// local, and a stand-in for systemd runs its units, so that the guide's commands run as they are written.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { delimiter, dirname, join } from 'node:path'
+import { basename, delimiter, dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
 import { TempFolder } from '@tsq/testing'
@@ -23,15 +23,24 @@ const COMMAND = [
 export class GuideNode {
   readonly #folder: TempFolder
   readonly #translate: (text: string) => string
-  #command: readonly string[] = []
-  #process: ChildProcess | undefined
+  /** The text of each unit at the last `daemon-reload`. */
+  readonly #units = new Map<string, string>()
+  readonly #processes = new Map<string, ChildProcess>()
 
-  /** A node that runs NSQ's nsqd. It is removed when the test ends. */
-  static async start(t: TestContext, lookupd: ReferenceDaemon): Promise<GuideNode> {
+  /**
+   * A node that runs NSQ's nsqd. It is removed when the test ends.
+   *
+   * @param localize first replaces what a guide says of several machines.
+   */
+  static async start(
+    t: TestContext,
+    lookupd: ReferenceDaemon,
+    localize = (commands: string) => commands,
+  ): Promise<GuideNode> {
     const folder = new TempFolder('guide-node')
     const [nsqd, withPorts] = [await buildReference('nsqd'), await takePorts()]
     const node = new GuideNode(folder, (commands) => {
-      const addressed = commands
+      const addressed = localize(commands)
         .replaceAll('10.0.0.1:4160', lookupd.tcpAddress)
         .replaceAll('10.0.0.1:4161', lookupd.httpAddress)
         .replaceAll(/10\.0\.0\.11|0\.0\.0\.0/g, '127.0.0.1')
@@ -59,12 +68,19 @@ export class GuideNode {
 
   /** The program that the unit runs. */
   get program(): string {
-    return this.#command[0] ?? ''
+    return this.#setting('nsqd', 'ExecStart')?.split(' ')[0] ?? ''
   }
 
-  /** Of the unit's latest process; undefined while it runs. */
+  /** Of nsqd's latest process; undefined while it runs. */
   get exitCode(): number | undefined {
-    return this.#process?.exitCode ?? undefined
+    return this.#processes.get('nsqd')?.exitCode ?? undefined
+  }
+
+  /** Kills every unit and empties the disks. The configuration stays. */
+  async destroy(): Promise<void> {
+    await this.#killAll()
+    rmSync(this.#folder.at('/var/lib'), { recursive: true })
+    mkdirSync(this.#folder.at('/var/lib/nsqd'), { recursive: true })
   }
 
   /** Runs commands of the guide; throws where one fails. */
@@ -86,7 +102,7 @@ export class GuideNode {
     }
   }
 
-  /** Puts a `systemctl` into the folder that passes its verb on to this process. */
+  /** Puts a `systemctl` into the folder that passes its arguments on to this process. */
   async #serveSystemctl(t: TestContext): Promise<void> {
     const server = createServer((request, response) => {
       void this.#control(request.url ?? '').then(() => response.end())
@@ -94,30 +110,42 @@ export class GuideNode {
     await once(server.listen(0, '127.0.0.1'), 'listening')
     t.after(async () => {
       server.close()
-      await this.#stop('SIGKILL')
+      await this.#killAll()
       this.#folder[Symbol.dispose]()
     })
     const address = server.address()
     const port = typeof address === 'object' ? address?.port : undefined
     const systemctl = this.#folder.at('systemctl')
-    writeFileSync(systemctl, `#!/bin/sh\nexec curl -fsS "http://127.0.0.1:${port}/$1"\n`)
+    writeFileSync(systemctl, `#!/bin/sh\nIFS=/\nexec curl -fsS "http://127.0.0.1:${port}/$*"\n`)
     chmodSync(systemctl, 0o755)
   }
 
-  async #control(verb: string): Promise<void> {
-    if (verb === '/daemon-reload') {
-      const unit = readFileSync(this.#folder.at(UNIT), 'utf8')
-      this.#command = /^ExecStart=(.*)$/m.exec(unit)?.[1]?.split(' ') ?? []
-    } else if (verb === '/start') {
-      const [program = '', ...args] = this.#command
-      this.#process = spawn(program, args, { stdio: 'ignore' })
-    } else if (verb === '/stop') {
-      await this.#stop('SIGTERM')
+  async #control(path: string): Promise<void> {
+    const [, verb, ...units] = path.split('/').filter((word) => word !== '--now')
+    if (verb === 'daemon-reload') {
+      const folder = dirname(this.#folder.at(UNIT))
+      for (const file of readdirSync(folder))
+        this.#units.set(basename(file, '.service'), readFileSync(join(folder, file), 'utf8'))
+    }
+    for (const unit of units) {
+      const signal = (this.#setting(unit, 'KillSignal') ?? 'SIGTERM') as NodeJS.Signals
+      if (verb === 'stop' || verb === 'restart') await this.#stop(unit, signal)
+      if (verb === 'stop') continue
+      const [program = '', ...args] = this.#setting(unit, 'ExecStart')?.split(' ') ?? []
+      this.#processes.set(unit, spawn(program, args, { stdio: 'ignore' }))
     }
   }
 
-  async #stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    const running = this.#process
+  #setting(unit: string, name: string): string | undefined {
+    return new RegExp(`^${name}=(.*)$`, 'm').exec(this.#units.get(unit) ?? '')?.[1]
+  }
+
+  async #killAll(): Promise<void> {
+    await Promise.all(Array.from(this.#processes.keys(), (unit) => this.#stop(unit, 'SIGKILL')))
+  }
+
+  async #stop(unit: string, signal: NodeJS.Signals): Promise<void> {
+    const running = this.#processes.get(unit)
     if (running === undefined || running.exitCode !== null || running.signalCode !== null) return
     const exited = once(running, 'exit')
     running.kill(signal)

@@ -1,11 +1,9 @@
 // docs/guides/migrate/move-from-nsq.md, done by its own commands: three nodes of NSQ 1.3.0 with a backlog and live traffic become
 // ours one by one, and go back.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { test, type TestContext } from 'node:test'
+import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '@tsq/testing'
 import { buildReference } from '../build.ts'
@@ -13,12 +11,12 @@ import { ReferenceDaemon } from '../daemons/discovery.ts'
 import { repositoryFolder } from '../folders.ts'
 import { GuideNode } from './guide-node.ts'
 import { prepareOrSkip } from '../skip.ts'
+import { ARRIVAL, arrival, consume, post } from './traffic.ts'
 
 const BACKLOG = 1_500
 const DEFERRED = 30
 const HOUR_MS = 3_600_000
 const LIVE_EVERY_MS = 5
-const ARRIVAL = { timeoutMs: 120_000, everyMs: 100 }
 const options = {
   timeout: 15 * 60_000,
   skip: process.platform !== 'linux' && "The guide's commands are for Linux.",
@@ -216,52 +214,5 @@ class Publisher {
 
   stop(): void {
     this.#isStopped = true
-  }
-}
-
-/** Whether it was done; a node that restarts refuses. */
-async function post(url: string, body = ''): Promise<boolean> {
-  try {
-    const response = await fetch(url, { method: 'POST', body })
-    await response.arrayBuffer()
-    return response.ok
-  } catch {
-    return false
-  }
-}
-
-/** NSQ's own nsq_tail on a channel of all nodes; gives what it has printed so far. */
-async function consume(
-  t: TestContext,
-  lookupd: ReferenceDaemon,
-  topic: string,
-  channel: string,
-): Promise<ReadonlySet<string>> {
-  const tail = spawn(
-    await buildReference('nsq_tail'),
-    [
-      `--topic=${topic}`,
-      `--channel=${channel}`,
-      `--lookupd-http-address=${lookupd.httpAddress}`,
-      '--consumer-opt=lookupd_poll_interval,200ms',
-      '--consumer-opt=max_attempts,0',
-    ],
-    { stdio: ['ignore', 'pipe', 'ignore'] },
-  )
-  t.after(() => tail.kill('SIGKILL'))
-  const got = new Set<string>()
-  createInterface({ input: tail.stdout }).on('line', (line) => got.add(line))
-  return got
-}
-
-/** Waits until each consumer has got all that is published by now. */
-async function arrival(
-  published: readonly string[],
-  consumers: Readonly<Record<string, ReadonlySet<string>>>,
-): Promise<void> {
-  const wanted = [...published]
-  for (const [name, got] of Object.entries(consumers)) {
-    const isWhole = (): boolean => wanted.every((body) => got.has(body))
-    await until(`${name} has all ${wanted.length} messages`, isWhole, ARRIVAL)
   }
 }
