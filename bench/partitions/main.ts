@@ -34,7 +34,7 @@ Runs three nsqd and three NATS servers on loopback, and prints Markdown tables. 
 `
 const TARGET_TITLES: Readonly<Record<TargetName, string>> = {
   partitioned: 'Three partitions, ordered and deduplicated',
-  unpartitioned: 'Unpartitioned, replicated',
+  unpartitioned: 'Replicated',
   jetstream: 'JetStream with `Nats-Msg-Id`',
 }
 

@@ -51,7 +51,7 @@ export function effectWarnings(change: SettingOverrides, scope: SettingsScope): 
     ],
     [
       change['rate_scope'] === 'cluster' && !knowsNodeCount,
-      'the topic is not replicated, so rate_scope=cluster needs the number of nodes in rate_nodes',
+      'the topic is local, so rate_scope=cluster needs the number of nodes in rate_nodes',
     ],
     [
       names('track_ids', 'dedupe_by') && topic.trackIds && topic.dedupeBy === 'off',

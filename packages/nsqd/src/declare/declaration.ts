@@ -297,7 +297,7 @@ export class Declaration {
     this.#earlier = this.#stored.exists ? this.#stored.versions : undefined
     this.#wasTopicDeclared = DECLARED in this.topic.settings.view().own
     if (!this.#isReplicated && given.settings['partitions'])
-      this.warnings.push('partitions is not applied: the topic is not replicated')
+      this.warnings.push('partitions is not applied: the topic is local')
     const { isDeclared } = this.topic.settings
     const wanted = select(given, (name) => name !== 'partitions' || this.#mayPartition)
     const wantsPartitions = Boolean(wanted.settings['partitions'] ?? wanted.defaults['partitions'])

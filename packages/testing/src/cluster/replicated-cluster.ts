@@ -134,7 +134,7 @@ export class ReplicatedCluster implements AsyncDisposable {
     }
   }
 
-  /** Creates an unpartitioned topic and its channels on every node. */
+  /** Creates a local or replicated topic and its channels on every node. */
   async createTopic(topic: string, channels: readonly string[]): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.createTopic(topic, ...channels)))
   }

@@ -41,7 +41,7 @@ export async function coverageNotes(
     ...(missing.length + doubts.length === 0
       ? []
       : [
-          "messages of topics without partitions are not included; back up each node's data path too",
+          "messages of local and replicated topics are not included; back up each node's data path too",
         ]),
     ...(partial.length === 0
       ? []

@@ -33,7 +33,7 @@ interface DrillOptions {
   /** HTTP addresses of the nsqlookupds; there may be none. */
   readonly lookupds: readonly string[]
   readonly messages: number
-  /** 0 for an unpartitioned topic. */
+  /** 0 for a local or replicated topic. */
   readonly partitions: number
 }
 

@@ -27,7 +27,7 @@ export const drill = defineVerb({
       flag: 'partitions',
       default: 0,
       min: 0,
-      doc: 'number of partitions of the topic, which is then ordered and deduplicated; 0 for an unpartitioned topic',
+      doc: 'number of partitions of the topic, which is then ordered and deduplicated; 0 for a local or replicated topic',
     }),
     ...safetyOptions,
     data: upOptions.data,

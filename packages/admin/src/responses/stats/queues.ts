@@ -248,7 +248,7 @@ export const TOPIC = object(
       "A hash of each setting's value, as `name=hash` or `channel/name=hash`, to find the settings in which nodes differ.",
     ),
     only_scheduled: boolean(
-      "True if the node serves the log of an unpartitioned topic's schedules, and has no other pending messages of it.",
+      "True if the node serves the log of a local or replicated topic's schedules, and has no other pending messages of it.",
     ),
     unlisted: boolean(
       'True while the node has had no message of the topic, and only keeps its settings.',

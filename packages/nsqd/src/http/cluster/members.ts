@@ -79,7 +79,7 @@ export function joinMembers(
 
   async function outsiders(topic: string | undefined): Promise<string[]> {
     if (replication !== undefined && replication.coordinator?.peers.others.length !== 0)
-      return ['the other nodes were not asked, because the topic is not replicated']
+      return ['the other nodes were not asked, because the topic is local']
     const { running, departed, isComplete } = await lookupds.otherNodes(topic)
     return [
       ...running.map((node) => `${node} was not asked, because the nodes do not replicate`),

@@ -42,7 +42,7 @@ export function replicationStatus(replication: Replication): StatusLabel {
         label: 'no quorum',
         sentence:
           `NATS has not acknowledged a write${lastOk === null ? '' : ` for ${formatWait(lastOk)}`}, so nothing can be published to ` +
-          `replicated topics here. Stored messages of unpartitioned topics are still delivered.${reason}`,
+          `replicated topics here. Stored messages are still delivered, except those of partitioned topics.${reason}`,
       }
     case 'full':
       return {
