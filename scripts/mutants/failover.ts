@@ -32,8 +32,8 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   natsFaults(
     'refuses publishes two seconds after the quorum timeout',
     'replication/stream/writer.js',
-    'waitedMs < this.#quorumTimeoutMs',
-    'waitedMs < this.#quorumTimeoutMs + 2_000',
+    'waitedMs < this.quorumTimeoutMs',
+    'waitedMs < this.quorumTimeoutMs + 2_000',
   ),
   natsFaults(
     'replaces a deleted stream one poll late',

@@ -187,8 +187,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'acknowledges a cancellation before it is persisted',
-    file: 'broker/dist/src/topic/cancelling.js',
-    text: 'channel.checkpoints.onceDurable(resolve)',
+    file: 'broker/dist/src/topic/confirming.js',
+    text: 'checkpoints.onceDurable(resolve)',
     replacement: 'resolve()',
     caughtBy: SIMULATION,
   },

@@ -29,7 +29,9 @@ export {
 export { exceptIds, ID_RANGES, replayedIds } from './history/replayed-ids.ts'
 export type { Position, ResolvedPosition, SeekPreview } from './history/positions.ts'
 export { cancelMessage } from './topic/cancelling.ts'
+export { NotDurable } from './part/durability.ts'
 export { promoteMessage } from './topic/promoting.ts'
+export { confirmChannels } from './topic/confirming.ts'
 export type { Cancelled } from './topic/cancelling.ts'
 export {
   deadTopicName,

@@ -215,18 +215,6 @@ export class Replication implements ReplicationView {
     this.coordinator?.peers.announce()
   }
 
-  /** The adopted streams that also hold a topic, and so are affected by changes to it. */
-  adoptedWith(topic: string): Pick<AdoptedStream, 'written'>[] {
-    return [...(this.#adoptions?.adopted.values() ?? [])].filter((stream) => stream.has(topic))
-  }
-
-  /**
-   * The shards that this node leads and that hold a topic, and so are affected by changes to it.
-   */
-  shardsWith(topic: string): Pick<AdoptedStream, 'written'>[] {
-    return [...(this.coordinator?.shards.led.values() ?? [])].filter((led) => led.find(topic))
-  }
-
   /**
    * Resolves once everything done so far is replicated.
    *

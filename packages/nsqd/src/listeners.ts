@@ -22,7 +22,6 @@ import { type DescriptorShares, lendableToHttp, segmentLimit } from './system/de
 import type { Refusals } from './flow/refusals.ts'
 import { isLone } from './gossip/lone.ts'
 import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
-import { awaitReplication } from './http/middleware/await-replication.ts'
 import { requireAuth } from './http/middleware/require-auth.ts'
 import { withClusterScope } from './http/cluster/cluster-routes.ts'
 import type { HttpHost } from './http/host.ts'
@@ -176,8 +175,7 @@ export function routesOf(nsqd: HttpHost, { authenticator }: Access): Route[] {
   const { replication, gossip } = nsqd
   let routes = nsqdRoutes(nsqd)
   if (gossip !== undefined) routes = withLookupDeletes(routes, gossip)
-  if (replication !== undefined)
-    routes = awaitSwitchover(awaitReplication(routes, replication), nsqd.broker, replication)
+  if (replication !== undefined) routes = awaitSwitchover(routes, nsqd.broker, replication)
   routes = withClusterScope(routes, nsqd)
   const needsSecret = nsqd.options.httpAuth && authenticator !== undefined
   // Tools that take this node for an nsqlookupd send tombstones without a secret, so the guard is

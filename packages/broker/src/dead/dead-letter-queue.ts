@@ -355,12 +355,14 @@ function settled({ intake, sequence }: Returned): Promise<void> {
   })
 }
 
-/** Removes dead letters from the queue. Returns how many were still there. */
+/** Removes dead letters from the queue. Returns how many were still there. @throws {NotDurable} */
 function* takeInSteps(letters: readonly Claimed[], isDone: boolean): Steps<number> {
   let count = 0
   for (let start = 0; start < letters.length; start += STEP) {
     const byChannel = new Map<ChannelLog, number[]>()
-    for (const { kept, sequence } of letters.slice(start, start + STEP)) {
+    for (const { kept, dead, sequence } of letters.slice(start, start + STEP)) {
+      // The log may have been handed over since the letter was claimed.
+      dead.durability.check()
       const sequences = byChannel.get(kept)
       if (sequences === undefined) byChannel.set(kept, [sequence])
       else sequences.push(sequence)

@@ -20,6 +20,7 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   readonly isReplicated: boolean
   readonly isExiting: boolean
   readonly moves: Moves
+  readonly cancellations: { flush(): void }
   readonly conversion: TopicState['conversion']
   readonly timesMoved: number
   readonly lastRetention: LastRetention | undefined
@@ -44,6 +45,8 @@ export class TopicSaver {
   isPersisted = true
   /** Why `settings.json` is out of date, until a retry succeeds. */
   settingsError: Error | undefined
+  /** Whether {@link saveAll} has run, after which nothing more is written. */
+  isClosed = false
   /** The last error of each file that could not be written, until that file is written or removed. */
   readonly unsaved = new Map<string, Error>()
   readonly #topic: SavedPart
@@ -121,6 +124,7 @@ export class TopicSaver {
     for (const channel of this.#topic.channels.values()) this.saveChannel(channel)
     this.saveState()
     if (this.settingsError !== undefined) this.saveSettings()
+    this.isClosed = true
     // A replicated topic may be opened again with the same folder.
     this.#folder.skipsUnchanged = this.#folder.skipsFiles = false
   }
@@ -278,6 +282,7 @@ export class TopicSaver {
 
   /** @throws file system errors. */
   *#beforeCheckpoint(channel: CheckpointedChannel, mayPause: boolean): Steps<void> {
+    this.#topic.cancellations.flush()
     yield* this.#awaitMoves(channel, mayPause)
     // The checkpoint follows even if this fails, since consumers must be able to empty a full disk.
     if (this.#topic.removals.isUrgent) this.saveState()

@@ -3,8 +3,9 @@ import type { ChannelName } from '@tsq/protocol'
 import type { RecordKind } from '../dedupe/directives.ts'
 import { checkedSequenceOf, sequenceOf } from '../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
-import { PublishFailure } from '../log/outcomes.ts'
+import { PublishFailure, whenStored } from '../log/outcomes.ts'
 import { whenRecorded } from '../publishing/emptied-ids.ts'
+import { confirmChannels } from './confirming.ts'
 import type { TopicPart } from './part.ts'
 import type { Topic } from './topic.ts'
 import { isSkipped } from '../channel/filter/lookup.ts'
@@ -20,8 +21,10 @@ export interface Cancelled {
 }
 
 /**
- * Removes a message from every channel in which it is waiting. Resolves once the removal would survive a crash, or to
+ * Removes a message from every channel in which it is waiting. Resolves once the removal is durable, or to
  * undefined if there is no such message, or every channel's filter has skipped it.
+ *
+ * @throws {NotDurable}
  */
 export async function cancelMessage(
   topic: Topic,
@@ -31,9 +34,11 @@ export async function cancelMessage(
   for (const owner of topic.parts) {
     const sequence = checkedSequenceOf(owner, id)
     if (sequence === undefined) continue
-    // Writing the record commits this turn's publishes, which may replace or release the message.
-    if (owner.intake.isDirty && owner.intake.deduplicates) owner.commit()
-    const { log } = owner
+    const { log, intake, cancellations } = owner
+    if (!isDryRun) owner.durability.check()
+    // This turn's publishes precede the record in the log, and may replace or release the message.
+    const hasPublishes = log.endSequence - log.committedSequence > cancellations.unwrittenCount
+    if (hasPublishes && intake.deduplicates) owner.commit()
     return sequence >= log.firstSequence && log.exists(sequence)
       ? cancel(owner, sequence, isDryRun)
       : undefined
@@ -63,6 +68,9 @@ async function cancel(
   if (!isDryRun && (!isReleased || cancelled.length > 0)) {
     const isGone = late.every((one) => one.isEphemeral || !one.admin.isPending(sequence))
     await remove(owner, sequence, cancelled, isGone)
+  } else if (!isDryRun) {
+    // An earlier cancellation that is not durable yet may be why this one is late.
+    await owner.durability.confirm()
   }
   // Two empty lists would say that the message was still waiting in its topic.
   if (isReleased && excluded.length > 0 && excluded.length === channels.length) return undefined
@@ -75,32 +83,68 @@ async function cancel(
  *
  * @param isGone whether no other channel has the message pending, so that its id becomes free.
  */
-async function remove(
+function remove(
   owner: TopicPart,
   sequence: number,
   channels: readonly ChannelLog[],
   isGone: boolean,
 ): Promise<void> {
-  const { intake, log, moves, removals } = owner
-  const record = isGone ? writeRecord(owner, sequence, 'cancelled') : undefined
+  const record = isGone ? appendRecord(owner, sequence, 'cancelled') : undefined
+  // The record must be released too, because a paused topic drops the records that it withholds.
+  const isReleased = sequence < owner.releasedSequence && !owner.isWithholding
+  if (record !== undefined && owner.intake.tracked !== undefined && isReleased)
+    return removeByRecord(owner, sequence, channels, record)
+  return removeBySaving(owner, sequence, channels, isGone, committed(owner, record))
+}
+
+/** The usual case of a job. It costs what a publish does: see `RecordedCancellations`. */
+async function removeByRecord(
+  owner: TopicPart,
+  sequence: number,
+  channels: readonly ChannelLog[],
+  record: number,
+): Promise<void> {
+  for (const { admin } of channels) admin.cancel([sequence])
+  owner.cancellations.add({ sequence, record, channels })
+  const isStored = await whenStored(owner.intake, record, record + 1).then(
+    () => true,
+    () => false,
+  )
+  // If the topic has been paused meanwhile, emptying it would drop the record.
+  if (isStored && record < owner.releasedSequence && owner.log.exists(record)) return
+  if (!isStored) freeWithoutRecord(owner, sequence)
+  await confirmChannels(owner, channels)
+}
+
+/** @param record has been written, if there is one. */
+async function removeBySaving(
+  owner: TopicPart,
+  sequence: number,
+  channels: readonly ChannelLog[],
+  isGone: boolean,
+  record: number | undefined,
+): Promise<void> {
+  const { intake, log, moves, removals, durability } = owner
   const isReleased = sequence < owner.releasedSequence
   const isTracked = intake.tracked !== undefined
   const waits: Promise<unknown>[] = []
-  // Applications cancel many jobs, and opening their log finds the records. That spares a write.
-  const isRecordEnough = isTracked && record !== undefined
-  if (isRecordEnough && intake.syncsAcks) moves.add(sequence, log, record)
-  if (isGone && !isRecordEnough) removals.free([[sequence, sequence + 1]])
+  // With `track_ids`, opening the log finds the record. That spares a write.
+  const freesByRecord = isTracked && record !== undefined
+  if (freesByRecord && intake.syncsAcks) moves.add(sequence, log, record)
+  if (isGone && !freesByRecord) removals.free([[sequence, sequence + 1]])
   if (isReleased) {
     for (const { admin } of channels) admin.cancel([sequence])
-    if (isRecordEnough) removals.omit(sequence)
-    else removals.cancelledIn(channels, sequence)
+    removals.cancelledIn(channels, sequence)
   } else {
     recordUnreleased(owner, [sequence], 'cancelled')
-    waits.push(new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve)))
+    waits.push(
+      durability.confirm(new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve))),
+    )
   }
   // An unreleased message may be the only record of a replacement, until the channels are saved.
-  if (isReleased || isTracked) waits.push(saved(owner, channels))
-  if (record !== undefined) waits.push(confirmRecord(owner, sequence, record))
+  // An application cancels its jobs while a user waits, so their checkpoints are urgent.
+  if (isReleased || isTracked) waits.push(confirmChannels(owner, channels, isTracked))
+  if (record !== undefined) waits.push(confirmFreed(owner, sequence, record))
   await Promise.all(waits)
 }
 
@@ -109,6 +153,7 @@ async function remove(
  * would. The id stays taken if it is pending, or if a later message has used it.
  *
  * @param publishId in canonical form.
+ * @throws {NotDurable}
  */
 export async function releaseDeadId(
   topic: Topic,
@@ -127,40 +172,40 @@ export async function releaseDeadId(
     // A returned dead letter is a later message than the one in the deduplication window.
     const recent = isOneOfSeveral ? sequence : intake.findRecent(publishId)
     if (recent === 0 || recent > sequence) continue
-    const record = writeRecord(owner, recent, 'freed')
-    if (record === undefined) freeWithoutRecord(owner, recent)
-    else await confirmRecord(owner, recent, record)
+    owner.durability.check()
+    await confirmFreed(owner, recent, committed(owner, appendRecord(owner, recent, 'freed')))
   }
 }
 
-function saved(owner: TopicPart, channels: readonly ChannelLog[]): Promise<unknown> {
-  const all = channels.map(
-    (channel) => new Promise<void>((resolve) => channel.checkpoints.onceDurable(resolve)),
-  )
-  // An application cancels its jobs while a user waits.
-  if (owner.intake.tracked !== undefined)
-    for (const channel of channels) owner.channelAwaitsSave(channel)
-  return Promise.all(all)
-}
-
 /**
- * Frees a message's id, and writes a record of that to the log at once. Returns the record's sequence
+ * Frees a message's id, and appends a record of that to the log. Returns the record's sequence
  * number, or undefined if there is none. A full disk must not prevent a cancellation.
  */
-function writeRecord(owner: TopicPart, sequence: number, kind: RecordKind): number | undefined {
+function appendRecord(owner: TopicPart, sequence: number, kind: RecordKind): number | undefined {
   try {
-    const record = owner.intake.appendRecordOf(sequence, kind)
-    if (record === undefined) return undefined
-    owner.commit()
-    return owner.log.exists(record) ? record : undefined
+    return owner.intake.appendRecordOf(sequence, kind)
   } catch (error) {
     if (!(error instanceof PublishFailure)) throw error
     return undefined
   }
 }
 
-async function confirmRecord(owner: TopicPart, sequence: number, record: number): Promise<void> {
-  if (!(await whenRecorded(owner, record, record + 1))) freeWithoutRecord(owner, sequence)
+/** Writes a record at once. Returns undefined if there is none, or the write has failed. */
+function committed(owner: TopicPart, record: number | undefined): number | undefined {
+  if (record === undefined) return undefined
+  owner.commit()
+  return owner.log.exists(record) ? record : undefined
+}
+
+/** Resolves once the id of a message is durably free: by its record, or else by `topic.json`. @throws {NotDurable} */
+async function confirmFreed(
+  owner: TopicPart,
+  sequence: number,
+  record: number | undefined,
+): Promise<void> {
+  if (record !== undefined && (await whenRecorded(owner, record, record + 1))) return
+  freeWithoutRecord(owner, sequence)
+  await owner.durability.confirm()
 }
 
 function freeWithoutRecord({ isExiting, removals, saver }: TopicPart, sequence: number): void {

@@ -32,6 +32,8 @@ import { Moves } from '../storage/moves.ts'
 import type { PartHost } from './part-host.ts'
 import { PART_TRAITS, type PartKind, type PartTraits } from '../storage/part-kind.ts'
 import type { PartState } from '../part/part-state.ts'
+import { Durability } from '../part/durability.ts'
+import { RecordedCancellations } from '../part/recorded-cancellations.ts'
 import { Removals } from '../part/removals.ts'
 import { restorePart } from '../part/restore.ts'
 import { type Logger, PrefixedLogger } from '../base/logger.ts'
@@ -77,6 +79,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   readonly moves: Moves
   readonly marks = new Marks()
   readonly removals: Removals
+  readonly cancellations: RecordedCancellations = new RecordedCancellations(this)
+  readonly durability: Durability = new Durability(this)
   readonly idPrefixes: number[]
   /**
    * The sequence numbers of the dead letters in this log that are being returned to their channel.
@@ -237,6 +241,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const deferred: [number, number][] = []
     log.forEachPendingDeferred((sequence, dueMs) => deferred.push([sequence, dueMs]))
     this.intake.commit()
+    this.cancellations.flush()
     this.fanout.committed(log.countBetween(before, log.committedSequence), deferred)
     this.reusedIds?.committed(before)
     this.intake.tracked?.committed()

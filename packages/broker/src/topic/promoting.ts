@@ -1,14 +1,16 @@
 import type { ChannelName } from '@tsq/protocol'
 
 import { checkedSequenceOf } from '../history/positions.ts'
+import { confirmChannels } from './confirming.ts'
 import type { Topic } from './topic.ts'
 
 /**
- * Ends the delay of a message in one channel, or in all. Resolves, once that would survive a crash,
+ * Ends the delay of a message in one channel, or in all. Resolves, once that is durable,
  * to the channels in which it was deferred.
  *
  * @returns `withheld` if no channel has the message yet, because the topic is paused or has none;
  * undefined if there is no such message.
+ * @throws {NotDurable}
  */
 export async function promoteMessage(
   topic: Topic,
@@ -20,14 +22,11 @@ export async function promoteMessage(
     if (sequence === undefined) continue
     if (sequence < owner.log.firstSequence || !owner.log.exists(sequence)) return undefined
     if (sequence >= owner.releasedSequence) return 'withheld'
+    owner.durability.check()
     const promoted = [...owner.channels.values()].filter(
       ({ name, admin }) => (only ?? name) === name && admin.promote(sequence),
     )
-    const saved = promoted.map(
-      ({ checkpoints }) => new Promise<void>((resolve) => checkpoints.onceDurable(resolve)),
-    )
-    for (const channel of promoted) owner.channelAwaitsSave(channel)
-    await Promise.all(saved)
+    await confirmChannels(owner, promoted)
     return promoted.map(({ name }) => name)
   }
   return undefined

@@ -4,7 +4,6 @@ import { TimeSlicer } from '@tsq/broker'
 import { HttpError } from '@tsq/daemon'
 
 import { adminRoutes } from '../../src/http/admin/admin-routes.ts'
-import { awaitReplication } from '../../src/http/middleware/await-replication.ts'
 import { withTombstones } from '../../src/http/middleware/tombstones.ts'
 import type { Registrations } from '../../src/lookup/lookupds.ts'
 import { TOPIC } from './simulation/clients.ts'
@@ -39,9 +38,9 @@ export async function send(node: SimulatedNode, target: string, options: Request
   const [path, params = ''] = target.split('?')
   const method = settings === undefined ? 'POST' : 'PUT'
   const found = adminRoutes(host).find((one) => one.path === path && one.method === method)!
-  const [route] = awaitReplication([withTombstones(found, host)], replication)
+  const route = withTombstones(found, host)
   try {
-    await route!.handle({
+    await route.handle({
       query: new Map([['topic', TOPIC as string], ...new URLSearchParams(params)]),
       headers: options.isFromNsqadmin ? NSQADMIN : {},
       body: Buffer.from(JSON.stringify(settings ?? {})),

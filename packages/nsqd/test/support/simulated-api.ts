@@ -16,7 +16,6 @@ import { Drain } from '../../src/drain.ts'
 import { withClusterScope } from '../../src/http/cluster/cluster-routes.ts'
 import type { HttpHost } from '../../src/http/host.ts'
 import { awaitSwitchover } from '../../src/http/middleware/await-switchover.ts'
-import { awaitReplication } from '../../src/http/middleware/await-replication.ts'
 import { nsqdRoutes } from '../../src/http/routes.ts'
 import { nsqdOptions, nsqdRules } from '../../src/options/options.ts'
 import { HttpConsumers } from '../../src/receive/consumers.ts'
@@ -109,9 +108,7 @@ export class SimulatedApi {
     this.#consumers = httpConsumers
     const local = nsqdRoutes(host as never)
     const routes =
-      replication === undefined
-        ? local
-        : awaitSwitchover(awaitReplication(local, replication), node.broker, replication)
+      replication === undefined ? local : awaitSwitchover(local, node.broker, replication)
     this.#routes = withClusterScope(routes, host as never)
   }
 

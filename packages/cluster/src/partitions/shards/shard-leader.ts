@@ -285,13 +285,8 @@ export class ShardLeader implements Leadership {
   }
 
   /** Resolves once everything done so far is in the stream. @throws {StreamLost} */
-  async written(): Promise<void> {
-    try {
-      await this.#term.writer.written()
-    } catch (error) {
-      // The last record of a handover follows all others.
-      if (!this.#term.isStopRecorded) throw error
-    }
+  written(): Promise<void> {
+    return this.#term.writer.written()
   }
 
   // ---- Publishing: see `ShardPublishes` ---------------------------------------------------------------------------

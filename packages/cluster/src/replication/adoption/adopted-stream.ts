@@ -74,7 +74,6 @@ export class AdoptedStream implements AdoptedView {
   readonly #isDrained: boolean
   /** The latest listing of all streams. */
   #views: readonly StreamView[] = []
-  #isSettled = false
   /** Whether the backlog is delivered and the topics are closed, while the term goes on. */
   #isEmptied = false
   #isOffered = false
@@ -123,18 +122,9 @@ export class AdoptedStream implements AdoptedView {
     return this.#isEmptied ? [] : (this.#topics?.topics ?? [])
   }
 
-  has(topic: string): boolean {
-    return this.#parts.some(({ name }) => name === topic)
-  }
-
   /** Resolves once everything done so far is in the stream. @throws {StreamLost} */
   async written(): Promise<void> {
-    try {
-      await this.#term?.writer.written()
-    } catch (error) {
-      // A settled stream has no next owner that would need the write.
-      if (!this.#isSettled && !this.#isEmptied) throw error
-    }
+    await this.#term?.writer.written()
   }
 
   get readBytes(): number {
@@ -259,7 +249,6 @@ export class AdoptedStream implements AdoptedView {
       logger.warn(
         `replica stream ${streamName} is delivered except for its lost records, and stays in NATS`,
       )
-    this.#isSettled = true
     this.#term?.writer.markObsolete()
     await this.#leave('settled')
   }

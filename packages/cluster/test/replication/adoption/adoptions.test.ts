@@ -49,12 +49,12 @@ test('emptying a channel is confirmed only once the adopted stream has it too', 
   first.link.isCut = true
   await pass([second], ADOPTED_MS)
   const { replication, link } = second
-  const adopted = replication.adoptedWith('t')
   link.refuses = (streamName) => streamName === first.replication.streamName
   const topic = second.broker.topic('t')
+  const { durability } = topic.parts.find(({ kind }) => kind === 'adopted')!
   topic.emptyChannel(topic.channels.get('c' as ChannelName)!)
   let isWritten: boolean | undefined
-  void replication.written(adopted).then((outcome) => (isWritten = outcome))
+  void durability.confirm().then(() => (isWritten = true))
   await pass([second], 5_000)
   assert.equal(isWritten, undefined)
   link.refuses = () => false
@@ -62,11 +62,10 @@ test('emptying a channel is confirmed only once the adopted stream has it too', 
   assert.equal(isWritten, true)
   // The stream is then settled and deleted.
   for (const channel of topic.channels.values()) topic.emptyChannel(channel)
-  void replication.written(adopted).then((outcome) => (isWritten = outcome))
+  void durability.confirm().then(() => (isWritten = true))
   isWritten = undefined
   await pass([second], 5_000)
   assert.deepEqual([isWritten, replication.adopted[0]?.state], [true, 'settled'])
-  assert.deepEqual(replication.adoptedWith('other'), [])
 })
 
 test('a drained node counts as stopped, and not as failing, until its stream is adopted', async () => {

@@ -4,20 +4,26 @@ import { HttpError, type Route } from '@tsq/daemon'
 
 import { checkNotMoving, messageIdsOf } from '../jobs/message-ids.ts'
 import { type AdminHost, paramsOf, topicOf } from '../params.ts'
-import { saveErrorOf, withSaveTimeout } from './save-timeout.ts'
+import { withConfirmationTimeout } from './save-timeout.ts'
 
 const params = paramsOf('POST /message/cancel')
 
 type Outcome = ResponseBody<'Cancelled'> | undefined
 
+interface Unconfirmed {
+  readonly work: Promise<Outcome>
+  /** Whether its request was answered with 503, so that a repeated one gets its outcome. */
+  isOverdue: boolean
+}
+
 /** `/message/cancel`: removes a message from the channels in which it is waiting. */
 export function cancelRoutes(nsqd: AdminHost): Route[] {
   /**
-   * The cancellations that were answered with `NOT_SAVED`, until they are saved. Their messages are
-   * gone from memory but would return after a restart, so a repeated request waits for the same
-   * save. There is at most one for each id of a cancelled message.
+   * The cancellations that are not durable yet. Their messages are gone from memory but would return
+   * after a failure, so a repeated request waits for the same confirmation. There is at most one for
+   * each id of a cancelled message.
    */
-  const unsaved = new Map<string, Promise<Outcome>>()
+  const unconfirmed = new Map<string, Unconfirmed>()
   return [
     {
       method: 'POST',
@@ -27,20 +33,24 @@ export function cancelRoutes(nsqd: AdminHost): Route[] {
         const isDryRun = params.dry_run(request)
         const [id, publishId] = [params.id(request), params.publish_id(request)]
         const key = JSON.stringify([topic.name, id, publishId])
-        const earlier = isDryRun ? undefined : unsaved.get(key)
+        const earlier = isDryRun ? undefined : unconfirmed.get(key)
         const ids = messageIdsOf(topic, id, publishId)
         if (!isDryRun) checkNotMoving(nsqd, topic, ids)
-        const work = cancelAll(topic, ids, isDryRun).then((own) =>
-          earlier === undefined || own?.cancelled.length ? own : earlier,
-        )
-        const failure = (): Error | undefined =>
-          saveErrorOf(topic, (saver) => saver.unsaved.values().next().value)
-        const outcome = await withSaveTimeout(nsqd, work, failure).catch((error: unknown) => {
-          if (earlier === undefined) {
-            const forget = (): void => void unsaved.delete(key)
-            unsaved.set(key, work)
-            work.then(forget, forget)
-          }
+        const work = cancelAll(topic, ids, isDryRun).then(async (own) => {
+          if (earlier === undefined || own?.cancelled.length) return own
+          const first = await earlier.work
+          return earlier.isOverdue ? first : own
+        })
+        const pending = { work, isOverdue: false }
+        // A repeated request takes the entry over only if it has found a message of its own.
+        if (!isDryRun && (earlier === undefined || (publishId !== undefined && ids.length > 0))) {
+          const forget = (): void =>
+            void (unconfirmed.get(key) === pending && unconfirmed.delete(key))
+          unconfirmed.set(key, pending)
+          work.then(forget, forget)
+        }
+        const outcome = await withConfirmationTimeout(nsqd, topic, work).catch((error: unknown) => {
+          pending.isOverdue = true
           throw error
         })
         if (outcome === undefined) throw new HttpError(404, 'MESSAGE_NOT_FOUND')

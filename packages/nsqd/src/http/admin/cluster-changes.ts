@@ -8,16 +8,17 @@ import { HttpError, type HttpRequest } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName, parseTopicName } from '@tsq/protocol'
 
 import type { AdminHost } from '../params.ts'
+import { changeLogs } from './confirmation.ts'
 import { protectedError } from './protection.ts'
 import { readersOf } from '../spec/parameter.ts'
 import { inCluster, maxPause } from '../spec/parameters.ts'
 
 const params = readersOf({ optional: { ...inCluster, max_pause: maxPause } })
-const confirmed = new WeakSet<HttpRequest>()
 const warnings = new WeakMap<HttpRequest, string[]>()
 
 /**
  * Applies a change through the catalog if the topic is partitioned or the request has `cluster=true`, and otherwise to this node.
+ * Resolves once the change is durable.
  *
  * @param locally makes the same change on this node alone.
  * @param isSideEffect whether it follows the change that was asked for, which has used the request's id.
@@ -28,7 +29,7 @@ export function changeTopic(
   change: Change,
   locally: () => Promise<void> | void,
   isSideEffect = false,
-): Promise<void> | void {
+): Promise<void> {
   const { broker, replication } = nsqd
   const coordinator = replication?.coordinator
   const topic = parseTopicName(request.query.get('topic') ?? '')
@@ -42,14 +43,16 @@ export function changeTopic(
   const existing = topic && broker.find(topic)
   if (existing !== undefined && !needsNoCatalog(change))
     checkCatalog(nsqd, existing, change.channel)
-  if (coordinator === undefined || topic === undefined) return locally()
+  const logs = topic === undefined ? [] : [topic]
+  if (coordinator === undefined || topic === undefined) return changeLogs(nsqd, logs, locally)
   const isPartitioned =
     coordinator.catalog.get(topic)?.layout !== undefined ||
     (change.kind === 'set' && Boolean(change.values['partitions']))
   // The positions of an unpartitioned topic's channels belong to each node.
   const isPosition = change.kind === 'empty' || change.kind === 'seek'
   const isShared = wantsCluster === true && !isPosition && replication!.isReplicated(topic)
-  if (!(isPartitioned || isShared) || isEphemeralName(change.channel ?? '')) return locally()
+  if (!(isPartitioned || isShared) || isEphemeralName(change.channel ?? ''))
+    return changeLogs(nsqd, logs, locally)
   if (wantsCluster === false && (isPosition || change.kind === 'delete')) {
     const reason = 'the topic is partitioned, so this would affect all nodes'
     throw new HttpError(
@@ -59,10 +62,8 @@ export function changeTopic(
       `${reason}: address the whole cluster (tsq: --whole-cluster)`,
     )
   }
-  const onConfirmed = (): void => void (isPartitioned && confirmed.add(request))
-  return coordinator.operations
-    .change(topic, change, options)
-    .then(onConfirmed, async (error: unknown) => {
+  const inCatalog = (): Promise<void> =>
+    coordinator.operations.change(topic, change, options).catch(async (error: unknown) => {
       const { message } = error as Error
       if (error instanceof TopicProtected)
         throw protectedError(
@@ -80,16 +81,13 @@ export function changeTopic(
       const effect = isPartitioned ? 'may still take effect' : 'is in effect on this node only'
       throw new HttpError(503, 'NOT_REPLICATED', {}, `the change ${effect}; repeat it - ${message}`)
     })
+  // The catalog waits for the leader of each partition, whichever node that is by then.
+  return changeLogs(nsqd, logs, inCatalog, ({ kind }) => !isPartitioned || kind !== 'partition')
 }
 
 /** What the request's change through the catalog could not keep. */
 export function catalogWarnings(request: HttpRequest): string[] {
   return warnings.get(request) ?? []
-}
-
-/** Whether the request has changed a partitioned topic through the catalog, so that the stream of every partition has the change. */
-export function isConfirmedByShards(request: HttpRequest): boolean {
-  return confirmed.has(request)
 }
 
 /**

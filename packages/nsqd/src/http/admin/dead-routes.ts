@@ -18,6 +18,7 @@ import { isFull } from '@tsq/protocol/system-errors'
 import { type AdminHost, channelOf, filterWarningsOf, paramsOf, topicOf } from '../params.ts'
 import { messagesReply } from '../peek-routes.ts'
 import { MESSAGE_ID } from '../spec/parameters.ts'
+import { changeLogs } from './confirmation.ts'
 import { checkUnprotected } from './protection.ts'
 import { saveErrorOf, withSaveTimeout } from './save-timeout.ts'
 
@@ -50,7 +51,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
     {
       method: 'POST',
       path: '/dead/return',
-      handle: async (request): Promise<ResponseBody<'Returned'>> => {
+      handle: confirmed(returning, async (request): Promise<ResponseBody<'Returned'>> => {
         const { topic, channelName } = queueOf(request, returning)
         const { name } = channelOf(topic, channelName)
         try {
@@ -69,12 +70,12 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
             : ''
           throw new HttpError(503, 'EXITING', {}, error.message + next)
         }
-      },
+      }),
     },
     {
       method: 'POST',
       path: '/dead/drop',
-      handle: async (request): Promise<ResponseBody<'Dropped'>> => {
+      handle: confirmed(dropping, async (request): Promise<ResponseBody<'Dropped'>> => {
         const { topic, dead } = queueOf(request, dropping)
         const isNamed = (dropping.id(request) ?? dropping.publish_id(request)) !== undefined
         if (dead !== undefined && !isNamed)
@@ -89,9 +90,22 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
             },
         )
         return { dropped: count, ...rest, ...filterWarningsOf(request) }
-      },
+      }),
     },
   ]
+
+  /** Both routes change the logs of the dead letters, and those of their topic. */
+  function confirmed(
+    params: typeof returning,
+    handle: (request: HttpRequest) => Promise<object>,
+  ): Route['handle'] {
+    return async (request) => {
+      const { topic, dead } = queueOf(request, params)
+      if (params.dry_run(request)) return handle(request)
+      const topics = dead === undefined ? [topic.name] : [topic.name, dead.name]
+      return changeLogs(nsqd, topics, () => handle(request))
+    }
+  }
 
   /** @param countOthers how many `take` would reach outside the queue. */
   async function settle(

@@ -1,10 +1,11 @@
 // Keeps a route from reporting success for a change that could not be saved.
 
-import type { Topic, TopicPart } from '@tsq/broker'
+import type { Clock, Topic, TopicPart } from '@tsq/broker'
 import { HttpError, withTimeout } from '@tsq/daemon'
 import { isFull } from '@tsq/protocol/system-errors'
 
 import type { AdminHost } from '../params.ts'
+import { quorumTimeoutOf, responseTo } from './confirmation.ts'
 
 /** How long a response waits for a checkpoint, which is written about once a second. */
 const MAX_WAIT_MS = 30_000
@@ -18,19 +19,49 @@ const PENDING = Symbol('pending')
  *
  * @param failure returns the error of a write that `work` waits for, if that has failed.
  */
-export async function withSaveTimeout<T>(
+export function withSaveTimeout<T>(
   { broker }: AdminHost,
   work: Promise<T>,
   failure?: () => Error | undefined,
 ): Promise<T> {
-  const stepMs = failure === undefined ? MAX_WAIT_MS : FAILING_WAIT_MS
-  const endMs = broker.clock.now() + MAX_WAIT_MS
-  for (;;) {
-    const result = await withTimeout<T, typeof PENDING>(broker.clock, stepMs, work, () => PENDING)
-    if (result !== PENDING) return result
-    const error = failure?.()
-    if (error !== undefined) throw notSaved(error)
-    if (stepMs === MAX_WAIT_MS || broker.clock.now() >= endMs) throw new HttpError(503, 'NOT_SAVED')
+  return within(broker.clock, MAX_WAIT_MS, 'NOT_SAVED', work, failure)
+}
+
+/**
+ * Like {@link withSaveTimeout}, for a change to single messages, which the broker resolves once their
+ * log has confirmed it. In a replicated topic it waits as long as a publish does.
+ */
+export function withConfirmationTimeout<T>(
+  { broker }: Pick<AdminHost, 'broker'>,
+  topic: Topic,
+  work: Promise<T>,
+): Promise<T> {
+  const quorumMs = quorumTimeoutOf(topic.parts)
+  const failure = (): Error | undefined =>
+    saveErrorOf(topic, (saver) => saver.unsaved.values().next().value)
+  const code = quorumMs === undefined ? 'NOT_SAVED' : 'NOT_REPLICATED'
+  return within(broker.clock, quorumMs ?? MAX_WAIT_MS, code, work, failure)
+}
+
+async function within<T>(
+  clock: Clock,
+  limitMs: number,
+  code: 'NOT_SAVED' | 'NOT_REPLICATED',
+  work: Promise<T>,
+  failure: (() => Error | undefined) | undefined,
+): Promise<T> {
+  const endMs = clock.now() + limitMs
+  try {
+    for (;;) {
+      const stepMs = failure === undefined ? limitMs : FAILING_WAIT_MS
+      const result = await withTimeout<T, typeof PENDING>(clock, stepMs, work, () => PENDING)
+      if (result !== PENDING) return result
+      const error = failure?.()
+      if (error !== undefined) throw notSaved(error)
+      if (failure === undefined || clock.now() >= endMs) throw new HttpError(503, code)
+    }
+  } catch (error) {
+    throw responseTo(error)
   }
 }
 

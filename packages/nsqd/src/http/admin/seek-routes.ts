@@ -14,7 +14,8 @@ import { countSince, seekOf } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
-import { changeTopic, checkCatalog, isConfirmedByShards } from './cluster-changes.ts'
+import { changeTopic, checkCatalog } from './cluster-changes.ts'
+import { changeLogs, respondAfter } from './confirmation.ts'
 import { createChannels, type InitialSettings, initialSettingsIn } from './initial-settings.ts'
 import { checkUnprotected } from './protection.ts'
 import { checkSaved, notSaved, saveErrorOf, withSaveTimeout } from './save-timeout.ts'
@@ -109,7 +110,8 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     // The topic may have been deleted during the search.
     if (topic.isExiting) throw new HttpError(404, 'TOPIC_NOT_FOUND')
     // The channel may have been created during the search. It then keeps its position.
-    if (param === 'from' && topic.channels.has(name)) return undefined
+    if (param === 'from' && topic.channels.has(name))
+      return changeLogs(nsqd, [topic.name], () => undefined)
     checkRoom(topic, name, start, unmatched, overrides)
     const preview = previewSeek(topic, start, name)
     const filtered = [...(unmatched?.values() ?? [])].reduce((sum, one) => sum + one.messages, 0)
@@ -126,20 +128,22 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const seek = topic.router && seekOf(topic, name, position, keepsUnread)
     if (topic.router !== undefined && seek === undefined)
       throw new HttpError(404, 'MESSAGE_NOT_FOUND')
-    const locally = (): void => {
+    const locally = async (): Promise<void> => {
       if (param === 'to') topic.seekChannel(channelOf(topic, name), start)
       else createChannels(topic, name, initial, start)
+      const failure = (): Error | undefined =>
+        saveErrorOf(topic, (saver) => saver.channelError(name))
+      await withSaveTimeout(nsqd, topic.channelSaved(name), failure)
+      const error = failure()
+      if (param === 'to' && error !== undefined) throw notSaved(error)
+      checkSaved(error)
     }
     const create = { kind: 'create', channel: name, start: seek, initial } as const
-    if (seek === undefined) locally()
-    else await changeTopic(nsqd, request, param === 'to' ? seek : create, locally)
-    if (isConfirmedByShards(request)) return view
-    const failure = (): Error | undefined => saveErrorOf(topic, (saver) => saver.channelError(name))
-    await withSaveTimeout(nsqd, topic.channelSaved(name), failure)
-    const error = failure()
-    if (param === 'to' && error !== undefined) throw notSaved(error)
-    checkSaved(error)
-    return view
+    const moved =
+      seek === undefined
+        ? changeLogs(nsqd, [topic.name], locally)
+        : changeTopic(nsqd, request, param === 'to' ? seek : create, locally)
+    return respondAfter(moved, view)
   }
 }
 

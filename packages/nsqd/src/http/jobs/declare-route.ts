@@ -29,6 +29,7 @@ import { areOfQueue } from '../../declare/rate-scope.ts'
 import type { WantedSchedules } from '../../declare/schedules.ts'
 import { queuesBesideNew, secondChannelWarning } from '../../declare/second-channel.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
+import { changeLogs } from '../admin/confirmation.ts'
 import { checkSaved } from '../admin/save-timeout.ts'
 import { httpErrorOf } from '../admin/schedule-routes.ts'
 import { grantOf } from '../middleware/require-auth.ts'
@@ -101,7 +102,8 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     // An instance that repeats its declaration, as on a new node, has had the warning.
     const mayWarn = areOfQueue(settings) && repeat === undefined && !isDryRun
     const queues = mayWarn ? queuesBesideNew(declaration.topic, channel) : []
-    await declaration.applySettings({ settings, defaults }, isDryRun)
+    const apply = (): Promise<void> => declaration.applySettings({ settings, defaults }, isDryRun)
+    await (isDryRun ? apply() : changeLogs(host, [topic], apply))
     warnings.push(...secondChannelWarning(declaration.topic, channel, queues))
     if (schedules !== undefined && !isDryRun)
       await declaration.applySchedules(schedules, fields.schedules!)

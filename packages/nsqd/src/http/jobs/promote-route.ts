@@ -2,7 +2,7 @@ import type { ResponseBody } from '@tsq/admin/responses'
 import { promoteMessage } from '@tsq/broker'
 import { HttpError, type Route } from '@tsq/daemon'
 
-import { saveErrorOf, withSaveTimeout } from '../admin/save-timeout.ts'
+import { withConfirmationTimeout } from '../admin/save-timeout.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { checkNotMoving, messageIdsOf } from './message-ids.ts'
 
@@ -20,9 +20,7 @@ export function promoteRoute(host: AdminHost): Route {
       checkNotMoving(host, topic, ids)
       if (only !== undefined) channelOf(topic, only)
       const work = Promise.all(ids.map((id) => promoteMessage(topic, id, only)))
-      const outcomes = await withSaveTimeout(host, work, () =>
-        saveErrorOf(topic, (saver) => saver.unsaved.values().next().value),
-      )
+      const outcomes = await withConfirmationTimeout(host, topic, work)
       const found = outcomes.filter((one) => typeof one === 'object')
       if (found.length > 0) return { promoted: found.flat() }
       if (!outcomes.includes('withheld')) throw new HttpError(404, 'MESSAGE_NOT_FOUND')

@@ -1,9 +1,17 @@
 import { randomUUID } from 'node:crypto'
 
 import type { ResponseBody } from '@tsq/admin/responses'
-import { PublishFailure, type Topic, TopicFull, whenStored } from '@tsq/broker'
+import {
+  confirmChannels,
+  PublishFailure,
+  type Topic,
+  TopicFull,
+  type TopicPart,
+  whenStored,
+} from '@tsq/broker'
 import { HttpError, type Route } from '@tsq/daemon'
 
+import { withConfirmationTimeout } from '../admin/save-timeout.ts'
 import type { HttpHost } from '../host.ts'
 import { paramsOf, topicOf } from '../params.ts'
 import { extMessage } from '../publish/headers.ts'
@@ -46,10 +54,13 @@ export function replaceRoute(host: ReplaceHost): Route {
       const isConditional = own['##expects'] !== undefined
       checkTracked(host, topic, isConditional ? 'job_options' : 'jobs')
       try {
+        const adopted = topic.parts.filter(({ kind }) => kind === 'adopted')
         const publisher = topic.openPublisher()
         const replacement = publisher.intake.replace(message, delayMs)
         await whenStored(publisher.intake, replacement.from, publisher.endSequence)
         const done = replacement.result()
+        if (done === 'replaced' || done === 'duplicate')
+          await withConfirmationTimeout(host, topic, confirmRemovals(adopted))
         // A partition's leader on another node does not tell these two apart.
         const result = isConditional && done === 'running' ? 'changed' : done
         const isStored = result === 'added' || result === 'replaced'
@@ -67,6 +78,12 @@ export function replaceRoute(host: ReplaceHost): Route {
       }
     },
   }
+}
+
+/** The replacement is in another stream than an adopted message, so only the adopted log's checkpoints record its removal. */
+async function confirmRemovals(adopted: readonly TopicPart[]): Promise<void> {
+  for (const part of adopted) part.durability.check()
+  await Promise.all(adopted.map((part) => confirmChannels(part, [...part.channels.values()])))
 }
 
 function checkTracked(

@@ -1,5 +1,6 @@
 import type { Route } from '@tsq/daemon'
 
+import { ConfirmationOverdue } from '../admin/confirmation.ts'
 import { readersOf } from '../spec/parameter.ts'
 import { dryRun, requestId } from '../spec/parameters.ts'
 
@@ -20,12 +21,12 @@ const PATHS = [
 const MAX_REMEMBERED = 1_024
 
 /**
- * Answers the repetition of a request that has a `request_id` with the response to the first, unless that failed. This memory
- * ends with the process. Changes to the catalog are also recognized by other nodes, and after a restart.
+ * Answers the repetition of a request that has a `request_id` with the response to the first, unless that failed. If the first
+ * is still waiting for a quorum, the repetition waits for the same confirmation. This memory ends with the process. Changes to the catalog are also recognized by other nodes, and after a restart.
  */
 export function oncePerRequestId(route: Route): Route {
   if (!PATHS.includes(route.path)) return route
-  const responses = new Map<string, ReturnType<Route['handle']>>()
+  const responses = new Map<string, () => Promise<unknown>>()
   return {
     ...route,
     handle: (request) => {
@@ -34,11 +35,13 @@ export function oncePerRequestId(route: Route): Route {
       const query = new URLSearchParams(/\?(.*)/.exec(request.url)?.[1])
       query.sort()
       const key = query.toString()
-      if (responses.has(key)) return responses.get(key)
-      const response = route.handle(request)
-      responses.set(key, response)
+      const response = responses.get(key)?.() ?? Promise.resolve(route.handle(request))
+      responses.set(key, () => response)
       if (responses.size > MAX_REMEMBERED) responses.delete(responses.keys().next().value!)
-      Promise.resolve(response).catch(() => responses.delete(key))
+      response.catch((error: unknown) => {
+        if (error instanceof ConfirmationOverdue) responses.set(key, error.waitAgain)
+        else responses.delete(key)
+      })
       return response
     },
   }

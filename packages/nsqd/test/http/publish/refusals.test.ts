@@ -5,15 +5,11 @@ import { PublishFailure } from '@tsq/broker'
 import type { HttpError, HttpRequest, Route } from '@tsq/daemon'
 
 import { publishRoutes } from '../../../src/http/publish/publish-routes.ts'
-import { awaitReplication } from '../../../src/http/middleware/await-replication.ts'
 import type { Nsqd } from '../../../src/nsqd.ts'
 
 /** Replication without a quorum. Only the topic `replicated` is replicated. */
 const replication = {
   isReplicated: (topic: string) => topic === 'replicated',
-  adoptedWith: () => [],
-  shardsWith: () => [],
-  written: async () => false,
 }
 
 async function respond(
@@ -58,11 +54,4 @@ test('a refused publish gets NOT_REPLICATED only for a replicated topic', async 
 
 test("a publish that the disk has refused gets the disk's error as its detail", async () => {
   assert.equal(await respond(refusing(new Error('ENOSPC')), 'other', 'detail'), 'ENOSPC')
-})
-
-test('a change waits for replication only if its topic is replicated', async () => {
-  const empty: Route = { method: 'POST', path: '/topic/empty', handle: () => 'done' }
-  const [route] = awaitReplication([empty], replication)
-  assert.equal(await respond(route!, 'replicated'), 'NOT_REPLICATED')
-  assert.equal(await respond(route!, 'other'), 'done')
 })

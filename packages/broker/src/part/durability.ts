@@ -1,0 +1,67 @@
+// A change is confirmed by the log that it was made to, as a publish is. A publish needs only its own
+// acknowledgement. Any other change is first saved in the log's folder, which passes it on to the
+// replica, and is durable once the replica has everything so far.
+
+import type { TopicReplica } from '../log/replicator.ts'
+
+interface DurablePart {
+  readonly name: string
+  readonly conversion: object | undefined
+  readonly replica: TopicReplica | undefined
+  readonly saver: { readonly isClosed: boolean; readonly unsaved: ReadonlyMap<string, Error> }
+}
+
+/** A log has refused a change, or can no longer make it durable. */
+export class NotDurable extends Error {
+  override readonly name = 'NotDurable'
+  /** Whether the log is replicated, so that another node may continue it. */
+  readonly isReplicated: boolean
+
+  constructor({ replica }: Pick<DurablePart, 'replica'>, message: string, options?: ErrorOptions) {
+    super(message, options)
+    this.isReplicated = replica !== undefined
+  }
+}
+
+/** One log's promise that a change is as durable as a publish. */
+export class Durability {
+  readonly #part: DurablePart
+
+  constructor(part: DurablePart) {
+    this.#part = part
+  }
+
+  /**
+   * Must be called in the same tick as the change. A closed log has written its last checkpoint, and
+   * a frozen one has been copied into a shard, so neither could keep it. A deleted log
+   * refuses nothing, since none of its messages can return.
+   *
+   * @throws {NotDurable}
+   */
+  check(): void {
+    const { name, saver, conversion } = this.#part
+    if (!saver.isClosed && conversion === undefined) return
+    const state = saver.isClosed ? 'has been closed on this node' : 'is moving into its partitions'
+    throw new NotDurable(this.#part, `the log of topic ${name} ${state}; repeat the request`)
+  }
+
+  /**
+   * Resolves once the changes so far are durable. It waits for as long as the disk or the replica
+   * may still store them, so the caller must limit its own wait.
+   *
+   * @param saved resolves once the change is in the log's folder, or the log has been closed.
+   * @throws {NotDurable}
+   */
+  async confirm(saved?: Promise<unknown>): Promise<void> {
+    const part = this.#part
+    await saved
+    try {
+      const [error] = part.saver.isClosed ? part.saver.unsaved.values() : []
+      if (error !== undefined) throw error
+      await part.replica?.written()
+    } catch (cause) {
+      const text = `the change may be lost; repeat it - ${(cause as Error).message}`
+      throw new NotDurable(part, text, { cause })
+    }
+  }
+}

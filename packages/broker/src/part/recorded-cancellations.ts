@@ -1,0 +1,83 @@
+// With `track_ids`, opening a log repeats the cancellations whose records it finds. So the record alone
+// makes a cancellation durable, and the records of a turn share one write. That takes two rules:
+//
+// - No checkpoint is written before the record. A crash would otherwise leave the message cancelled in
+//   some channels only, or its id taken. If the record is late or lost, `topic.json` takes its place.
+// - The record stays in the log until every channel has saved the cancellation.
+
+import type { ChannelLog } from '../channel/channel-log.ts'
+import type { Pin } from '../channel/dead/dead-letters.ts'
+import type { TopicLog } from '../log/topic-log.ts'
+import type { Moves } from '../storage/moves.ts'
+import type { Removals } from './removals.ts'
+
+interface RecordingPart {
+  readonly log: TopicLog
+  readonly moves: Moves
+  readonly removals: Removals
+  readonly pins: Set<Pin>
+  readonly intake: { readonly syncsAcks: boolean }
+}
+
+interface Cancellation {
+  readonly sequence: number
+  readonly record: number
+  readonly channels: readonly ChannelLog[]
+}
+
+/** The cancellations of one log that rely on their records, until the checkpoints have them. */
+export class RecordedCancellations {
+  readonly #part: RecordingPart
+  #unwritten: Cancellation[] = []
+  /** By channel. `next` is the first record that the awaited checkpoint may not cover. */
+  readonly #pins = new Map<ChannelLog, Pin & { next?: number }>()
+
+  constructor(part: RecordingPart) {
+    this.#part = part
+  }
+
+  /** How many of the log's uncommitted messages are records of this kind. */
+  get unwrittenCount(): number {
+    return this.#unwritten.length
+  }
+
+  /** Call when the record has been appended, and the channels have dropped the message. */
+  add(cancellation: Cancellation): void {
+    this.#unwritten.push(cancellation)
+  }
+
+  /** Must be called after each commit, and before each checkpoint is written. */
+  flush(): void {
+    if (this.#unwritten.length === 0) return
+    const { log, moves, removals, intake } = this.#part
+    const all = this.#unwritten
+    this.#unwritten = []
+    for (const { sequence, record, channels } of all) {
+      if (record >= log.committedSequence || !log.exists(record)) {
+        removals.free([[sequence, sequence + 1]])
+        removals.cancelledIn(channels, sequence)
+        continue
+      }
+      if (intake.syncsAcks) moves.add(sequence, log, record)
+      removals.omit(sequence)
+      for (const channel of channels) this.#pin(channel, record)
+    }
+  }
+
+  #pin(channel: ChannelLog, record: number): void {
+    const earlier = this.#pins.get(channel)
+    if (earlier !== undefined) {
+      earlier.next ??= record
+      return
+    }
+    const { pins } = this.#part
+    const pin: Pin & { next?: number } = { from: record }
+    pins.add(pin)
+    this.#pins.set(channel, pin)
+    channel.checkpoints.onceDurable(() => {
+      pins.delete(pin)
+      this.#pins.delete(channel)
+      if (pin.next !== undefined) this.#pin(channel, pin.next)
+    })
+  }
+}
