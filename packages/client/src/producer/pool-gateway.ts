@@ -78,6 +78,11 @@ export class PoolGateway {
     return links.includes(link) ? link : undefined
   }
 
+  /** Whether a connected node has reported the topic as partitioned. */
+  isPartitioned(topic: string): boolean {
+    return [...this.#seen.values()].some((topics) => topics.has(topic))
+  }
+
   #hasRoom({ messages, bytes }: Pipeline, publish: Publish): boolean {
     if (messages + publish.messages > this.#maxMessages) return false
     return bytes + publish.bodyBytes <= this.#maxBytes

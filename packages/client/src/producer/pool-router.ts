@@ -63,6 +63,10 @@ export class PoolRouter implements Router {
     return link
   }
 
+  isPartitioned(topic: string): boolean {
+    return this.#gateway.isPartitioned(topic)
+  }
+
   get wrongPort(): Error | undefined {
     return this.#nodes.wrongPort
   }

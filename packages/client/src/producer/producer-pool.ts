@@ -11,7 +11,7 @@ import { parseLookupdAddress } from '../lookup/lookup.ts'
 import { Reporter } from '../reporter.ts'
 import type { TypedTopic } from '../schema.ts'
 import { JsonCalls } from './calls/json-calls.ts'
-import { type PublishCalls, tracedCalls } from './calls/traced-calls.ts'
+import { tracedCalls } from './calls/traced-calls.ts'
 import { PoolNodes } from './pool-nodes.ts'
 import { resolvePoolOptions, type GivenPoolOptions } from './pool-options.ts'
 import { PoolRouter } from './pool-router.ts'
@@ -69,14 +69,14 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     const lacks = { ...PRODUCER_API.lacks, 'connect ping': 'a pool connects by itself' }
     guard<ProducerPool, EventEmitter>(this.prototype, {
       ...PRODUCER_API,
-      methods: { ...PRODUCER_API.methods, moveTo: 'internal' },
+      methods: { ...PRODUCER_API.methods, moveTo: 'internal', isPartitioned: 'internal' },
       lacks,
     })
   }
 
   readonly #nodes: PoolNodes
+  readonly #router: PoolRouter
   readonly #queue: SendQueue
-  readonly #calls: PublishCalls
   readonly #json: JsonCalls
 
   /**
@@ -104,9 +104,9 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
         reporter.error(error)
       },
     })
-    this.#queue = new SendQueue(settings, reporter, new PoolRouter(settings, this.#nodes, wake))
-    this.#calls = tracedCalls(this.#queue, undefined)
-    this.#json = new JsonCalls(this.#queue, this.#calls)
+    this.#router = new PoolRouter(settings, this.#nodes, wake)
+    this.#queue = new SendQueue(settings, reporter, this.#router)
+    this.#json = new JsonCalls(this.#queue, tracedCalls(this.#queue, undefined))
     this.#nodes.start()
   }
 
@@ -123,6 +123,11 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     this.#nodes.moveTo(nsqd)
   }
 
+  /** Whether an acknowledgement has shown that the topic is partitioned. @internal */
+  isPartitioned(topic: string): boolean {
+    return this.#router.isPartitioned(topic)
+  }
+
   /** Counters over all nsqd. A message that is retried counts once. */
   get stats(): ProducerStats {
     return this.#queue.stats
@@ -135,7 +140,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    */
   publish(topic: string, body: Body, options?: PublishOptions): Promise<void> {
     if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publish', arguments)
-    return this.#calls.publish(topic, body, options)
+    return this.#json.plainCallsFor(topic).publish(topic, body, options)
   }
 
   /**
@@ -144,7 +149,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
     if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishForId', arguments)
-    return this.#calls.publishForId(topic, body, options)
+    return this.#json.plainCallsFor(topic).publishForId(topic, body, options)
   }
 
   /**
@@ -153,7 +158,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
     if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishMany', arguments)
-    return this.#calls.publishMany(topic, bodies, options)
+    return this.#json.plainCallsFor(topic).publishMany(topic, bodies, options)
   }
 
   /**
@@ -167,7 +172,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     options?: PublishOptions,
   ): Promise<void> {
     if (!isUsualCall(arguments.length - 4, options)) warnOfPublish('publishDeferred', arguments)
-    return this.#calls.publishDeferred(topic, body, delayMs, options)
+    return this.#json.plainCallsFor(topic).publishDeferred(topic, body, delayMs, options)
   }
 
   /**

@@ -12,7 +12,7 @@ import { OptionError } from '../errors.ts'
 import { Reporter } from '../reporter.ts'
 import type { TypedTopic } from '../schema.ts'
 import { JsonCalls } from './calls/json-calls.ts'
-import { type PublishCalls, tracedCalls } from './calls/traced-calls.ts'
+import { tracedCalls } from './calls/traced-calls.ts'
 import type { ProducerEvents, ProducerStats } from './producer-events.ts'
 import { resolveProducerOptions, type GivenProducerOptions } from './producer-options.ts'
 import type { PublishManyOptions, PublishOptions } from './publish-options.ts'
@@ -56,7 +56,6 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   readonly address: string
   readonly #router: SingleRouter
   readonly #queue: SendQueue
-  readonly #calls: PublishCalls
   readonly #json: JsonCalls
 
   /**
@@ -77,8 +76,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     this.#router = new SingleRouter(addressOf(one), settings, new Reporter(this, settings.logger))
     this.#queue = this.#router.queue
     this.address = this.#router.address
-    this.#calls = tracedCalls(this.#queue, this.address)
-    this.#json = new JsonCalls(this.#queue, this.#calls)
+    this.#json = new JsonCalls(this.#queue, tracedCalls(this.#queue, this.address))
   }
 
   /** Whether a publish would be sent at once. */
@@ -118,7 +116,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    */
   publish(topic: string, body: Body, options?: PublishOptions): Promise<void> {
     if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publish', arguments)
-    return this.#calls.publish(topic, body, options)
+    return this.#json.plainCallsFor(topic).publish(topic, body, options)
   }
 
   /**
@@ -127,7 +125,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
     if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishForId', arguments)
-    return this.#calls.publishForId(topic, body, options)
+    return this.#json.plainCallsFor(topic).publishForId(topic, body, options)
   }
 
   /**
@@ -142,7 +140,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
     if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishMany', arguments)
-    return this.#calls.publishMany(topic, bodies, options)
+    return this.#json.plainCallsFor(topic).publishMany(topic, bodies, options)
   }
 
   /**
@@ -162,7 +160,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     options?: PublishOptions,
   ): Promise<void> {
     if (!isUsualCall(arguments.length - 4, options)) warnOfPublish('publishDeferred', arguments)
-    return this.#calls.publishDeferred(topic, body, delayMs, options)
+    return this.#json.plainCallsFor(topic).publishDeferred(topic, body, delayMs, options)
   }
 
   /**

@@ -85,6 +85,29 @@ test('asynchronous schemas keep the order of publishes, and close() waits for th
   assert.deepEqual(seen, [3, 4])
 })
 
+test('no plain publish overtakes a value that is being validated', async () => {
+  await using fixture = await openFixture()
+  const { producer } = fixture
+  const typed = { topic: 'orders', schema: z.number().refine(slowly) }
+  const batch = ['4', '5']
+  const calls: Promise<unknown>[] = [
+    producer.publishJson(typed, 1),
+    producer.publish('orders', '2'),
+    producer.publishForId('orders', '3'),
+    producer.publishMany('orders', batch),
+    producer.publishJson('orders', 6),
+  ]
+  batch.length = 0
+  await assert.rejects(producer.publish('orders', ''), { code: 'ERR_BODY_EMPTY' })
+  await Promise.all(calls)
+  const seen: string[] = []
+  for await (const message of fixture.consumer({ maxInFlight: 10 })) {
+    message.finish()
+    if (seen.push(message.text()) === 6) break
+  }
+  assert.deepEqual(seen, ['1', '2', '3', '4', '5', '6'])
+})
+
 test('an asynchronous schema may await a plain publish to its own topic', async () => {
   await using fixture = await openFixture()
   const { producer } = fixture

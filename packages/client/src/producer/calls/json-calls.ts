@@ -1,9 +1,10 @@
 // Publishes values as JSON. While an asynchronous schema validates one, later ones wait, so that
-// they keep their order.
+// they keep their order. So do plain publishes to the same topic.
 
 import { asError } from '@tsq/protocol'
-import { jsonText, warnOfArguments, warnOnce } from '@tsq/protocol/calls'
+import { isOptions, jsonText, warnOfArguments, warnOnce } from '@tsq/protocol/calls'
 
+import type { Body } from '../../body.ts'
 import { ArgumentError, QueueFullError } from '../../errors.ts'
 import {
   invalid,
@@ -18,6 +19,7 @@ import { startTimeout } from '../../timers.ts'
 import type { PublishOptions } from '../publish-options.ts'
 import type { SendQueue } from '../send-queue.ts'
 import type { PublishCalls } from './traced-calls.ts'
+import { isInValidation, runValidation } from './validation-context.ts'
 
 type Target = string | TypedTopic
 type Send<R> = (topic: string, bodies: readonly string[]) => Promise<R>
@@ -31,8 +33,12 @@ const ENCODED_TWICE =
 export class JsonCalls {
   readonly #queue: SendQueue
   readonly #calls: PublishCalls
+  /** Plain publishes that go behind the waiting calls. */
+  readonly #queued: PublishCalls
   /** The calls that have not reached the queue yet, each with the function that rejects it. */
   readonly #waiting = new Set<(error: Error) => void>()
+  /** How many of them each topic has. */
+  readonly #waitingFor = new Map<string, number>()
   /** Resolves when they all have. Never rejects. */
   #last: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | undefined
@@ -40,6 +46,25 @@ export class JsonCalls {
   constructor(queue: SendQueue, calls: PublishCalls) {
     this.#queue = queue
     this.#calls = calls
+    this.#queued = {
+      publish: (topic, body, options) =>
+        this.#sendLater(topic, options, (all) => calls.publish(topic, body, all)),
+      publishForId: (topic, body, options) =>
+        this.#sendLater(topic, options, (all) => calls.publishForId(topic, body, all)),
+      publishMany: (topic, bodies, options) =>
+        this.#sendLater(topic, options, (all, own) => calls.publishMany(topic, own, all), bodies),
+      publishDeferred: (topic, body, delayMs, options) =>
+        this.#sendLater(topic, options, (all) => calls.publishDeferred(topic, body, delayMs, all)),
+    }
+  }
+
+  /**
+   * The calls for a plain publish, which must not overtake a value for its topic that is being
+   * validated. A schema may await a publish of its own, so that one does not wait.
+   */
+  plainCallsFor(topic: string): PublishCalls {
+    const mustWait = this.#waiting.size > 0 && this.#waitingFor.has(topic) && !isInValidation()
+    return mustWait ? this.#queued : this.#calls
   }
 
   publish(target: Target, value: unknown, options: PublishOptions | undefined): Promise<void> {
@@ -94,27 +119,52 @@ export class JsonCalls {
 
   #publish<R>(target: Target, values: readonly unknown[], send: Send<R>): Promise<R> {
     try {
-      if (this.#closing !== undefined) throw this.#queue.closedError()
-      const { maxPendingMessages } = this.#queue.options
-      if (this.#waiting.size >= maxPendingMessages) {
-        const text = `${maxPendingMessages} publishes are being validated (see the option maxPendingMessages)`
-        throw new QueueFullError(text)
-      }
+      this.#checkRoom()
       const bodies = bodiesOf(values)
       const topic = typeof target === 'string' ? target : checked(target).topic
-      const validating = typeof target === 'string' ? undefined : validate(target, bodies)
+      const validating =
+        typeof target === 'string' ? undefined : runValidation(() => validate(target, bodies))
       if (validating === undefined && this.#waiting.size === 0) return send(topic, bodies)
-      return this.#sendInTurn(validating, () => send(topic, bodies))
+      return this.#sendInTurn(topic, validating, () => send(topic, bodies))
     } catch (error) {
       return Promise.reject(asError(error))
     }
   }
 
-  #sendInTurn<R>(validating: Promise<void> | undefined, send: () => Promise<R>): Promise<R> {
+  #checkRoom(): void {
+    if (this.#closing !== undefined) throw this.#queue.closedError()
+    const { maxPendingMessages } = this.#queue.options
+    if (this.#waiting.size < maxPendingMessages) return
+    const text = `${maxPendingMessages} publishes are being validated (see the option maxPendingMessages)`
+    throw new QueueFullError(text)
+  }
+
+  /** Copies the options and the list of bodies, because the caller may reuse them once the call has returned. */
+  async #sendLater<R>(
+    topic: string,
+    options: PublishOptions | undefined,
+    send: (options: PublishOptions | undefined, bodies: readonly Body[]) => Promise<R>,
+    bodies: readonly Body[] = [],
+  ): Promise<R> {
+    this.#checkRoom()
+    const list = Array.isArray(bodies) ? [...(bodies as readonly Body[])] : bodies
+    const copy = options !== undefined && isOptions(options) ? copyOf(options) : options
+    return this.#sendInTurn(topic, undefined, () => send(copy, list))
+  }
+
+  #sendInTurn<R>(
+    topic: string,
+    validating: Promise<void> | undefined,
+    send: () => Promise<R>,
+  ): Promise<R> {
     return new Promise((resolve, reject) => {
       this.#waiting.add(reject)
+      this.#waitingFor.set(topic, (this.#waitingFor.get(topic) ?? 0) + 1)
       this.#last = Promise.allSettled([validating, this.#last]).then(([validated]) => {
         this.#waiting.delete(reject)
+        const left = this.#waitingFor.get(topic)! - 1
+        if (left === 0) this.#waitingFor.delete(topic)
+        else this.#waitingFor.set(topic, left)
         if (validated.status === 'rejected') return reject(asError(validated.reason))
         return void send().then(resolve, reject)
       })
@@ -137,6 +187,11 @@ export async function encodeJson<Input>(
   const bodies = bodiesOf([value])
   await validate(checked(topic), bodies)
   return bodies[0]!
+}
+
+function copyOf(options: PublishOptions): PublishOptions {
+  const { headers } = options
+  return { ...options, ...(isOptions(headers) && { headers: { ...headers } }) }
 }
 
 function checked(target: TypedTopic): TypedTopic {
