@@ -22,6 +22,7 @@ export { ANYWHERE } from './channel/delivery/locality.ts'
 export type { Locality } from './channel/delivery/locality.ts'
 export {
   resolvePosition,
+  type NamedMessage,
   parsePosition,
   POSITION_SYNTAX,
   previewSeek,
@@ -237,6 +238,7 @@ export {
 } from './settings/values/time-limits.ts'
 export { type Intent, IntentReader, withMovedFrom } from './dedupe/intent.ts'
 export { type IdState, holdsId, idStateIn } from './peek/id-state.ts'
+export { asFoundBy } from './json/value-finder.ts'
 export { readContent, resolvePublishId } from './peek/publish-id.ts'
 export { type Replacement, type ReplaceResult, whenStored } from './log/outcomes.ts'
 export { directiveIn } from './dedupe/directives.ts'

@@ -44,14 +44,20 @@ export function positionInTopic(topic: Topic, given: GivenPosition): Position {
   return { kind: 'message', id: resolvePublishId(topic, given.id)[0] ?? NO_MESSAGE_ID }
 }
 
-/** Where a consumer's channel begins if it is new. Only then does a doubtful time matter, and is logged. */
+/**
+ * Where a consumer's channel begins if it is new. Only then does a doubtful time matter, and is logged.
+ * Returns a promise while other nodes search for the message. The caller then tries again.
+ */
 export function startOfChannel(
   topic: Topic,
   channel: ChannelName,
   given: GivenPosition,
   logger: Pick<Logger, 'warn'>,
-): Position {
-  if (given.kind === 'local_time' && !topic.channels.has(channel))
+): Position | Promise<void> {
+  const isNew = !topic.channels.has(channel)
+  if (isNew && topic.router && (given.kind === 'message' || given.kind === 'publish_id'))
+    return topic.router.locate(given)
+  if (given.kind === 'local_time' && isNew)
     logger.warn(`TOPIC(${topic.name}): "from" of channel ${channel}: ${given.warning}`, {
       about: 'input',
     })

@@ -18,7 +18,9 @@ export class ReturnTargets {
     const { partitions, dedupeBy } = topic.settings.forTopic()
     this.#topic = topic
     this.#publisher = topic.openPublisher()
-    this.#partitioner = new Partitioner(partitions, topic.settings.forChannel().orderBy, dedupeBy)
+    const { orderBy } = topic.settings.forChannel()
+    const joinsNumbers = topic.router?.joinsNumbers === true
+    this.#partitioner = new Partitioner(partitions, orderBy, dedupeBy, joinsNumbers)
   }
 
   /**

@@ -29,8 +29,9 @@ export class IntentReader {
   readonly #id: ValueFinder
   readonly #mayReadBody: boolean
 
-  constructor(dedupeBy: string) {
-    this.#id = new ValueFinder(dedupeBy, '##id')
+  /** @param joinsNumbers as for the topic's partitions. Otherwise the other node may run 0.7.0, and know only `"7"`. */
+  constructor(dedupeBy: string, joinsNumbers = true) {
+    this.#id = new ValueFinder(dedupeBy, '##id', joinsNumbers)
     this.#mayReadBody = dedupeBy !== 'id'
   }
 

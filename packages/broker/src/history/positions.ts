@@ -30,8 +30,15 @@ export type Position =
   | { readonly kind: 'end' }
   /** Unix ms. */
   | { readonly kind: 'time'; readonly ms: number }
-  | { readonly kind: 'message'; readonly id: string }
+  /** `publishedMs` is the position on a node that does not have the message. */
+  | { readonly kind: 'message'; readonly id: string; readonly publishedMs?: number | undefined }
   | { readonly kind: 'channel'; readonly name: ChannelName }
+
+/** A message by nsqd's id, or by its publisher's. */
+export interface NamedMessage {
+  readonly kind: 'message' | 'publish_id'
+  readonly id: string
+}
 
 /** Returns undefined for an invalid position. Times without a zone are local. */
 export function parsePosition(text: string, nowMs: number): Position | undefined {
@@ -122,7 +129,12 @@ export function* resolvePosition(
     return new ResolvedPosition(found)
   }
   const owner = parts.find((one) => mayHaveIssued(one, position.id))
-  if (owner === undefined) return undefined
+  if (owner === undefined) {
+    const ms = position.publishedMs
+    return ms === undefined
+      ? undefined
+      : yield* resolvePosition({ own, parts }, { kind: 'time', ms })
+  }
   const sequence = sequenceOf(owner, position.id)!
   const found = new Map([[owner, sequence]])
   const resolved = (): ResolvedPosition =>

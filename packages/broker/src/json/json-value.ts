@@ -2,6 +2,7 @@
 
 const QUOTE = 0x22
 const MINUS = 0x2d
+const POINT = 0x2e
 const DIGIT_0 = 0x30
 const DIGIT_9 = 0x39
 const BACKSLASH = 0x5c
@@ -50,9 +51,39 @@ export class JsonValue {
     this.end = end
   }
 
-  get isEmptyString(): boolean {
-    return this.end - this.start === 2 && this.bytes[this.start] === QUOTE
+  get isString(): boolean {
+    return this.bytes[this.start] === QUOTE
   }
+
+  get isEmptyString(): boolean {
+    return this.end - this.start === 2 && this.isString
+  }
+
+  /** Whether it is a string such as `"7"` or `"-0.5"`. `"007"`, `"7.0"` and `"1e3"` are only text. */
+  get spellsNumber(): boolean {
+    return this.isString && isShortestDecimal(this.bytes, this.start + 1, this.end - 1)
+  }
+
+  /** Replaces a string that {@link spellsNumber} by that number. */
+  unquoteNumber(): void {
+    if (this.spellsNumber) this.read(this.bytes, this.start + 1, this.end - 1)
+  }
+}
+
+/** Each number has exactly one such spelling, so two different strings never become the same number. */
+function isShortestDecimal(source: Uint8Array, start: number, end: number): boolean {
+  const first = source[start] === MINUS ? start + 1 : start
+  const point = skipDigits(source, first, end)
+  if (point === first || (source[first] === DIGIT_0 && point > first + 1)) return false
+  if (point === end) return first === start || source[first] !== DIGIT_0
+  if (source[point] !== POINT || point + 1 === end) return false
+  return skipDigits(source, point + 1, end) === end && source[end - 1] !== DIGIT_0
+}
+
+function skipDigits(source: Uint8Array, start: number, end: number): number {
+  let at = start
+  while (at < end && source[at]! >= DIGIT_0 && source[at]! <= DIGIT_9) at++
+  return at
 }
 
 function hasEscape(source: Uint8Array, start: number, end: number): boolean {

@@ -14,6 +14,15 @@ import { JsonValue } from './json-value.ts'
 
 const POINTER = 'json:'
 
+/** Returns a canonical JSON value in the form in which a {@link ValueFinder} for `source` finds it. */
+export function asFoundBy(source: string, json: Buffer): Buffer {
+  if (!source.startsWith(POINTER)) return json
+  const value = new JsonValue()
+  value.set(json, 0, json.length)
+  value.unquoteNumber()
+  return Buffer.from(value.bytes.subarray(value.start, value.end))
+}
+
 /** Finds the value of a message that a setting such as `dedupe_by` names. */
 export class ValueFinder {
   /** The value that was found last. */
@@ -25,16 +34,20 @@ export class ValueFinder {
   readonly #isBody: boolean
   /** Whether the header can be a fallback id, and there is a pointer to prefer to one. */
   readonly #ranksIds: boolean
+  readonly #joinsNumbers: boolean
 
   /**
    * @param source `body`, `json:` followed by a pointer into the body, or anything else for the header only.
    * @param header takes precedence over the pointer, unless it is `##id` with a fallback id.
+   * @param joinsNumbers whether `"7"` is found as `7`. A header is always a string, so it could not
+   *   otherwise name a number in the body. Without a pointer there are no numbers to join.
    */
-  constructor(source: string, header: string | undefined) {
+  constructor(source: string, header: string | undefined, joinsNumbers = true) {
     if (header !== undefined) this.#header = new HeaderFinder(header)
     this.#isBody = source === 'body'
     if (source.startsWith(POINTER)) this.#pointer = new JsonPointer(source.slice(POINTER.length))
     this.#ranksIds = header === '##id' && this.#pointer !== undefined
+    this.#joinsNumbers = joinsNumbers && this.#pointer !== undefined
   }
 
   /** Like {@link find}, for the message whose frame is at `start`. */
@@ -54,6 +67,12 @@ export class ValueFinder {
    * An empty string counts as missing, because Go writes it for an unset field.
    */
   find(bytes: Uint8Array, headers: number, body: number, end: number): boolean {
+    if (!this.#findAsWritten(bytes, headers, body, end)) return false
+    if (this.#joinsNumbers) this.value.unquoteNumber()
+    return true
+  }
+
+  #findAsWritten(bytes: Uint8Array, headers: number, body: number, end: number): boolean {
     const { value } = this
     if (this.#isBody) {
       value.set(bytes, body, end)

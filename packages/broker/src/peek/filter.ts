@@ -21,7 +21,7 @@ import {
   formatFilter,
 } from '../settings/values/filter.ts'
 import { isPointer, pointerHint } from '../settings/values/kinds.ts'
-import { ValueFinder } from '../json/value-finder.ts'
+import { asFoundBy, ValueFinder } from '../json/value-finder.ts'
 
 const POINTER = 'json:'
 const DEAD_ID = new HeaderFinder('##dead_id')
@@ -180,8 +180,9 @@ function textOf({ bytes, start, end }: JsonValue): string {
 
 /** The canonical forms that a publisher's id may have. In the body it may be a number. */
 export function idFormsOf(publishId: string): Buffer[] {
-  const forms = [`"${publishId}"`, ...(/^-?\d+$/.test(publishId) ? [publishId] : [])]
-  return forms.map((text) => Buffer.from(text))
+  const text = Buffer.from(`"${publishId}"`)
+  const number = asFoundBy(POINTER, text)
+  return number.equals(text) ? [text] : [text, number]
 }
 
 function headerOf(

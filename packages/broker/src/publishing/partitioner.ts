@@ -1,7 +1,12 @@
 // Hot: runs for every message of a partitioned topic.
 
 import { murmurHash } from '../base/murmur-hash.ts'
+import type { JsonValue } from '../json/json-value.ts'
 import { ValueFinder } from '../json/value-finder.ts'
+
+const NUMBER = 1
+const NUMBER_IN_STRING = 2
+const BOTH_FORMS = NUMBER | NUMBER_IN_STRING
 
 /**
  * Chooses a message's partition from the MurmurHash3 (x86, 128 bits, seed 0) of its order key, or
@@ -9,14 +14,18 @@ import { ValueFinder } from '../json/value-finder.ts'
  * of partitions. Stored data depends on this rule, so it must never change.
  */
 export class Partitioner {
+  /** Called once, if it hashes both numbers and strings that spell numbers. */
+  onMixedNumbers: (() => void) | undefined
   readonly #count: number
   readonly #finders: ValueFinder[] = []
   readonly #hash = new Uint32Array(4)
+  #formsSeen = 0
 
-  constructor(count: number, orderBy: string, dedupeBy: string) {
+  /** @param joinsNumbers whether `"7"` is hashed as `7`. It is fixed when a topic gets its partitions. */
+  constructor(count: number, orderBy: string, dedupeBy: string, joinsNumbers: boolean) {
     this.#count = count
-    if (orderBy !== 'off') this.#finders.push(new ValueFinder(orderBy, '##key'))
-    if (dedupeBy !== 'off') this.#finders.push(new ValueFinder(dedupeBy, '##id'))
+    if (orderBy !== 'off') this.#finders.push(new ValueFinder(orderBy, '##key', joinsNumbers))
+    if (dedupeBy !== 'off') this.#finders.push(new ValueFinder(dedupeBy, '##id', joinsNumbers))
   }
 
   /**
@@ -28,8 +37,17 @@ export class Partitioner {
       if (!finder.find(bytes, headers, body, end)) continue
       const { value } = finder
       murmurHash(value.bytes, value.start, value.end, 0, this.#hash)
+      if (this.onMixedNumbers !== undefined && finder === this.#finders[0]) this.#noteForm(value)
       return this.#hash[0]! % this.#count
     }
     return -1
+  }
+
+  #noteForm(value: JsonValue): void {
+    if (!value.isString) this.#formsSeen |= NUMBER
+    else if (value.spellsNumber) this.#formsSeen |= NUMBER_IN_STRING
+    if (this.#formsSeen !== BOTH_FORMS) return
+    this.onMixedNumbers!()
+    this.onMixedNumbers = undefined
   }
 }

@@ -1,6 +1,6 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
-import type { Position } from '../history/positions.ts'
+import type { NamedMessage, Position } from '../history/positions.ts'
 import type { Intake } from './intake.ts'
 
 /** Where a connection's publishes go: a topic's own log, or the leaders of its partitions. */
@@ -54,11 +54,20 @@ export interface Receipt {
 
 /** The cluster's side of a partitioned topic. */
 export interface TopicRouter {
+  /** Whether the string `"7"` selects the partition of the number `7`. */
+  readonly joinsNumbers: boolean
   /**
    * Opens a publisher for one connection or HTTP request. The publisher keeps its messages in
    * order, and forwards no more of them after one has failed.
    */
   openPublisher(): Publisher
+  /**
+   * Finds the message at which a new channel begins, on any node.
+   *
+   * @returns a promise while other nodes are asked, after which the caller repeats the call. It may
+   * reject with a `PublishFailure`.
+   */
+  locate(message: NamedMessage): Position | Promise<void>
   /**
    * Creates a durable channel in every partition.
    *

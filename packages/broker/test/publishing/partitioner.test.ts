@@ -3,9 +3,9 @@ import { test } from 'node:test'
 
 import { Partitioner } from '../../src/publishing/partitioner.ts'
 
-function partitionOf(body: string, headers = '') {
+function partitionOf(body: string, headers = '', joinsNumbers = true) {
   const bytes = Buffer.from(headers + body)
-  const partitioner = new Partitioner(12, 'json:/key', 'json:/id')
+  const partitioner = new Partitioner(12, 'json:/key', 'json:/id', joinsNumbers)
   return partitioner.partitionOf(bytes, 0, Buffer.byteLength(headers), bytes.length)
 }
 
@@ -29,4 +29,25 @@ test('a fallback id selects the partition only if the body has no id', () => {
 test('without a key the id selects the partition, and without either none is selected', () => {
   assert.equal(partitionOf('{"key":"","id":7.0}'), 1)
   assert.equal(partitionOf('not JSON'), -1)
+})
+
+test('a string that spells a number selects the partition of that number', () => {
+  for (const text of ['0', '7', '-12', '0.25', '-7.5', '100', '9007199254740993']) {
+    const partition = partitionOf(`{"key":${text}}`, '', false)
+    assert.equal(partitionOf(`{"key":${text}}`), partition)
+    assert.equal(partitionOf(`{"key":"${text}"}`), partition)
+    assert.equal(partitionOf('{}', `{"##key":"${text}"}`), partition)
+    assert.equal(partitionOf('{}', `{"##id":"${text}"}`), partition)
+  }
+})
+
+test('no other key moves, and none at all in a topic that does not join numbers', () => {
+  for (const text of ['007', '7.0', '7.', '.5', '-0', '-', '1e3', '+7', '7 ', '1.2.3', '٧']) {
+    const body = `{"key":"${text}"}`
+    assert.equal(partitionOf(body), partitionOf(body, '', false), text)
+  }
+  const bytes = Buffer.from('{"##key":"7"}{}')
+  const byHeader = new Partitioner(12, 'key', 'off', true).partitionOf(bytes, 0, 13, bytes.length)
+  assert.equal(byHeader, partitionOf('{"key":"7"}', '', false))
+  assert.notEqual(byHeader, partitionOf('{"key":7}', '', false))
 })

@@ -66,12 +66,13 @@ export function beginRestore(entry: TopicEntry, topic: SavedTopic, context: Entr
   entry.restore = { ...entry.restore, countSince: countSince(saved) }
   // These prefixes are for the empty logs that leaders create until the restored ones replace them.
   const renew = (one: Partition): Partition => ({ ...one, idPrefix: newIdPrefix() })
-  const { partitions, retired, formerCounts } = saved.layout
+  const { partitions, retired, formerCounts, joinsNumbers } = saved.layout
   entry.layout = {
     generation: version,
     partitions: partitions.map(renew),
     retired: retired?.map(renew),
     formerCounts,
+    ...(joinsNumbers && { joinsNumbers }),
     isRestoring: true,
   }
   entry.partitionCount = Math.max(entry.partitionCount, saved.partitionCount)

@@ -264,7 +264,8 @@ export class Operations {
     for (const { settings } of [local, ...local.channels]) this.#checkSupported(settings)
     const count = Number(values['partitions'])
     const prepared = await withStreams(this.#context, { ...placed, requiredShard }, count)
-    return { ...prepared, values, local, outside }
+    const mayJoinNumbers = this.#context.peers.lacking('number_keys').length === 0
+    return { ...prepared, values, local, outside, mayJoinNumbers }
   }
 
   /**

@@ -87,6 +87,7 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
       if (!isEphemeralName(channel)) topic.list()
       const from =
         request.from && startOfChannel(topic, channel, request.from, this.host.broker.logger)
+      if (from instanceof Promise) return from.catch(refuseStart)
       const creating = topic.router?.ensureChannel(channel, from)
       if (creating !== undefined) return creating.catch(refuse)
       return this.#byKey.get(key) ?? this.#subscribe(key, topic, request, from)
@@ -175,6 +176,13 @@ function channelOf(topic: Topic, name: ChannelName, from: Position | undefined):
   }
   checkRoomFrom(topic, name, start)
   return topic.channel(name, start)
+}
+
+/** A partitioned topic reports a message that no node has as a local topic does. */
+function refuseStart(error: unknown): never {
+  if (error instanceof PublishFailure && error.reason === 'other')
+    throw new HttpError(404, 'MESSAGE_NOT_FOUND', {}, 'the message that from names does not exist')
+  return refuse(error)
 }
 
 function refuse(error: unknown): never {

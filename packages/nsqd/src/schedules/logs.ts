@@ -69,9 +69,14 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
   function shardOf(topic: TopicName, message: ScheduledMessage): number {
     const entry = catalog.get(topic)
     if (entry?.layout === undefined) return SCHEDULES_SHARD
-    const { partitions } = entry.layout
+    const { partitions, joinsNumbers = false } = entry.layout
     const { order_by: orderBy = 'off', dedupe_by: dedupeBy = 'off' } = settingsOf(entry)
-    const partitioner = new Partitioner(partitions.length, String(orderBy), String(dedupeBy))
+    const partitioner = new Partitioner(
+      partitions.length,
+      String(orderBy),
+      String(dedupeBy),
+      joinsNumbers,
+    )
     const { bytes, bodyStart } = message
     const headersStart = Math.min(HEADERS_LENGTH_BYTES, bodyStart)
     const partition = partitioner.partitionOf(bytes, headersStart, bodyStart, bytes.length)

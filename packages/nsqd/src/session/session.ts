@@ -416,6 +416,10 @@ export class Session
     // Other consumers must find the topic too, or this channel alone would get its first messages.
     if (!isWatching && !isEphemeralName(channelName)) topic.list()
     const from = given && startOfChannel(topic, channelName, given, this.#host.logger)
+    if (from instanceof Promise) {
+      this.#retryAfter(from, 'E_SUB_FAILED', 'SUB')
+      return undefined
+    }
     const creating = topic.router?.ensureChannel(channelName, from)
     if (creating !== undefined) {
       this.#retryAfter(creating, 'E_SUB_FAILED', 'SUB')

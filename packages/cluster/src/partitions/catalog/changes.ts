@@ -223,6 +223,8 @@ export interface Partitioning extends Placement {
   readonly local: LocalTopic
   /** See `TopicEntry.outside`. */
   readonly outside?: readonly string[]
+  /** Whether every node can route by `Layout.joinsNumbers`. */
+  readonly mayJoinNumbers?: boolean
 }
 
 export function setOutside(entry: TopicEntry, streams: readonly string[]): void {
@@ -251,6 +253,13 @@ export function partition(
   const all = atLeast(entry, count, plan, existing)
   const retired = all.length > count && { retired: all.slice(count) }
   entry.layout = { generation: entry.version, partitions: all.slice(0, count), ...retired }
+  if (plan.mayJoinNumbers === true && routesByBody(values))
+    entry.layout = { ...entry.layout, joinsNumbers: true }
+}
+
+/** Whether a value in the body, which can be a number, may select the partition. */
+function routesByBody(values: Settings): boolean {
+  return ['order_by', 'dedupe_by'].some((name) => String(values[name]).startsWith('json:'))
 }
 
 /** Checks that a topic with these settings and channels can be partitioned. @throws {ChangeRefused} */
@@ -314,5 +323,6 @@ export function finishResize(entry: TopicEntry, layout: Layout, placement: Place
     partitions: all.slice(0, count),
     retired: all.slice(count),
     formerCounts: { ...layout.formerCounts, [layout.partitions.length]: version },
+    ...(layout.joinsNumbers && { joinsNumbers: true }),
   }
 }

@@ -103,15 +103,24 @@ const LAYOUT = object<Layout>({
   partitions: ['partitions', PARTITIONS],
   retired: ['retired', PARTITIONS],
   formerCounts: 'formerCounts',
+  joinsNumbers: 'joinsNumbers',
   resize: ['resize', object<Resize>({ count: 'count', untilMs: 'untilMs', pauseMs: 'pauseMs' })],
   isRestoring: 'isRestoring',
   deleteRequests: 'deleteRequests',
 })
 
+const PLACE = object<Position>({
+  kind: 'kind',
+  ms: 'ms',
+  id: 'id',
+  name: 'name',
+  publishedMs: 'publishedMs',
+})
+
 export const OPERATION = object<Operation>({
   kind: 'kind',
   channel: 'channel',
-  place: ['place', object<Position>({ kind: 'kind', ms: 'ms', id: 'id', name: 'name' })],
+  place: ['place', PLACE],
   publishedMs: 'publishedMs',
   keepsUnread: 'keepsUnread',
 })

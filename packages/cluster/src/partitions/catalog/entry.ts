@@ -57,6 +57,11 @@ export interface Layout {
   readonly retired?: readonly Partition[] | undefined
   /** For each earlier count of partitions, the version that replaced it. A count is removed once its ids have expired. */
   readonly formerCounts?: Readonly<Record<string, number>> | undefined
+  /**
+   * Set if a key or id `"7"` selects the partition of the number `7`. It never changes for a topic,
+   * because a key that moved could overtake its waiting messages.
+   */
+  readonly joinsNumbers?: true | undefined
   /** Set while publishes are paused for a change of the count. */
   readonly resize?: Resize | undefined
   /** Set while `tsq restore` has not written every partition. Publishes are refused, or they would overtake the restored messages. */

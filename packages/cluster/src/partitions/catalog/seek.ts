@@ -29,11 +29,19 @@ export function seekOf(
   const seek = { kind: 'seek', channel, place, keepsUnread } as const
   if (place.kind === 'channel') return topic.channels.has(place.name) ? seek : undefined
   if (place.kind !== 'message') return seek
-  const start = doAll(resolvePosition(topic, place))
+  const { publishedMs, ...message } = place
+  if (publishedMs !== undefined) return { ...seek, place: message, publishedMs }
+  const ms = publishedMsOf(topic, place.id)
+  return ms === undefined ? undefined : { ...seek, publishedMs: ms }
+}
+
+/** When a message was published. Undefined if this node does not have it. @throws if it cannot be read. */
+export function publishedMsOf(topic: Topic, id: string): number | undefined {
+  const start = doAll(resolvePosition(topic, { kind: 'message', id }))
   if (start === undefined) return undefined
   const { time, unreadable } = previewSeek(topic, start)
-  if (unreadable !== undefined) throw new Error(`cannot read message ${place.id} - ${unreadable}`)
-  return time ? { ...seek, publishedMs: Date.parse(time) } : undefined
+  if (unreadable !== undefined) throw new Error(`cannot read message ${id} - ${unreadable}`)
+  return time ? Date.parse(time) : undefined
 }
 
 /** Where a seek puts its channel, in all logs of a topic or in one. Undefined if they lack the position. */

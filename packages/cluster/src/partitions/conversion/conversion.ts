@@ -312,7 +312,12 @@ export class Conversion {
     for (const difference of agreementOf(this.#members, values).differences)
       this.#warnings.push(`${difference}. The partitions have one value for all: check it`)
     const spreads = this.#destinations.length === 1 && values['partitions'] !== 1
-    return { ...placed, values, local: spreads ? withRatesForCluster(local) : local }
+    return {
+      ...placed,
+      values,
+      local: spreads ? withRatesForCluster(local) : local,
+      mayJoinNumbers: this.#context.peers.lacking('number_keys').length === 0,
+    }
   }
 
   /** The requested settings, without those that a later request has set during the copy. */

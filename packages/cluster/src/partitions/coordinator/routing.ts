@@ -1,6 +1,13 @@
-import { type Position, PublishFailure, TopicFull, UseAnotherNode } from '@tsq/broker'
+import {
+  type NamedMessage,
+  type Position,
+  PublishFailure,
+  TopicFull,
+  UseAnotherNode,
+} from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
+import { MessageLocator } from '../calls/message-locator.ts'
 import type { Change } from '../catalog/changes.ts'
 import { channelIn, type TopicEntry } from '../catalog/entry.ts'
 import { seekOf } from '../catalog/seek.ts'
@@ -19,6 +26,7 @@ export class Routing implements RouterHost {
   readonly #components: Components
   readonly #routers = new Map<TopicName, Router>()
   readonly #forwarders = new Map<number, Forwarder>()
+  readonly #locator: MessageLocator
   readonly #window: SendWindow
   readonly #buffers = new BatchBuffers()
   readonly #probers = new Map<number, Forwarder>()
@@ -29,6 +37,7 @@ export class Routing implements RouterHost {
     this.#context = context
     this.#components = components
     this.idRequests = components.idRequests
+    this.#locator = new MessageLocator(context.broker, components)
     this.#window = new SendWindow(context.broker.clock)
   }
 
@@ -82,6 +91,10 @@ export class Routing implements RouterHost {
     return forwarder
   }
 
+  locate(topic: TopicName, message: NamedMessage): Position | Promise<void> {
+    return this.#locator.locate(topic, message)
+  }
+
   ensureChannel(
     topic: TopicName,
     channel: ChannelName,
@@ -95,9 +108,9 @@ export class Routing implements RouterHost {
     let creating = this.#creating.get(key)
     if (creating !== undefined) return creating
     const start = place && seekOf(this.#context.broker.find(topic)!, channel, place, false)
-    if (place !== undefined && start === undefined) {
+    // A channel that only awaits its confirmation has its position already.
+    if (place !== undefined && start === undefined && channelIn(entry, channel) === undefined)
       throw new PublishFailure('other', `from: ${place.kind} not found on this node`)
-    }
     const change: Change = { kind: 'create', channel, start }
     creating = operations
       .change(topic, change)
@@ -116,6 +129,10 @@ export class Routing implements RouterHost {
 
   leads(shard: number): boolean {
     return this.#components.shards.led.get(shard)?.takesPublishes === true
+  }
+
+  warn(topic: TopicName, text: string): void {
+    this.#context.broker.find(topic)?.logger.warn(text, { about: 'input' })
   }
 
   onDefect(error: unknown): void {

@@ -41,6 +41,8 @@ export interface Watch extends ConsumerSummary, Source {
   readonly channel: ChannelName
   /** Where an ephemeral channel begins. */
   readonly from: string | undefined
+  /** If `from` is a message id: when the message was published. */
+  readonly fromMs?: number | undefined
 }
 
 export interface Offer {
@@ -157,6 +159,7 @@ const WATCH = json.object<Watch>({
   shard: ['shard', json.optional(json.number)],
   log: ['log', json.optional(json.number)],
   from: ['from', json.optional(json.string)],
+  fromMs: ['fromMs', json.optional(json.number)],
   count,
   hasRoom: ['hasRoom', json.boolean],
   isWorking: ['isWorking', json.boolean],

@@ -2,6 +2,7 @@
 
 import {
   IntentReader,
+  type NamedMessage,
   Partitioner,
   type Position,
   type Publisher,
@@ -23,6 +24,10 @@ import type { Forwarder } from './forwarder.ts'
 import type { SharedIds } from './id-queue.ts'
 import { RoutedPublisher, type Routes } from './routed-publisher.ts'
 
+const MIXED_NUMBERS =
+  'gets both numbers, such as 7, and strings or headers such as "7". This topic was partitioned while a node ran 0.7.0 or earlier, so those go to different partitions, ' +
+  'with no order or deduplication between them. Write the value in one form, in the body only, or create the topic again'
+
 /** How the topic was routed under an earlier count. */
 interface FormerRouting {
   readonly partitioner: Partitioner
@@ -37,8 +42,10 @@ export interface RouterHost {
   forwarderOf(shard: number): Forwarder
   proberOf(shard: number): Forwarder
   leads(shard: number): boolean
+  locate(topic: TopicName, message: NamedMessage): Position | Promise<void>
   ensureChannel(topic: TopicName, channel: ChannelName, from?: Position): Promise<void> | undefined
   subscribed(topic: TopicName, channel: ChannelName, from: Position | undefined): void
+  warn(topic: TopicName, text: string): void
   onDefect(error: unknown): void
 }
 
@@ -47,6 +54,7 @@ export class Router implements TopicRouter, Routes {
   readonly name: TopicName
   readonly generation: number
   readonly target: Buffer
+  readonly joinsNumbers: boolean
   /** Set once the topic is deleted or has another layout. */
   isClosed = false
   readonly #host: RouterHost
@@ -71,11 +79,17 @@ export class Router implements TopicRouter, Routes {
     this.name = entry.name
     this.generation = generation
     this.target = this.targetFor(undefined)
+    this.joinsNumbers = layout.joinsNumbers === true
     this.#host = host
     this.#routes = partitions.map(({ shard }) => ({ shard, forwarder: host.forwarderOf(shard) }))
     const partitionerOf = (count: number): Partitioner =>
-      new Partitioner(count, String(orderBy), String(dedupeBy))
+      new Partitioner(count, String(orderBy), String(dedupeBy), this.joinsNumbers)
     this.#partitioner = partitionerOf(partitions.length)
+    const [setting, source] = orderBy === 'off' ? ['dedupe_by', dedupeBy] : ['order_by', orderBy]
+    if (!this.joinsNumbers && partitions.length > 1 && String(source).startsWith('json:')) {
+      this.#partitioner.onMixedNumbers = () =>
+        host.warn(entry.name, `${setting}=${source} ${MIXED_NUMBERS}`)
+    }
     this.#pause = resize && `topic ${entry.name} is changing to ${resize.count} partitions; retry`
     this.#pause ??= unfinishedRestore(entry)
     this.#shards = allPartitions(layout).map(({ shard }) => shard)
@@ -91,7 +105,7 @@ export class Router implements TopicRouter, Routes {
     this.#sharedIds = {
       target: { topic: entry.name, generation },
       shards: this.#shards,
-      intents: new IntentReader(String(dedupeBy)),
+      intents: new IntentReader(String(dedupeBy), this.joinsNumbers),
       requests: host.idRequests,
       running: new Set(),
       waitingBytes: 0,
@@ -170,6 +184,10 @@ export class Router implements TopicRouter, Routes {
 
   openPublisher(): Publisher {
     return new RoutedPublisher(this)
+  }
+
+  locate(message: NamedMessage): Position | Promise<void> {
+    return this.#host.locate(this.name, message)
   }
 
   ensureChannel(name: ChannelName, from: Position | undefined): Promise<void> | undefined {

@@ -99,6 +99,8 @@ export const FEATURES = [
   'id_locks',
   'opening',
   'own_run_time',
+  'number_keys',
+  'locate',
 ] as const
 
 export function knowsLeases({ features }: Status): boolean {

@@ -33,6 +33,7 @@ const METHOD = {
   convert: 16,
   give: 17,
   open: 18,
+  locate: 24,
 } as const
 export type Method = keyof typeof METHOD
 const DIRECT_METHODS: ReadonlySet<number> = new Set([

@@ -14,7 +14,7 @@ export class Relay {
   readonly #byWatch = new Map<number, RemotePartition>()
   readonly #byChannel = new WeakMap<Channel, Set<RemotePartition>>()
   /** Where ephemeral channels began. */
-  readonly #starts = new WeakMap<Channel, string>()
+  readonly #starts = new WeakMap<Channel, Position>()
   /** For each gapless subscriber, the {@link #servingTerms} when it subscribed. */
   readonly #terms = new WeakMap<Subscriber, ReadonlySet<string>>()
   #lastWatch = 0
@@ -31,7 +31,7 @@ export class Relay {
     const topic = this.#context.broker.find(topicName)!
     const channel = topic.channels.get(name)!
     this.#context.shards.prioritize(topicName, 'consumer')
-    if (from !== undefined && channel.isEphemeral) this.#starts.set(channel, formatPosition(from))
+    if (from !== undefined && channel.isEphemeral) this.#starts.set(channel, from)
     for (const one of gaplessOf(channel))
       if (!this.#terms.has(one)) this.#terms.set(one, new Set(this.#servingTerms(topic)))
     for (const partition of this.#partitionsOf(topic, [channel])) partition.setWatching(true)
@@ -119,7 +119,10 @@ export class Relay {
         return one
     }
     const watch = (this.#lastWatch = (this.#lastWatch + 1) >>> 0)
-    const watched = { topic, channel, shard, log, node, from: this.#starts.get(channel) }
+    const start = this.#starts.get(channel)
+    const from = start && formatPosition(start)
+    const fromMs = start?.kind === 'message' ? start.publishedMs : undefined
+    const watched = { topic, channel, shard, log, node, from, fromMs }
     const partition = new RemotePartition(this.#context, watch, watched)
     this.#byChannel.set(channel, known.add(partition))
     this.#byWatch.set(watch, partition)

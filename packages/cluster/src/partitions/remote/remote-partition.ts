@@ -33,6 +33,7 @@ export interface Watched extends RemoteLog {
   readonly topic: Topic
   readonly channel: Channel
   readonly from: string | undefined
+  readonly fromMs: number | undefined
 }
 
 /**
@@ -93,7 +94,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
     this.#isWatching = isWatching
     // On a common schedule, so that all watches share a batch.
     this.#refreshAtMs = nowMs - (nowMs % REFRESH_MS) + REFRESH_MS
-    const { topic, channel, shard, log, from } = this.watched
+    const { topic, channel, shard, log, from, fromMs } = this.watched
     const consumers = summarize(isWatching ? channel.subscribers : [])
     this.queue.send('watch', this.watch, {
       topic: topic.name,
@@ -101,6 +102,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
       shard,
       log,
       from,
+      fromMs,
       ...consumers,
     })
     if (isWatching) return

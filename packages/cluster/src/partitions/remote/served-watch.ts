@@ -135,10 +135,11 @@ export class ServedWatch implements OfferTaker {
   }
 
   /** Creates the watched channel if it is ephemeral. Durable channels come from the catalog. */
-  #createEphemeral(topic: Topic, { channel, from }: Watch): Channel | undefined {
+  #createEphemeral(topic: Topic, { channel, from, fromMs }: Watch): Channel | undefined {
     if (!isEphemeralName(channel)) return undefined
     if (from === undefined) return topic.channel(channel)
-    const position = parsePosition(from, this.#context.broker.clock.wallMs())
+    const parsed = parsePosition(from, this.#context.broker.clock.wallMs())
+    const position = parsed?.kind === 'message' ? { ...parsed, publishedMs: fromMs } : parsed
     const start = position && doAll(resolvePosition(topic, position))
     return start && topic.channel(channel, start)
   }

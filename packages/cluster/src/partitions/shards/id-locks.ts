@@ -1,6 +1,6 @@
 // The leaders' side of a replacement or cancellation, whose id any partition may have. See ADR 85.
 
-import { type Clock, holdsId, idStateIn, type TopicPart, whenStored } from '@tsq/broker'
+import { asFoundBy, type Clock, holdsId, idStateIn, type TopicPart, whenStored } from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
 import type { Target } from '../peers/messages.ts'
@@ -128,7 +128,7 @@ export class IdLocks {
         if (part === undefined) continue
         parts.set(shard, part)
         wanted.forEach(({ id, token }, index) => {
-          const state = idStateIn(part, id, token)
+          const state = idStateIn(part, idIn(part, id), token)
           if (state !== undefined) found[index]!.push({ ...state, index, shard })
         })
       } catch (error) {
@@ -193,7 +193,7 @@ export class IdLocks {
   async #remove(shard: number, { target, id, holder, cancellation }: RemoveRequest): Promise<void> {
     const part = this.#partIn(shard, target)
     if (part === undefined) return
-    if (holdsId(part, Buffer.from(id, 'latin1'), holder)) {
+    if (holdsId(part, idIn(part, Buffer.from(id, 'latin1')), holder)) {
       const message = Buffer.from(cancellation, 'base64')
       part.intake.publishWithHeaders(message, 0, message.length, 0, true)
     }
@@ -204,6 +204,11 @@ export class IdLocks {
 
 function conflicts(a: Lock, b: Lock): boolean {
   return a.request !== b.request && (a.shard !== b.shard || a.isExclusive || b.isExclusive)
+}
+
+/** The sender may have the id `7` as a string, if the topic's layout lacks `joinsNumbers`. */
+function idIn(part: TopicPart, id: Buffer): Buffer {
+  return asFoundBy(part.settings.forTopic().dedupeBy, id)
 }
 
 function whenAllStored({ intake, log }: TopicPart): Promise<void> {

@@ -1,7 +1,5 @@
 // Hot: runs for every message that is indexed.
 
-import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
-
 import { murmurHash } from '../../../base/murmur-hash.ts'
 import { JsonValue } from '../../../json/json-value.ts'
 import type { ChannelValues } from '../../../settings/table.ts'
@@ -18,17 +16,20 @@ export class KeyReader {
   readonly hash: KeyHash = new Int32Array(4)
   readonly #words = new Uint32Array(this.hash.buffer)
   readonly #finder: ValueFinder
+  /** Keeps a key as it was written, for people to read. */
+  readonly #textFinder: ValueFinder
   readonly #seed: number
 
   /** @param header takes precedence over a JSON pointer. */
   constructor(source: string, header: string | undefined, seed: number) {
     this.#finder = new ValueFinder(source, header)
+    this.#textFinder = new ValueFinder(source, header, false)
     this.#seed = seed
   }
 
   /** Returns whether the message, whose frame is at `offset`, has a key. Sets {@link hash}. */
   read(bytes: Buffer, offset: number, hasHeaders: boolean): boolean {
-    const isFound = this.#find(bytes, offset, hasHeaders)
+    const isFound = this.#finder.findInFrame(bytes, offset, hasHeaders)
     if (isFound) this.#hashValue(this.#finder.value)
     else this.hash.fill(0)
     return isFound
@@ -36,17 +37,10 @@ export class KeyReader {
 
   /** A message's key, without the quotes of a string. Leaves {@link hash} alone, which the index may still need. */
   textOf(frames: Buffer, offset: number, hasHeaders: boolean): string | undefined {
-    if (!this.#find(frames, offset, hasHeaders)) return undefined
-    const { bytes, start, end } = this.#finder.value
+    if (!this.#textFinder.findInFrame(frames, offset, hasHeaders)) return undefined
+    const { bytes, start, end } = this.#textFinder.value
     const quotes = bytes[start] === QUOTE ? 1 : 0
     return Buffer.from(bytes.subarray(start + quotes, end - quotes)).toString()
-  }
-
-  #find(bytes: Buffer, offset: number, hasHeaders: boolean): boolean {
-    const start = offset + MESSAGE_BODY_OFFSET
-    const end = offset + frameBytesAt(bytes, offset)
-    const body = hasHeaders ? start + extensionBytesAt(bytes, start) : start
-    return this.#finder.find(bytes, hasHeaders ? start + HEADERS_AT : start, body, end)
   }
 
   /** The hash of a JSON string or number. */

@@ -65,7 +65,7 @@ export class JobClient {
   shardOf(key: number): number {
     const { partitions } = this.cluster.listening[0]!.coordinator.catalog.get(TOPIC)!.layout!
     const body = Buffer.from(JSON.stringify({ key }))
-    const partitioner = new Partitioner(partitions.length, SETTINGS.order_by, 'off')
+    const partitioner = new Partitioner(partitions.length, SETTINGS.order_by, 'off', true)
     return partitions[partitioner.partitionOf(body, 0, 0, body.length)]!.shard
   }
 

@@ -134,7 +134,7 @@ export class Clients {
 
 /** A key of the producer's partition that no other machine uses. */
 function keyOf({ machine, partition }: Producer): string {
-  const partitioner = new Partitioner(PARTITIONS, ORDER_BY, 'off')
+  const partitioner = new Partitioner(PARTITIONS, ORDER_BY, 'off', true)
   for (let i = 0; ; i++) {
     const key = `${machine}-${i}`
     const body = Buffer.from(JSON.stringify({ key }))
