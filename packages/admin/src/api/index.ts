@@ -64,5 +64,6 @@ export { jobHeadersOf } from './job-headers.ts'
 // For `Queue`, nsqadmin and the outbox relay. The `tsq` package does not export these.
 export { failingDeparted, lacksOnlyDeparted } from './departed.ts'
 export { lookUpMessage } from './lookup.ts'
+export { type KeyReading, type KeyRules, TopicKeys, valueInBody } from './topic-keys.ts'
 export { TopicNodes } from './topic-nodes.ts'
 export { describeFilterPreview } from './operations/filters.ts'

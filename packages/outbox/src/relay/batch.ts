@@ -6,6 +6,7 @@ import { encodeHeaders, RawJson, withLimitHint } from '@tsq/protocol'
 import type { Failure, Row } from '../sql/table.ts'
 import type { JobRouter } from './job-router.ts'
 import type { Limits } from './limits.ts'
+import { ROUTING_KEY, RowOrder, type TopicFacts } from './row-order.ts'
 import { planLanes } from './superseding.ts'
 import type { Publisher, Send } from './topic-route.ts'
 
@@ -30,6 +31,7 @@ export interface BatchOptions {
   readonly maxMessageBytes: number
   readonly limits: Limits
   readonly router?: Pick<JobRouter, 'route'> | undefined
+  readonly topics?: TopicFacts | undefined
   /** When it is aborted, no further row is sent. */
   readonly stopping: AbortSignal
   /** When it is aborted, no response is waited for. */
@@ -57,6 +59,7 @@ class Batch {
   }
   readonly #producer: Publisher
   readonly #options: BatchOptions
+  readonly #order: RowOrder
   readonly #topics = new Map<string, AbortController>()
   /** The pending rows that may exceed a limit. The others share their topic's controller. */
   readonly #doubtful = new Map<Row, AbortController>()
@@ -65,10 +68,12 @@ class Batch {
   constructor(producer: Publisher, options: BatchOptions) {
     this.#producer = producer
     this.#options = options
+    this.#order = new RowOrder(options.topics)
   }
 
   async publish(all: readonly Row[]): Promise<BatchResult> {
-    const { rows, laneOf } = planLanes(all)
+    if (this.#options.topics !== undefined) await this.#order.prepare(all)
+    const { rows, laneOf } = planLanes(all, this.#order.keyOf)
     const { abandoning } = this.#options
     const abandon = (): void => {
       for (const one of [...this.#topics.values(), ...this.#doubtful.values()]) one.abort()
@@ -95,8 +100,13 @@ class Batch {
       if (isDoubtful) this.#doubtful.set(row, controller)
       try {
         const options = optionsOf(row, controller.signal)
-        const send: Send = (to = this.#producer) =>
-          to.publish(row.topic, (row.body ?? row.bytes)!, options)
+        const body = (row.body ?? row.bytes)!
+        const send: Send = (node) =>
+          node?.publish(row.topic, body, options) ??
+          this.#order.publish(row, (routingKey) => {
+            const routed = { ...options, [ROUTING_KEY]: routingKey }
+            return this.#producer.publish(row.topic, body, routingKey ? routed : options)
+          })
         const isHeld = (await (router?.route(row, send) ?? send())) === false
         if (!isHeld) {
           this.#result.published.push(row)

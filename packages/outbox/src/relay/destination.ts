@@ -60,6 +60,10 @@ export class Destination {
   readonly publish: RelayContext['producer']['publish'] = (...args) =>
     this.#producer?.publish(...args) ?? Promise.reject(new ClosedError('no nsqd is connected'))
 
+  isPartitioned(topic: string): boolean {
+    return this.#producer instanceof ProducerPool && this.#producer.isPartitioned(topic)
+  }
+
   get isConnected(): boolean {
     return this.#nodes.some((node) => node.isConnected)
   }

@@ -12,6 +12,7 @@ import { OutboxSession } from '../sql/session.ts'
 import { type Backlog, BATCH_ROWS, type Filter, OutboxTable, type Row } from '../sql/table.ts'
 import { JobRouter, type RouterServers } from './job-router.ts'
 import { Limits } from './limits.ts'
+import type { TopicFacts } from './row-order.ts'
 import { mayHaveLaterSuccessor, supersedes } from './superseding.ts'
 import type { TopicCheck } from './topic-check.ts'
 
@@ -55,7 +56,7 @@ export interface RelaySettings {
 
 export interface RelayContext {
   readonly options: RelaySettings
-  readonly producer: Pick<ProducerPool, 'publish'>
+  readonly producer: Pick<ProducerPool, 'publish'> & Pick<TopicFacts, 'isPartitioned'>
   readonly isConnected: () => boolean
   readonly topicCheck: TopicCheck
   /** Undefined with a single nsqd, or without HTTP addresses. */
@@ -254,6 +255,10 @@ export class Relay {
       maxMessageBytes,
       limits: this.#limits,
       router: this.#router,
+      topics: {
+        orderPointersOf: (topic) => this.#context.topicCheck.orderPointersOf(topic),
+        isPartitioned: (topic) => producer.isPartitioned(topic),
+      },
       stopping: this.#stopping.signal,
       abandoning: this.#abandoning.signal,
     })

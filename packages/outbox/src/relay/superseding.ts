@@ -33,15 +33,20 @@ export function mayHaveLaterSuccessor(rows: readonly Row[]): boolean {
 /**
  * The rows of a batch to publish now, and the lane of each. A lane is published in order. Superseded rows are left out, and deleted
  * once their successor is published. Only a cancelled job is still sent, for its record.
+ *
+ * @param keyOf a row's ordering key, which may be in its body.
  */
-export function planLanes(rows: readonly Row[]): { rows: Row[]; laneOf: (row: Row) => unknown } {
+export function planLanes(
+  rows: readonly Row[],
+  keyOf = (row: Row): string | null => row.key,
+): { rows: Row[]; laneOf: (row: Row) => unknown } {
   const successors = new Map<string, Row>()
   let end = 0
   for (const row of rows) {
     const successor = successors.size > 0 ? successors.get(nameOf(row)) : undefined
     if (supersedes(row)) successors.set(nameOf(row), row)
     // It would be in another lane than the row that must precede it, so the next batch starts here.
-    else if (successor !== undefined && successor.key !== row.key) break
+    else if (successor !== undefined && keyOf(successor) !== keyOf(row)) break
     end++
   }
   const successorOf = (row: Row): Row | undefined =>
@@ -66,7 +71,7 @@ export function planLanes(rows: readonly Row[]): { rows: Row[]; laneOf: (row: Ro
   return {
     rows: planned,
     // Other rows without a key wait for none.
-    laneOf: (row) => (successorOf(row) ?? row).key ?? successorOf(row) ?? row,
+    laneOf: (row) => keyOf(successorOf(row) ?? row) ?? successorOf(row) ?? row,
   }
 }
 

@@ -1,6 +1,6 @@
-// Warns about topics on which the relay cannot keep its guarantees.
+// Reads the settings of topics, and warns about those on which the relay cannot keep its guarantees.
 
-import { Admin, type AdminOptions } from '@tsq/admin/api'
+import { Admin, type AdminOptions, TopicKeys } from '@tsq/admin/api'
 
 /** Settings can change, and a warning must not scroll away for good. */
 const RECHECK_MS = 600_000
@@ -9,6 +9,7 @@ const OFF = new Set([undefined, 'off', '0'])
 
 export class TopicCheck {
   readonly #admin: Admin | undefined
+  readonly #keys: TopicKeys | undefined
   readonly #warn: (topic: string, text: string) => void
   readonly #nodeCount: () => number
   readonly #checked = new Set<string>()
@@ -26,6 +27,12 @@ export class TopicCheck {
     this.#warn = warn
     this.#nodeCount = nodeCount
     this.#admin = admin && new Admin(admin)
+    this.#keys = admin && new TopicKeys(() => this.#admin!)
+  }
+
+  /** See `TopicFacts`. */
+  async orderPointersOf(topic: string): Promise<readonly string[]> {
+    return (await this.#keys?.read(topic))?.rules?.orderPointers ?? []
   }
 
   /** Checks in the background. Call it after a publish, when the topic exists. */
