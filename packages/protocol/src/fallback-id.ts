@@ -15,6 +15,11 @@ const VERSION = 0x38
 export const FALLBACK_ID_END = '74737100'
 const END_AT = UUID_BYTES - FALLBACK_ID_END.length
 
+/** Turns a random UUID into a fallback id. */
+export function fallbackIdOf(uuid: string): string {
+  return `${uuid.slice(0, VERSION_AT)}8${uuid.slice(VERSION_AT + 1, END_AT)}${FALLBACK_ID_END}`
+}
+
 /** Whether the id from `start` to `end`, without quotes, is a fallback id. */
 export function isFallbackId(bytes: Uint8Array, start: number, end: number): boolean {
   if (end - start !== UUID_BYTES || bytes[start + VERSION_AT] !== VERSION) return false

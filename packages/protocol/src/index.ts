@@ -134,7 +134,7 @@ export {
 export { limitHint, withLimitHint } from './limit-hint.ts'
 export { secretHint } from './secret-hint.ts'
 export { encodeHeaders, RawJson } from './encode-headers.ts'
-export { FALLBACK_ID_END, isFallbackId } from './fallback-id.ts'
+export { FALLBACK_ID_END, fallbackIdOf, isFallbackId } from './fallback-id.ts'
 export { Histogram } from './histogram.ts'
 export { PARTITION_TAG_BYTES, readPartitionTag, withPartitionTag } from './partition-tag.ts'
 export { decodeReceipt, encodeReceipt } from './receipt.ts'

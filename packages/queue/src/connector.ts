@@ -77,6 +77,12 @@ export interface ConnectorEvents {
   onWarning(text: string): void
 }
 
+/** What an `EventBus` needs in place of a queue's declaration. */
+export interface BusRole {
+  /** Undefined for a publisher, which only connects. */
+  readonly declaration: Declaration | undefined
+}
+
 interface Waiter {
   resolve(clients: Clients): void
   reject(error: Error): void
@@ -105,6 +111,7 @@ export class QueueConnector {
   readonly #topic: string
   readonly #options: QueueOptions
   readonly #events: ConnectorEvents
+  readonly #bus: BusRole | undefined
   readonly #timeoutMs: number
   readonly #closing = new AbortController()
   readonly #onDeclared = new Set<(clients: Clients) => void>()
@@ -121,6 +128,8 @@ export class QueueConnector {
   /** nsqd's response to the last declaration that it accepted. */
   #declared: TotalResult<Declared> | undefined
   #clients: Clients | undefined
+  /** Undefined for the consumer of an `EventBus`. */
+  #producer: Producer | ProducerPool | undefined
   /** Undefined without discovery, where a stopped node makes a request fail. */
   #nodes: TopicNodes | undefined
   /** Set if the queue began on one nsqd without replication. */
@@ -130,7 +139,7 @@ export class QueueConnector {
   #problem: Error | undefined
   #attempt: Promise<unknown> = Promise.resolve()
 
-  constructor(topic: string, options: QueueOptions, events: ConnectorEvents) {
+  constructor(topic: string, options: QueueOptions, events: ConnectorEvents, bus?: BusRole) {
     const { connection } = options
     this.channel = options.channel ?? DEFAULT_CHANNEL
     this.broker = typeof connection === 'object' && 'request' in connection ? connection : undefined
@@ -138,6 +147,7 @@ export class QueueConnector {
     this.#topic = topic
     this.#options = options
     this.#events = events
+    this.#bus = bus
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
     setMaxListeners(0, this.#closing.signal)
     void this.#keepDeclaring()
@@ -384,7 +394,7 @@ export class QueueConnector {
     if (this.#state === 'closed') return
     const clients = this.#clients!
     clients.consumerOptions = { ...clients.consumerOptions, nsqd }
-    ;(clients.producer as ProducerPool).moveTo(nsqd)
+    ;(this.#producer as ProducerPool | undefined)?.moveTo(nsqd)
   }
 
   /** Moves a consumer that has failed at a former TCP port of the queue's one node. */
@@ -407,7 +417,7 @@ export class QueueConnector {
   }
 
   closedError(): Error {
-    return new ClosedError(`queue ${this.#topic} is closed`)
+    return new ClosedError(`${this.#bus ? 'the event bus' : `queue ${this.#topic}`} is closed`)
   }
 
   async close(): Promise<void> {
@@ -417,7 +427,7 @@ export class QueueConnector {
     this.#clients?.admin.close()
     this.#single?.admin.close()
     this.#nodes?.close()
-    await this.#clients?.producer.close()
+    await this.#producer?.close()
   }
 
   #on(event: DeclarationEvent): void {
@@ -448,8 +458,15 @@ export class QueueConnector {
   }
 
   async #declare(): Promise<void> {
-    const declaration = await declarationOf(this.#topic, this.#options, this.broker !== undefined)
+    const declaration = this.#bus
+      ? this.#bus.declaration
+      : await declarationOf(this.#topic, this.#options, this.broker !== undefined)
     const clients = (this.#clients ??= await this.#connect())
+    if (declaration === undefined) {
+      this.#on('accept')
+      for (const waiter of this.#waiters) waiter.resolve(clients)
+      return
+    }
     try {
       const appliedOn = Object.fromEntries(this.#appliedOn)
       const nodes = await this.#apply(clients, { ...declaration, appliedOn })
@@ -503,26 +520,36 @@ export class QueueConnector {
       broker === undefined ? await (await import('./servers.ts')).serversOf(connection) : undefined
     this.#closing.signal.throwIfAborted()
     for (const text of servers?.warnings ?? []) this.#events.onWarning(text)
-    const own = {
-      tracing,
-      maxMessageBytes,
+    const ofQueue = {
       declaredOnly: 'all' as const,
       // An ephemeral channel is meant to miss the jobs that are added while it has no worker.
       declaredChannel: isEphemeralName(this.channel) ? undefined : this.channel,
+    }
+    const own = {
+      tracing,
+      maxMessageBytes,
+      ...(this.#bus === undefined && ofQueue),
       queueTimeoutMs: this.#timeoutMs,
       closeTimeoutMs: CLOSE_STEP_MS,
     }
     const admin = new Admin({ ...(servers?.admin ?? { nsqd: broker }), allowPartial: true })
     if (servers?.admin.wholeCluster === false) this.#single = { admin, options: servers.admin }
     if (servers?.admin.lookupd !== undefined) this.#nodes = new TopicNodes(servers.admin)
-    const producer = servers
-      ? new ProducerPool({ ...servers.client, ...own })
-      : new Producer({ nsqd: broker!, ...own })
+    const openProducer = (): Producer | ProducerPool => {
+      if (this.#producer !== undefined) return this.#producer
+      this.#producer = servers
+        ? new ProducerPool({ ...servers.client, ...own })
+        : new Producer({ nsqd: broker!, ...own })
+      this.watch(this.#producer)
+      return this.#producer
+    }
     this.#recheck = servers?.recheck
-    this.watch(producer)
+    if (this.#bus?.declaration === undefined) openProducer()
     return {
       admin,
-      producer,
+      get producer() {
+        return openProducer()
+      },
       consumerOptions: { ...(servers?.client ?? { nsqd: broker }), tracing },
     }
   }

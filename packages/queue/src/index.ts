@@ -41,3 +41,11 @@ export type {
   UpdateResult,
 } from './support-types.ts'
 export type { EmbeddedBroker } from './embedded-broker.ts'
+export { EventBus } from './events/event-bus.ts'
+export type {
+  ConsumeOptions,
+  EventBusEvents,
+  EventBusOptions,
+  EventHandler,
+  EventOptions,
+} from './events/types.ts'

@@ -73,12 +73,7 @@ export function checkOptions(name: string, options: AnyOptions): void {
   expect(typeof (options.leases ?? true) === 'boolean', 'leases must be true or false')
   const { version = 0 } = options
   expect(Number.isSafeInteger(version) && version >= 0, 'version must be an integer from 0')
-  for (const limit of LIMITS) {
-    const value = options[limit] ?? 1
-    const min = limit === 'closeTimeoutMs' ? 0 : 1
-    const isValid = Number.isInteger(value) && value >= min && value <= MAX_TIMER_MS
-    expect(isValid, `${limit} must be an integer from ${min} to ${MAX_TIMER_MS}`)
-  }
+  problems.push(...limitProblems(options))
   if (outbox !== undefined) {
     expect(
       typeof outbox?.db?.query === 'function',
@@ -121,6 +116,15 @@ export function checkOptions(name: string, options: AnyOptions): void {
   warnOfOptions(options)
 }
 
+export function limitProblems(options: Pick<AnyOptions, (typeof LIMITS)[number]>): string[] {
+  return LIMITS.flatMap((limit) => {
+    const value = options[limit] ?? 1
+    const min = limit === 'closeTimeoutMs' ? 0 : 1
+    const isValid = Number.isInteger(value) && value >= min && value <= MAX_TIMER_MS
+    return isValid ? [] : `${limit} must be an integer from ${min} to ${MAX_TIMER_MS}`
+  })
+}
+
 /** Warns of the options that are valid, or were once accepted, but probably mean something else. */
 function warnOfOptions(options: AnyOptions): void {
   const { retry, settings, schedules } = options
@@ -155,7 +159,7 @@ function meansNoRetry(options: AnyOptions): boolean {
   return (options.retry as unknown) === false && attemptsOf(options) === undefined
 }
 
-function unknownIn(given: object, known: readonly string[], advice?: Advice): string[] {
+export function unknownIn(given: object, known: readonly string[], advice?: Advice): string[] {
   return Object.keys(given)
     .filter((name) => !known.includes(name))
     .map((name) => `unknown option "${name}": ${unknownOption(name, known, advice)}`)

@@ -135,7 +135,7 @@ export class Queue<Input = unknown, Output = Input>
     const { outbox, tracing } = options
     this.name = name
     this.#options = options
-    this.#events = new QueueReporter(this, name)
+    this.#events = new QueueReporter(this, `queue ${name}`)
     const query: OutboxClient['query'] = (text, values) =>
       this.#connector.limited(outbox!.db.query(text, values), POOL_IS_BUSY)
     this.#outbox = outbox && new OutboxJobs(name, { query }, outbox.table, tracing)

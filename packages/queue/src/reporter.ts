@@ -4,18 +4,19 @@ import type { EventEmitter } from 'node:events'
 
 import { asError } from '@tsq/protocol'
 
-import type { QueueEvents } from './types.ts'
+import type { Job, QueueEvents } from './types.ts'
 
 const MAX_PRINTED = 100
 
-export class QueueReporter<Data> {
+export class QueueReporter<Data, AnyJob = Job<Data>> {
   readonly #queue: EventEmitter
-  readonly #name: string
+  readonly #subject: string
   readonly #printed = new Set<string>()
 
-  constructor(queue: EventEmitter<QueueEvents<Data>>, name: string) {
+  /** @param subject begins each printed text, such as `queue mail`. */
+  constructor(queue: EventEmitter, subject: string) {
     this.#queue = queue
-    this.#name = name
+    this.#subject = subject
   }
 
   /**
@@ -25,7 +26,7 @@ export class QueueReporter<Data> {
   report<E extends keyof QueueEvents>(
     text: string,
     event: E,
-    ...args: QueueEvents<Data>[E]
+    ...args: QueueEvents<Data, AnyJob>[E]
   ): Promise<unknown> {
     const listeners = this.#queue.rawListeners(event)
     if (listeners.length === 0) this.#print(event, text, args[0])
@@ -49,6 +50,6 @@ export class QueueReporter<Data> {
     if (this.#printed.has(problem) || this.#printed.size >= limit) return
     this.#printed.add(problem)
     const detail = event === 'failed' ? (error as Error).stack : undefined
-    process.emitWarning(`queue ${this.#name}: ${problem}`, { type: 'TsqWarning', detail })
+    process.emitWarning(`${this.#subject}: ${problem}`, { type: 'TsqWarning', detail })
   }
 }

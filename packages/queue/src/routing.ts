@@ -1,6 +1,8 @@
 // A pool chooses a job's node by its key, or else by its id. If the order comes from the job's data,
 // adds that are in flight together would then reach their partition through different nodes, in any order.
 
+import { valueInBody } from '@tsq/admin/api'
+
 import type { QueueConnector } from './connector.ts'
 import type { NewJob } from './new-job.ts'
 
@@ -16,10 +18,5 @@ export function routingKeyOf(connector: QueueConnector, { key, body }: NewJob): 
   const { orderBy } = connector
   if (key !== undefined || !orderBy?.startsWith(POINTER_PREFIX) || !connector.isPartitioned)
     return undefined
-  let value: unknown = JSON.parse(body)
-  for (const token of orderBy.slice(POINTER_PREFIX.length).split('/')) {
-    const name = token.replaceAll('~1', '/').replaceAll('~0', '~')
-    value = (value as Record<string, unknown> | null | undefined)?.[name]
-  }
-  return JSON.stringify(value)
+  return valueInBody(orderBy, body)
 }

@@ -105,6 +105,14 @@ export type {
   UpdateResult,
   WorkOptions,
 } from '@tsq/queue'
+export { EventBus } from '@tsq/queue'
+export type {
+  ConsumeOptions,
+  EventBusEvents,
+  EventBusOptions,
+  EventHandler,
+  EventOptions,
+} from '@tsq/queue'
 export { Outbox } from '@tsq/outbox'
 export type { OutboxMessageOptions, OutboxOptions } from '@tsq/outbox'
 export { startOutboxRelay } from '@tsq/outbox'

@@ -42,6 +42,7 @@ export class Scene {
       on?: (name: string, run: () => void) => void
     }
     if (typeof closable?.close !== 'function') return thing
+    if (thing instanceof tsq.EventBus) thing.on('warning', (text) => process.emitWarning(text))
     if (thing instanceof tsq.Queue) thing.on('warning', (text) => process.emitWarning(text))
     if (thing instanceof Object && 'emit' in thing) closable.on!('error', () => {})
     this.#opened.push(closable as { close(): unknown })
@@ -100,6 +101,7 @@ export const INSTANCES: Readonly<Record<string, (scene: Scene) => unknown>> = {
   ProducerPool: ({ port }) => new tsq.ProducerPool({ nsqd: `127.0.0.1:${port}` }),
   Consumer: ({ broker }) => new tsq.Consumer({ nsqd: broker, topic: 'idle', channel: 'c' }),
   Queue: queueOf,
+  EventBus: ({ broker }) => new tsq.EventBus({ connection: broker, closeTimeoutMs: 0 }),
   Admin: ({ broker }) => new tsq.Admin({ nsqd: broker }),
   Outbox: () => new tsq.Outbox(),
   Reader: () => new nsqjs.Reader('t', 'c', { nsqdTCPAddresses: NO_SERVER }),
@@ -123,6 +125,7 @@ export const ARGUMENTS: Readonly<Record<string, (scene: Scene) => Record<string,
   ProducerPool: () => ({ options: { nsqd: NO_SERVER } }),
   Consumer: ({ broker }) => ({ options: { nsqd: broker, topic: 'idle', channel: 'c' } }),
   Queue: ({ broker }) => ({ name: `q${count++}`, options: { connection: broker } }),
+  EventBus: ({ broker }) => ({ options: { connection: broker } }),
   Admin: ({ broker }) => ({ options: { nsqd: broker } }),
   Outbox: () => ({ options: {} }),
   Reader: () => ({ topic: 't', channel: 'c', options: { nsqdTCPAddresses: NO_SERVER } }),

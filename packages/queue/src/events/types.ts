@@ -1,0 +1,44 @@
+import type { Message, MessageHeaders } from '@tsq/client'
+
+import type { Duration, QueueOptions } from '../types.ts'
+
+/** The options of an {@link EventBus}. They mean what they do for a `Queue`. */
+export type EventBusOptions = Pick<
+  QueueOptions,
+  'connection' | 'timeoutMs' | 'closeTimeoutMs' | 'maxMessageBytes' | 'tracing'
+>
+
+/** The options of one event. The bus emits a `warning` if the topic's settings ignore a `key` or an `id`. */
+export interface EventOptions {
+  /** Identifies the event for `dedupe_by`, in place of an id in its body. */
+  readonly id?: string | number | undefined
+  /** The key for `order_by`, in place of a key in its body. */
+  readonly key?: string | number | undefined
+  /** How long the event waits, or when it is due. A delayed event is exempt from its key's order. */
+  readonly delay?: Duration | Date | undefined
+  /** Metadata for consumers and filters. */
+  readonly headers?: MessageHeaders | undefined
+}
+
+export interface ConsumeOptions {
+  /** How many events are handled at once; 1 by default. Events with the same key never are. */
+  readonly concurrency?: number | undefined
+  /** Where the channel begins if it does not exist yet, such as `'beginning'`, `'2h'` or a message id. */
+  readonly from?: string | Date | undefined
+}
+
+/** Returning finishes the event, and throwing retries it. */
+export type EventHandler<Data = unknown> = (message: Message<Data>) => unknown
+
+/**
+ * The events that an {@link EventBus} emits about itself. If one has no listener, each distinct text is
+ * printed once on standard error; even `error` is never thrown.
+ */
+export type EventBusEvents = {
+  /** A handler has thrown or called `deadLetter()`, or a message does not match the schema. */
+  failed: [error: Error, message: Message]
+  /** A connection or a request has failed in the background. The bus keeps trying. */
+  error: [error: Error]
+  /** An option has no effect, or nsqd has a warning about the topic. */
+  warning: [text: string]
+}

@@ -1,0 +1,104 @@
+import assert from 'node:assert/strict'
+import { test, type TestContext } from 'node:test'
+
+import { until } from '@tsq/testing'
+import { z } from 'zod'
+
+import { Admin, EventBus, openBroker } from '../../src/index.ts'
+
+async function open(t: TestContext) {
+  const broker = await openBroker({ inMemory: true })
+  const bus = new EventBus({ connection: broker })
+  const warnings: string[] = []
+  const failures: string[] = []
+  bus.on('warning', (text) => warnings.push(text))
+  bus.on('failed', (error) => failures.push(error.message))
+  t.after(async () => {
+    await bus.close()
+    await broker.close()
+  })
+  return { broker, bus, admin: new Admin({ nsqd: broker }), warnings, failures }
+}
+
+test("without settings, a failing event gets a queue's retries and becomes a dead letter", async (t) => {
+  const { broker, bus, admin, warnings, failures } = await open(t)
+  bus.consume('shop', 'mail', () => Promise.reject(new Error('bounced')))
+  await bus.publish('shop', { order: 7 })
+  await broker.advance(7_000)
+  assert.equal(failures.length, 1)
+  await broker.advance(3_600_000)
+  assert.deepEqual(failures, Array(5).fill('bounced'))
+  assert.equal((await admin.countMessages('shop', 'mail')).dead, 1)
+  assert.deepEqual(warnings, [])
+  assert.deepEqual((await admin.topicSettings('shop')).nodes[0]!.own, {})
+})
+
+for (const isFirst of [true, false]) {
+  test(`the topic's settings win over the defaults, set ${isFirst ? 'before' : 'after'} them`, async (t) => {
+    const { broker, bus, admin, warnings, failures } = await open(t)
+    const set = () => admin.setTopicSettings('shop', { max_attempts: 2, retry: '1s..1s' })
+    if (isFirst) await set()
+    bus.consume('shop', 'mail', () => Promise.reject(new Error('bounced')))
+    await bus.ready()
+    if (!isFirst) await set()
+    await bus.publish('shop', 'text')
+    await broker.advance(2_000)
+    assert.equal(failures.length, 2)
+    await broker.advance(3_600_000)
+    assert.deepEqual([failures.length, warnings], [2, []])
+  })
+}
+
+test('a key or an id that the topic ignores gets one warning', async (t) => {
+  const { bus, admin, warnings } = await open(t)
+  await admin.setTopicSettings('used', { dedupe_by: 'json:/id' })
+  await admin.createChannel('used', 'c')
+  await admin.setChannelSettings('used', 'c', { order_by: 'key' })
+  await admin.setTopicSettings('bodies', { dedupe_by: 'body', fair_by: 'key' })
+  for (const topic of ['used', 'bodies', 'new', 'new'])
+    await bus.publish(topic, {}, { id: 1, key: 7 })
+  await bus.publish('plain', {})
+  assert.deepEqual(
+    warnings.map((text) => text.split(';')[0]),
+    [
+      'the option id prevents no duplicate, because topic bodies has dedupe_by=body',
+      'the option key orders nothing, because topic new has no order_by',
+      'the option id prevents no duplicate, because topic new has dedupe_by=off',
+    ],
+  )
+})
+
+test('a schema validates both ends, and from gives a new channel the past', async (t) => {
+  const { bus, admin } = await open(t)
+  await admin.setTopicSettings('shop', { retain_for: '1d' })
+  await admin.createChannel('shop', 'first')
+  const shop = { topic: 'shop', schema: z.object({ order: z.number() }) }
+  await assert.rejects(bus.publish(shop, { order: '7' } as never), { name: 'ValidationError' })
+  await bus.publish(shop, { order: 7 }, { headers: { source: 'web' } })
+  const seen: unknown[] = []
+  bus.consume(shop, 'late', ({ data, userHeaders }) => void seen.push(data.order, userHeaders), {
+    from: 'beginning',
+  })
+  await until('the event', () => seen.length > 0)
+  assert.deepEqual(seen, [7, { source: 'web' }])
+})
+
+test('close() waits for a running handler, which can still publish', async (t) => {
+  const { bus, admin } = await open(t)
+  let release: (() => void) | undefined
+  bus.consume('shop', 'mail', async () => {
+    await new Promise<void>((resolve) => (release = resolve))
+    await bus.publish('sent', {})
+  })
+  await bus.publish('shop', {})
+  await until('the handler', () => release !== undefined)
+  const closed = bus.close()
+  release!()
+  await closed
+  const { topics } = await admin.listTopics()
+  assert.deepEqual(
+    topics.map(({ name, depth }) => `${name} ${depth}`),
+    ['sent 1', 'shop 0'],
+  )
+  await assert.rejects(bus.publish('shop', {}), { name: 'ClosedError' })
+})

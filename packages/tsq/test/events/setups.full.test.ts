@@ -1,0 +1,61 @@
+// An event bus with its defaults, in each simulated setup.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { SEED } from '@tsq/testing'
+
+import { Admin, EventBus } from '../../src/index.ts'
+import { preload } from '../contract/simulated/preload.ts'
+import { Process } from '../contract/simulated/process.ts'
+import { SETUPS, SimulatedSetup } from '../contract/simulated/setups.ts'
+
+const ORDERS = [1, 2, 3, 4]
+const STEPS = [0, 1, 2, 3, 4, 5]
+
+for (const [name, kind] of Object.entries(SETUPS).filter(([, { grows }]) => !grows)) {
+  test(`${name}: each event is handled once and in its order, despite a slow and a failing handler`, async () => {
+    await preload()
+    const process = new Process(SEED)
+    await process.run(async () => {
+      await using setup = await SimulatedSetup.start(process, kind)
+      const admin = new Admin(setup.admin)
+      const partitions = kind.layout === 'partitioned' && { partitions: 3 }
+      const settings = { order_by: 'json:/order', dedupe_by: 'json:/id', ...partitions }
+      await admin.setTopicSettings('shop', settings)
+      admin.close()
+
+      await using bus = new EventBus({ connection: setup.queue })
+      const reported: string[] = []
+      bus.on('failed', ({ message }) => reported.push(message))
+      bus.on('warning', (text) => reported.push(text))
+      const handled: Record<number, number[]> = {}
+      bus.consume<{ order: number; step: number }>(
+        'shop',
+        'shipping',
+        async ({ data: { order, step }, attempts }) => {
+          if (order === 1 && step === 0 && attempts === 1) throw new Error('bounced')
+          if (order === 2 && step === 0) await process.loop.sleep(70_000)
+          ;(handled[order] ??= []).push(step)
+        },
+        // A consumer divides its concurrency among the nodes.
+        { concurrency: 12 },
+      )
+      await bus.ready()
+      const publishes = STEPS.flatMap((step) =>
+        ORDERS.flatMap((order) => {
+          const event = { id: 10 * order + step, order, step }
+          const options = { id: String(event.id), key: String(order) }
+          const both = step % 2 === 0 ? [{}, options] : [options, {}]
+          return both.map((one) => bus.publish('shop', event, one))
+        }),
+      )
+      await Promise.all(publishes)
+      await process.loop.sleep(6_000)
+      assert.deepEqual(handled, { 3: STEPS, 4: STEPS })
+      await process.loop.sleep(70_000)
+      assert.deepEqual(handled, { 1: STEPS, 2: STEPS, 3: STEPS, 4: STEPS })
+      assert.deepEqual(reported, ['bounced'])
+    })
+  })
+}
