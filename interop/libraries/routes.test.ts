@@ -142,7 +142,7 @@ test('every route', { skip: postgresMissing(), timeout: 300_000 }, async (t) => 
       for (const { body, options } of events) await publish(topic, body, options)
       const expected = events.map(({ body, options: { id, key, headers } }) => ({
         body,
-        headers: hasOptions ? { ...headers, '##id': id, '##key': key } : undefined,
+        headers: hasOptions ? { ...headers, '##id': id, '##key': key } : {},
       }))
       const all = await receive(topic, 'all')
       assert.deepEqual(

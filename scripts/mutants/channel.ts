@@ -125,7 +125,7 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
   {
     name: 'channel: overwrites the hash of a key when it lists the keys',
     file: 'broker/dist/src/channel/order/index/key-reader.js',
-    text: '!this.#find(frames, offset, hasHeaders)',
+    text: '!this.#textFinder.findInFrame(frames, offset, hasHeaders)',
     replacement: '!this.read(frames, offset, hasHeaders)',
     caughtBy: 'packages/broker/test/channel/order/rebuilding.test.ts',
   },

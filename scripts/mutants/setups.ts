@@ -30,7 +30,7 @@ export const SETUP_MUTANTS: readonly Mutant[] = [
   {
     name: 'setups: sends the jobs of one orderBy value through several nodes',
     file: 'queue/dist/src/routing.js',
-    text: 'return JSON.stringify(value);',
+    text: 'return valueInBody(orderBy, body);',
     replacement: '',
     caughtBy: ORACLE,
   },
