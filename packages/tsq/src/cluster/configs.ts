@@ -32,6 +32,7 @@ server_name: ${nats}
 listen: "${listenOn(host, PORTS.nats)}"
 client_advertise: "${hostPort(host, PORTS.nats)}"
 http: "127.0.0.1:${PORTS.monitor}"
+lame_duck_grace_period: "500ms"
 lame_duck_duration: "30s"
 jetstream {
   store_dir: "/var/lib/tsq-nats"
