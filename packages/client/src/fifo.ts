@@ -27,8 +27,9 @@ export class Fifo<T> {
     return item
   }
 
-  peek(): T | undefined {
-    return this.#slots[this.#head]
+  /** @param index counts from the oldest item, and must be below the length unless it is 0. */
+  peek(index = 0): T | undefined {
+    return this.#slots[(this.#head + index) & (this.#slots.length - 1)]
   }
 
   #grow(): void {

@@ -59,7 +59,8 @@ export interface ConnectionHandler {
   onCloseWait(): void
   /** @param buffer may be kept; the message's data is at start…end. */
   onMessage(buffer: Buffer, start: number, end: number): void
-  onServerError(error: ServerError): void
+  /** Returns true to keep reading after a fatal error, until nsqd closes the connection. */
+  onServerError(error: ServerError): boolean | void
   onHeartbeat(): void
   /** A response that only an extension defines. Returns false if it is not expected. */
   onExtension?(text: string, data: Buffer): boolean
@@ -491,8 +492,8 @@ export class Connection implements TransportSink {
       else this.#onRareResponse(buffer.subarray(start, end), handler)
     } else if (type === FRAME_TYPE_ERROR) {
       const error = new ServerError(buffer.toString('utf8', start, end), this.address.key)
-      handler.onServerError(error)
-      if (error.fatal) this.destroy(error)
+      const readsOn = handler.onServerError(error) === true
+      if (error.fatal && !readsOn) this.destroy(error)
     } else {
       this.destroy(new PeerError(`unknown frame type ${type}`, { address: this.address.key }))
     }

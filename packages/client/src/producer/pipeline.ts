@@ -23,6 +23,12 @@ const NOP = encodeNop()
  * any.
  */
 const INVALID_BATCH_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_BAD_BODY'])
+/** The codes with which a publish can fail after nsqd has stored later ones, because it waited for NATS. */
+const LATE_FAILURE_CODES: ReadonlySet<string> = new Set([
+  'E_PUB_FAILED',
+  'E_MPUB_FAILED',
+  'E_DPUB_FAILED',
+])
 
 /**
  * Why a connection closed: nsqd closes it after refusing a publish, drops it while this process is
@@ -60,6 +66,11 @@ export class Pipeline implements ConnectionHandler, Load {
   /** Created at the first response for a partitioned topic. */
   #rounds: Rounds | undefined
   #isRefused = false
+  /**
+   * Set while the responses after a failed publish are read: its error, and the commands that have
+   * failed. They are handed back at the close, so that no retry overtakes another.
+   */
+  #failed: { readonly error: ServerError; readonly commands: Command[] } | undefined
   /**
    * A refusal that has failed no publish. All are sent again, in their order, until their queue
    * timeout.
@@ -150,7 +161,7 @@ export class Pipeline implements ConnectionHandler, Load {
   }
 
   mayFlush(): boolean {
-    if (this.#hold !== undefined) return false
+    if (this.#hold !== undefined || this.#failed !== undefined) return false
     if (this.#rounds?.holds(this, this.#commands.length > this.#unflushed) === true) return false
     this.#unflushed = 0
     return true
@@ -167,7 +178,7 @@ export class Pipeline implements ConnectionHandler, Load {
     if (this.connection.partitionTag === undefined) this.#rounds?.onResponse(undefined)
     else {
       this.#rounds ??= new Rounds(() => this.connection.commandBuffer.flush())
-      this.#rounds.onResponse((Array.isArray(command) ? command[0]! : command).topic)
+      this.#rounds.onResponse(topicOf(command))
     }
     this.#handBack(command, undefined)
     if (this.#hold !== undefined && this.#hold.immediate === undefined) this.#endHold(false)
@@ -179,7 +190,28 @@ export class Pipeline implements ConnectionHandler, Load {
     this.onOk()
   }
 
-  onServerError(error: ServerError): void {
+  /** After a failed publish, those to other topics may still get their `OK`. Sending them again would double them. */
+  onServerError(error: ServerError): boolean {
+    if (this.#failed === undefined && !this.#mayBeFollowedByOk(error)) {
+      this.#onLastError(error)
+      return false
+    }
+    this.#isRefused = true
+    this.#failed ??= { error, commands: [] }
+    const command = this.#commands.shift()
+    if (command !== undefined) this.#failed.commands.push(command)
+    return true
+  }
+
+  #mayBeFollowedByOk({ serverCode }: ServerError): boolean {
+    if (!LATE_FAILURE_CODES.has(serverCode)) return false
+    const commands = this.#commands
+    for (let i = 1; i < commands.length - this.#unflushed; i++)
+      if (topicOf(commands.peek(i)!) !== topicOf(commands.peek()!)) return true
+    return false
+  }
+
+  #onLastError(error: ServerError): void {
     // It follows the response to the last command that nsqd has read.
     if (error.serverCode === 'E_STALLED') {
       this.#isRefused = true
@@ -307,6 +339,11 @@ export class Pipeline implements ConnectionHandler, Load {
     this.#clearHold()
     this.#rounds?.stop()
     const details = { address: this.#address, cause: error ?? this.#closeCause }
+    const failed = this.#failed
+    for (const [i, command] of failed?.commands.entries() ?? []) {
+      if (i === 0) this.#handBack(command, failed!.error)
+      else this.#handBackUnread(command, true)
+    }
     const commands = this.#commands
     for (let next = commands.shift(); next !== undefined; next = commands.shift()) {
       // nsqd stops reading at a command that it refuses.
@@ -318,8 +355,15 @@ export class Pipeline implements ConnectionHandler, Load {
     this.#handBackUnread(this.#batcher?.take() ?? [])
     let reason: CloseReason = isPause ? 'pause' : 'other'
     if (this.#isSilent) reason = 'silence'
-    this.#events.onClose(this.#undeclared ?? error, this.#isRefused ? 'refusal' : reason)
+    this.#events.onClose(
+      this.#undeclared ?? failed?.error ?? error,
+      this.#isRefused ? 'refusal' : reason,
+    )
   }
+}
+
+function topicOf(command: Command): string {
+  return (Array.isArray(command) ? command[0]! : command).topic
 }
 
 function hasSignal(publish: Publish): boolean {

@@ -309,3 +309,24 @@ void test('the publishes of one event loop turn are sent in one write', async ()
   await Promise.all(Array.from({ length: 500 }, (_, i) => producer.publish('t', `m${i}`)))
   assert.ok(chunks <= 2, `${chunks} chunks`)
 })
+
+void test('a publish that gets its OK after an earlier one has failed is not sent again', async () => {
+  await using fake = await silent()
+  await using producer = new Producer({ nsqd: fake.address, ...QUICK })
+  const topics = ['invoices', 'invoices', 'clicks', 'invoices']
+  const publishes = topics.map((topic) => producer.publish(topic, 'm'))
+  const codes = codesOf(publishes)
+  const sent = () => fake.commands.filter((line) => line.startsWith('PUB'))
+  await fake.until(() => sent().length === 4)
+  const first = fake.last
+  first.error('E_PUB_FAILED PUB failed no quorum')
+  first.error('E_PUB_FAILED PUB failed no quorum')
+  first.ok()
+  await publishes[2]
+  first.destroy()
+  await fake.until(() => sent().length === 6)
+  fake.last.ok()
+  fake.last.ok()
+  assert.deepEqual(await codes, ['ERR_SERVER', 'ok', 'ok', 'ok'])
+  assert.deepEqual(sent().slice(4), ['PUB invoices m', 'PUB invoices m'])
+})
