@@ -436,6 +436,7 @@ const NSQD_ORDER = [
   'system',
   'options',
   'lookup',
+  'shared-topics',
   'tls',
   'auth',
   'flow',

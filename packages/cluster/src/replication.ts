@@ -9,6 +9,7 @@ import {
   type Logger,
   PrefixedLogger,
   type Replicator,
+  Switchover,
 } from '@tsq/broker'
 import type { Diagnosis } from '@tsq/admin/stats'
 import { withTimeout } from '@tsq/daemon'
@@ -29,7 +30,7 @@ import { Adoptions } from './replication/adoption/adoptions.ts'
 import { ReplicationMetrics } from './replication/metrics.ts'
 import type { Node } from './replication/primary/own-records.ts'
 import { PrimaryStream } from './replication/primary/primary-stream.ts'
-import type { StreamContext } from './replication/term/stream-term.ts'
+import { MAX_STOP_MS, type StreamContext } from './replication/term/stream-term.ts'
 import { LIMITS, type Limits } from './replication/compaction/due.ts'
 import type { ReplicationOptions } from './replication/options.ts'
 import type { ClusterView, StreamState, ReplicationView } from './replication/stats.ts'
@@ -73,7 +74,12 @@ export class Replication implements ReplicationView {
   #adoptions: Adoptions | undefined
   #time: TimeKeeper | undefined
   #running: Promise<void> | undefined
-  #onOpen: ((coordinator: Coordinator) => void) | undefined
+  readonly #onOpen: ((coordinator: Coordinator) => void)[] = []
+  /** Defined until {@link start} settles. */
+  #hold: Switchover | undefined
+  #firstAttempt: Promise<void> | undefined
+  #hasWaitedToStop = false
+  #endFirstAttempt: (() => void) | undefined
 
   constructor(settings: Settings, context: ReplicationContext) {
     this.#settings = settings
@@ -96,12 +102,41 @@ export class Replication implements ReplicationView {
 
   /**
    * Opens the replicated topics. Without a quorum, this resolves after `--quorum-timeout` and they open once there is one.
+   * Local topics can be served meanwhile, and requests for the others wait: see {@link holdOf}.
    *
    * @param stopping ends the wait early.
    * @throws {StartupError} with a sentence for the operator.
    */
-  async start(broker: Broker, stopping?: AbortSignal): Promise<void> {
+  start(broker: Broker, stopping?: AbortSignal): Promise<void> {
     this.#broker = broker
+    this.#firstAttempt = new Promise((resolve) => (this.#endFirstAttempt = resolve))
+    const started = this.#awaitOpening(broker, stopping)
+    const end = (): void => {
+      this.#hold = undefined
+      this.#endFirstAttempt!()
+      this.#firstAttempt = undefined
+    }
+    this.#hold = new Switchover('the replicated topics are being opened', started.then(end, end))
+    return started
+  }
+
+  /**
+   * What a request must wait for while this node starts; undefined if nothing. Without that wait, a
+   * replicated topic would seem not to exist.
+   *
+   * @param topic undefined for a request that needs NATS, whatever the topic.
+   */
+  holdOf(topic: string | undefined): Switchover | undefined {
+    if (this.#hold === undefined) return undefined
+    return topic === undefined || this.isReplicated(topic) ? this.#hold : undefined
+  }
+
+  /** While this node starts: resolves once the replicated topics are open, or NATS has failed a request. */
+  get firstAttempt(): Promise<void> | undefined {
+    return this.#firstAttempt
+  }
+
+  async #awaitOpening(broker: Broker, stopping: AbortSignal | undefined): Promise<void> {
     const { quorumTimeoutMs } = this.#settings
     const opened = this.#open(broker)
     let cancel: (() => void) | undefined
@@ -110,8 +145,7 @@ export class Replication implements ReplicationView {
       if (stopping?.aborted) resolve('late')
       stopping?.addEventListener('abort', () => resolve('late'))
     })
-    const first = await Promise.race([opened, late])
-    cancel?.()
+    const first = await Promise.race([opened, late]).finally(() => cancel?.())
     if (first !== 'late') return
     if (!stopping?.aborted)
       this.#logger.error(`replicated topics are still closed: ${this.#own.closedBecause}`, {
@@ -124,7 +158,11 @@ export class Replication implements ReplicationView {
 
   async #open(broker: Broker): Promise<void> {
     const { signal } = this.#stopping
-    const cluster = await this.#context.connect(signal, (reason) => this.#own.failedToOpen(reason))
+    const onFailure = (reason: string): void => {
+      this.#own.failedToOpen(reason)
+      this.#endFirstAttempt!()
+    }
+    const cluster = await this.#context.connect(signal, onFailure)
     this.#cluster = cluster
     cluster.enableReserve?.(broker.clock, this.#context.node.nodeId, this.#disksWith(broker), () =>
       discardOldestRecords(broker.compactor.topics, 'NATS storage is full'),
@@ -140,6 +178,7 @@ export class Replication implements ReplicationView {
       limits: this.#context.limits ?? LIMITS,
       quorumTimeoutMs,
       syncTimeoutMs,
+      hasWaitedToStop: () => this.#hasWaitedToStop,
       metrics: this.totals,
       logger: this.#logger,
     }
@@ -165,12 +204,12 @@ export class Replication implements ReplicationView {
       })
     if (transport !== undefined)
       this.#time?.listen(transport.bus, Math.floor(broker.random() * 2 ** 52).toString(16))
-    await coordinator?.readCatalog(signal)
+    await coordinator?.readCatalog(signal, () => this.#endFirstAttempt!())
     // NATS has a quorum now, so after an outage the nodes on its machines can answer.
     await this.#time?.start()
     // The polls try again.
     await coordinator?.shards.removeFormerFolders().catch(() => undefined)
-    await this.#own.open(broker, context)
+    await this.#own.open(broker, context, () => this.#endFirstAttempt!())
     signal.throwIfAborted()
     coordinator?.start()
     this.coordinator = coordinator
@@ -183,7 +222,7 @@ export class Replication implements ReplicationView {
     }
     this.#adoptions = new Adoptions(this.#own, broker, context, options, signal)
     this.#running = this.#adoptions.run()
-    if (coordinator !== undefined) this.#onOpen?.(coordinator)
+    if (coordinator !== undefined) for (const run of this.#onOpen.splice(0)) run(coordinator)
   }
 
   /** The broker's own logs must leave space to NATS too. */
@@ -201,7 +240,7 @@ export class Replication implements ReplicationView {
 
   /** Calls back once the replicated topics have been opened, or at once. */
   whenOpen(run: (coordinator: Coordinator) => void): void {
-    if (this.coordinator === undefined) this.#onOpen = run
+    if (this.coordinator === undefined) this.#onOpen.push(run)
     else run(this.coordinator)
   }
 
@@ -248,6 +287,26 @@ export class Replication implements ReplicationView {
   /** Takes over a connection from another node. Returns false if it accepts none now. */
   acceptNode(connection: Duplex): boolean {
     return this.#context.network?.accept?.(connection) === true
+  }
+
+  /**
+   * Call while clients are still served. Without a quorum, the last write of {@link stop} would wait
+   * for one after the ports have closed, and so keep the local topics down. This waits in its place.
+   */
+  async awaitQuorumToStop(): Promise<void> {
+    const term = this.#own.term
+    const broker = this.#broker!
+    if (term?.state !== 'serving' || broker.list().every((one) => one.isReplicated)) return
+    term.writer.writeOwnerRecord()
+    this.#hasWaitedToStop = true
+    const settle = (): void => void (this.#hasWaitedToStop = false)
+    const waitMs = Math.min(this.#settings.quorumTimeoutMs, MAX_STOP_MS)
+    await withTimeout(
+      broker.clock,
+      waitMs,
+      term.writer.settled().then(settle, settle),
+      () => undefined,
+    )
   }
 
   /**

@@ -1,12 +1,12 @@
 import os from 'node:os'
 
 import { hostPort, HttpClient, tlsRequiredBy } from '@tsq/daemon'
-import { isFull } from '@tsq/protocol/system-errors'
 
 import { gossipIdentity } from './gossip/identity.ts'
 import { GossipTopicWatcher } from './gossip/topic-watcher.ts'
 import type { HttpHost } from './http/host.ts'
 import { Lookupds } from './lookup/lookupds.ts'
+import { SharedTopics } from './shared-topics/shared-topics.ts'
 import { type Certificates, relayTlsOf } from './tls/certificates.ts'
 import { NSQ_VERSION } from './version.ts'
 
@@ -28,6 +28,7 @@ const MAX_LOOKUP_BYTES = 64 * 1024 * 1024
 /** Announces a node and its topics, to nsqlookupd and through gossip. */
 export class Discovery {
   readonly lookupds: Lookupds
+  readonly shared: SharedTopics
   readonly #node: DiscoveredNode
   readonly #client: HttpClient
   readonly #peerClient: HttpClient | undefined
@@ -62,7 +63,6 @@ export class Discovery {
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
       gossip,
       topics: () => broker.list(),
-      isDiskFull: () => isFull(broker.failure()),
       // Keys in nsqd's order.
       identity: () => ({
         broadcast_address: options.broadcastAddress,
@@ -75,7 +75,15 @@ export class Discovery {
       }),
     })
     this.#watcher = gossip && new GossipTopicWatcher(gossip, this.lookupds)
-    broker.watcher = this.#watcher ?? this.lookupds
+    this.shared = new SharedTopics({
+      options,
+      broker,
+      replication,
+      lookupds: this.lookupds,
+      peerClient: this.#peerClient,
+      next: this.#watcher ?? this.lookupds,
+    })
+    broker.watcher = this.shared
     if (gossip !== undefined) {
       gossip.tombstones.onAdd = (topic) => replication?.coordinator?.departure.tombstoned(topic)
       gossip.tombstones.relayTls = () => relayTlsOf(tls)
@@ -107,6 +115,7 @@ export class Discovery {
     )
     for (const topic of broker.list()) if (topic.isUnlisted) this.#watcher?.announce(topic)
     this.lookupds.start()
+    this.shared.start()
   }
 
   /**
@@ -129,13 +138,15 @@ export class Discovery {
   }
 
   async leave(): Promise<void> {
+    this.shared.stopAsking()
     this.lookupds.close()
     await this.#node.gossip?.leave()
     await this.#node.gossip?.close()
   }
 
-  /** Call once no request can need nsqlookupd any more. */
+  /** Call once no request can need nsqlookupd or change a topic any more. */
   close(): void {
+    this.shared.names.close()
     this.#client.close()
     this.#peerClient?.close()
   }

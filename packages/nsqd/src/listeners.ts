@@ -22,6 +22,7 @@ import { type DescriptorShares, lendableToHttp, segmentLimit } from './system/de
 import type { Refusals } from './flow/refusals.ts'
 import { isLone } from './gossip/lone.ts'
 import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
+import { awaitOpening } from './http/middleware/await-opening.ts'
 import { requireAuth } from './http/middleware/require-auth.ts'
 import { withClusterScope } from './http/cluster/cluster-routes.ts'
 import type { HttpHost } from './http/host.ts'
@@ -177,6 +178,7 @@ export function routesOf(nsqd: HttpHost, { authenticator }: Access): Route[] {
   if (gossip !== undefined) routes = withLookupDeletes(routes, gossip)
   if (replication !== undefined) routes = awaitSwitchover(routes, nsqd.broker, replication)
   routes = withClusterScope(routes, nsqd)
+  if (replication !== undefined) routes = awaitOpening(routes, replication)
   const needsSecret = nsqd.options.httpAuth && authenticator !== undefined
   // Tools that take this node for an nsqlookupd send tombstones without a secret, so the guard is
   // optional. A tombstone affects only partitioned topics, which need replication.

@@ -45,6 +45,7 @@ import { type NsqdOptions, nsqdOptions, nsqdRules } from './options/options.ts'
 import { type NodeAddresses, replicationFor } from './load-replication.ts'
 import { HttpConsumers } from './receive/consumers.ts'
 import { type Configured, readConfigured, ScheduleService } from './schedules/service.ts'
+import type { SharedNames } from './shared-topics/shared-names.ts'
 import { DiskSpace } from './stats/disk-space.ts'
 import { Lags } from './stats/lag.ts'
 import { observeCollections } from './stats/memory.ts'
@@ -76,6 +77,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   /** Runs long work, such as statistics, in time slices so that it does not delay messages. */
   readonly slicer = new TimeSlicer(new SystemClock())
   readonly lookupds: Lookupds
+  readonly sharedNames: SharedNames
   readonly flow: FlowMonitor
   readonly lags: Lags
   readonly disk: DiskSpace
@@ -105,7 +107,8 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   #closing: Promise<void> | undefined
 
   /**
-   * Opens the data path and listens. If that fails, closes what was opened so far.
+   * Opens the data path and listens. If that fails, closes what was opened so far. With replication it then
+   * waits for the replicated topics, while the local ones are already served.
    *
    * @param stopping ends the wait for NATS, as `--quorum-timeout` does.
    * @param configFile where `users` came from, to reload them.
@@ -156,12 +159,11 @@ export class Nsqd implements HttpHost, AsyncDisposable {
 
   async #serve(stopping: AbortSignal | undefined): Promise<void> {
     const { options, logger, broker, replication } = this
-    // 3. Reach NATS, and reconcile the topics with the replica stream.
     broker.setReachable(false)
-    await replication?.start(broker, stopping)
-    warnOfMissingPartitions(broker)
     warnOfLostOptions(options, logger)
     await this.#warningsFile.load()
+    // 3. Begin to reach NATS, and to reconcile the replicated topics with their stream. Requests for them wait.
+    const opening = replication?.start(broker, stopping)
     // 4. Accept clients.
     await this.#listeners.open(routesOf(this, this.access))
     broker.setReachable(true)
@@ -169,6 +171,8 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.#statsd = pushStatistics(this, this.statsdPrefix, logger)
     // 5. Announce this node to consumers and to the other nodes.
     await this.#discovery.join()
+    await opening
+    warnOfMissingPartitions(broker)
     replication?.announce()
     // 6. Run the schedules.
     await this.schedules.start()
@@ -206,6 +210,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     if (coordinator !== undefined) await coordinator.handOver()
     await this.schedules.close()
     await coordinator?.departure.stop((topics) => this.lookupds.tombstonesOf(topics))
+    await this.replication?.awaitQuorumToStop()
     // 2. Stop advertising this node. Messages in flight on the connections closed below do not count as failed.
     this.broker.isStopping = true
     const isDrained = this.isDraining && this.messagesLeft === 0
@@ -307,6 +312,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.#authClient = new HttpClient({ ...timeouts, tls: tls.httpClient })
     this.#discovery = new Discovery(this, tls)
     this.lookupds = this.#discovery.lookupds
+    this.sharedNames = this.#discovery.shared.names
     this.access = new Access(options, users, {
       client: this.#authClient,
       clock: this.broker.clock,
@@ -318,6 +324,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       logger,
       memory,
       refusals: this.flow.refusals,
+      holdOf: replication && ((topic) => replication.holdOf(topic)),
       prepareForJob: jobSettingsOn(this),
       auth: this.access.authenticator,
       acceptNode: (transport) =>
@@ -462,6 +469,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       certificates: certificateExpiries(this.#tls, this.broker.clock.wallMs()),
       replication: this.replication,
       gossip: this.gossip,
+      sharedNames: this.sharedNames,
       lookupds: this.lookupds,
     }
   }

@@ -1,5 +1,7 @@
 // Compares the nodes' topics. A total over all nodes hides a node that has missed a command.
 
+import { isRecordTopic } from '@tsq/protocol'
+
 import { finding, groupBy, listed, topicLink } from './finding.ts'
 import { Expectations } from './flow/expectations.ts'
 import { linkOf, nameOf, targetOf, type TopicFinding } from './flow/observed.ts'
@@ -21,18 +23,54 @@ export function differenceFindings(
   const copies = nodes.flatMap((node) =>
     Array.from(node.topics.values(), (report) => ({ node, report })),
   )
-  return [...groupBy(copies, ({ report }) => report.topic_name)].flatMap(([topic, all]) =>
-    all.length < 2
+  return [...groupBy(copies, ({ report }) => report.topic_name)].flatMap(([topic, all]) => [
+    ...missingTopicFindings(topic, all, nodes),
+    ...(all.length < 2
       ? []
       : [
           ...channelFindings(topic, all, expectations),
           ...settingsFindings(topic, all, expectations),
-        ],
-  )
+        ]),
+  ])
 }
 
 function addressesOf(copies: readonly Copy[]): string[] {
   return copies.map(({ node }) => node.address)
+}
+
+/** A node that creates topics on demand gets this one with its first publish, and the catalog brings a replicated one. */
+function missingTopicFindings(
+  topic: string,
+  all: readonly Copy[],
+  nodes: readonly NodeReport[],
+): TopicFinding[] {
+  if (topic.endsWith('#ephemeral') || topic.endsWith('.dead') || isRecordTopic(topic)) return []
+  if (all.some(({ report }) => report.replicated === true)) return []
+  const lacking = nodes.filter(
+    ({ node, topics }) => node?.auto_create_topics === false && !topics.has(topic),
+  )
+  if (lacking.length === 0) return []
+  const isMissed =
+    all.some(({ report }) => report.for_all_nodes === true) &&
+    lacking.some(({ node }) => node!.deleted_topics?.includes(topic) !== true)
+  // A channel that only some nodes have may be their own.
+  const channels = all[0]!.report.channels.filter(
+    ({ name }) =>
+      !name.endsWith('#ephemeral') &&
+      all.every(({ report }) => report.channels.some((one) => one.name === name)),
+  )
+  const found = finding('TOPIC_MISSING', {
+    level: isMissed ? 'warning' : 'notice',
+    cause: `topic ${topic} is missing on ${listed(lacking.map(({ address }) => address))}, so publishes are refused there. It exists on ${listed(addressesOf(all))}.`,
+    advice: 'create',
+    topic,
+    commands: [
+      `tsq topic create ${topic}`,
+      ...channels.map(({ name }) => `tsq channel create ${topic} ${name}`),
+    ].join(' && '),
+    link: topicLink(topic),
+  })
+  return [{ ...found, topic }]
 }
 
 function channelFindings(

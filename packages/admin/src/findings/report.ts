@@ -15,6 +15,7 @@ type TopicFields = Pick<
   | 'settings_fingerprint'
   | 'setting_hashes'
   | 'unlisted'
+  | 'for_all_nodes'
   | 'partitions'
   | 'resize'
   | 'deleted_early'
@@ -94,6 +95,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
     ...(fingerprint !== undefined && { settings_fingerprint: fingerprint }),
     ...(hashes && { setting_hashes: hashes }),
     ...(topic.unlisted === true && { unlisted: true }),
+    ...(topic.for_all_nodes === true && { for_all_nodes: true }),
     ...(partitions && { partitions }),
     ...(resize && { resize }),
     ...(deletedEarly && { deleted_early: deletedEarly }),

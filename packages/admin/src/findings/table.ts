@@ -530,6 +530,14 @@ export const FINDINGS = {
 
   // ---- Differences between nodes ----
 
+  TOPIC_MISSING: {
+    levels: ['warning', 'notice'],
+    entry: DIFFERENCES,
+    advice: {
+      create:
+        'To create it everywhere: {commands}. Then repeat any "tsq topic set" and "tsq channel set". If you have deleted it while a node was down, repeat that deletion instead.',
+    },
+  },
   CHANNEL_MISSING: {
     levels: ['notice', 'warning'],
     entry: DIFFERENCES,

@@ -7,7 +7,7 @@ import * as nodes from './nodes.ts'
 import { RECEIVED, RECEIVED_MESSAGE, TOKEN_RESULT, TOKEN_RESULTS } from './receiving.ts'
 import { SCHEDULE, SCHEDULES } from './schedules.ts'
 import { SCOPE } from './scope.ts'
-import { DECLARED, SETTINGS, SETTINGS_COPY_STATE } from './settings.ts'
+import { DECLARED, SETTINGS, SETTINGS_COPY_STATE, SHARED_TOPICS } from './settings.ts'
 import { STATS_SHAPES } from './stats/index.ts'
 import { STRANDED_COPIES, STRANDED_COPY, STRANDED_DELIVERY } from './stranded.ts'
 import { RERUN } from './records.ts'
@@ -52,6 +52,7 @@ export const RESPONSES = {
   TokenResult: TOKEN_RESULT,
   Settings: SETTINGS,
   SettingsCopyState: SETTINGS_COPY_STATE,
+  SharedTopics: SHARED_TOPICS,
   Declared: DECLARED,
   Schedule: SCHEDULE,
   Schedules: SCHEDULES,

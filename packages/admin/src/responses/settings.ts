@@ -43,6 +43,15 @@ export const SETTINGS_COPY_FIELDS = {
   channels: map("The overrides on the topic's channels, by channel name."),
 }
 
+const pauses = object(
+  { topic: boolean(), channels: list(text()) },
+  {},
+  {
+    description:
+      'What was paused with `cluster=true` and still is. A node that gets the topic later follows it. Absent if nothing is.',
+  },
+)
+
 export const SETTINGS_COPY_STATE = object(
   {
     ...SETTINGS_COPY_FIELDS,
@@ -57,16 +66,29 @@ export const SETTINGS_COPY_STATE = object(
   },
   {
     warnings: list(text(), 'Warnings about values that have no effect on this node.'),
-    pauses: object(
-      { topic: boolean(), channels: list(text()) },
-      {},
-      {
-        description:
-          'What was paused with `cluster=true` and still is. A node that gets the topic later follows it. Absent if nothing is.',
-      },
-    ),
+    pauses,
   },
 )
+
+export const SHARED_TOPICS = object({
+  topics: list(
+    object(
+      {
+        topic_name: text(),
+        for_all_nodes: boolean('False if only some of its channels were created for all nodes.'),
+        channels: list(text(), 'The channels that were created for all nodes.'),
+      },
+      {
+        settings: object(
+          SETTINGS_COPY_FIELDS,
+          {},
+          { description: 'Absent if the stored settings are damaged.' },
+        ),
+        pauses,
+      },
+    ),
+  ),
+})
 
 export const DECLARED = object(
   {

@@ -61,8 +61,8 @@ export class ManualBroker extends Broker {
     this.notes = notes
   }
 
-  override topic(name: string): Topic {
-    return super.topic(name as TopicName)
+  override topic(name: string, isUnlisted = false): Topic {
+    return super.topic(name as TopicName, isUnlisted)
   }
 
   channel(topic: string, name: string): Channel {

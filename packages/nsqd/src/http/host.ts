@@ -1,6 +1,7 @@
 import type { Logger } from '@tsq/daemon'
 
 import type { Lookupds } from '../lookup/lookupds.ts'
+import type { SharedNames } from '../shared-topics/shared-names.ts'
 import type { MetricsHost } from '../stats/metrics/metrics-host.ts'
 
 /** What the HTTP routes need from their nsqd. */
@@ -19,6 +20,7 @@ export interface HttpHost extends MetricsHost {
     | 'hasDiscovery'
     | 'otherNodes'
   >
+  readonly sharedNames: SharedNames
   readonly addresses: { readonly http: string }
   readonly versionText: string
   readonly startedAt: Date

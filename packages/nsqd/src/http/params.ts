@@ -19,7 +19,9 @@ export function paramsOf<Name extends RouteName>(route: Name): Readers<EndpointA
 
 /** What the admin routes need. The embedded broker has it too. */
 export type AdminHost = Pick<HttpHost, 'broker' | 'slicer'> &
-  Partial<Pick<HttpHost, 'replication'>> & { readonly lookupds?: Partial<HttpHost['lookupds']> }
+  Partial<Pick<HttpHost, 'replication' | 'sharedNames'>> & {
+    readonly lookupds?: Partial<HttpHost['lookupds']>
+  }
 
 /** @throws {HttpError} 404 */
 export function topicOf({ broker }: Pick<HttpHost, 'broker'>, name: string): Topic {

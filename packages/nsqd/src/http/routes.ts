@@ -1,5 +1,6 @@
 import { IgnoredInput, type Route } from '@tsq/daemon'
 
+import { OFFERS_PATH, offersOf } from '../shared-topics/offers.ts'
 import { metricsRoute } from '../stats/metrics/route.ts'
 import { adminRoutes } from './admin/admin-routes.ts'
 import { messageRoute } from './admin/message-route.ts'
@@ -34,6 +35,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...statusRoutes(nsqd),
     metricsRoute(nsqd),
     drainRoute(nsqd),
+    offersRoute(nsqd),
     ...strandedRoutes(nsqd),
     ...unregisterRoutes(nsqd),
     ...(nsqd.options.debugEndpoints ? debugRoutes() : []),
@@ -56,6 +58,10 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     .map((route) => strict(ignored.watch(warnOfUnused(route, nsqd.logger), inputOf(route))))
   // These refuse all input that they do not read.
   return [...routes, ...consumerRoutes(nsqd.httpConsumers, nsqd)]
+}
+
+function offersRoute({ broker, sharedNames }: HttpHost): Route {
+  return { method: 'GET', path: OFFERS_PATH, handle: () => offersOf(broker.list(), sharedNames) }
 }
 
 function drainRoute(nsqd: HttpHost): Route {

@@ -10,6 +10,7 @@ import {
   deleteName,
   forgetNode,
   type ListedNode,
+  type LiveChannel,
   type LookupdApi,
   type Names,
   queryChannels,
@@ -23,9 +24,9 @@ import {
 } from './queries.ts'
 import { type Endpoint, Endpoints, type Resolve, systemResolve } from './endpoints.ts'
 import { LookupdPeer, MAX_RECONNECT_MS } from './lookupd-peer.ts'
-import { type LiveChannel, MissedChannels } from './missed-channels.ts'
 import { NewTopics } from './new-topics.ts'
 import { type Peers, PeerSettings } from './peer-settings.ts'
+import type { Answer } from './settings-query.ts'
 import { untilOrAborted } from './waiting.ts'
 
 /** Shorter than the request timeout of NSQ's nsqadmin, whose request waits for it. */
@@ -65,7 +66,6 @@ export interface LookupdsOptions {
   /** The body of IDENTIFY. */
   identity(): object
   topics(): readonly Topic[]
-  isDiskFull(): boolean
 }
 
 /**
@@ -78,7 +78,6 @@ export class Lookupds implements TopicWatcher {
   readonly #closing = new AbortController()
   readonly #endpoints: Endpoints
   readonly #newTopics: NewTopics
-  readonly #missedChannels: MissedChannels
   readonly #settings: PeerSettings | undefined
   /** Requests for `/nodes` in progress. Topics that are created together share one. */
   readonly #nodeQueries = new Map<LookupdPeer, Promise<readonly ListedNode[]>>()
@@ -103,7 +102,7 @@ export class Lookupds implements TopicWatcher {
         ...options,
         client: options.peerClient,
         signal: this.#closing.signal,
-        peersOf: (topic, signal) => this.#peersOf(topic.name, signal),
+        peersOf: (topic, signal) => this.peersOf(topic.name, signal),
       })
     this.#newTopics = new NewTopics({
       ...options,
@@ -112,21 +111,12 @@ export class Lookupds implements TopicWatcher {
       query: (...args) => this.#queryChannels(...args),
     })
     this.addresses = options.addresses
-    this.#missedChannels = new MissedChannels(this.hasDiscovery ? options.topics() : [], {
-      ...options,
-      settings: this.#settings,
-      signal: this.#closing.signal,
-      query: (...args) => this.#liveChannels(...args),
-    })
   }
 
   start(): void {
     this.#isStarted = true
     for (const peer of this.#peers.values()) peer.start()
     this.#endpoints.start()
-    this.#missedChannels.learn().catch(({ message }: Error) => {
-      this.#options.logger.error(`failed to create the channels that other nodes have - ${message}`)
-    })
   }
 
   get addresses(): readonly string[] {
@@ -193,7 +183,6 @@ export class Lookupds implements TopicWatcher {
 
   channelDeleted(topic: Topic, channel: Channel): void {
     this.#newTopics.channelDeleted(topic, channel.name)
-    this.#missedChannels.channelDeleted(topic, channel.name)
     this.#announce(`UNREGISTER ${topic.name} ${channel.name}`)
   }
 
@@ -264,7 +253,7 @@ export class Lookupds implements TopicWatcher {
       directory?.departures.list(present, Date.now(), topic).map(({ node }) => node),
     )
     const [{ peers, isComplete }, knowsDeparted] = await Promise.all([
-      this.#peersOf(topic ?? '', signal),
+      this.peersOf(topic ?? '', signal),
       this.#askEach(signal, false, async (peer) => {
         for (const node of await queryDeparted(this.#apiOf(peer, signal), topic)) departed.add(node)
       }),
@@ -358,7 +347,13 @@ export class Lookupds implements TopicWatcher {
     return this.#settings?.pending(topic)
   }
 
-  async #peersOf(name: string, signal: AbortSignal): Promise<Peers> {
+  /** Undefined if this node takes no settings from others. @throws {Error} */
+  settingsOn(node: string, topic: Topic): Promise<Answer> | undefined {
+    return this.#settings?.ask(node, topic)
+  }
+
+  /** All other running nodes, each with whether it is listed for a topic. */
+  async peersOf(name: string, signal: AbortSignal, isRepeated = false): Promise<Peers> {
     const { gossip } = this.#options
     const found = new Map<string, boolean>()
     const self = this.#options.identity() as Registrant
@@ -367,7 +362,7 @@ export class Lookupds implements TopicWatcher {
       const address = hostPort(host, httpPort)
       found.set(address, isListed || found.get(address) === true)
     }
-    const isComplete = await this.#askEach(signal, false, async (peer) => {
+    const isComplete = await this.#askEach(signal, isRepeated, async (peer) => {
       for (const node of await untilAborted(this.#nodesOf(peer), signal))
         add(node.broadcast_address, node.tcp_port, node.http_port, node.topics.includes(name))
     })
@@ -392,7 +387,8 @@ export class Lookupds implements TopicWatcher {
 
   // ---- Channels that other nodes have ---------------------------------------------------------------------------
 
-  async #liveChannels(
+  /** The channels of the other running nodes. */
+  async liveChannels(
     signal: AbortSignal,
     isRepeated: boolean,
   ): Promise<{ channels: LiveChannel[]; isComplete: boolean }> {

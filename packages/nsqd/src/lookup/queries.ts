@@ -52,14 +52,20 @@ export async function queryChannels(api: LookupdApi, topic: TopicName): Promise<
     .filter((name) => !isEphemeralName(name))
 }
 
+/** A channel on a running node. */
+export interface LiveChannel {
+  readonly topic: string
+  readonly channel: string
+  /** `host:port` of its HTTP API. */
+  readonly node: string
+}
+
 /**
  * The channels that connected nodes have registered. `/channels` would also list those that every node has deleted.
  *
  * @throws {Error} if it cannot be reached or its response is invalid.
  */
-export async function queryLiveChannels(
-  api: LookupdApi,
-): Promise<{ topic: string; channel: string; node: string }[]> {
+export async function queryLiveChannels(api: LookupdApi): Promise<LiveChannel[]> {
   const all = (await getJson(api, urlOf(api, '/debug'))) as Readonly<
     Record<string, readonly Pick<ListedNode, 'broadcast_address' | 'http_port'>[]>
   >

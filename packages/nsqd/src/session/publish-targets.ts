@@ -27,7 +27,7 @@ export class PublishTargets {
 
   /**
    * @param open finds a topic, or creates it.
-   * @param checkTopic is called before every publish, and throws to refuse it.
+   * @param checkTopic is called before every publish, and throws to refuse or delay it.
    */
   constructor(
     open: (name: TopicName, isAgain?: boolean) => Publisher,

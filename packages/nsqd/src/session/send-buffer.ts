@@ -36,8 +36,8 @@ interface Reply {
 }
 
 export interface SendBufferEvents {
-  /** A publish failed. The frame must be sent as the last one, and the connection closed. */
-  onPublishFailed(frame: Buffer, topic: Publisher, failure: PublishFailure): void
+  /** The first publish has failed. No more commands may run, and the connection must close after the last response. */
+  onPublishFailed(topic: Publisher, failure: PublishFailure): void
   /** One write has been handed to the operating system. Later writes may still be pending. */
   onFlushed(): void
 }
@@ -46,6 +46,11 @@ export interface SendBufferEvents {
  * A connection's outgoing data. Responses keep the order of their commands. Everything from one
  * turn is sent in one gathered write, responses before messages, since many clients expect the next
  * frame to be their response.
+ *
+ * A publish can fail after later ones were stored, as when it waited for NATS and they did not. These
+ * still get their `OK`, or the client would publish them again. A client matches responses to commands
+ * by their position, so further errors are sent if an `OK` follows them. After the last `OK` they are
+ * left out: as with NSQ, the client then sees one error and a closed connection.
  */
 export class SendBuffer {
   sendsPartitionTags = false
@@ -66,6 +71,10 @@ export class SendBuffer {
    * since they are committed together.
    */
   #canMerge = false
+  /** Defined after a failed publish: the later responses, which are sent only if an `OK` follows. */
+  #withheld: Buffer[] | undefined
+  /** Set by {@link stopWaiting}. */
+  #abandonment: PublishFailure | undefined
   /** The last `OK` frame that was built with a partition tag, kept for reuse. */
   #tagged: { readonly tag: number; readonly frame: Buffer } | undefined
   #lenders: Lender[] = []
@@ -135,6 +144,12 @@ export class SendBuffer {
     this.#canMerge = receipt === undefined
   }
 
+  /** Lets the publishes that are still pending fail, so that the acknowledged ones behind them get their `OK`. */
+  stopWaiting(failure: PublishFailure): void {
+    this.#abandonment = failure
+    this.#withheld ??= []
+  }
+
   /** Queues message frames or a heartbeat, which need not be ordered with responses. */
   push(bytes: Uint8Array, lender: Lender | undefined): void {
     this.#frames.push(bytes)
@@ -156,24 +171,16 @@ export class SendBuffer {
   #takeReplies(): Publisher | undefined {
     while (this.#replyCount > 0) {
       const reply = this.#replies[this.#replyHead]!
-      if (reply.topic === undefined) {
-        this.#responses.push(reply.frame!)
+      const { topic } = reply
+      if (topic === undefined) {
+        const queue: Uint8Array[] = this.#withheld ?? this.#responses
+        queue.push(reply.frame!)
       } else {
-        const outcome = reply.topic.intake.outcomeOf(reply.from, reply.position)
-        if (outcome === 'pending') return reply.topic
-        if (outcome !== 'acknowledged') {
-          this.#replyCount = 0
-          this.#events.onPublishFailed(
-            encodeError(failedPublish(reply.command, outcome).message),
-            reply.topic,
-            outcome,
-          )
-          return undefined
-        }
-        const tag = this.sendsPartitionTags ? reply.topic.partitionTag : undefined
-        if (tag !== undefined) this.#pushTagged(reply, tag)
-        else if (reply.receipt === undefined) this.#pushOks(reply.count)
-        else this.#responses.push(reply.receipt())
+        const outcome = topic.intake.outcomeOf(reply.from, reply.position)
+        if (outcome === 'acknowledged') this.#pushAcknowledged(reply, topic)
+        else if (outcome !== 'pending') this.#pushFailed(reply, topic, outcome)
+        else if (this.#abandonment !== undefined) this.#pushFailed(reply, topic, this.#abandonment)
+        else return topic
       }
       reply.topic = undefined
       reply.frame = undefined
@@ -182,6 +189,27 @@ export class SendBuffer {
       this.#replyCount -= 1
     }
     return undefined
+  }
+
+  #pushAcknowledged(reply: Reply, topic: Publisher): void {
+    if (this.#withheld !== undefined) {
+      for (const frame of this.#withheld) this.#responses.push(frame)
+      this.#withheld = []
+    }
+    const tag = this.sendsPartitionTags ? topic.partitionTag : undefined
+    if (tag !== undefined) this.#pushTagged(reply, tag)
+    else if (reply.receipt === undefined) this.#pushOks(reply.count)
+    else this.#responses.push(reply.receipt())
+  }
+
+  #pushFailed({ command, count }: Reply, topic: Publisher, failure: PublishFailure): void {
+    const frame = encodeError(failedPublish(command, failure).message)
+    const isFirst = this.#withheld === undefined
+    this.#withheld ??= []
+    for (let i = isFirst ? 1 : 0; i < count; i++) this.#withheld.push(frame)
+    if (!isFirst) return
+    this.#responses.push(frame)
+    this.#events.onPublishFailed(topic, failure)
   }
 
   #pushOks(count: number): void {

@@ -10,7 +10,9 @@ import {
   type Flusher,
   type Lender,
   type Position,
+  PublishFailure,
   type ResolvedPosition,
+  Switchover,
   type Topic,
   type Turn,
 } from '@tsq/broker'
@@ -83,6 +85,8 @@ export interface SessionHost {
   acceptNode?(transport: Transport): boolean
   /** Returns a topic, and creates it if there is none. */
   topic(name: TopicName, isUnlisted?: boolean): Topic
+  /** See `Replication.holdOf`. */
+  readonly holdOf?: ((topic: string) => Switchover | undefined) | undefined
   /** See `Broker.leaseRoute`. */
   readonly leaseRoute?: Broker['leaseRoute']
   maxDelayOf(topic: string): number
@@ -172,6 +176,9 @@ export class Session
   #granted: Upgrades | undefined
   /** Whether the session is scheduled to be flushed at the end of this turn. */
   #isDirty = false
+  /** Whether a publish to a replicated topic awaits its response. Tracked only with `stopsAtFirstError`. */
+  #awaitsReplica = false
+  #onAnswered: (() => void) | undefined
   /** Cancels the timeout for the protocol's magic, or the one after a fatal error. */
   #cancelTimer: () => void
 
@@ -193,7 +200,10 @@ export class Session
         }
         return this.#openTopic(name).openPublisher()
       },
-      (name) => this.#checkChannel(name),
+      (name) => {
+        this.#checkChannel(name)
+        if (this.identity.stopsAtFirstError) this.#checkNotBehindReplicated(name)
+      },
     )
     const { remoteHost, remotePort } = transport
     this.remoteAddress = remoteHost === '' ? '@' : hostPort(remoteHost, remotePort ?? 0)
@@ -201,9 +211,9 @@ export class Session
     this.subscriber = new SessionSubscriber(id, this, host.clock)
     this.auth = host.auth && new SessionAuth(host.auth, transport, () => this.#reader.retry())
     this.#sendBuffer = new SendBuffer(transport, {
-      onPublishFailed: (frame, { name }, failure) => {
+      onPublishFailed: ({ name }, failure) => {
         host.refusals?.failed(name, failure)
-        this.#fail(frame)
+        this.#stopCommands()
       },
       onFlushed: () => this.#flushed(),
     })
@@ -252,7 +262,29 @@ export class Session
     return new CommandReader(executor, turn, clock)
   }
 
+  /** @throws {Switchover} which makes the command wait, while nsqd is opening this topic. */
+  #checkNotHeld(topic: string): void {
+    const hold = this.#host.holdOf?.(topic)
+    if (hold !== undefined) throw hold
+  }
+
+  /**
+   * For a client that ignores the responses after an error. If a replicated publish failed, it would
+   * repeat the local ones behind it, so these are not stored before that publish has its response.
+   *
+   * @throws {Switchover} which makes the command wait.
+   */
+  #checkNotBehindReplicated(topic: TopicName): void {
+    if (!this.#sendBuffer.hasReplies) this.#awaitsReplica = false
+    if (this.#host.topic(topic).isReplicated) this.#awaitsReplica = true
+    else if (this.#awaitsReplica) {
+      const answered = new Promise<void>((resolve) => (this.#onAnswered = resolve))
+      throw new Switchover('an earlier publish waits for NATS', answered)
+    }
+  }
+
   maxDelayOf(topic: string): number {
+    this.#checkNotHeld(topic)
     // `max_delay` is part of a `Queue`'s declaration, so an undeclared topic has the wrong limit.
     if (this.identity.declaredOnly === 'all') this.#checkDeclared(topic)
     return this.#host.maxDelayOf(topic)
@@ -276,6 +308,7 @@ export class Session
 
   /** @throws {ProtocolError} `E_UNDECLARED` if the topic lacks `track_ids` on this nsqd. */
   #checkDeclared(topic: string): void {
+    this.#checkNotHeld(topic)
     if (!this.#host.isDeclared(topic, this.identity.declaredOnly === 'jobs'))
       throw new ProtocolError(
         'E_UNDECLARED',
@@ -457,6 +490,7 @@ export class Session
    * share of the turn afterwards.
    */
   #openTopic(name: TopicName, isUnlisted = false): Topic {
+    this.#checkNotHeld(name)
     this.#reader.checkClockSoon()
     return this.#host.topic(name, isUnlisted)
   }
@@ -501,6 +535,10 @@ export class Session
     if (this.#phase === 'closed') return
     const blocking = this.#sendBuffer.flush()
     blocking?.intake.awaitAck(this)
+    if (this.#onAnswered !== undefined && blocking === undefined) {
+      this.#onAnswered()
+      this.#onAnswered = undefined
+    }
     const isPushedBack = this.#sendBuffer.isPushedBack()
     if (isPushedBack) this.#holdBack()
     if (this.#phase !== 'open' && !this.#sendBuffer.hasReplies) this.#onAllResponsesSent()
@@ -630,14 +668,28 @@ export class Session
    * reset it before the frame is read.
    */
   #fail(frame: Buffer | undefined): void {
-    if (this.#phase === 'failed' || this.#phase === 'closed') return
+    if (!this.#stopCommands()) return
+    if (frame !== undefined) this.#sendBuffer.reply(frame)
+    this.flush()
+  }
+
+  /** Returns false if the connection has already failed or closed. */
+  #stopCommands(): boolean {
+    if (this.#phase === 'failed' || this.#phase === 'closed') return false
     this.#phase = 'failed'
     this.#reader.stop()
     this.#transport.discardInput()
-    if (frame !== undefined) this.#sendBuffer.reply(frame)
     this.#leave()
     this.#heartbeat.stop()
-    this.#destroyAfter(MAX_REPLY_WAIT_MS)
+    this.#cancelTimer()
+    this.#cancelTimer = this.#host.clock.after(MAX_REPLY_WAIT_MS, () => this.stopWaiting())
+    return true
+  }
+
+  /** Gives up the publishes that are still pending, and answers the acknowledged ones behind them. No command may follow. */
+  stopWaiting(): void {
+    if (!this.#sendBuffer.hasReplies) return
+    this.#sendBuffer.stopWaiting(new PublishFailure('stopping', 'no acknowledgement in time'))
     this.flush()
   }
 

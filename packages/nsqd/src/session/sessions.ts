@@ -70,6 +70,9 @@ export class Sessions implements Iterable<Session> {
     for (const session of this.#open) session.end()
     if (answered !== undefined) await answered
     if (this.#open.size > 0) await this.#emptied()
+    const waiting = [...this.#open].filter(({ hasPendingReplies }) => hasPendingReplies)
+    for (const session of waiting) session.stopWaiting()
+    if (waiting.length > 0 && this.#open.size > 0) await this.#emptied()
     for (const session of this.#open) session.close()
   }
 

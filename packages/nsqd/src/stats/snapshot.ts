@@ -31,6 +31,7 @@ import type { Lag, Lags } from './lag.ts'
 import { hasOnlyScheduled } from '../unfinished.ts'
 import type { FlowMonitor } from '../flow/monitor.ts'
 import type { HttpConsumer } from '../receive/consumer.ts'
+import type { SharedNames } from '../shared-topics/shared-names.ts'
 import type { Session } from '../session/session.ts'
 import type { DiskSpace } from './disk-space.ts'
 import { httpClientSnapshot } from './http-clients.ts'
@@ -82,6 +83,8 @@ export interface StatsSource {
   readonly isAuthUnavailable?: boolean | undefined
   /** Returns the folder with the files of a restore that did not finish. */
   readonly unfinishedRestore?: () => string | undefined
+  /** Absent in an embedded broker. */
+  readonly sharedNames?: SharedNames
   readonly nsqFileBytes?: () => number
   readonly certificates?: NodeSnapshot['certificates']
   /** Undefined without `--replicate-to`. */
@@ -164,7 +167,7 @@ function clientsByChannel(
 function topicSnapshot(
   topic: Topic,
   clients: Clients | undefined,
-  { broker, percentiles, lags, replication }: StatsSource,
+  { broker, percentiles, lags, replication, sharedNames }: StatsSource,
   filter: StatsFilter,
 ): TopicSnapshot | undefined {
   const named = [...topic.channels.values()]
@@ -233,6 +236,7 @@ function topicSnapshot(
       : { settings_fingerprint: fingerprint, setting_hashes: topic.settings.hashes }),
     ...(hasOnlyScheduled(topic) && { only_scheduled: true }),
     ...(topic.isUnlisted && { unlisted: true }),
+    ...(sharedNames?.has(topic.name) === true && { for_all_nodes: true }),
     ...(stale && { stale_depth: stale.topic }),
     ...(partitions === undefined ? {} : { partitions }),
     ...(resize && { resize }),
@@ -319,6 +323,7 @@ function nodeSnapshot(
   const unsaved = unsavedFiles(broker)
   const errorCode = codeOf(broker.failure())
   const { freeInodes } = disk
+  const deletedTopics = broker.autoCreatesTopics ? [] : (source.sharedNames?.deletedTopics ?? [])
   const nsqBytes = isAnswering(source) ? (nsqFileBytes?.() ?? 0) : 0
   const parts = topics.flatMap((topic) => topic.parts)
   const truncated = removedFiles
@@ -336,6 +341,7 @@ function nodeSnapshot(
     largest_topics: largestTopics(topics),
     ...(nsqBytes > 0 && { nsq_file_bytes: nsqBytes }),
     ...(broker.deletedChannels.length > 0 && { deleted_channels: [...broker.deletedChannels] }),
+    ...(deletedTopics.length > 0 && { deleted_topics: deletedTopics }),
     disk_reserve_bytes: broker.reserve.bytes,
     disk_full: isFull(broker.failure()),
     ...(errorCode !== '' && { disk_error_code: errorCode }),

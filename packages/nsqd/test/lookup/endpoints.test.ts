@@ -149,7 +149,6 @@ void suite('nsqlookupd host names', () => {
         resolve: () => Promise.resolve(records),
         identity: () => ({ version: '1.3.0' }),
         topics: () => [],
-        isDiskFull: () => false,
       })
       lookupds.start()
       await until('2 commands', () => first.received.length === 2 && second.received.length === 2)

@@ -59,6 +59,7 @@ const UNLESS_NOTICE: Reasons = {
   SHARD_UNREADABLE: 'a partition is not served',
   RESIZING: 'a partition count is changing',
   RESTORING: 'a restore is unfinished',
+  TOPIC_MISSING: 'a node lacks a topic that was created for all nodes',
 }
 
 /**

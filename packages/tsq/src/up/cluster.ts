@@ -34,8 +34,12 @@ import {
   type UpOptions,
 } from './options.ts'
 import { checkPorts, isListening } from './port-conflicts.ts'
+import { untilReady } from './readiness.ts'
 import { StateWriter } from './state-writer.ts'
 import { type ProcessEvents, SupervisedProcess } from './supervised.ts'
+
+/** How long the start waits for replicated nodes to open their topics: the default of `--quorum-timeout`. */
+const OPENING_MS = 15_000
 
 const STATE_FILE = 'tsq-up.json'
 /** What a cluster leaves in its data folder. */
@@ -191,6 +195,10 @@ export class Cluster {
     stop.throwIfAborted()
     for (let i = 0; i < nsqd; i++) this.#nodes.push(this.#makeNode(i))
     await startTogether(this.#nodes)
+    if (replicated) {
+      const addresses = this.#nodes.map(({ ports }) => hostPort(this.host, ports.http ?? 0))
+      await Promise.all(addresses.map((address) => untilReady(address, OPENING_MS, stop)))
+    }
     stop.throwIfAborted()
     if (this.#options.archive !== '') this.#clients.push(this.#makeArchiver())
     if (this.#options.nsqadmin) this.#clients.push(this.#makeNsqadmin())

@@ -90,6 +90,23 @@ const keyed = (count: number, keys: number) =>
 
 // ---- Differences between nodes ----
 
+testAdvice('TOPIC_MISSING.create', async (follow, t) => {
+  const { nodes, run, look, flag, registering, listed } = await fleet(t)
+  await startNsqd(t, undefined, { ...registering, autoCreateTopics: false })
+  await until('it has registered', () => listed('/nodes', 2))
+  const unknown = (await look()).find(({ code }) => code === 'TOPIC_MISSING')
+  assert.equal(unknown?.level, 'notice', 'the topic may be meant for one node')
+  // As if the other node had been cut off from the command.
+  await post(nodes[0]!, '/topic/create?topic=t&cluster=true')
+  assert.equal((await tsq('status', '--check', flag)).code, 1)
+  assert.match((await tsq('ok-to-stop', flag)).out, /a node lacks a topic/)
+  await follow(look, async ({ level, commands }) => {
+    assert.equal(level, 'warning')
+    assert.deepEqual(commands.slice(0, 2), ['topic create t', 'channel create t c'])
+    for (const command of commands.slice(0, 2)) await run(command)
+  })
+})
+
 testAdvice('CHANNEL_MISSING.create', async (follow, t) => {
   const { nodes, run, look, flag } = await fleet(t, 2)
   await post(nodes[0]!, '/channel/create?topic=t&channel=audit')

@@ -130,7 +130,10 @@ async function ensureChannel(
         },
       )
     } else if (!dryRun) {
-      if (before === undefined || mustList) await operation.post(node, '/topic/create', { topic })
+      if (before === undefined || mustList) {
+        const scope = isEverywhere ? operation.scope('topic') : {}
+        await operation.post(node, '/topic/create', { topic, ...scope })
+      }
       await postCreate(operation, node, { topic, channel, ...operation.scope('create') }, initial)
     }
     const existing = before?.channels.filter(({ name }) => name === channel) ?? []
@@ -270,7 +273,7 @@ function backlogsOf(states: readonly OnNode<NodeState>[], channel: string): Map<
   return backlogs
 }
 
-/** Adds the channel to the catalog. Any earlier, the other nodes would create it without its position. */
+/** Records that the channel is meant for all nodes. Any earlier, the other nodes would create it without its position. */
 async function recordChannel(
   operation: Operation,
   states: readonly OnNode<NodeState>[],
@@ -285,7 +288,12 @@ async function recordChannel(
     .filter((node) => created.some((one) => one.node === node))
   if (operation.failed.length > 0) return
   const params = { topic, channel, ...operation.scope('create') }
-  await operation.each(replicated.slice(0, 1), (node) =>
+  // One node writes to the catalog. For a local topic, each keeps its own record.
+  const local = states
+    .filter(({ isReplicated }) => !isReplicated && operation.isWholeCluster)
+    .map(({ node }) => node)
+    .filter((node) => created.some((one) => one.node === node))
+  await operation.each([...replicated.slice(0, 1), ...local], (node) =>
     postCreate(operation, node, params, initial),
   )
 }

@@ -124,6 +124,10 @@ const NODE = object(
       text(),
       'The last 100 durable channels that were deleted since the start, as `topic/channel`.',
     ),
+    deleted_topics: list(
+      text(),
+      'With `--auto-create-topics=false`: the topics that were created for all nodes, and deleted on this one.',
+    ),
     disk_reserve_bytes: integer('The free space below which publishes are refused.'),
     disk_full: boolean('True if publishes are refused for lack of disk space.'),
     disk_error_code: text(

@@ -250,6 +250,9 @@ export const TOPIC = object(
     only_scheduled: boolean(
       "True if the node serves the log of a local or replicated topic's schedules, and has no other pending messages of it.",
     ),
+    for_all_nodes: boolean(
+      'True if the topic is local and was created for all nodes, so that a node that starts copies it.',
+    ),
     unlisted: boolean(
       'True while the node has had no message of the topic, and only keeps its settings.',
     ),

@@ -33,15 +33,17 @@ export class CatalogFollower {
   }
 
   /** Must finish before the replicated topics are opened. @throws the abort reason. */
-  async read(signal: AbortSignal): Promise<void> {
+  async read(signal: AbortSignal, onFailure: () => void): Promise<void> {
     const { catalog, restored, topics } = this.#components
     const { broker, streams, own } = this.#context
     await retryForever(
       broker.clock,
       signal,
       () => catalog.refresh().then(() => shareQueues(broker, catalog)),
-      (error) =>
-        streams.logger.warn(`cannot read the catalog yet - ${error.message}`, { about: 'cluster' }),
+      (error) => {
+        streams.logger.warn(`cannot read the catalog yet - ${error.message}`, { about: 'cluster' })
+        onFailure()
+      },
     )
     restored.load(catalog)
     streams.metrics.watchRestores = (loss) => {

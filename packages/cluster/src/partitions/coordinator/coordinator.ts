@@ -198,8 +198,8 @@ export class Coordinator {
   }
 
   /** Must finish before the replicated topics are opened. @throws the abort reason. */
-  readCatalog(signal: AbortSignal): Promise<void> {
-    return this.#follower.read(signal)
+  readCatalog(signal: AbortSignal, onFailure: () => void): Promise<void> {
+    return this.#follower.read(signal, onFailure)
   }
 
   /** Call once the replicated topics are open. */

@@ -152,7 +152,7 @@ export class PrimaryStream implements Replicator {
   // ---- Startup --------------------------------------------------------------------------------------------------
 
   /** Opens the topics as soon as their stream is writable. @throws {StartupError} or the abort reason. */
-  async open(broker: Broker, context: StreamContext): Promise<void> {
+  async open(broker: Broker, context: StreamContext, onFailure: () => void): Promise<void> {
     this.#broker = broker
     this.#context = context
     this.#reports = new Reports(context)
@@ -175,11 +175,11 @@ export class PrimaryStream implements Replicator {
     const startup = new Startup(primary)
     this.#startup = startup
     this.#repairs = new Repairs(primary)
-    await this.#retry(() => startup.attempt())
+    await this.#retry(() => startup.attempt(), onFailure)
     this.#isStarted = true
   }
 
-  #retry(attempt: () => Promise<void>): Promise<void> {
+  #retry(attempt: () => Promise<void>, onFailure?: () => void): Promise<void> {
     return retryForever(this.#context.clock, this.#signal, attempt, (error) => {
       this.#context.logger.warn(`the topics stay closed for now - ${error.message}`, {
         about: 'cluster',
@@ -190,6 +190,7 @@ export class PrimaryStream implements Replicator {
       } else {
         this.failedToOpen(error.message)
       }
+      onFailure?.()
     })
   }
 

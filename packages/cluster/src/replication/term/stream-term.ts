@@ -31,10 +31,12 @@ import { type Position, PositionFile } from './position-file.ts'
 /** A recurring failure, such as a full disk, is logged at this interval. */
 const REPORT_EVERY_MS = 600_000
 /** Enough for a NATS election. A shutdown has 30 s in all, whatever `--quorum-timeout` is. */
-const MAX_STOP_MS = 8_000
+export const MAX_STOP_MS = 8_000
 
 /** What the streams of a node share. */
 export interface StreamContext {
+  /** Whether the shutdown has already waited for a quorum, which is still missing. */
+  readonly hasWaitedToStop?: () => boolean
   readonly replicaStreams: ReplicaStreams
   /** Set for the streams of shards, whose next owner appends to the same logs. */
   readonly role?: 'shard'
@@ -486,7 +488,8 @@ export class StreamTerm {
       () => true,
       () => false,
     )
-    return withTimeout(clock, Math.min(quorumTimeoutMs, MAX_STOP_MS), written, () => false)
+    const waitMs = this.#context.hasWaitedToStop?.() ? 0 : Math.min(quorumTimeoutMs, MAX_STOP_MS)
+    return withTimeout(clock, waitMs, written, () => false)
   }
 
   /** Ends the term at once, without writing an owner record. */

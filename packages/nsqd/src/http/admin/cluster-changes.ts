@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto'
 import { type Topic, TopicFull } from '@tsq/broker'
 import { type Change, ChangeRefused, hasApplied, ResizeFailed, TopicProtected } from '@tsq/cluster'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
-import { type ChannelName, isEphemeralName, parseTopicName } from '@tsq/protocol'
+import { type ChannelName, isEphemeralName, parseTopicName, type TopicName } from '@tsq/protocol'
 
 import type { AdminHost } from '../params.ts'
 import { changeLogs } from './confirmation.ts'
@@ -43,8 +43,11 @@ export function changeTopic(
   const existing = topic && broker.find(topic)
   if (existing !== undefined && !needsNoCatalog(change))
     checkCatalog(nsqd, existing, change.channel)
-  const logs = topic === undefined ? [] : [topic]
-  if (coordinator === undefined || topic === undefined) return changeLogs(nsqd, logs, locally)
+  if (topic === undefined) return changeLogs(nsqd, [], locally)
+  const logs = [topic]
+  const isForAll = wantsCluster ?? isFromNsqadmin(request)
+  const here = isForAll ? () => changeAndShare(nsqd, topic, change, locally) : locally
+  if (coordinator === undefined) return changeLogs(nsqd, logs, here)
   const isPartitioned =
     coordinator.catalog.get(topic)?.layout !== undefined ||
     (change.kind === 'set' && Boolean(change.values['partitions']))
@@ -52,7 +55,7 @@ export function changeTopic(
   const isPosition = change.kind === 'empty' || change.kind === 'seek'
   const isShared = wantsCluster === true && !isPosition && replication!.isReplicated(topic)
   if (!(isPartitioned || isShared) || isEphemeralName(change.channel ?? ''))
-    return changeLogs(nsqd, logs, locally)
+    return changeLogs(nsqd, logs, here)
   if (wantsCluster === false && (isPosition || change.kind === 'delete')) {
     const reason = 'the topic is partitioned, so this would affect all nodes'
     throw new HttpError(
@@ -83,6 +86,24 @@ export function changeTopic(
     })
   // The catalog waits for the leader of each partition, whichever node that is by then.
   return changeLogs(nsqd, logs, inCatalog, ({ kind }) => !isPartitioned || kind !== 'partition')
+}
+
+/** Applies a change that is meant for all nodes without the catalog, and records what it has created for them. */
+function changeAndShare(
+  { broker, sharedNames }: AdminHost,
+  name: TopicName,
+  change: Change,
+  locally: () => Promise<void> | void,
+): Promise<void> | void {
+  // Setting a topic creates it on all nodes. Setting a channel creates nothing.
+  const creates = change.kind === 'create' || (change.kind === 'set' && !change.channel)
+  const done = locally()
+  const topic = broker.find(name)
+  if (creates && topic !== undefined) {
+    for (const channel of [change.channel, ...(change.initial?.keys() ?? [])])
+      sharedNames?.add(topic, channel)
+  }
+  return done
 }
 
 /** What the request's change through the catalog could not keep. */

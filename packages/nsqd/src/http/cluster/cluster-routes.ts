@@ -3,6 +3,7 @@
 import { HttpError, HttpReply, type HttpRequest, type Route } from '@tsq/daemon'
 import type { HttpErrorCode } from '@tsq/daemon/error-codes'
 
+import { OFFERS_PATH } from '../../shared-topics/offers.ts'
 import type { HttpHost } from '../host.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 import { forCluster } from '../spec/parameters.ts'
@@ -75,7 +76,9 @@ const ELSEWHERE = 'only this node was asked, and other nodes may have it: add cl
 
 /** @param routes act on this node alone. Their guards must be added afterwards. */
 export function withClusterScope(routes: readonly Route[], host: HttpHost): Route[] {
-  const offered = routes.filter((one) => takesCluster(nameOf(one)) || one.path === '/info')
+  const offered = routes.filter(
+    (one) => takesCluster(nameOf(one)) || ['/info', OFFERS_PATH].includes(one.path),
+  )
   const membersFor = joinMembers(host, offered)
   return routes.map((route) => {
     const name = nameOf(route)

@@ -71,6 +71,7 @@ export const SCOPES = {
   ],
   /** The process and its data path. */
   node: [
+    'GET /topic/shared',
     'GET /topic/settings/copy',
     'PUT /topic/settings/copy',
     'GET /ping',

@@ -8,6 +8,7 @@ import { giveTo, makeFolder, type Owner } from '@tsq/daemon'
 import { formatSize } from '@tsq/protocol'
 import { named } from '@tsq/protocol/system-errors'
 
+import { RESTORED_MARKER } from '../../shared-topics/restored-channels.ts'
 import { checkDataPath } from '../check/data-path.ts'
 import type { Finding } from '../check/report.ts'
 import { lockForWriting } from '../owned-data-path.ts'
@@ -81,6 +82,7 @@ export async function restoreBackup(
     writeIndexes(staging, files)
     const restored = new Map(topicsIn(manifest.files).map((name) => [name, null]))
     files.replace(path.join(staging, RESTORED_FILE), encodeRestored(restored), true)
+    files.replace(path.join(staging, RESTORED_MARKER), Buffer.alloc(0), true)
     // `topics` last, since it makes the folder a data path.
     for (const name of hasAdopted ? ['adopted', 'topics'] : ['topics']) {
       giveTo(lock.owner, path.join(staging, name))

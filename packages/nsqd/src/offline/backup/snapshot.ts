@@ -33,6 +33,8 @@ import { BackupError } from '@tsq/cluster'
 import { parseTopicName } from '@tsq/protocol'
 import { isMissing } from '@tsq/protocol/system-errors'
 
+import { SHARED_NAMES_FILE } from '../../shared-topics/shared-names.ts'
+
 import { NodeFiles } from '../../system/node-files.ts'
 
 const MAX_ATTEMPTS = 50
@@ -170,6 +172,7 @@ export class Snapshot implements Disposable {
       return
     }
     this.#copy(FORMER_SETTINGS_FILE)
+    this.#copy(SHARED_NAMES_FILE)
     // Marks a crash, so that nsqd skips the message ids that follow, but drops the label that names the stream.
     const crashes = Number.parseInt(this.#read(`${root}/.running`)?.toString() ?? '', 10) || 0
     this.#add(`${root}/.running`, Buffer.from(`${crashes}\n`))

@@ -1,4 +1,4 @@
-import { ChannelFull, POSITION_SYNTAX, PublishFailure } from '@tsq/broker'
+import { ChannelFull, POSITION_SYNTAX, PublishFailure, Switchover } from '@tsq/broker'
 import {
   encodeResponse,
   parseChannelName,
@@ -41,6 +41,8 @@ export function sub(session: CommandContext, input: Input): number {
   try {
     report = session.subscribe(topicName, channelName, positionIn(session, input))
   } catch (error) {
+    // The session waits, and then runs the command again.
+    if (error instanceof Switchover) throw error
     if (error instanceof PublishFailure) {
       throw new ProtocolError('E_SUB_FAILED', `SUB failed ${error.message}`, { cause: error })
     }

@@ -5,6 +5,7 @@ import { requiresAuth } from '../../auth/options.ts'
 import type { NsqdOptions } from '../../options/options.ts'
 import { NSQ_VERSION } from '../../version.ts'
 import { IdentifyFields } from './identify-fields.ts'
+import { stopsAtFirstError } from './libraries.ts'
 import { grantUpgrades, type GrantedUpgrades, NO_UPGRADES } from './upgrades.ts'
 
 /** How clients turn off heartbeats and buffering. */
@@ -30,6 +31,8 @@ export interface Identity {
   readonly clientId: string
   readonly hostname: string
   readonly userAgent: string
+  /** Whether it ignores the responses that follow an error. Always false on a node without replication. */
+  readonly stopsAtFirstError: boolean
   /** 0 for no heartbeats. */
   readonly heartbeatIntervalMs: number
   /** Percentage of messages the client wants; 0 for all. */
@@ -60,6 +63,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     clientId: remoteHost,
     hostname: remoteHost,
     userAgent: '',
+    stopsAtFirstError: false,
     heartbeatIntervalMs: DEFAULT_HEARTBEAT_MS,
     sampleRate: 0,
     msgTimeoutMs: options.msgTimeoutMs,
@@ -120,6 +124,7 @@ export function negotiate(
     clientId: fields.text('client_id'),
     hostname: fields.text('hostname'),
     userAgent: fields.text('user_agent'),
+    stopsAtFirstError: options.replicateTo !== '' && stopsAtFirstError(fields.text('user_agent')),
     heartbeatIntervalMs,
     sampleRate,
     msgTimeoutMs,

@@ -10,6 +10,11 @@ export function buffersResponses(userAgent: string): boolean {
   return /\bnsq-j\//.test(userAgent)
 }
 
+/** At an error, pynsq and nsqjs fail every publish that awaits its response, even if an `OK` follows. */
+export function stopsAtFirstError(userAgent: string): boolean {
+  return /\b(pynsq|nsqjs)\//.test(userAgent)
+}
+
 /** `tsq tail` also subscribes on nodes that lack the topic. That is no reason to send other consumers there. */
 export function subscribesEverywhere(userAgent: string): boolean {
   return /\btsq-tail\//.test(userAgent)

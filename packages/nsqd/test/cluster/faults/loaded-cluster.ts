@@ -40,6 +40,7 @@ export class LoadedCluster extends SimulatedCluster {
    */
   static async with(settings: Record<string, unknown> = {}, phaseMs = 0): Promise<LoadedCluster> {
     const cluster = new LoadedCluster(SEED + phaseMs)
+    cluster.useLocalTopic()
     for (let i = 0; i < 3; i++) cluster.add(undefined, undefined, DEFAULT_FLAGS)
     await cluster.until('all nodes listen', () => cluster.listening.length === 3)
     await cluster.change({ kind: 'set', values: { max_attempts: 100, ...settings } })
@@ -149,6 +150,7 @@ export class LoadedCluster extends SimulatedCluster {
     load.isPublishing = false
     await this.timeline.pass(500)
     await this.timeline.until(() => load.checker.missingCount() === 0, 60_000)
+    assert.ok(this.localClients!.some(({ served }) => served > 0))
     const defects = this.history.violations.filter((text) => expected?.test(text) !== true)
     assert.deepEqual([...defects, ...Object.values(load.checker.violations()).flat()], [])
   }

@@ -15,6 +15,7 @@ import { Timeline } from '@tsq/testing/simulation'
 import { MANDATE_MS } from '../faults/documented.ts'
 import { type ClientContext, TOPIC } from './clients.ts'
 import { History } from './history.ts'
+import { LocalTopicClients } from './local-topic.ts'
 import { type Flags, SimulatedNode } from './node.ts'
 import { ownersOf } from './remote/owners.ts'
 
@@ -27,6 +28,8 @@ export class SimulatedCluster implements ClientContext {
   nodes: SimulatedNode[] = []
   /** Whether new nodes run schedules. Without, they are like a version that has none. */
   hasSchedules = false
+  /** One for each process since {@link useLocalTopic}. */
+  localClients: LocalTopicClients[] | undefined
   /** The chance that a new process has `--replicate-standby`, unless its flags say. */
   standbyChance = 0
   /** Until when a channel has no working consumer, so that its backlog cannot drain. */
@@ -50,6 +53,7 @@ export class SimulatedCluster implements ClientContext {
   static async start(seed: number, count = 3, standbyChance = 0): Promise<SimulatedCluster> {
     const cluster = new SimulatedCluster(seed)
     cluster.standbyChance = standbyChance
+    cluster.useLocalTopic()
     for (let i = 0; i < count; i++) cluster.add()
     await cluster.timeline.until(() => cluster.listening.length === count, 10_000)
     return cluster
@@ -74,8 +78,20 @@ export class SimulatedCluster implements ClientContext {
       aheadMs,
     )
     if (this.hasSchedules) node.startSchedules()
+    this.#addLocalClients(node)
     this.nodes = [...this.nodes.filter(({ clock }) => !clock.isDead), node]
     return node
+  }
+
+  /** Adds a local topic with a publisher and a consumer to every present and future node. Any delay is a violation. */
+  useLocalTopic(): void {
+    this.localClients = []
+    for (const node of this.nodes) this.#addLocalClients(node)
+  }
+
+  #addLocalClients(node: SimulatedNode): void {
+    const volume = this.diskOf(node.nodeId)
+    this.localClients?.push(new LocalTopicClients(node, volume, this.history.violations))
   }
 
   diskOf(nodeId: number): Volume {

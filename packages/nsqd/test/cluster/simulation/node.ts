@@ -28,6 +28,8 @@ import type { Transport } from '../../../src/session/transport.ts'
 import { Connection, type ConnectionEvents } from './connection.ts'
 
 export const MSG_TIMEOUT_MS = 5_000
+/** No node replicates this topic. */
+export const LOCAL_TOPIC = 'local'
 const ADOPTION_RESERVE_BYTES = 64 * 1024
 const OPTIONS = {
   ...withDefaults(nsqdOptions, {}, nsqdRules),
@@ -79,6 +81,7 @@ export class SimulatedNode {
   schedules: OpenSchedules | undefined
   /** What its nsqlookupds report when it stops. */
   tombstonesAtStop = { topics: [] as TopicName[], isComplete: true }
+  /** Whether its wait for the replicated topics is over. Local topics are served from the start. */
   isListening = false
   isStopping = false
   /** Whether it was killed, or has lost a shard without handing it over. */
@@ -143,6 +146,12 @@ export class SimulatedNode {
       freeBytes: () => volume.freeBytes - ADOPTION_RESERVE_BYTES,
       connect: async (signal) => machines?.connect(clock, logger, signal) ?? this.link.cluster,
     })
+    // `--replicated-topics` cannot say "all but one", and tests name their topics freely.
+    const { replicator } = this.replication
+    const isSelected = replicator.isReplicated.bind(replicator)
+    Object.assign(replicator, {
+      isReplicated: (topic: TopicName) => topic !== LOCAL_TOPIC && isSelected(topic),
+    })
     const broker = new Broker(
       { ...options, prefersNear: false },
       {
@@ -166,6 +175,7 @@ export class SimulatedNode {
       isTlsRequired: false,
       maxDelayOf: (topic) => broker.maxDelayOf(topic),
       isDeclared: (topic) => broker.find(topic)?.settings.isDeclared === true,
+      holdOf: (topic) => this.replication.holdOf(topic),
       prepareForJob: jobSettingsOn(this),
       topic: (topic) => broker.topic(topic),
       leaseRoute: (topic, channel, sender) => broker.leaseRoute?.(topic, channel, sender),
@@ -228,6 +238,7 @@ export class SimulatedNode {
     await waitOutGrace(this.broker, OPTIONS.shutdownGraceMs, coordinator?.shards)
     await coordinator?.handOver()
     await coordinator?.departure.stop(async () => this.tombstonesAtStop)
+    await this.replication.awaitQuorumToStop()
     this.broker.isStopping = true
     this.flow.close()
     this.isListening = false

@@ -154,6 +154,7 @@ void test('a backup has adopted topics, but neither the claim on the replica str
   assert.match(report.notes.join(), /only with --replicate-to/)
   assert.deepEqual(fs.readdirSync(target.at('topics')).toSorted(), [
     '.epoch',
+    '.just-restored',
     '.restored',
     '.running',
     'orders',

@@ -74,6 +74,7 @@ const isOpen = (node: SimulatedNode) => node.isListening && node.schedules !== u
 
 export async function startWithSchedules(seed: number): Promise<SimulatedCluster> {
   const cluster = new SimulatedCluster(seed)
+  cluster.useLocalTopic()
   cluster.hasSchedules = true
   for (let i = 0; i < 3; i++) cluster.add()
   await cluster.timeline.until(() => cluster.nodes.every(isOpen), 10_000)

@@ -153,6 +153,13 @@ export const TOPICS = {
       503: 'NOT_REPLICATED',
     },
   },
+  'GET /topic/shared': {
+    summary: 'List the local topics and channels that were created for all nodes, for another node',
+    notes: 'A node that starts [copies them](state.md#nodes-that-return).',
+    permission: 'operate',
+    refuses: 'all',
+    returns: ['SharedTopics'],
+  },
   'GET /topic/settings/copy': {
     summary: 'Read all overrides of a topic and its channels, for another node',
     permission: 'publish',

@@ -127,6 +127,7 @@ export async function runWrongClock(seed: number, row: Row): Promise<string[]> {
 /** The first node becomes the leader, and the second its successor. */
 async function start(seed: number, { aheadMs, on, since }: Row): Promise<Stage> {
   const cluster = new SimulatedCluster(seed)
+  cluster.useLocalTopic()
   const { timeline, clocksAheadMs } = cluster
   const wrongId = on === 'leader' ? 1 : 2
   cluster.hasSchedules = true

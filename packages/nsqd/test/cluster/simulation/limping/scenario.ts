@@ -129,6 +129,7 @@ export async function startMachines(
 ): Promise<[SimulatedCluster, Machines]> {
   const cluster = new SimulatedCluster(seed)
   const { timeline, random, nats } = cluster
+  cluster.useLocalTopic()
   const machines = (nats.machines = new Machines(nats))
   const flags = { ...DEFAULT_FLAGS, replicateStandby: random.chance(standbyChance) }
   if (isUneven) machines.paths.drawDelays(random.pick(DELAYS_MS))

@@ -12,7 +12,7 @@ const PARTITIONS = 3
 /** Counted from the return of the quorum. */
 const RECOVERY_MS = 30_000
 const DRAIN_MS = 180_000
-/** Longer than `--quorum-timeout`, after which a starting node listens. */
+/** Longer than `--quorum-timeout`, for which a starting node holds requests. */
 const ALONE_MS = 20_000
 /** From just before the adoption of a node's stream until well after it. */
 const LATE_MS = [14_000, 35_000] as const
