@@ -4,8 +4,11 @@ import { ReplicatedCluster } from '@tsq/testing/cluster'
 
 import { natsProgram } from './nats-program.ts'
 
-export async function startCluster(adoptAfterS: number): Promise<ReplicatedCluster> {
-  const flags = [`--adopt-after=${adoptAfterS}s`]
+export async function startCluster(
+  adoptAfterS: number,
+  ...more: string[]
+): Promise<ReplicatedCluster> {
+  const flags = [`--adopt-after=${adoptAfterS}s`, ...more]
   return ReplicatedCluster.start({ natsServer: await natsProgram(), flags })
 }
 

@@ -7,6 +7,7 @@ import type { ReplicatedCluster } from '@tsq/testing/cluster'
 import { timeUntil } from '../cluster/time-until.ts'
 import { startCluster } from './cluster.ts'
 import { Consuming, type Delivered, Publishing } from './load.ts'
+import { LocalLoad } from './local-load.ts'
 import type { ScenarioOptions } from './scenario.ts'
 
 export const TOPIC = 'orders'
@@ -34,6 +35,7 @@ export class LoadedCluster extends EventEmitter<LoadEvents> implements AsyncDisp
   readonly checker = new DeliveryChecker(CHANNELS)
   readonly publishing: Publishing
   readonly consuming: Consuming
+  readonly #local: LocalLoad
   readonly #note: (text: string) => void
   /** By round: when it ended, and the messages published until then. */
   readonly #marks: { readonly ms: number; readonly count: number }[] = []
@@ -42,7 +44,8 @@ export class LoadedCluster extends EventEmitter<LoadEvents> implements AsyncDisp
     options: ScenarioOptions,
     { repeats = false }: LoadOptions,
   ): Promise<LoadedCluster> {
-    const cluster = await startCluster(options.adoptAfterS)
+    // Some scenarios add a topic with the name of each node.
+    const cluster = await startCluster(options.adoptAfterS, `--replicated-topics=${TOPIC},nsqd-*`)
     try {
       await cluster.createTopic(TOPIC, CHANNELS)
       const load = new LoadedCluster(cluster, options, repeats)
@@ -58,6 +61,7 @@ export class LoadedCluster extends EventEmitter<LoadEvents> implements AsyncDisp
     super()
     this.cluster = cluster
     this.#note = options.note
+    this.#local = new LocalLoad(cluster)
     const job = { topic: TOPIC, nodes: cluster.addresses, checker: this.checker }
     this.consuming = new Consuming({
       ...job,
@@ -177,6 +181,8 @@ export class LoadedCluster extends EventEmitter<LoadEvents> implements AsyncDisp
     await this.publishing.close()
     this.consuming.release()
     await this.allDelivered()
+    await this.#local.close()
+    this.#local.check()
     const { acknowledged, redelivered } = this.checker
     const { refused } = this.publishing
     return { acknowledged, refused, redelivered, missing: 0 }
@@ -185,7 +191,7 @@ export class LoadedCluster extends EventEmitter<LoadEvents> implements AsyncDisp
   async [Symbol.asyncDispose](): Promise<void> {
     await this.publishing.close()
     await this.consuming.close()
-    await this.cluster[Symbol.asyncDispose]()
+    await Promise.all([this.#local.close(), this.cluster[Symbol.asyncDispose]()])
   }
 }
 

@@ -30,6 +30,8 @@ interface Stats {
 
 /** An nsqd of a `ReplicatedCluster`. It restarts on the same ports. */
 export class ReplicatedNode extends NsqdProcess {
+  /** How often it has been paused. */
+  pauseCount = 0
   readonly #options: NsqdOptions
   #isPaused = false
   #isExitExpected = false
@@ -44,7 +46,18 @@ export class ReplicatedNode extends NsqdProcess {
     return !this.isRunning && !this.wasKilled && !(this.#isExitExpected && this.exitCode === 0)
   }
 
+  get isPaused(): boolean {
+    return this.#isPaused
+  }
+
+  /** Also waits until it has opened its replicated topics or stopped waiting for them, which `/stranded` does. */
+  override async listening(): Promise<void> {
+    await super.listening()
+    await this.request('GET', '/stranded')
+  }
+
   pause(): void {
+    this.pauseCount += 1
     this.signal('SIGSTOP')
     this.#isPaused = true
   }
