@@ -18,9 +18,15 @@ export const HTTP_MUTANTS: readonly Mutant[] = [
     'accepts a malformed Content-Length',
     'recognise',
     '!LENGTH.test(length)',
-    '!(Number(length) > 0)',
+    '!(Number(length) >= 0)',
   ),
-  mutant('keeps HTTP/1.0 alive', 'recognise', "line[3] === '1'", 'true'),
+  mutant('keeps HTTP/1.0 alive', 'recognise', "line[4] === '1'", 'true'),
+  mutant(
+    'takes the request after one without a body for that body',
+    'fast-connection',
+    'at < bytes.length && this.#missingBytes > 0 &&',
+    'at < bytes.length &&',
+  ),
   mutant(
     'reads a refused body as the next request',
     'fast-connection',

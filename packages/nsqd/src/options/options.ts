@@ -295,7 +295,7 @@ export const nsqdOptions = defineOptions({
     flag: 'http-fast-path',
     default: true,
     group: CLIENTS,
-    doc: "serve ordinary POST /pub and /mpub requests without Node.js's HTTP parser; if false, it parses every request, which is slower",
+    doc: "serve ordinary requests without Node.js's HTTP parser; if false, it parses every request, which is slower",
   }),
   maxChannelConsumers: integer({
     flag: 'max-channel-consumers',

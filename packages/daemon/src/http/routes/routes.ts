@@ -22,13 +22,8 @@ export interface Route {
   readonly isProbe?: boolean
   /** Omits NSQ's response header, and sends errors as bare text. */
   readonly plain?: boolean
-  /**
-   * Lets a server with a fast path serve it without Node's parser. Only for a POST route with `maxBodyBytes` and a path of
-   * one lower-case word.
-   */
-  readonly hasFastPath?: boolean
-  /** Keeps its requests out of the server's `fastPathCounts`. */
-  readonly isUncounted?: boolean
+  /** Counts its requests in the server's `fastPathCounts`. */
+  readonly isCounted?: boolean
   /** Runs before the body is read. Refuses the request by throwing or rejecting with an HttpError. */
   readonly guard?: (request: HttpRequest) => void | Promise<void>
   /** Told when the guard, the body limit or the handler has refused a request. It must not throw. */

@@ -1,11 +1,18 @@
 import type { IncomingMessage } from 'node:http'
 
 import { ReadBuffer } from '../../net/read-buffer.ts'
+import type { Route } from '../routes/routes.ts'
 import type { RequestMemory } from './request-memory.ts'
 
 /** How much of a rejected body is drained, so that a client that writes before it reads still gets the response. */
 const DRAIN_BYTES = 16 * 1_024 * 1_024
 const NO_BYTES = Buffer.alloc(0)
+/** Longest body of a route that sets no limit. */
+const DEFAULT_MAX_BODY_BYTES = 64 * 1_024
+
+export function maxBodyBytesOf(route: Route): number {
+  return route.maxBodyBytes ?? DEFAULT_MAX_BODY_BYTES
+}
 
 export type BodyOutcome =
   | { readonly kind: 'body'; readonly body: Buffer }

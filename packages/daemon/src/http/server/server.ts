@@ -10,6 +10,7 @@ import { formatListenAddress, listen } from '../../net/listen-address.ts'
 import type { ListenAddress } from '../../net/listen-address.ts'
 import type { Logger } from '../../log/logger.ts'
 import { openFilesLimit } from '../../process/open-files-limit.ts'
+import { maxBodyBytesOf } from './body.ts'
 import { Connections } from './connections.ts'
 import { HttpError } from '../http-error.ts'
 import { FastPath } from './fast-path/fast-path.ts'
@@ -57,18 +58,16 @@ export interface HttpServerOptions extends HttpTimeouts {
   readonly closeTimeoutMs?: number
   /** For `close` and the fast path; real time by default. Node's parser keeps its own time. */
   readonly timers?: Timers
-  /** Serves the routes with `hasFastPath` without Node's parser where possible. Off if absent. */
+  /** Serves requests without Node's parser where possible. No route may then stream its response. Off if absent. */
   readonly fastPath?: { readonly writesDirectly: boolean } | undefined
 }
 
-/** Requests to the routes with `hasFastPath`, by what read them. */
+/** Requests to the routes with `isCounted`, by what read them. */
 export interface FastPathCounts {
   fast: number
   standard: number
 }
 
-/** Longest body of a route that sets no limit. */
-const DEFAULT_MAX_BODY_BYTES = 64 * 1_024
 const NO_PARAMS: PathParams = {}
 const MAX_CONNECTIONS = 8_192
 /** Minimum interval between log lines about evicted connections. */
@@ -193,15 +192,17 @@ export class HttpServer implements AsyncDisposable {
     handOver: (socket: Socket) => void,
   ): FastPath | undefined {
     if (options.fastPath === undefined) return undefined
-    const routes = options.routes.filter(({ hasFastPath }) => hasFastPath === true)
+    const routes = new Map<string, Map<string, Route>>()
+    for (const route of options.routes)
+      routes.set(route.method, (routes.get(route.method) ?? new Map()).set(route.path, route))
     return new FastPath(
       {
-        routes: new Map(routes.map((route) => [route.path, route])),
+        routes,
         timeouts: timeoutsOf(options),
         memory: options.memory,
         writesDirectly: options.fastPath.writesDirectly,
         serve: (route, request, responder) => {
-          if (route.isUncounted !== true) this.fastPathCounts.fast += 1
+          if (route.isCounted === true) this.fastPathCounts.fast += 1
           this.#serve(route, NO_PARAMS, request, responder)
         },
         handOver,
@@ -236,8 +237,7 @@ export class HttpServer implements AsyncDisposable {
     const responder = new NodeResponder(request, response, this.#memory)
     try {
       const found = table.find(request.method ?? '', request.url ?? '')
-      if (found?.route.hasFastPath === true && found.route.isUncounted !== true)
-        this.fastPathCounts.standard += 1
+      if (found?.route.isCounted === true) this.fastPathCounts.standard += 1
       if (found === undefined) this.#respondUnrouted(table, request, responder)
       else this.#serve(found.route, found.params, request, responder)
     } catch (error) {
@@ -270,7 +270,7 @@ export class HttpServer implements AsyncDisposable {
       this.#handle(exchange, route, new HttpRequest(raw, params))
       return
     }
-    exchange.responder.readBody(route.maxBodyBytes ?? DEFAULT_MAX_BODY_BYTES, (outcome) => {
+    exchange.responder.readBody(maxBodyBytesOf(route), (outcome) => {
       if (outcome.kind === 'body') {
         this.#handle(exchange, route, new HttpRequest(raw, params, outcome.body))
       } else if (outcome.kind === 'tooBig') {

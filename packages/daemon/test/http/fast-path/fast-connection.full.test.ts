@@ -16,7 +16,8 @@ import {
   silentLogger,
 } from '../../../src/index.ts'
 
-const PING = 'GET /ping HTTP/1.1\r\nHost: x\r\n\r\n'
+/** Its cookie makes it a request for Node's parser. */
+const PING = 'GET /ping HTTP/1.1\r\nHost: x\r\nCookie: a=b\r\n\r\n'
 
 const head = (length: number) =>
   `POST /pub HTTP/1.1\r\nHost: x\r\nContent-Length: ${length}\r\n\r\n`
@@ -36,7 +37,7 @@ async function start(
       {
         method: 'POST',
         path: '/pub',
-        hasFastPath: true,
+        isCounted: true,
         maxBodyBytes: 1_000_000,
         handle: ({ body }) => turn(`<${body.toString()}>`),
         ...route,
@@ -243,4 +244,13 @@ test('a TLS client that half-closes gets its response on both paths', async (t) 
     await client.closed
     assert.equal(client.bodies().at(-1), 'late')
   }
+})
+
+test('requests without a body keep a connection on the fast path', async (t) => {
+  const server = await start(t)
+  const client = open(server)
+  client.socket.end(PING.replace('Cookie: a=b\r\n', '') + pub('') + pub('a'))
+  await client.closed
+  assert.deepEqual(client.bodies(), ['pong', '', 'a'])
+  assert.deepEqual(server.fastPathCounts, { fast: 2, standard: 0 })
 })

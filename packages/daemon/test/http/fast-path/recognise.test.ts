@@ -11,6 +11,7 @@ const withHeader = (header: string) => HEAD.replace('Host', `${header}\r\nHost`)
 
 test('reads the target, the headers and both sizes', () => {
   assert.deepEqual(read(`${HEAD}hi\r\n\r\n`), {
+    method: 'POST',
     url: '/pub?topic=a',
     path: '/pub',
     headers: { host: 'x', 'content-length': '2' },
@@ -18,6 +19,15 @@ test('reads the target, the headers and both sizes', () => {
     headBytes: HEAD.length,
     bodyBytes: 2,
   })
+})
+
+test('a request may have no body', () => {
+  for (const method of ['GET', 'POST', 'PUT']) {
+    for (const length of ['', 'Content-Length: 0\r\n']) {
+      const head = read(`${method} /message/cancel?id=1 HTTP/1.1\r\nHost: x\r\n${length}\r\nrest`)
+      assert.deepEqual([head?.method, head?.path, head?.bodyBytes], [method, '/message/cancel', 0])
+    }
+  }
 })
 
 test('keep-alive follows the version and the Connection header', () => {
@@ -50,10 +60,11 @@ test('does not recognise anything that could be read in two ways, or comes from 
   ]
   const heads = [
     ...headers.map(withHeader),
-    ...['0', '02', '+2', '2, 2', '1e1', '9'.repeat(10)].map((n) => HEAD.replace(': 2', `: ${n}`)),
+    ...['00', '02', '+2', '2, 2', '1e1', '9'.repeat(10)].map((n) => HEAD.replace(': 2', `: ${n}`)),
     HEAD.replace('Host: x\r\n', ''),
-    HEAD.replace('Content-Length: 2\r\n', ''),
-    HEAD.replace('POST', 'PUT'),
+    HEAD.replace('POST', 'GET'),
+    HEAD.replace('POST', 'HEAD'),
+    HEAD.replace('/pub', '/debug/pprof/heap'),
     HEAD.replace('=a', '=a#b'),
     HEAD.replace('1.1', '1.2'),
     `\r\n${HEAD}`,

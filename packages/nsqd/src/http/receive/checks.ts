@@ -17,8 +17,6 @@ const WORKER_ID = /^[\w-]{1,64}$/
 export const CONSUMER_ROUTE = {
   method: 'POST',
   quiet: true,
-  hasFastPath: true,
-  isUncounted: true,
   maxBodyBytes: MAX_BODY_BYTES,
 } as const satisfies Partial<Route>
 

@@ -6,10 +6,12 @@ import { type HttpRequest, type Logger, RecurringWarnings, type Route } from '@t
 import { endpointOf } from './endpoints.ts'
 import type { Parameter } from './parameter.ts'
 
+const PUBLISHES = new Set(['/pub', '/mpub'])
+
 /** Logs each such parameter. Publishes read all of theirs, and are spared the cost. */
 export function warnOfUnused(route: Route, logger: Logger): Route {
   const parameters = Object.entries(endpointOf(route).optional ?? {})
-  if (route.hasFastPath === true || parameters.length === 0) return route
+  if (PUBLISHES.has(route.path) || parameters.length === 0) return route
   const warnings = new RecurringWarnings(logger)
 
   function check(request: HttpRequest): void {

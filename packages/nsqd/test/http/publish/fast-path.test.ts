@@ -25,12 +25,14 @@ function connection(t: TestContext, nsqd: Nsqd) {
     })
 }
 
-test('the metric counts publishes by parser, and another request moves the connection for good', async (t) => {
+test('the metric counts publishes by parser, and only an uncommon request moves the connection', async (t) => {
   const nsqd = await runNsqd(t)
   const post = connection(t, nsqd)
   for (const path of ['/pub', '/mpub', '/topic/create', '/pub']) await post(`${path}?topic=t`)
+  await post('/topic/create?topic=t', { cookie: 'a=b' })
+  await post('/pub?topic=t')
   const metrics = await get(nsqd, '/metrics')
-  assert.match(metrics, /^nsqd_http_publish_requests_total\{parser="fast"\} 2$/m)
+  assert.match(metrics, /^nsqd_http_publish_requests_total\{parser="fast"\} 3$/m)
   assert.match(metrics, /^nsqd_http_publish_requests_total\{parser="standard"\} 1$/m)
 })
 

@@ -8,7 +8,7 @@ import { ReadBuffer } from '../../../net/read-buffer.ts'
 import type { HttpReply, ReplyOptions } from '../../reply.ts'
 import type { RequestHead } from '../../request.ts'
 import type { Route } from '../../routes/routes.ts'
-import type { BodyOutcome } from '../body.ts'
+import { type BodyOutcome, maxBodyBytesOf } from '../body.ts'
 import { type FairScheduler, SMALL_READ_BYTES } from '../fair-scheduler.ts'
 import { type HttpTimeouts, refuseWith } from '../node-server.ts'
 import { MIN_COUNTED_BYTES } from '../request-memory.ts'
@@ -18,11 +18,12 @@ import type { ResponseEncoder } from './response-encoder.ts'
 
 /** As much as one socket read. */
 const MAX_PIECE_BYTES = 64 * 1024
+const NO_BODY: BodyOutcome = { kind: 'body', body: Buffer.alloc(0) }
 
 /** What the connections of one server share. */
 export interface FastPathContext {
-  /** The routes that take the fast path, by path. */
-  readonly routes: ReadonlyMap<string, Route>
+  /** By method, and then by path. */
+  readonly routes: ReadonlyMap<string, ReadonlyMap<string, Route>>
   readonly timeouts: Required<HttpTimeouts>
   readonly scheduler: FairScheduler
   readonly memory: ConnectionMemory | undefined
@@ -99,7 +100,7 @@ export class FastConnection implements Responder, MemoryHolder {
       this.#handOver(bytes)
       return
     }
-    if (at < bytes.length && this.#wantsInput()) {
+    if (at < bytes.length && this.#missingBytes > 0 && this.#wantsInput()) {
       const end = Math.min(bytes.length, at + this.#missingBytes)
       this.#readBodyPart(bytes.subarray(at, end))
       at = end
@@ -111,11 +112,11 @@ export class FastConnection implements Responder, MemoryHolder {
   #readHead(bytes: Buffer): number | undefined {
     const head = recognise(bytes)
     if (head === undefined) return undefined
-    const route = this.#context.routes.get(head.path)
-    if (route === undefined || head.bodyBytes > (route.maxBodyBytes ?? 0)) return undefined
-    const { url, headers } = head
-    this.#request = { method: 'POST', url, headers, socket: this.#socket, complete: false }
-    this.#missingBytes = head.bodyBytes
+    const route = this.#context.routes.get(head.method)?.get(head.path)
+    if (route === undefined || head.bodyBytes > maxBodyBytesOf(route)) return undefined
+    const { method, url, headers, bodyBytes } = head
+    this.#request = { method, url, headers, socket: this.#socket, complete: bodyBytes === 0 }
+    this.#missingBytes = bodyBytes
     this.#keepsAlive = head.keepsAlive
     this.#response = 'pending'
     this.#waitedMs = 0
@@ -124,6 +125,10 @@ export class FastConnection implements Responder, MemoryHolder {
   }
 
   readBody(_maxBytes: number, done: (outcome: BodyOutcome) => void): void {
+    if (this.#missingBytes === 0) {
+      done(NO_BODY)
+      return
+    }
     this.#onBody = done
     this.#proceed()
   }

@@ -3,15 +3,19 @@
 // This is not an HTTP parser. It matches a small subset of requests that can only be read in one way, and leaves all others,
 // valid or not, to Node's parser (ADR 10).
 //
-// head   => "POST " path ["?" query] " HTTP/1." ("0" | "1") CRLF (header CRLF)+ CRLF
+// head   => ("GET" | "POST" | "PUT") " " path ["?" query] " HTTP/1." ("0" | "1") CRLF (header CRLF)+ CRLF
+// path   => "/" word ["/" word]
 // header => name ": " value       a known name, at most once; printable ASCII without spaces at either end
+//
+// Longer paths are those of profiles and heap snapshots. Their download may take longer than the fast path waits for a response.
 
 const MAX_HEAD_BYTES = 4 * 1024
 const END_OF_HEAD = Buffer.from('\r\n\r\n')
 
-const REQUEST_LINE = /^POST ((\/[a-z]+)(?:\?[\w!$%&'()*+,./:;=@~-]*)?) HTTP\/1\.([01])\r\n/
+const REQUEST_LINE =
+  /^(GET|POST|PUT) ((\/[a-z]+(?:\/[a-z]+)?)(?:\?[\w!$%&'()*+,./:;=@~-]*)?) HTTP\/1\.([01])\r\n/
 const HEADER = /([\w.-]+): ([!-~](?:[ -~]*[!-~])?)\r\n/y
-const LENGTH = /^[1-9]\d{0,8}$/
+const LENGTH = /^(?:0|[1-9]\d{0,8})$/
 
 /** Headers that affect neither framing nor the connection, and the three that are interpreted here. Browsers send others. */
 const KNOWN_HEADERS = [
@@ -57,13 +61,13 @@ const KNOWN_NAMES = new Map(
 const KNOWN_PREFIX = 'x-nsqext-'
 
 export interface RecognisedHead {
+  readonly method: string
   readonly url: string
   readonly path: string
   /** By lower-case name, in the order in which they were sent. */
   readonly headers: Record<string, string>
   readonly keepsAlive: boolean
   readonly headBytes: number
-  /** At least 1. */
   readonly bodyBytes: number
 }
 
@@ -78,15 +82,16 @@ export function recognise(bytes: Buffer): RecognisedHead | undefined {
   if (line === null) return undefined
   const headers = headersIn(text, line[0].length)
   if (headers?.['host'] === undefined) return undefined
-  const length = headers['content-length']
-  if (length === undefined || !LENGTH.test(length)) return undefined
+  const length = headers['content-length'] ?? '0'
+  if (!LENGTH.test(length) || (line[1] === 'GET' && length !== '0')) return undefined
   const connection =
-    headers['connection']?.toLowerCase() ?? (line[3] === '1' ? 'keep-alive' : 'close')
+    headers['connection']?.toLowerCase() ?? (line[4] === '1' ? 'keep-alive' : 'close')
   const keepsAlive = connection === 'keep-alive'
   if (!keepsAlive && connection !== 'close') return undefined
   return {
-    url: line[1]!,
-    path: line[2]!,
+    method: line[1]!,
+    url: line[2]!,
+    path: line[3]!,
     headers,
     keepsAlive,
     headBytes,

@@ -5,8 +5,10 @@ import { STATUS_CODES } from 'node:http'
 import { type HttpReply, replyHeaders, type ReplyOptions } from '../../reply.ts'
 
 const MS_PER_SECOND = 1_000
+/** A longer response is not kept for the next request. */
+const MAX_KEPT_BYTES = 1_024
 
-/** Encodes responses byte for byte as Node's server does. Most are the same as the last, so that one is kept. */
+/** Encodes responses byte for byte as Node's server does. Most publishes get the same as the last, so that one is kept. */
 export class ResponseEncoder {
   #lastReply: HttpReply | undefined
   #lastOptions: ReplyOptions | undefined
@@ -27,7 +29,6 @@ export class ResponseEncoder {
       options.isLast === this.#lastOptions.isLast
     if (isSame) return this.#lastBytes
     if (second !== this.#lastSecond) this.#date = new Date(second * MS_PER_SECOND).toUTCString()
-    this.#lastReply = reply
     this.#lastOptions = options
     this.#lastSecond = second
     this.#lastKeepsAlive = keepsAlive
@@ -37,7 +38,15 @@ export class ResponseEncoder {
     for (let i = 0; i < headers.length; i += 2) head += `${headers[i]}: ${headers[i + 1]}\r\n`
     head += `Date: ${this.#date}\r\n`
     if (!options.isLast) head += keepsAlive ? 'Connection: keep-alive\r\n' : 'Connection: close\r\n'
-    this.#lastBytes = Buffer.concat([Buffer.from(`${head}\r\n`, 'latin1'), Buffer.from(reply.body)])
-    return this.#lastBytes
+    head += '\r\n'
+    const { body } = reply
+    const bytes = Buffer.allocUnsafe(head.length + Buffer.byteLength(body))
+    bytes.write(head, 'latin1')
+    if (typeof body === 'string') bytes.write(body, head.length)
+    else bytes.set(body, head.length)
+    const isKept = bytes.length <= MAX_KEPT_BYTES
+    this.#lastReply = isKept ? reply : undefined
+    if (isKept) this.#lastBytes = bytes
+    return bytes
   }
 }

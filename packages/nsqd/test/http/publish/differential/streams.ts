@@ -1,4 +1,4 @@
-// Generates what a connection sends: mostly ordinary publishes, some of them changed in ways that parsers disagree about.
+// Generates what a connection sends: mostly ordinary requests, some of them changed in ways that parsers disagree about.
 
 import type { Random } from '@tsq/testing'
 
@@ -147,7 +147,7 @@ export function randomStream(random: Random): Buffer[] {
 }
 
 function randomRequest(random: Random): string {
-  const draft = ordinaryRequest(random)
+  const draft = random.chance(0.25) ? otherRequest(random) : ordinaryRequest(random)
   while (random.chance(0.2) && draft.headers.length > 0) random.pick(CHANGES)(draft, random)
   let head = `${[draft.line, ...draft.headers].join('\r\n')}\r\n\r\n`
   while (random.chance(0.12)) {
@@ -177,6 +177,15 @@ function ordinaryRequest(random: Random): Draft {
   if (random.chance(0.95)) insert(headers, `Authorization: Bearer s${random.below(4)}`, random)
   const path = kind === 'pub' ? '/pub' : '/mpub'
   return { line: `POST ${path}?${query.join('&')} HTTP/1.1`, headers, body }
+}
+
+/** A request to another route, usually without a body. */
+function otherRequest(random: Random): Draft {
+  const route = random.pick(['GET /message', 'POST /message/cancel', 'PUT /topic/settings'])
+  const body = random.chance(0.2) ? random.pick(['{}', SMUGGLED]) : ''
+  const headers = ['Host: example.com:4151', `Authorization: Bearer s${random.below(4)}`]
+  if (body !== '' || random.chance(0.5)) insert(headers, `Content-Length: ${body.length}`, random)
+  return { line: `${route}?topic=a HTTP/1.1`, headers, body }
 }
 
 function randomMessage(random: Random): string {

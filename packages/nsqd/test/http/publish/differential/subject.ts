@@ -11,7 +11,7 @@ import {
   TimeSlicer,
   writeNanoseconds,
 } from '@tsq/broker'
-import { ConnectionMemory, HttpServer, silentLogger, withDefaults } from '@tsq/daemon'
+import { ConnectionMemory, HttpServer, type Route, silentLogger, withDefaults } from '@tsq/daemon'
 import { frameBytesAt, parseChannelName, parseTopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 
@@ -41,6 +41,12 @@ const CLOCK: Clock = {
   soon: (run) => void setImmediate(run),
 }
 const GRANT = new Grant(allowAll())
+/** They stand for the other routes, and show what a handler gets. One responds at once, and the others later. */
+const ECHOES: readonly Route[] = [
+  { method: 'GET', path: '/message', handle: ({ url }) => ({ url }) },
+  { method: 'POST', path: '/message/cancel', handle: ({ body }) => nextTurn(body.toString('hex')) },
+  { method: 'PUT', path: '/topic/settings', handle: ({ body }) => nextTurn(`é ${body.length}`) },
+]
 /** A connection that is still open this many turns after its last input is stuck. */
 const MAX_TURNS = 1_000
 
@@ -88,7 +94,7 @@ export class Subject implements AsyncDisposable {
       slicer: new TimeSlicer(CLOCK),
       logger,
     }
-    const routes = publishRoutes(host as HttpHost)
+    const routes = [...publishRoutes(host as HttpHost), ...ECHOES]
     subject.#server = await HttpServer.start({
       address: '127.0.0.1:0',
       routes: hasAuth ? requireAuth(routes, subject.#makeAuth()) : routes,
