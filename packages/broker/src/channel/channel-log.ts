@@ -529,8 +529,20 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   view(): ChannelView {
     const { log, releasedSequence } = this.#host
     const { window, redelivery, deferral, held, times, dueTimes, messages } = this.#state
-    const state = { window, redelivery, deferral, held, times, dueTimes, messages }
-    return { ...state, retries: this.#retries, index: this.scheduler?.index, log, releasedSequence }
+    const [retries, index] = [this.#retries, this.scheduler?.index]
+    return {
+      window,
+      redelivery,
+      deferral,
+      held,
+      times,
+      dueTimes,
+      messages,
+      retries,
+      index,
+      log,
+      releasedSequence,
+    }
   }
 
   /**

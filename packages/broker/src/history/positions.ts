@@ -176,7 +176,7 @@ export function checkedSequenceOf(part: PartState, id: string): number | undefin
   const { log, idPrefixes } = part
   if (sequence === undefined || idPrefixes.length === 1 || sequence < log.firstSequence)
     return sequence
-  const found = new LogReader(log).find(sequence)
+  const found = new LogReader(log).find(sequence, sequence + 1)
   if (found.kind === 'frame')
     return readIdPrefix(Buffer.from(id, 'latin1'), 0) === prefixOf(found) ? sequence : undefined
   if (found.error !== undefined) throw found.error

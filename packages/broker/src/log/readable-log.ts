@@ -335,6 +335,11 @@ export abstract class ReadableLog {
     to = Infinity,
   ): boolean {
     if (this.holes.skip(from) >= to) return true
+    // One message that is still in memory needs no scan of its segment.
+    if (to === from + 1 && from >= this.tail.firstSequence && this.tail.chunkAt(from)) {
+      this.tail.forEachDeferred(from, visit, to)
+      return true
+    }
     const reached =
       this.#reader === undefined ? from : this.#reader.forEachDeferred(from, to, visit)
     if (reached === undefined) return false

@@ -79,7 +79,7 @@ export function readContent(
 
 /** Undefined if the message is no longer stored. @throws if a read fails. */
 export function frameOf({ log }: TopicPart, sequence: number): FoundFrame | undefined {
-  const found = new LogReader(log).find(sequence)
+  const found = new LogReader(log).find(sequence, sequence + 1)
   if (found.kind === 'frame') return found
   if (found.error !== undefined) throw found.error
   return undefined

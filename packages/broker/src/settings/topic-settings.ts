@@ -99,6 +99,8 @@ export class TopicSettings {
   readonly #rules: TopicRules
   readonly #layers: readonly Layer[]
   #topic: SettingOverrides = NOTHING
+  /** The last result of {@link forTopic}, and the value of `#topic` that it was computed from. */
+  #last: { readonly overrides: SettingOverrides; readonly values: TopicValues } | undefined
   readonly #channels = new Map<string, SettingOverrides>()
   readonly #unrecognized = {
     topic: NOTHING as Unrecognized,
@@ -133,6 +135,14 @@ export class TopicSettings {
   // ---- Effective settings ---------------------------------------------------------------------------------------
 
   forTopic(): TopicValues {
+    // Only a queue's topic is asked for each call, so the others spend no memory on this.
+    if (this.isDamaged || !this.isDeclared) return this.#computeForTopic()
+    if (this.#last?.overrides !== this.#topic)
+      this.#last = { overrides: this.#topic, values: this.#computeForTopic() }
+    return this.#last.values
+  }
+
+  #computeForTopic(): TopicValues {
     const values = topicValues(merge(this.#layersOf(undefined)), this.#rules.limits)
     if (values.partitions <= 1) return values
     const orderBy = String(this.#topic['order_by'] ?? 'off')

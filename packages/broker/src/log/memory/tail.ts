@@ -12,6 +12,7 @@ import {
 } from '@tsq/protocol'
 
 import { assert } from '../../base/assert.ts'
+import { countUpTo } from '../../base/sorted.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
 import { BATCH_HEADER_BYTES, type Batched } from '../batch.ts'
 import { type Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'
@@ -241,9 +242,8 @@ export class Tail implements ChunkOwner {
     for (; at < chunks.length; at++) {
       const chunk = chunks[at]!
       const { deferredSequences, deferredDueMs } = chunk
-      let i = deferredSequences.length
-      while (i > 0 && deferredSequences[i - 1]! >= from) i -= 1
-      for (; i < deferredSequences.length; i++) {
+      if (chunk.firstSequence >= to) return
+      for (let i = countUpTo(deferredSequences, from - 1); i < deferredSequences.length; i++) {
         const sequence = deferredSequences[i]!
         if (sequence >= to) return
         visit(sequence, deferredDueMs[i]!, publishedMsAt(chunk.bytes, chunk.offsetOf(sequence)))

@@ -71,13 +71,14 @@ export class LogReader {
     this.#scanner = undefined
   }
 
-  find(sequence: number): Found {
-    const found = this.#find(sequence)
+  /** @param end no message from this one on will be wanted, so a scan need not read ahead. */
+  find(sequence: number, end = Infinity): Found {
+    const found = this.#find(sequence, end)
     if (found.kind === 'frame') this.#stepBytes += frameBytesAt(found.bytes, found.start)
     return found
   }
 
-  #find(sequence: number): Found {
+  #find(sequence: number, end: number): Found {
     const present = this.#log.holes.skip(sequence)
     if (present !== sequence) return { kind: 'gap', next: present }
     const chunk = this.#log.chunkAt(sequence)
@@ -89,14 +90,14 @@ export class LogReader {
       return { kind: 'frame', bytes: chunk.bytes, start, isDeferred, dueMs, hasHeaders }
     }
     try {
-      return this.#findOnDisk(sequence)
+      return this.#findOnDisk(sequence, end)
     } catch (error) {
       this.#scanner = undefined
       return { kind: 'gap', next: this.#log.nextSegmentAfter(sequence), error: error as Error }
     }
   }
 
-  #findOnDisk(sequence: number): Found {
+  #findOnDisk(sequence: number, end: number): Found {
     const held = this.#scanner
     if (held !== undefined && held.header.firstSequence <= sequence) {
       const found = this.#seek(held, sequence)
@@ -104,7 +105,7 @@ export class LogReader {
     }
     if (this.isSpent) return { kind: 'gap', next: Infinity }
     this.#scans += 1
-    const scanner = this.#log.scanFrom(sequence)
+    const scanner = this.#log.scanFrom(sequence, end)
     const found = scanner?.next() === true ? this.#seek(scanner, sequence) : undefined
     // An exhausted scanner may hold the header of a damaged batch, so it is not reused.
     this.#scanner = found && scanner
