@@ -6,7 +6,6 @@ import type { LookupFunction } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 
 import { CappedSet } from '../../capped.ts'
-import { timeoutSignal } from '../../timers.ts'
 import { exchange } from './exchange.ts'
 
 /** Large enough for any response from an nsqlookupd or an auth server. */
@@ -44,10 +43,10 @@ interface HttpQuery {
   /** Sent as JSON. */
   readonly body?: string | Uint8Array
   readonly headers?: Readonly<Record<string, string>>
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
+  /** Whether it is sent again if a kept connection turns out to be closed. A GET always is. */
+  readonly isRepeatable?: boolean
 }
-
-type SignalledQuery = HttpQuery & { readonly signal: AbortSignal }
 
 export interface HttpResponse {
   readonly status: number
@@ -80,7 +79,7 @@ export class HttpClient {
       ...(lookup && { lookup }),
       ...(keepAliveMs === undefined
         ? {}
-        : { keepAlive: true, timeout: keepAliveMs, maxFreeSockets: 4 }),
+        : { keepAlive: true, timeout: keepAliveMs, maxFreeSockets: MAX_SOCKETS_PER_HOST }),
     }
     this.#http = new HttpAgent(agent)
     this.#https = new HttpsAgent(agent)
@@ -94,11 +93,11 @@ export class HttpClient {
 
   /** Sends a request and returns the response body as bytes. */
   async requestBytes(url: URL, query: HttpQuery): Promise<HttpBytes> {
-    const signal = timeoutSignal(this.#options.requestTimeoutMs, query.signal)
+    const endMs = performance.now() + this.#options.requestTimeoutMs
     const isProbe = this.#options.requiresTls === true && url.protocol === 'http:'
     const response = await (isProbe
-      ? this.#send(new URL('/info', url), { method: 'GET', signal })
-      : this.#exchange(url, { ...query, signal }))
+      ? this.#send(new URL('/info', url), { method: 'GET', signal: query.signal }, endMs)
+      : this.#exchange(url, query, endMs))
     const httpsPort =
       url.protocol === 'http:' && response.status === 403 ? portIn(response) : undefined
     if (httpsPort === undefined && isProbe)
@@ -107,25 +106,25 @@ export class HttpClient {
     const secure = new URL(url)
     secure.protocol = 'https:'
     secure.port = String(httpsPort)
-    return this.#exchange(secure, { ...query, signal })
+    return this.#exchange(secure, query, endMs)
   }
 
-  async #exchange(url: URL, query: SignalledQuery): Promise<HttpBytes> {
+  async #exchange(url: URL, query: HttpQuery, endMs: number): Promise<HttpBytes> {
     const { nsqdSecret: secret, nsqdAuthorization } = this.#options
     const authorization =
       secret === undefined
         ? nsqdAuthorization
         : `Basic ${Buffer.from(`:${secret}`).toString('base64')}`
-    if (authorization === undefined) return this.#send(url, query)
+    if (authorization === undefined) return this.#send(url, query, endMs)
     const isKnown = this.#challengers.has(url.origin)
-    const response = await this.#send(url, query, isKnown ? authorization : undefined)
+    const response = await this.#send(url, query, endMs, isKnown ? authorization : undefined)
     const isChallenge = response.status === 401 && response.challenge.startsWith(NSQD_CHALLENGE)
     if (isKnown || !isChallenge) return response
     this.#challengers.add(url.origin)
-    return this.#send(url, query, authorization)
+    return this.#send(url, query, endMs, authorization)
   }
 
-  #send(url: URL, query: SignalledQuery, authorization?: string): Promise<HttpBytes> {
+  #send(url: URL, query: HttpQuery, endMs: number, authorization?: string): Promise<HttpBytes> {
     const { method, body, signal } = query
     const { tls, connectTimeoutMs, maxResponseBytes = MAX_RESPONSE_BYTES } = this.#options
     const headers: Record<string, string | number> = { Accept: ACCEPT, ...query.headers }
@@ -135,8 +134,18 @@ export class HttpClient {
     }
     if (authorization !== undefined) headers['Authorization'] = authorization
     const agents = { http: this.#http, https: this.#https }
-    const isRepeatable = method === 'GET'
-    const options = { method, headers, body, signal, agents, tls, connectTimeoutMs, isRepeatable }
+    const isRepeatable = method === 'GET' || query.isRepeatable === true
+    const options = {
+      method,
+      headers,
+      body,
+      signal,
+      endMs,
+      agents,
+      tls,
+      connectTimeoutMs,
+      isRepeatable,
+    }
     return exchange(url, options, async (response) => {
       const { statusCode: status = 0, headers: responseHeaders } = response
       const bytes = await readAll(response, maxResponseBytes)
@@ -152,16 +161,23 @@ export class HttpClient {
   }
 }
 
-async function readAll(response: IncomingMessage, maxBytes: number): Promise<Buffer> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of response) {
-    if (!Buffer.isBuffer(chunk)) continue
-    bytes += chunk.length
-    if (bytes > maxBytes) throw new Error(`response larger than ${maxBytes} bytes`)
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks, bytes)
+/** With events, since an async iterator costs more than all the rest of a short response. */
+function readAll(response: IncomingMessage, maxBytes: number): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const chunks: Buffer[] = []
+    let bytes = 0
+    response.on('data', (chunk: Buffer) => {
+      bytes += chunk.length
+      if (bytes <= maxBytes) {
+        chunks.push(chunk)
+        return
+      }
+      reject(new Error(`response larger than ${maxBytes} bytes`))
+      response.destroy()
+    })
+    // Node reports a response that breaks off as an error.
+    response.on('error', reject).on('end', () => resolve(Buffer.concat(chunks, bytes)))
+  })
 }
 
 function portIn({ bytes }: HttpBytes): number | undefined {

@@ -1,6 +1,11 @@
-// One HTTP request and response, with a connect timeout and an abort signal.
+// One HTTP request and response, with a connect timeout, a deadline and an abort signal.
 
-import { type Agent as HttpAgent, type IncomingMessage, request as requestHttp } from 'node:http'
+import {
+  type Agent as HttpAgent,
+  type IncomingMessage,
+  request as requestHttp,
+  type RequestOptions,
+} from 'node:http'
 import { type Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import type { Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
@@ -19,7 +24,9 @@ interface ExchangeOptions {
   readonly tls: ConnectionOptions | undefined
   readonly connectTimeoutMs: number
   /** Aborts at any point; the signal's reason is thrown, or a {@link NoAnswerError}. */
-  readonly signal: AbortSignal
+  readonly signal?: AbortSignal | undefined
+  /** When it fails with a `TimeoutError`, by `performance.now()`. This costs much less than a signal. */
+  readonly endMs?: number | undefined
   /**
    * Whether the request may be sent twice. If the server closes a keep-alive connection just as it is reused, the
    * client cannot know whether the request arrived.
@@ -56,33 +63,48 @@ class StaleConnectionError extends Error {
   override readonly name = 'StaleConnectionError'
 }
 
+function msUntil(endMs: number): number {
+  return Math.min(Math.max(Math.ceil(endMs - performance.now()), 1), MAX_TIMER_MS)
+}
+
 function exchangeOnce<T>(
   url: URL,
   options: ExchangeOptions,
   read: (response: IncomingMessage) => Promise<T>,
 ): Promise<T> {
-  const { method, headers, path, signal, agents, connectTimeoutMs } = options
+  const { method, headers, path, signal, endMs, agents, connectTimeoutMs } = options
   return new Promise((resolve, reject) => {
     let isAccepted = false
+    let timeout: Error | undefined
     const fail = (error: unknown): void => {
-      const cause = asError(signal.aborted ? signal.reason : error)
+      clearTimeout(deadline)
+      const cause = timeout ?? asError(signal?.aborted === true ? signal.reason : error)
       const isUnanswered = isAccepted && !hasResponse && cause.name === 'TimeoutError'
       reject(isUnanswered ? new NoAnswerError(cause.message) : cause)
+    }
+    const succeed = (value: T): void => {
+      clearTimeout(deadline)
+      resolve(value)
     }
     let hasResponse = false
     const onResponse = (response: IncomingMessage): void => {
       hasResponse = true
-      read(response).then(resolve, fail)
+      read(response).then(succeed, fail)
     }
-    const settings = { method, headers, signal, ...(path === undefined ? {} : { path }) }
-    const request =
-      url.protocol === 'https:'
-        ? requestHttps(
-            url,
-            { ...withTrust(options.tls), ...settings, agent: agents.https },
-            onResponse,
-          )
-        : requestHttp(url, { ...settings, agent: agents.http }, onResponse)
+    const isTls = url.protocol === 'https:'
+    const settings: RequestOptions = { method, headers, agent: isTls ? agents.https : agents.http }
+    if (signal !== undefined) settings.signal = signal
+    if (path !== undefined) settings.path = path
+    const request = isTls
+      ? requestHttps(url, { ...withTrust(options.tls), ...settings }, onResponse)
+      : requestHttp(url, settings, onResponse)
+    const expire = (): void => {
+      timeout = new DOMException('The operation was aborted due to timeout', 'TimeoutError')
+      // A request that waits for a free connection reports its end only when it gets one.
+      fail(timeout)
+      request.destroy(timeout)
+    }
+    const deadline = endMs === undefined ? undefined : setTimeout(expire, msUntil(endMs)).unref()
     request.on('error', (error: NodeJS.ErrnoException) => {
       const isStale = request.reusedSocket && !hasResponse && error.code === 'ECONNRESET'
       fail(isStale ? new StaleConnectionError(error.message, { cause: error }) : error)
