@@ -12,6 +12,7 @@ export class ShapeError extends Error {
 const MAX_TEXT_LENGTH = 1_024
 /** Invisible characters, and those that change how the others are shown. */
 const INVISIBLE = /\p{C}/gu
+const PRINTABLE_ASCII = /^[ -~]*$/
 
 /** @throws {ShapeError} */
 export function objectIn(value: unknown, what: string): Json {
@@ -21,6 +22,7 @@ export function objectIn(value: unknown, what: string): Json {
 
 /** Makes one line of another server's text, truncates it, and removes what is invisible. */
 export function displayText(text: string): string {
+  if (text.length <= MAX_TEXT_LENGTH && PRINTABLE_ASCII.test(text)) return text
   const lines = text.slice(0, MAX_TEXT_LENGTH).split(/[\n\r]/)
   const line = lines.filter((one) => one !== '').join('; ')
   return line.slice(0, MAX_TEXT_LENGTH).replaceAll('\t', ' ').replace(INVISIBLE, '')

@@ -491,7 +491,7 @@ export class Admin implements Disposable {
       { topic, ...idArgument(id), options },
       ['channel', 'maxBytes'],
       (op) => findMessage(op, topic, id, options),
-      this.#inTotal(topic, typeof id !== 'string'),
+      this.#forId(topic, id),
     )
   }
 
@@ -523,7 +523,7 @@ export class Admin implements Disposable {
       { topic, channel },
       [],
       (op) => countMessages(op, topic, channel),
-      this.#inTotal(topic),
+      { topic, isPerNode: false, isLocal: !this.#isWholeCluster, oneRequest: 'total' },
     )
   }
 
@@ -538,7 +538,7 @@ export class Admin implements Disposable {
       { topic, ...idArgument(id), options },
       ['channel', 'node'],
       (op) => promote(op, topic, id, options),
-      this.#inTotal(topic, typeof id !== 'string'),
+      this.#forId(topic, id),
     )
   }
 
@@ -574,7 +574,7 @@ export class Admin implements Disposable {
       { topic, ...idArgument(id), options },
       ['dryRun', 'node'],
       (op) => cancel(op, topic, id, options),
-      this.#inTotal(topic, typeof id !== 'string'),
+      this.#forId(topic, id),
     )
   }
 
@@ -591,7 +591,7 @@ export class Admin implements Disposable {
       ['delayMs', 'key', 'ttlMs', 'headers', 'token', 'afterRun', 'ifId', 'checkDeparted'],
       (op) => replace(op, topic, publishId, body, options),
       // Only with a token can it be repeated at another node, if the first is draining or cut off.
-      { topic, isPerNode: options?.token === undefined },
+      { topic, isPerNode: options?.token === undefined, oneRequest: 'total' },
       ({ result }) =>
         (result !== 'added' && result !== 'changed') || options.checkDeparted === false,
     )
@@ -786,6 +786,12 @@ export class Admin implements Disposable {
   /** @param searchesPeers whether the operation covers a replicated cluster even without `wholeCluster`. */
   #inTotal(topic: string, searchesPeers = false): Reach | undefined {
     return this.#isWholeCluster || searchesPeers ? { topic, isPerNode: false } : undefined
+  }
+
+  /** A search by publish id includes a node's peers, whichever nodes were given. */
+  #forId(topic: string, id: string | PublishId): Reach | undefined {
+    if (typeof id === 'string') return this.#inTotal(topic)
+    return { topic, isPerNode: false, oneRequest: 'search' }
   }
 
   /** For an operation that coordinates the nodes itself, unless the topic is partitioned. */

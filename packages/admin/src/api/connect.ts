@@ -10,7 +10,8 @@ import { SourceError } from '../http/upstream-error.ts'
 import type { Getter } from '../survey.ts'
 import type { Servers } from './arguments.ts'
 import { ClusterAccess } from './cluster/cluster-access.ts'
-import { discover } from './discover.ts'
+import { StandaloneAccess } from './cluster/standalone-access.ts'
+import { discover, listsOnly } from './discover.ts'
 import type { AdminRequest, Transport } from './transport.ts'
 import type { AdminBroker, AdminOptions } from './types.ts'
 
@@ -63,12 +64,19 @@ function embeddedTransport(broker: AdminBroker): Transport {
 }
 
 function httpTransport(api: Api, servers: Servers): Transport {
-  const transport: Transport = {
+  const plain: Transport = {
     lookupds: servers.lookupds,
     discover: (topic) => discover(api, servers, topic),
     request: (address, request) => api.request(address, request),
     close: () => api.close(),
   }
-  const access = new ClusterAccess(api, transport, servers)
-  return { ...transport, inCluster: (reach, work) => access.run(reach, work) }
+  const standalone = new StandaloneAccess(plain, (node) => listsOnly(api, servers.lookupds, node))
+  const { transport } = standalone
+  const cluster = new ClusterAccess(api, transport, servers)
+  return {
+    ...transport,
+    inCluster: async (reach, work) =>
+      (await standalone.run(reach, work)) ??
+      (reach.isLocal === true ? work(transport) : cluster.run(reach, work)),
+  }
 }

@@ -25,6 +25,10 @@ import { SourceError } from './upstream-error.ts'
 /** Large enough for the statistics of about 100,000 clients. */
 const MAX_RESPONSE_BYTES = 256 * 1024 * 1024
 const KEEP_ALIVE_MS = 90_000
+/** Shorter than the usual idle timeouts of proxies and firewalls, since a change is not sent twice. */
+const CHANGE_KEEP_ALIVE_MS = 15_000
+/** The changes that applications make while a user waits. */
+const FREQUENT = new Set(['/message/cancel', '/message/promote', '/message/replace'])
 
 const METHODS = { Get: 'GET', Post: 'POST', Put: 'PUT' } as const
 /** Responses that contain users' JSON. The lossless parser is too slow for the others, such as `/stats`. */
@@ -72,6 +76,7 @@ export class Api {
   readonly #loneNodes = new LoneNodes()
   readonly #reads: HttpClient
   readonly #writes: HttpClient
+  readonly #frequentWrites: HttpClient
 
   constructor(options: ApiOptions = {}) {
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 5_000
@@ -90,6 +95,8 @@ export class Api {
     // Each write gets a new connection. The server may close a keep-alive connection just as it is reused, and a write
     // cannot be retried.
     this.#writes = new HttpClient(client)
+    // These accept that rare failure, which is reported as an unknown outcome, to spare each call a handshake.
+    this.#frequentWrites = new HttpClient({ ...client, keepAliveMs: CHANGE_KEEP_ALIVE_MS })
   }
 
   /**
@@ -165,7 +172,9 @@ export class Api {
     if (method === 'GET') return this.get(address, path, params, (json) => json)
     const verb = method === 'PUT' ? 'Put' : 'Post'
     const url = this.#urlOf(address, path, params)
-    const text = await this.#request(verb, this.#writes, address, url, { body })
+    const client = FREQUENT.has(path) ? this.#frequentWrites : this.#writes
+    const isRepeatable = params['dry_run'] === 'true' || Boolean(params['token'])
+    const text = await this.#request(verb, client, address, url, { body, isRepeatable })
     return this.#readJson(`${verb} "${url}"`, address, text || '{}', (json) => json)
   }
 
@@ -204,6 +213,7 @@ export class Api {
   close(): void {
     this.#reads.close()
     this.#writes.close()
+    this.#frequentWrites.close()
   }
 
   #urlOf(address: string, path: string, params: Params): string {
@@ -228,9 +238,11 @@ export class Api {
     {
       body,
       headers,
+      isRepeatable = false,
     }: {
       readonly body?: Uint8Array | string | undefined
       readonly headers?: Params | undefined
+      readonly isRepeatable?: boolean
     },
   ): Promise<string> {
     const fail = (message: string, status: number, cause?: unknown): never => {
@@ -240,6 +252,7 @@ export class Api {
     const response = await client
       .request(new URL(url), {
         method: METHODS[verb],
+        isRepeatable,
         ...(body === undefined ? {} : { body }),
         ...(body instanceof Uint8Array ? { headers: { ...BYTES, ...headers } } : {}),
       })
@@ -282,8 +295,7 @@ function foreign(message: string, address: string, foreignStatus: number): Sourc
 }
 
 function isTimeout(error: unknown): boolean {
-  const cause = error instanceof SourceError ? error.cause : undefined
-  return cause instanceof Error && cause.name === 'TimeoutError'
+  return error instanceof SourceError && error.isTimeout
 }
 
 const REASONS: Readonly<Record<string, string>> = {

@@ -39,6 +39,10 @@ export class SourceError extends Error {
     return this.cause instanceof NoAnswerError
   }
 
+  get isTimeout(): boolean {
+    return this.cause instanceof Error && this.cause.name === 'TimeoutError'
+  }
+
   /** Whether no connection was made, so that the request cannot have had an effect. */
   get isUnsent(): boolean {
     return this.cause instanceof Error && UNSENT.has((this.cause as NodeJS.ErrnoException).code)

@@ -36,11 +36,16 @@ export class Partitioner {
     for (const finder of this.#finders) {
       if (!finder.find(bytes, headers, body, end)) continue
       const { value } = finder
-      murmurHash(value.bytes, value.start, value.end, 0, this.#hash)
       if (this.onMixedNumbers !== undefined && finder === this.#finders[0]) this.#noteForm(value)
-      return this.#hash[0]! % this.#count
+      return this.partitionOfValue(value.bytes, value.start, value.end)
     }
     return -1
+  }
+
+  /** The partition of a key or an id in canonical form. */
+  partitionOfValue(bytes: Uint8Array, start: number, end: number): number {
+    murmurHash(bytes, start, end, 0, this.#hash)
+    return this.#hash[0]! % this.#count
   }
 
   #noteForm(value: JsonValue): void {

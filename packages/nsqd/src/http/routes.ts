@@ -23,6 +23,7 @@ import { inputOf, strict } from './spec/strict.ts'
 import { warnOfUnused } from './spec/unused.ts'
 import { statusRoutes } from './status-routes.ts'
 import { strandedRoutes } from './stranded-routes.ts'
+import { checkStandalone } from './middleware/if-standalone.ts'
 import { warnOfLocalTimes } from './middleware/local-times.ts'
 import { oncePerRequestId } from './middleware/repeats.ts'
 import { withTombstones } from './middleware/tombstones.ts'
@@ -54,6 +55,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     rerunRoute(nsqd),
     ...configRoutes(nsqd),
   ]
+    .map((route) => checkStandalone(route, nsqd))
     .map((route) => warnOfLocalTimes(route, nsqd.logger))
     .map((route) => strict(ignored.watch(warnOfUnused(route, nsqd.logger), inputOf(route))))
   // These refuse all input that they do not read.

@@ -45,6 +45,7 @@ export const FEATURES = [
   'keep_finished',
   'filter',
   'own_run_time',
+  'if_standalone',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {

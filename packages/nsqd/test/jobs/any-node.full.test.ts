@@ -329,3 +329,43 @@ test('a peek lists the deferred messages that are due next, as one node does', a
     ['10', '20', '30'],
   )
 })
+
+test('a replicated node refuses a request with if_standalone, and changes nothing', async () => {
+  const cluster = await start()
+  const [node] = cluster.nodes
+  await publish(node!, 'topic=plain&id=a&defer=30m')
+  for (const line of [
+    'GET /message?publish_id=a',
+    'GET /channel/counts?channel=c',
+    'POST /message/cancel?publish_id=a',
+    'POST /message/promote?publish_id=a',
+    'POST /message/replace?publish_id=a',
+  ]) {
+    const body = line.includes('replace') ? { body: 'y' } : undefined
+    const reply = await send(node!, `${line}&topic=plain&if_standalone=true`, body)
+    assert.deepEqual([reply.status, reply['message']], [409, 'NOT_STANDALONE'], line)
+  }
+  const found = await clientOf(cluster, 'plain')('GET /message?publish_id=a')
+  assert.equal(found.channels[0]!.state, 'deferred')
+})
+
+test("only the leader of its id's partition is asked about a pending message", async (t) => {
+  const cluster = await start()
+  const [node] = cluster.nodes
+  for (const id of IDS) await publish(node!, `topic=parts&id=${id}&defer=30m`)
+  const sent = t.mock.method(node!.process.coordinator.routes, 'send').mock
+  const ask = async (line: string): Promise<[number, unknown, number]> => {
+    sent.resetCalls()
+    const reply = await send(node!, `${line}&topic=parts&cluster=true`)
+    return [reply.status, reply['node'], sent.callCount()]
+  }
+  for (const id of IDS) {
+    const found = await ask(`GET /message?publish_id=${id}`)
+    assert.deepEqual(found, [200, found[1], found[1] === node!.process.name ? 0 : 1])
+    assert.deepEqual(await ask(`POST /message/promote?publish_id=${id}`), found)
+    assert.deepEqual(await ask(`POST /message/cancel?publish_id=${id}`), found)
+    // Any other answer takes both other nodes, each once.
+    assert.equal((await ask(`GET /message?publish_id=${id}`))[2], 2)
+    assert.deepEqual(await ask(`GET /message?publish_id=no-${id}`), [404, undefined, 2])
+  }
+})

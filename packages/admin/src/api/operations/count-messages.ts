@@ -19,7 +19,7 @@ export async function countMessages(
   topic: string,
   channel: string,
 ): Promise<AdminResult & MessageCounts> {
-  const ask = operation.transport.scope === 'cluster' ? askCluster : askEachNode
+  const ask = operation.transport.scope === undefined ? askEachNode : askOneNode
   const { kind, gaps, total } = await count(await ask(operation, topic, channel))
   if (kind === 'unknown') {
     const message = `cannot count the messages of ${topic}/${channel}: ${gaps.join('; ')}`
@@ -30,7 +30,7 @@ export async function countMessages(
   return { ...result, waiting, deferred, inFlight, dead, ...recordCounts(records) }
 }
 
-async function askCluster(
+async function askOneNode(
   operation: Operation,
   topic: string,
   channel: string,
@@ -38,8 +38,10 @@ async function askCluster(
   const members = new HttpMembers(operation, await operation.topicNodes(topic), CHECKED_BY_NSQD)
   const answers = await members.ask('GET /channel/counts', { topic, channel })
   operation.expectTarget(answers.replies, topic, channel)
-  if (answers.replies.length === 0) throw incomplete(operation.result([]))
-  return answers
+  if (answers.replies.length > 0) return answers
+  if (operation.transport.scope === 'cluster') throw incomplete(operation.result([]))
+  // As node by node, the result names the node that has failed.
+  return { replies: [], gaps: () => Promise.resolve([]) }
 }
 
 /**

@@ -1,4 +1,4 @@
-// Runs an HTTP route on another node, through NATS. The sender has checked the caller's permission.
+// Runs an HTTP route on another node, through NATS or the direct connection. The sender has checked the caller's permission.
 //
 // response to `route`      => id(uint32) size(uint32) first piece of the answer
 // request `route_piece`    => id(uint32) offset(uint32)
@@ -23,6 +23,8 @@ const MAX_KEPT_BYTES = 256 * 1024 * 1024
 const KEPT_MS = 30_000
 /** Requests in flight to one node. They must leave most of its slots to forwarded publishes. */
 const MAX_IN_FLIGHT = 256
+/** The routes that take the direct connection. The others may scan a log for seconds. */
+const QUICK = /^\/message(?:\/cancel|\/promote)?\?/
 
 const OWNER = json.object<KnownOwner>({
   streamName: ['streamName', json.string],
@@ -105,7 +107,15 @@ export class RouteCalls {
     const endMs = clock.now() + timeoutMs
     const request = async (method: 'route' | 'route_piece', body: Buffer): Promise<Buffer> => {
       if (endMs - clock.now() < 1) throw new Error('timeout')
-      return requests.send(node, method, 0, body, endMs - clock.now(), isHeard)
+      return requests.send(
+        node,
+        method,
+        0,
+        body,
+        endMs - clock.now(),
+        isHeard,
+        QUICK.test(call.url),
+      )
     }
     const pieces: Buffer[] = []
     this.#count(node, 1)

@@ -1,6 +1,7 @@
 // Hot: chooses the partition of every message.
 
 import {
+  idFormsOf,
   IntentReader,
   type NamedMessage,
   Partitioner,
@@ -71,6 +72,7 @@ export class Router implements TopicRouter, Routes {
   readonly #probers: Forwarder[] = []
   /** Set if messages with one id can belong to different partitions, because they are routed by key. */
   readonly #sharedIds: SharedIds | undefined
+  readonly #isRoutedById: boolean
   #lastUnkeyed = 0
 
   constructor(entry: TopicEntry, layout: Layout, host: RouterHost) {
@@ -90,6 +92,7 @@ export class Router implements TopicRouter, Routes {
       this.#partitioner.onMixedNumbers = () =>
         host.warn(entry.name, `${setting}=${source} ${MIXED_NUMBERS}`)
     }
+    this.#isRoutedById = orderBy === 'off' && dedupeBy !== 'off'
     this.#pause = resize && `topic ${entry.name} is changing to ${resize.count} partitions; retry`
     this.#pause ??= unfinishedRestore(entry)
     this.#shards = allPartitions(layout).map(({ shard }) => shard)
@@ -161,6 +164,17 @@ export class Router implements TopicRouter, Routes {
       if (!probers.includes(prober)) probers.push(prober)
     }
     return probers
+  }
+
+  /**
+   * The shards to which a message with this publish id is sent: two if the id may also be a number.
+   * Undefined if others may have a pending one too, because of its key or an earlier layout.
+   */
+  shardsOfId(publishId: string): number[] | undefined {
+    if (!this.#isRoutedById || this.#probed.length > 0 || this.#moved.length > 0) return undefined
+    return idFormsOf(publishId).map(
+      (id) => this.#routes[this.#partitioner.partitionOfValue(id, 0, id.length)]!.shard,
+    )
   }
 
   targetFor(channel: ChannelName | undefined, isReturn?: boolean): Buffer {

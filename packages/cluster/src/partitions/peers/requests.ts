@@ -5,8 +5,8 @@
 //
 // A body that exceeds NATS's payload limit is sent in fragments through one slot (see retransmission.ts). The receiver acts on the last one.
 //
-// The first copy of a request in `DIRECT_METHODS` takes the direct connection if there is
-// one. Retransmissions always go through NATS.
+// The first copy of a request in `DIRECT_METHODS`, or of one that asks for it, takes the direct connection if
+// there is one. Retransmissions always go through NATS.
 
 import type { Clock } from '@tsq/broker'
 
@@ -125,6 +125,7 @@ export class Requests {
 
   /**
    * @param isWanted ends retransmissions by returning false.
+   * @param isDirect only for a request that is answered quickly. While one waits, publishes avoid the direct connection.
    * @throws like a {@link Handler}.
    */
   async send(
@@ -134,6 +135,7 @@ export class Requests {
     body: Buffer,
     timeoutMs: number,
     isWanted: () => boolean = () => true,
+    isDirect = DIRECT_METHODS.has(METHOD[method]),
   ): Promise<Buffer> {
     if (node === this.#ownId) {
       const response = this.#handlers.get(METHOD[method])!(shard, body)
@@ -152,7 +154,7 @@ export class Requests {
         header[3] = (at > 0 ? CONTINUES : 0) | (hasMore ? HAS_MORE : 0)
         header.writeDoubleBE(++this.#lastNumber, NUMBER_OFFSET)
         const fragment = Buffer.concat([header, body.subarray(at, at + this.fragmentBytes)])
-        const response = this.#request(node, fragment, timeoutMs, isWanted)
+        const response = this.#request(node, fragment, timeoutMs, isWanted, isDirect)
         if (!hasMore) return await response
         await response.catch((cause: unknown) => {
           throw new NotDelivered((cause as Error).message, { cause })
@@ -168,10 +170,11 @@ export class Requests {
     request: Buffer,
     timeoutMs: number,
     isWanted: () => boolean,
+    isDirect: boolean,
   ): Promise<Buffer> {
     const { clock, signal } = this.#context
     const isPublish = request[1] === METHOD.publish
-    let direct = DIRECT_METHODS.has(request[1]!) ? this.#context.direct : undefined
+    let direct = isDirect ? this.#context.direct : undefined
     const transmit = (leftMs: number): Promise<Buffer> => {
       const sent = direct?.request(node, request, request[1] === METHOD.ping)
       direct = undefined

@@ -18,6 +18,7 @@ export function messageRoute(host: MessageHost): Route {
   return {
     method: 'GET',
     path: '/message',
+    quiet: true,
     handle: async (request) => {
       const topic = topicOf(host, params.topic(request))
       const publishId = params.publish_id(request)

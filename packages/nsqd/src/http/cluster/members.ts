@@ -4,6 +4,7 @@
 
 import { heldThroughout, type Holdings, type NoAnswer, type RouteCall } from '@tsq/cluster'
 import { callRoute, HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+import type { TopicName } from '@tsq/protocol'
 
 import type { HttpHost } from '../host.ts'
 import { onBehalfOf } from '../middleware/require-auth.ts'
@@ -27,11 +28,20 @@ export interface Member {
   run(call: RouteCall): Promise<Answer | NoAnswer>
 }
 
+/** Where a pending message with a publish id is, if there is one. */
+export interface Home {
+  readonly shards: readonly number[]
+  /** The HTTP addresses of their leaders, as last announced. */
+  readonly nodes: readonly string[]
+}
+
 export interface Members {
   readonly self: Member
   readonly isReplicated: boolean
   /** In the same order on every node. @throws {HttpError} 503 if they cannot be asked. */
   all(): readonly Member[]
+  /** Undefined unless the id alone tells the partition. */
+  homeOf(publishId: string): Home | undefined
   /** Says which nodes outside {@link all} may have the topic, or which exist if none is given. */
   outsiders(topic: string | undefined): Promise<string[]>
 }
@@ -49,13 +59,7 @@ export function joinMembers(
 
   /** @param caller undefined for a request from another node, which hides what its caller may not see. */
   function runHere({ method, url, body }: RouteCall, caller?: HttpRequest): Promise<Answer> {
-    const forCaller =
-      caller &&
-      routes.map((route): Route => ({
-        ...route,
-        handle: (request) => route.handle(onBehalfOf(caller, request)),
-      }))
-    return callRoute(forCaller ?? routes, method, url, body)
+    return callRoute(routes, method, url, body, caller && ((own) => onBehalfOf(caller, own)))
   }
 
   async function answer(call: RouteCall, caller?: HttpRequest): Promise<Required<Answer>> {
@@ -75,6 +79,13 @@ export function joinMembers(
       node: address,
       run: (call) => coordinator.routes.send(id, call, call.method === 'GET' ? READ_MS : CHANGE_MS),
     }))
+  }
+
+  function homeOf(topic: string | undefined, publishId: string): Home | undefined {
+    const coordinator = replication?.coordinator
+    const shards = coordinator?.routing.routers.get(topic as TopicName)?.shardsOfId(publishId)
+    const nodes = shards?.flatMap((shard) => coordinator!.peers.leaderOf(shard)?.node.address ?? [])
+    return shards && { shards, nodes: nodes! }
   }
 
   async function outsiders(topic: string | undefined): Promise<string[]> {
@@ -97,11 +108,13 @@ export function joinMembers(
       node: host.addresses.http,
       run: (call: RouteCall) => (isReplicated ? answer : runHere)(call, caller),
     }
-    if (!isReplicated) return { self, isReplicated, all: () => [self], outsiders }
+    if (!isReplicated)
+      return { self, isReplicated, all: () => [self], homeOf: () => undefined, outsiders }
     return {
       self,
       isReplicated,
       all: () => [self, ...others()].toSorted((a, b) => (a.node < b.node ? -1 : 1)),
+      homeOf: (publishId) => homeOf(topic, publishId),
       outsiders: () => Promise.resolve(replication.coordinator === undefined ? [NO_NATS] : []),
     }
   }

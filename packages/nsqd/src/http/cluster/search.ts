@@ -1,12 +1,20 @@
 // Lets the calls of `@tsq/admin/search` ask the members, and turns their verdict into a response.
 
-import type * as search from '@tsq/admin/search'
+import * as search from '@tsq/admin/search'
 
-import type { Answers, Found, Inquiry, Marks } from './inquiry.ts'
+import type { Answers, Found, Inquiry, Marks, Outcome } from './inquiry.ts'
 
 /** A response whose message headers are still JSON text. */
 interface RawBody {
   readonly headers?: string | undefined
+}
+
+/** For each route, whether a response is about a pending message. */
+const IS_PENDING: { readonly [R in keyof search.Bodies]: (body: search.Bodies[R]) => boolean } = {
+  'GET /message': search.isPending,
+  'POST /message/cancel': search.wasWaiting,
+  'POST /message/promote': ({ promoted }) => promoted.length > 0,
+  'GET /channel/counts': () => false,
 }
 
 /** Serves one call. */
@@ -28,16 +36,40 @@ export class Search implements search.Members {
     params: search.Params,
     nodes?: readonly string[],
   ): Promise<search.Answers<search.Bodies[R]>> {
-    const inquiry = this.#inquiry
-    const members = inquiry.members.all().filter(({ node }) => nodes?.includes(node) ?? true)
-    const outcomes = await Promise.all(members.map((one) => inquiry.ask(one, { route, params })))
-    const answers = await inquiry.judge<RawBody>(outcomes)
+    const answers = await this.#gather(route, params, nodes)
     this.#first ??= answers
     const replies = answers.found.map(({ node, body }) => {
       const headers: unknown = body.headers && JSON.parse(body.headers)
       return { node, body: { ...body, headers } as search.Bodies[R] }
     })
     return { replies, gaps: () => Promise.resolve(answers.marks.missing ?? []) }
+  }
+
+  /**
+   * Asks the leader of a publish id's partition first. A pending message there is the only one, so no
+   * other node is needed. Anything else takes all nodes: an ended message may be in a partition of an
+   * earlier layout, which the catalog no longer knows.
+   */
+  async #gather(
+    route: keyof search.Bodies,
+    params: search.Params,
+    nodes: readonly string[] | undefined,
+  ): Promise<Answers<RawBody>> {
+    const inquiry = this.#inquiry
+    const members = inquiry.members.all().filter(({ node }) => nodes?.includes(node) ?? true)
+    const publishId = nodes === undefined ? params['publish_id'] : undefined
+    const home = publishId === undefined ? undefined : inquiry.members.homeOf(publishId)
+    const leaders = members.filter(({ node }) => home?.nodes.includes(node))
+    const first = await Promise.all(leaders.map((one) => inquiry.ask(one, { route, params })))
+    if (first.length > 0) {
+      const answers = await inquiry.judge<RawBody>(first.map((one) => within(home!.shards, one)))
+      const bodies = answers.bodies as never[]
+      if (answers.isComplete && bodies.some(IS_PENDING[route])) return answers
+    }
+    const all = members.map(
+      async (one) => first[leaders.indexOf(one)] ?? inquiry.ask(one, { route, params }),
+    )
+    return inquiry.judge(await Promise.all(all))
   }
 
   get marks(): Marks {
@@ -50,5 +82,15 @@ export class Search implements search.Members {
     if (kind === 'unknown') throw answers.incomplete()
     if (kind === 'absent') throw answers.notFound()
     return answers.found.find(({ node }) => node === replies[0]!.node)!
+  }
+}
+
+/** The outcome of a request that concerns only these shards. Logs outside the partitions still count. */
+function within(shards: readonly number[], outcome: Outcome): Outcome {
+  const { answer } = outcome
+  if ('reason' in answer) return outcome
+  return {
+    ...outcome,
+    answer: { ...answer, holdings: { ...answer.holdings!, neededShards: shards } },
   }
 }

@@ -12,6 +12,7 @@ export function countsRoute(host: AdminHost): Route {
   return {
     method: 'GET',
     path: '/channel/counts',
+    quiet: true,
     handle: async (request): Promise<ResponseBody<'Counts'>> => {
       const topicName = params.topic(request)
       const name = params.channel(request)

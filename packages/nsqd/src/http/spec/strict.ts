@@ -31,13 +31,28 @@ export function inputOf(route: Route): RouteInput {
 export function strict(route: Route): Route {
   const endpoint = endpointOf(route)
   if (endpoint.refuses === undefined) return route
+  const known = new Set(Object.keys({ ...endpoint.required, ...endpoint.optional }))
   return {
     ...route,
     handle: (request) => {
-      checkParameters(request, endpoint)
+      if (!isPlainlyValid(request, endpoint, known)) checkParameters(request, endpoint)
       return route.handle(request)
     },
   }
+}
+
+/** Most requests have only known parameters, each once, and no body in which others could be. */
+function isPlainlyValid(
+  request: HttpRequest,
+  { required, body }: Endpoint,
+  known: Set<string>,
+): boolean {
+  if (body === undefined && request.body.length > 0) return false
+  // A route without a topic does not refuse a malformed query here.
+  if (required?.['topic'] === undefined) return false
+  const { query } = request
+  for (const name of query.names()) if (!known.has(name)) return false
+  return query.conflicting === undefined
 }
 
 function checkParameters(

@@ -224,6 +224,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'keep_finished',
       'filter',
       'own_run_time',
+      'if_standalone',
       'receive',
       'unregister',
       'cluster',

@@ -67,6 +67,7 @@ const VALUES: Record<string, string> = {
   existing: '',
   queue: 'false',
   if_id: '0'.repeat(16),
+  if_standalone: 'true',
 }
 /** `opt` is part of the path, and the other routes are nsqlookupd's own. */
 const NOT_FROM_THE_TABLE = ['/config/:opt', '/lookup', '/channels', '/departed']
