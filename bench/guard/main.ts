@@ -11,6 +11,7 @@ import { buildClone, cloneCommit, resolveCommit } from '@tsq/testing/checkout'
 import { bundled, ROOT } from '../bundle.ts'
 import { UsageError } from '../command-line.ts'
 import { killRunningNsqds } from '../nsqd.ts'
+import { CALLS_OF_QUEUE } from './calls.ts'
 import { compare, type Comparison, LIMIT, type Side } from './compare.ts'
 import { HTTP } from './http.ts'
 import { MANY_TOPICS } from './many-topics.ts'
@@ -25,6 +26,7 @@ const WORKLOADS = [
   ...HTTP,
   QUEUE_ADD_BULK,
   ...ORDERED_ADDS,
+  ...CALLS_OF_QUEUE,
   PARTITIONED,
   ONE_ADDRESS,
   ...ORDINARY,

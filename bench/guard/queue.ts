@@ -17,7 +17,7 @@ const TEXT = 'x'.repeat(75)
 const KEYS = 500
 const WARM_UP_RUNS = 2
 
-async function libraryOf(nsqd: string): Promise<typeof Tsq> {
+export async function libraryOf(nsqd: string): Promise<typeof Tsq> {
   return (await import(pathToFileURL(path.resolve(path.dirname(nsqd), LIBRARY)).href)) as typeof Tsq
 }
 

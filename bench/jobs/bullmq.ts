@@ -27,22 +27,40 @@ interface BullMq {
   ) => { close(): Promise<void> }
 }
 
-export async function startBullMq(sync: Sync, keepsRecords = false): Promise<JobQueue> {
-  const { exports, version } = loadPeer('bullmq')
-  const { Queue, Worker } = exports as BullMq
+interface Redis extends AsyncDisposable {
+  readonly label: string
+  readonly connection: { readonly host: string; readonly port: number }
+}
+
+export async function startRedis(sync: Sync): Promise<Redis> {
   const redis = /v=(\S+)/.exec(execFileSync('redis-server', ['--version']).toString())?.[1]
   const folder = new TempFolder('redis')
   const connection = { host: '127.0.0.1', port: await findFreePort() }
   const where = ['--bind', connection.host, '--port', String(connection.port), '--dir', folder.path]
   const files = ['--save', '', '--appendonly', 'yes', '--appendfsync', APPEND_FSYNC[sync]]
   const server = await Server.start(['redis-server', ...where, ...files], connection.port)
+  return {
+    label: `Redis ${redis}, appendfsync ${APPEND_FSYNC[sync]}`,
+    connection,
+    [Symbol.asyncDispose]: async () => {
+      await server.kill()
+      folder[Symbol.dispose]()
+    },
+  }
+}
+
+export async function startBullMq(sync: Sync, keepsRecords = false): Promise<JobQueue> {
+  const { exports, version } = loadPeer('bullmq')
+  const { Queue, Worker } = exports as BullMq
+  const redis = await startRedis(sync)
+  const { connection } = redis
   const queue = new Queue(QUEUE, {
     connection,
     defaultJobOptions: { removeOnComplete: !keepsRecords },
   })
   await queue.waitUntilReady()
   return {
-    label: `BullMQ ${version}${keepsRecords ? ' with records' : ''}, Redis ${redis}, appendfsync ${APPEND_FSYNC[sync]}`,
+    label: `BullMQ ${version}${keepsRecords ? ' with records' : ''}, ${redis.label}`,
     add: (job) => queue.add('job', job),
     addBulk: (jobs) => queue.addBulk(jobs.map((data) => ({ name: 'job', data }))),
     work: (handler) => {
@@ -53,8 +71,7 @@ export async function startBullMq(sync: Sync, keepsRecords = false): Promise<Job
     isEmpty: async () => (await queue.getJobCountByTypes('waiting', 'active')) === 0,
     [Symbol.asyncDispose]: async () => {
       await queue.close()
-      await server.kill()
-      folder[Symbol.dispose]()
+      await redis[Symbol.asyncDispose]()
     },
   }
 }
