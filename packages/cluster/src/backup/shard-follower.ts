@@ -71,7 +71,8 @@ export class ShardFollower {
     const owner = await persistently(this.#context, `read shard ${this.shard}`, () =>
       lastOwnerOf(this.#context.transport.shards, String(this.shard)),
     )
-    if ((owner?.ownerRecord.format ?? 0) <= FORMAT) return
+    // A damaged record says nothing of the format, and a backup is what such a shard needs most.
+    if (owner === 'none' || owner === 'damaged' || owner.ownerRecord.format <= FORMAT) return
     throw new BackupError(`shard ${this.shard} needs a newer tsq`)
   }
 

@@ -176,7 +176,7 @@ async function takeOver(
   const { clock, transport } = context
   const streamName = String(shard)
   const before = await lastOwnerOf(transport.shards, streamName)
-  const former = nodes.leaderOf(shard, before?.term ?? -1)
+  const former = nodes.leaderOf(shard, typeof before === 'string' ? -1 : before.term)
   if (former !== undefined) {
     await nodes.hint(former, 'release', shard, Buffer.alloc(0), RELEASE_GRACE_MS + CHECKPOINT_MS)
   }
@@ -185,7 +185,9 @@ async function takeOver(
   if (view === undefined)
     throw new BackupError(`the stream of shard ${shard} was deleted meanwhile`)
   if (!view.hasLeader) throw new Error('its stream has no leader')
-  const owner = await lastOwnerOf(transport.shards, streamName)
+  const found = await lastOwnerOf(transport.shards, streamName)
+  if (found === 'damaged') throw new Error('its latest leader record is damaged')
+  const owner = found === 'none' ? undefined : found
   if (owner === undefined && view.last > 0) throw new Error('its stream has no leader record')
   const request = { streamName, last: view.last, term: (owner?.term ?? 0) + 1 }
   const history = historyAfter({

@@ -14,7 +14,7 @@ export async function seizeStream(
   last: number,
 ): Promise<boolean> {
   const owner = await lastOwnerOf(replicaStreams, streamName)
-  if (owner === undefined) throw new Error(`replica stream ${streamName} has no owner`)
+  if (typeof owner === 'string') throw new Error(`replica stream ${streamName} has no owner`)
   const ownerRecord = { ...owner.ownerRecord, key: seededBytes(8).toString('hex') }
   const clock = new SystemClock()
   const { signal } = new AbortController()

@@ -18,7 +18,7 @@ import { ENTRY } from '../record/record.ts'
 import { pause, retryForever } from '../retry.ts'
 import { StreamLost } from '../stream/fenced-appender.ts'
 import { REPLICAS, type StreamView } from '../stream/replica-streams.ts'
-import { lastOwnerRecordOf, ownerOf } from '../term/owners.ts'
+import { lastOwnerOf } from '../term/owners.ts'
 import { StreamRestore } from '../term/stream-restore.ts'
 import { type AdoptedStream as AdoptedView, messagesLeft } from '../stats.ts'
 
@@ -262,10 +262,9 @@ export class AdoptedStream implements AdoptedView {
   async #checkStillOwned(): Promise<void> {
     if (this.#termNumber === undefined) return
     const { signal } = this.#stopping
-    const stored = await lastOwnerRecordOf(this.#context.replicaStreams, this.streamName)
-    if (stored === undefined) return
-    const owner = ownerOf(stored)
-    if (owner === undefined) {
+    const owner = await lastOwnerOf(this.#context.replicaStreams, this.streamName)
+    if (owner === 'none') return
+    if (owner === 'damaged') {
       // A write is fenced, so the next check finds this node's record only if the stream is still its own.
       // While writes are overdue, each attempt would only queue another record.
       const { writer } = this.#term!

@@ -67,6 +67,8 @@ export class Adoptions implements UnlistedStreamsHost {
   readonly #silent = new Map<string, Silent>()
   /** Streams that this node failed to restore. */
   readonly #unreadable = new Set<string>()
+  /** The streams whose damaged owner record has been logged. */
+  readonly #reportedOwners = new Set<string>()
   /** Streams with a claim in progress. */
   readonly #taking = new Set<string>()
   readonly #own: PrimaryStream
@@ -264,7 +266,7 @@ export class Adoptions implements UnlistedStreamsHost {
         ? undefined
         : await this.#response(lastOwnerOf(this.#context.replicaStreams, streamName))
       if (
-        owner !== undefined &&
+        typeof owner === 'object' &&
         !owner.ownerRecord.isRetired &&
         this.#own.hasKey(owner.ownerRecord.key)
       ) {
@@ -297,7 +299,8 @@ export class Adoptions implements UnlistedStreamsHost {
     const now = this.#context.clock.now()
     const known = this.#silent.get(streamName)
     const owner = known?.owner ?? (await lastOwnerOf(this.#context.replicaStreams, streamName))
-    if (owner === undefined) {
+    if (owner === 'damaged') return this.#reportDamagedOwner(streamName)
+    if (owner === 'none') {
       if (view.last === 0 && quiet.leftMs === 0) await this.#removeEmpty(streamName)
       return
     }
@@ -309,6 +312,16 @@ export class Adoptions implements UnlistedStreamsHost {
     this.#silent.set(streamName, { streamName, from, bytes, ...plan, sinceMs, owner })
     if (why !== known?.why) this.#log(view, owner, why)
     if (why === 'due') await this.#takeInTurn(view, owner)
+  }
+
+  /** Without that record, neither the stream's term nor its format is known, so it cannot be claimed. */
+  #reportDamagedOwner(streamName: string): void {
+    if (this.#reportedOwners.has(streamName)) return
+    this.#reportedOwners.add(streamName)
+    this.#context.logger.error(
+      `cannot adopt replica stream ${streamName}: its latest owner record is damaged. Its node has the messages too: start that, and then delete the stream in NATS`,
+      { about: 'cluster' },
+    )
   }
 
   async #takeInTurn(view: StreamView, owner: LastOwner): Promise<void> {

@@ -53,8 +53,10 @@ export class KnownOwners {
   }
 
   async #read(streamName: string): Promise<void> {
-    const record = (await lastOwnerOf(this.#replicaStreams, streamName))?.ownerRecord
-    if (record === undefined) return
+    const owner = await lastOwnerOf(this.#replicaStreams, streamName)
+    // The stream keeps its last known owner, or else stays among the possible ones.
+    if (owner === 'none' || owner === 'damaged') return
+    const record = owner.ownerRecord
     // A node that has drained lets others adopt its stream without a wait.
     const isDone = record.isRetired === true || record.waitMs === 0
     this.#owners.delete(streamName)

@@ -42,8 +42,12 @@ export async function isOwnerRunning(
     first ??= view.last
     if (view.last - first >= RECORDS_OF_A_LIVE_OWNER) {
       // It may have been adopted, or shut down, in the meantime.
-      const now = (await lastOwnerOf(replicaStreams, streamName))?.ownerRecord
-      return now?.key === owner.key && now.waitMs === undefined
+      const now = await lastOwnerOf(replicaStreams, streamName)
+      if (now === 'damaged')
+        throw new Error(`replica stream ${streamName} is in use, and its owner record is damaged`)
+      return (
+        now !== 'none' && now.ownerRecord.key === owner.key && now.ownerRecord.waitMs === undefined
+      )
     }
     await pause(clock, POLL_MS, signal)
   }
@@ -58,10 +62,11 @@ export async function checkNodeId(
   const checked = new Set<string>()
   for (const { streamName, hasLeader } of await context.replicaStreams.list()) {
     // No stream can be created until all have a leader, and this check is repeated with each attempt.
-    const owner = hasLeader
-      ? (await lastOwnerOf(context.replicaStreams, streamName))?.ownerRecord
-      : undefined
-    if (owner?.nodeId !== nodeId || checked.has(owner.key)) continue
+    const found = hasLeader ? await lastOwnerOf(context.replicaStreams, streamName) : 'none'
+    // One damaged record must not keep every node from starting.
+    if (found === 'none' || found === 'damaged') continue
+    const owner = found.ownerRecord
+    if (owner.nodeId !== nodeId || checked.has(owner.key)) continue
     checked.add(owner.key)
     if (!(await isOwnerRunning(context, streamName, owner, signal))) continue
     throw new StartupError(

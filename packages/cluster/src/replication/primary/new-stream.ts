@@ -148,7 +148,9 @@ export async function discardOnceSynced(
 async function discard(primary: PrimaryContext, streamName: string, key: string): Promise<void> {
   const { replicaStreams } = primary.streams
   const owner = await lastOwnerOf(replicaStreams, streamName)
-  if (owner === undefined || owner.ownerRecord.key === key) await replicaStreams.delete(streamName)
+  // Its owner may be an adopter, and no node adopts a stream in that state.
+  if (owner === 'damaged') return
+  if (owner === 'none' || owner.ownerRecord.key === key) await replicaStreams.delete(streamName)
 }
 
 function randomName(): string {

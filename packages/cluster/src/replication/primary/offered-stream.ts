@@ -26,7 +26,7 @@ export async function prepareOfferedStream(
     if (view.nodeId !== nodeId || !view.hasLeader || settled.includes(streamName)) continue
     // The owner is read after `last`, so the claim fails if the offer has been withdrawn since.
     const owner = await lastOwnerOf(replicaStreams, streamName)
-    if (owner?.ownerRecord.isOffered !== true) continue
+    if (owner === 'none' || owner === 'damaged' || owner.ownerRecord.isOffered !== true) continue
     // No purge of the adopter goes further. One that arrived late would otherwise look like damage.
     await replicaStreams.purge(streamName, owner.number)
     return { streamName, last, term: owner.term + 1, offer: owner.ownerRecord }

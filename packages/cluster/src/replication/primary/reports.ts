@@ -1,4 +1,5 @@
 import type { StreamContext } from '../term/stream-term.ts'
+import type { StreamDamage } from './startup-plan.ts'
 
 /** Logs and counts each problem once. Opening a stream is retried every second, and each attempt finds the same ones. */
 export class Reports {
@@ -19,7 +20,7 @@ export class Reports {
     if (this.#isFirstReport(line[0])) this.#context.logger[level](...line)
   }
 
-  damage(streamName: string, what: 'is gone' | 'has lost records'): void {
+  damage(streamName: string, what: StreamDamage): void {
     const text = `replica stream ${streamName} ${what}; starting a new stream from the local log`
     this.logOnce('error', text, { about: 'loss' })
   }

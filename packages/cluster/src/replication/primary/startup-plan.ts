@@ -9,12 +9,14 @@ export interface StartupFacts {
   readonly saved: SavedState | undefined
   /** Undefined if NATS has no such stream. Otherwise the stream has a NATS leader. */
   readonly view: StreamView | undefined
-  readonly owner: LastOwner | undefined
+  readonly owner: LastOwner | 'none' | 'damaged'
   /** Whether the stream is still being written under this data path's key. */
   readonly isOwnerRunning: boolean
   /** Whether an adopter has delivered the stream and deleted it. */
   readonly isSettled: boolean
 }
+
+export type StreamDamage = 'is gone' | 'has lost records' | 'has a damaged owner record'
 
 export type StartupPlan =
   /** Start the first stream of this data path. */
@@ -23,11 +25,11 @@ export type StartupPlan =
   | { readonly action: 'refuse'; readonly node: string }
   /** Discard the local messages that the stream held, and start a new stream with the others. */
   | { readonly action: 'leave'; readonly saved: SavedState; readonly reason: string }
-  /** Start a new stream with all local messages. The old one is deleted, if it exists, once the new one has them. */
+  /** Start a new stream with all local messages. An old one that has lost records is deleted once the new one has them. */
   | {
       readonly action: 'replace'
       readonly saved: SavedState
-      readonly reason: 'is gone' | 'has lost records'
+      readonly reason: StreamDamage
     }
   /** Claim the stream for the next term. Reading it may still show that it has diverged or lost records. */
   | {
@@ -40,10 +42,13 @@ export type StartupPlan =
 export function planStartup(facts: StartupFacts): StartupPlan {
   const { saved, view, owner } = facts
   if (saved === undefined) return { action: 'create' }
-  if (view === undefined || owner === undefined) {
-    return facts.isSettled
-      ? { action: 'leave', saved, reason: 'was delivered by another node' }
-      : { action: 'replace', saved, reason: 'is gone' }
+  if (view === undefined || owner === 'none' || owner === 'damaged') {
+    if (facts.isSettled) return { action: 'leave', saved, reason: 'was delivered by another node' }
+    return {
+      action: 'replace',
+      saved,
+      reason: owner === 'damaged' ? 'has a damaged owner record' : 'is gone',
+    }
   }
   const { key, node } = owner.ownerRecord
   if (key !== saved.key) return { action: 'leave', saved, reason: `was taken over by ${node}` }

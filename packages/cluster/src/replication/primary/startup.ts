@@ -37,7 +37,8 @@ export class Startup {
     const primary = this.#primary
     const { replicaStreams, files } = primary.streams
     const facts = await this.#gatherFacts()
-    const { saved, owner } = facts
+    const { saved } = facts
+    const owner = typeof facts.owner === 'string' ? undefined : facts.owner
     this.followedEnd = followedEnds(saved, owner, primary.isContinuous(saved?.streamName ?? ''))
     const plan = planStartup(facts)
     switch (plan.action) {
@@ -75,7 +76,7 @@ export class Startup {
         primary.reports.countLoss(streamName)
         primary.records.replaces = streamName
         await beginStream(primary)
-        if (plan.reason !== 'is gone') void discardOnceSynced(primary, streamName, key)
+        if (plan.reason === 'has lost records') void discardOnceSynced(primary, streamName, key)
         return
       }
       case 'resume':
@@ -94,9 +95,10 @@ export class Startup {
     )
     if (view?.hasLeader === false)
       throw new Error(`stream TSQ_${view.streamName} has no leader yet`)
-    const owner = view && (await lastOwnerOf(replicaStreams, view.streamName))
-    const facts = { saved, view, owner, isOwnerRunning: false, isSettled: false }
-    if (saved !== undefined && owner?.ownerRecord.key === saved.key) {
+    const owner = view === undefined ? 'none' : await lastOwnerOf(replicaStreams, view.streamName)
+    const known = { saved, view, owner } as const
+    const facts = { ...known, isOwnerRunning: false, isSettled: false }
+    if (saved !== undefined && typeof owner !== 'string' && owner.ownerRecord.key === saved.key) {
       const { streamName } = saved
       facts.isOwnerRunning = await isOwnerRunning(
         context,
@@ -106,7 +108,7 @@ export class Startup {
       )
     } else {
       await checkNodeId(context, primary.node.nodeId, primary.signal)
-      if (saved !== undefined && owner === undefined)
+      if (saved !== undefined && typeof owner === 'string')
         facts.isSettled = await isSettled(primary.streams.replicaStreams, saved.streamName)
     }
     return facts

@@ -17,23 +17,19 @@ export interface StreamOwner extends LastOwner {
   readonly streamName: string
 }
 
-/** The last owner of a stream; undefined if it never had one, has been deleted, or that record is unreadable. */
+/**
+ * The last owner of a stream. It is `none` if the stream never had one or has been deleted. It is
+ * `damaged` if there is a record that cannot be read: the stream has an owner, which may be any node.
+ */
 export async function lastOwnerOf(
   replicaStreams: ReplicaStreams,
   streamName: string,
-): Promise<LastOwner | undefined> {
-  return ownerOf(await lastOwnerRecordOf(replicaStreams, streamName))
-}
-
-/** Undefined if the stream never had an owner or has been deleted. */
-export function lastOwnerRecordOf(
-  replicaStreams: ReplicaStreams,
-  streamName: string,
-): Promise<StoredRecord | undefined> {
-  return replicaStreams.lastOwner(streamName).catch((error: unknown) => {
+): Promise<LastOwner | 'none' | 'damaged'> {
+  const stored = await replicaStreams.lastOwner(streamName).catch((error: unknown) => {
     if (error instanceof StreamGone) return undefined
     throw error
   })
+  return stored === undefined ? 'none' : (ownerOf(stored) ?? 'damaged')
 }
 
 /** Undefined unless this is an intact owner record. */
@@ -48,6 +44,8 @@ export function ownerOf(stored: StoredRecord | undefined): LastOwner | undefined
 /**
  * The last owner of every stream. A stream's inherited state moves to another stream before it is deleted, so the scan restarts
  * if a stream disappears meanwhile.
+ *
+ * It leaves out a stream whose owner record is damaged, because that would otherwise keep every node from starting.
  */
 export async function allOwners(replicaStreams: ReplicaStreams): Promise<StreamOwner[]> {
   let names = await ledStreams(replicaStreams)
@@ -55,7 +53,7 @@ export async function allOwners(replicaStreams: ReplicaStreams): Promise<StreamO
     const owners: StreamOwner[] = []
     for (const streamName of names) {
       const owner = await lastOwnerOf(replicaStreams, streamName)
-      if (owner !== undefined) owners.push({ ...owner, streamName })
+      if (owner !== 'none' && owner !== 'damaged') owners.push({ ...owner, streamName })
     }
     const now = await ledStreams(replicaStreams)
     if (names.every((streamName) => now.includes(streamName))) return owners

@@ -233,3 +233,22 @@ test('a stream in a newer format is left intact for a newer node', async () => {
   assert.equal(second.replication.silent[0]?.why, 'needs a newer tsq')
   assert.equal(stored.last, before)
 })
+
+test('a stream with a damaged owner record is reported once and kept, and its node starts', async () => {
+  const { replicaStreams, first, second } = await twoNodes()
+  const name = first.replication.streamName!
+  first.link.isCut = true
+  const { number, record } = (await replicaStreams.lastOwner(name))!
+  const lastOwner = replicaStreams.lastOwner.bind(replicaStreams)
+  replicaStreams.lastOwner = async (streamName) =>
+    streamName === name ? { number, record: Buffer.alloc(record.length) } : lastOwner(streamName)
+  await pass([second], 2 * ADOPTED_MS)
+  assert.equal(second.notes.filter((one) => one.includes('owner record is damaged')).length, 1)
+  const back = first.afterKill()
+  await pass([back, second], 10_000)
+  assert.match(back.notes.join('\n'), /has a damaged owner record; starting a new stream/)
+  const reader = back.broker.subscribe('t', 'c')
+  await pass([back, second], 1_000)
+  assert.deepEqual(bodies(reader), ['one', 'two', 'three'])
+  assert.ok(replicaStreams.byName.has(name))
+})

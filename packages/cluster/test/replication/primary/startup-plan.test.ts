@@ -17,7 +17,7 @@ const AFTER_CRASH = {
   isOwnerRunning: false,
   isSettled: false,
 }
-const DELETED = { view: undefined, owner: undefined }
+const DELETED = { view: undefined, owner: 'none' } as const
 
 for (const [situation, facts, action, reason] of [
   ['the stream is ahead of the disk', {}, 'resume'],
@@ -34,7 +34,8 @@ for (const [situation, facts, action, reason] of [
     'was delivered by another node',
   ],
   ['the stream was deleted', DELETED, 'replace', 'is gone'],
-  ['the stream has no owner record', { owner: undefined }, 'replace', 'is gone'],
+  ['the stream has no owner record', { owner: 'none' }, 'replace', 'is gone'],
+  ['the owner record is damaged', { owner: 'damaged' }, 'replace', 'has a damaged owner record'],
 ] as const) {
   test(`${situation}: ${action}`, () => {
     const plan = planStartup({ ...AFTER_CRASH, ...facts })

@@ -44,7 +44,9 @@ async function withBacklog(phaseMs = 0) {
 
 /** Claims the stream for an owner that then sends no heartbeats. */
 async function seize({ nats, timeline }: LoadedCluster, streamName: string): Promise<void> {
-  const { ownerRecord, term } = (await lastOwnerOf(nats.nodes, streamName))!
+  const owner = await lastOwnerOf(nats.nodes, streamName)
+  assert.ok(typeof owner === 'object')
+  const { ownerRecord, term } = owner
   const context = { replicaStreams: nats.nodes, clock: new ProcessClock(timeline) }
   const request = { streamName, last: nats.nodes.byName.get(streamName)!.last, term: term + 1 }
   const { signal } = new AbortController()

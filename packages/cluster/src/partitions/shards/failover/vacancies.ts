@@ -219,7 +219,8 @@ export class Vacancies {
 
   async #readFormer(view: StreamView): Promise<Former> {
     const owner = await lastOwnerOf(this.#context.replicaStreams, view.streamName)
-    if (owner === undefined) throw new Error('its stream has no leader record')
+    if (owner === 'none') throw new Error('its stream has no leader record')
+    if (owner === 'damaged') throw new Error('its latest leader record is damaged')
     if (owner.ownerRecord.format > FORMAT) throw new Error('it needs a newer tsq')
     return { ...owner, view, isConnected: true }
   }

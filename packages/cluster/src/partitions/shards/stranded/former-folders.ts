@@ -165,7 +165,8 @@ export class FormerFolders {
       lastOwnerOf(replicaStreams, streamName),
     ])
     // An empty stream is about to be claimed. One that someone has purged never will be.
-    if (owner === undefined) return last === 0 ? 'undecided' : 'unknown'
+    if (owner === 'none') return last === 0 ? 'undecided' : 'unknown'
+    if (owner === 'damaged') return 'unknown'
     const stored = found?.number === position.record ? readRecord(found.record) : undefined
     const { history = [] } = owner.ownerRecord
     const writerAt = stored?.writer.toString('hex')
