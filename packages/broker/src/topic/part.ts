@@ -2,6 +2,7 @@
 
 import { type ChannelName, isEphemeralName, isRecordTopic, type TopicName } from '@tsq/protocol'
 
+import { assert } from '../base/assert.ts'
 import { deadTopicName, isKeptTopic, recordTopicName } from '../base/dead-letter-names.ts'
 import type { Channel } from '../channel/channel.ts'
 import { DeliveryGate } from '../part/delivery-gate.ts'
@@ -679,6 +680,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    * @throws {PublishFailure} if it cannot be saved.
    */
   freeze(topic: string, id: string): void {
+    assert(this.conversion === undefined, 'a log takes part in one conversion at a time')
     if (this.intake.isDirty) this.commit()
     this.saver.syncMoves()
     this.conversion = { topic, id, end: this.log.endSequence }
@@ -687,6 +689,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   /** Lets a frozen log continue: the source of a cancelled conversion, or the copy of a committed one. */
   thaw(): void {
+    assert(this.conversion !== undefined, 'only a frozen log is thawed')
     this.conversion = undefined
     this.saver.saveState()
     this.gate.resumeLeases()
@@ -706,7 +709,9 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    * responses and searches pass it by. Its mark goes last, so a crash repeats all of this.
    */
   discardMoved(): void {
-    const { log } = this
+    const { log, conversion } = this
+    assert(conversion !== undefined, 'only a frozen log has a copy')
+    assert(log.countBetween(conversion.end, log.endSequence) === 0, 'the copy has every message')
     this.fanout.releasedSequence = log.endSequence
     for (const channel of this.channels.values()) {
       channel.admin.empty('recovered')

@@ -1,5 +1,7 @@
 // The two ways in which a conversion ends in the catalog. Whichever is written first holds.
 
+import assert from 'node:assert/strict'
+
 import { beginChange, type LocalScope, partition, type Partitioning } from '../catalog/changes.ts'
 import {
   type Conversions,
@@ -37,6 +39,13 @@ export function cancelConversion(entry: TopicEntry, id: string, nowMs: number): 
 export function commitConversion(entry: TopicEntry, commit: Commit): void {
   const { version, layout } = entry
   const added = [...commit.moved.map((one) => ({ ...one, movedAt: version })), ...commit.others]
+  assert(commit.moved.length > 0, `a conversion of ${entry.name} moves no log`)
+  assert(
+    (layout === undefined) === (commit.partitioning !== undefined),
+    `a conversion of ${entry.name} was planned for another layout`,
+  )
+  const shards = new Set(added.map(({ shard }) => shard))
+  assert(shards.size === added.length, `a conversion puts two logs of ${entry.name} into one shard`)
   record(entry, 'committed', commit.id)
   entry.partitionCount += added.length
   // A conversion takes the logs of all streams.
@@ -53,6 +62,7 @@ export function commitConversion(entry: TopicEntry, commit: Commit): void {
 }
 
 function record(entry: TopicEntry, outcome: keyof Conversions, id: string): void {
+  assert(outcomeOf(entry, id) === undefined, `a conversion of ${entry.name} ends twice`)
   const known = entry.conversions ?? { committed: [], cancelled: [] }
   entry.conversions = { ...known, [outcome]: [...known[outcome], id].slice(-MAX_OUTCOMES) }
 }

@@ -1,3 +1,5 @@
+import assert from 'node:assert/strict'
+
 import { PublishFailure, Switchover, type TopicPart } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
@@ -88,6 +90,7 @@ export class Participation {
   async #copy(destinations: readonly Destination[]): Promise<void> {
     const { topic } = this
     const { signal } = this.#stopping
+    assert(!this.isPaused && this.transfers.size === 0, `topic ${topic} is copied twice`)
     this.#destinations = destinations
     for (const { source, shard, idPrefix } of destinations) {
       await this.#lead(shard, (access) => {
@@ -148,6 +151,11 @@ export class Participation {
 
   async #quiesce(hasRequests: () => boolean): Promise<void> {
     const { clock } = this.#context
+    assert.equal(
+      this.transfers.size,
+      this.#destinations.length,
+      `topic ${this.topic} pauses before every log is copied`,
+    )
     this.pause()
     for (const endMs = clock.now() + RUNNING_REQUESTS_MS; hasRequests();) {
       if (clock.now() > endMs) throw new Error("a long request is working on the topic's messages")
@@ -157,6 +165,8 @@ export class Participation {
   }
 
   async #seal(settings: Settings): Promise<void> {
+    // A frozen log would otherwise fail the topic's publishes, and `fail` would not ask the catalog.
+    assert(this.isPaused, `topic ${this.topic} is sealed without a pause`)
     if (this.transfers.size === 0) return
     const sources = (): TopicPart[] =>
       [...this.transfers.keys()].flatMap((one) => this.#partsOf(one))

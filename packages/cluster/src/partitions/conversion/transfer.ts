@@ -1,3 +1,5 @@
+import assert from 'node:assert/strict'
+
 import { deadLetterIdPrefix, TimeSlicer, type TopicPart, TopicSettings } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
@@ -56,7 +58,8 @@ export class Transfer {
     const { topic, idPrefix } = this.#options
     const copies = this.#currentCopies()
     for (const copy of copies) {
-      const { name, settings: own } = copy.source
+      const { name, settings: own, conversion } = copy.source
+      assert(conversion !== undefined, `${name} could change after its copy is complete`)
       if (name !== topic) {
         await copy.complete(deadLetterIdPrefix(idPrefix), own.encode())
         continue
@@ -69,7 +72,11 @@ export class Transfer {
     }
     this.#check()
     await this.#slicer.run(topics.openDrafts(copies))
-    for (const copy of copies) copy.verify(topics.find(copy.source.name)!)
+    for (const copy of copies) {
+      const part = topics.find(copy.source.name)!
+      assert(part.conversion !== undefined, `the copy of ${part.name} is served before the commit`)
+      copy.verify(part)
+    }
     await writer.written()
   }
 

@@ -226,7 +226,10 @@ export class ShardLeader implements Leadership {
       topics: this.#logs.topics!,
       writer: this.#term.writer,
       isServing: () => this.isServing,
-      release: () => void (this.#term.incomingCopies -= 1),
+      release: () => {
+        assert(this.isReserved, `shard ${this.shard} is released more often than reserved`)
+        this.#term.incomingCopies -= 1
+      },
     }
   }
 
@@ -350,6 +353,9 @@ export class ShardLeader implements Leadership {
     if (this.#hasEnded) return
     beforeCheckpoint?.(this.#logs.topics?.parts ?? [])
     this.#logs.close()
+    // The next record lets another node deliver at once, and no later one may change a log.
+    assert(this.#mandate.hasFormerEnded, `shard ${this.shard} is released during a former mandate`)
+    assert(this.#logs.isClosed, `shard ${this.shard} is released with open logs`)
     await this.#term.stop(0)
     if (this.isReleased) this.onChange()
   }

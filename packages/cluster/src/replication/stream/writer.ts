@@ -172,6 +172,10 @@ export class StreamWriter implements EntrySink, Dispatchable {
     return this.#draftBytes + this.#fragments.bytes
   }
 
+  get isClosed(): boolean {
+    return this.#isOver
+  }
+
   /** Whether an acknowledgement has been overdue for several seconds. */
   get isWaitingLong(): boolean {
     return this.#isWaitingLong

@@ -176,6 +176,14 @@ export class StreamTerm {
   /** Returns false, and changes nothing, if there is no such transition. A request can race with the end of the term. */
   #enter(state: TermState): boolean {
     if (!TRANSITIONS[this.#state].includes(state)) return false
+    if (state === 'serving' || state === 'finishing')
+      assert(
+        this.#compactor !== undefined,
+        `stream ${this.name} is served before its term has begun`,
+      )
+    // A successor may claim the stream from here on.
+    if (state === 'ended')
+      assert(this.writer.isClosed, `stream ${this.name} is written after its term`)
     this.#state = state
     return true
   }
@@ -308,12 +316,21 @@ export class StreamTerm {
    * compaction would take those for deleted, so they wait for {@link begin}.
    */
   beginOpening(streamIndex: StreamIndex, topics: OpeningTopics): void {
+    this.#assertRestoring()
     this.#takeIndex(streamIndex)
     this.#opening = topics
     void this.#catchUp()
   }
 
+  #assertRestoring(): void {
+    assert(
+      this.#state === 'restoring',
+      `stream ${this.name} is opened while its term is ${this.#state}`,
+    )
+  }
+
   #takeIndex(streamIndex: StreamIndex): void {
+    assert(this.#streamIndex === undefined, `stream ${this.name} has an index already`)
     for (const [number, record] of this.#early) streamIndex.add(number, record)
     this.#early = []
     streamIndex.dropOriginals()
@@ -331,7 +348,9 @@ export class StreamTerm {
   begin(streamIndex: StreamIndex, source: ReplicationSource, options?: StateFileOptions): void {
     const { replicaStreams, clock, limits, role } = this.#context
     assert(this.#source === undefined, `the term of stream ${this.name} has begun already`)
+    this.#assertRestoring()
     if (this.#opening === undefined) this.#takeIndex(streamIndex)
+    assert(this.#streamIndex === streamIndex, `stream ${this.name} was opened with another index`)
     this.#source = source
     this.#initialSync = new InitialSync(
       source,
@@ -397,7 +416,8 @@ export class StreamTerm {
   }
 
   /** Takes over the topics of the stream that this one replaces. */
-  inherit({ writer }: StreamTerm): void {
+  inherit({ writer, state, name }: StreamTerm): void {
+    assert(state === 'ended', `stream ${name} gives up its topics while its term is ${state}`)
     for (const topic of writer.topics) topic.moveTo(this.writer)
     writer.topics.clear()
   }

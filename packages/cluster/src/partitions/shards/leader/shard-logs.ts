@@ -122,6 +122,11 @@ export class ShardLogs {
     void this.#topics?.close()
   }
 
+  /** Whether every log refuses changes. */
+  get isClosed(): boolean {
+    return this.#topics?.parts.every(({ saver }) => saver.isClosed) ?? true
+  }
+
   // ---- Restoring ------------------------------------------------------------------------------------------------
 
   /**
