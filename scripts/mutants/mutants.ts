@@ -33,6 +33,7 @@ import { SCHEDULE_MUTANTS } from './schedules.ts'
 import { SETTING_MUTANTS } from './settings.ts'
 import { STORAGE_MUTANTS } from './storage.ts'
 import { TRUST_MUTANTS } from './trust.ts'
+import { CONFIRMATION_MUTANTS } from './confirmations.ts'
 import { CONVERSION_MUTANTS } from './conversions.ts'
 
 const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
@@ -45,6 +46,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...ATTEMPT_MUTANTS,
   ...QUEUE_MUTANTS,
   ...SETUP_MUTANTS,
+  ...CONFIRMATION_MUTANTS,
   ...CONVERSION_MUTANTS,
   ...HTTP_MUTANTS,
   ...REPLAY_MUTANTS,
@@ -237,7 +239,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "lets a copied data path take over a live node's stream",
     file: 'cluster/dist/src/replication/primary/liveness.js',
-    text: 'now?.key === owner.key',
+    text: 'now.ownerRecord.key === owner.key',
     replacement: 'false',
     caughtBy: OPERATOR_ACTIONS,
   },
