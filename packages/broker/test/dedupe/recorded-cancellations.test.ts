@@ -37,18 +37,19 @@ function withJobs() {
   return { files, broker, topic, cancel, restarted }
 }
 
+async function cancelInOneTurn(sequences: number[]) {
+  const { files, broker, cancel, restarted } = withJobs()
+  let changes = 0
+  files.onChange = () => (changes += 1)
+  const all = Promise.all(sequences.map(cancel))
+  broker.run()
+  await all
+  return { changes, delivered: restarted() }
+}
+
 test('the cancellations of a turn share one write, and are durable without a checkpoint', async () => {
-  const run = async (sequences: number[]) => {
-    const { files, broker, cancel, restarted } = withJobs()
-    let changes = 0
-    files.onChange = () => (changes += 1)
-    const all = Promise.all(sequences.map(cancel))
-    broker.run()
-    await all
-    return { changes, delivered: restarted() }
-  }
-  const { changes } = await run([1])
-  assert.deepEqual(await run([1, 2, 3]), { changes, delivered: '4,new 4,new' })
+  const { changes } = await cancelInOneTurn([1])
+  assert.deepEqual(await cancelInOneTurn([1, 2, 3]), { changes, delivered: '4,new 4,new' })
 })
 
 test('a checkpoint that precedes the record leaves a cancellation in all channels or in none', async () => {
