@@ -458,7 +458,7 @@ test('a value from XML, or from a body that is masked entirely, is masked where 
 
 test('a route is named if only its path says that a value is a secret', () => {
   const secret = json({ value: 'Winter-9931' })
-  for (const [request, sides, isNamed] of [
+  for (const [request, sides, expected] of [
     ['PUT /users/7/password', { request: secret }, true],
     ['PUT /users/7/password?new=Winter-9931', {}, true],
     [
@@ -473,7 +473,7 @@ test('a route is named if only its path says that a value is a secret', () => {
     ['GET /auth/profile', { response: secret }, false],
   ] as const) {
     const { report } = mask({ redactsSecrets: true }, exchange(request, 0, sides))
-    assert.equal(/paths name a secret.*: [A-Z]+ \//.test(report), isNamed, request)
+    assert.equal(/paths name a secret.*: [A-Z]+ \//.test(report), expected, request)
   }
 })
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { line } from '../http/support.ts'
-import { gate, json, send } from './support.ts'
+import { gate, json, send, type Service } from './support.ts'
 
 /** Every server gives these responses in turn. */
 function run(request: string, recorded: unknown[], replayed: unknown[], ...flags: string[]) {
@@ -15,6 +15,10 @@ function run(request: string, recorded: unknown[], replayed: unknown[], ...flags
   }
   return gate(lines, service, '--accept-unreplayable', ...flags)
 }
+
+const batch = (...statuses: number[]) => ({ responses: statuses.map((status) => ({ status })) })
+const stillRunning: Service = () => (_, response) =>
+  response.writeHead(202, { 'Content-Type': 'text/html' }).end('<p>Running</p>')
 
 const RUNNING = { state: 'running' }
 const DONE = { state: 'done', total: 42 }
@@ -39,7 +43,6 @@ test('a poll that sees the result at another time lacks nothing', async () => {
 })
 
 test('a batch whose part the baseline refuses is named, even if another batch succeeds', async () => {
-  const batch = (...statuses: number[]) => ({ responses: statuses.map((status) => ({ status })) })
   const recorded = [batch(200, 201), batch(200, 201)]
   const { code, all } = await run('POST /batch', recorded, [batch(200, 201), batch(200, 412)])
   assert.equal(code, 1, all)
@@ -72,11 +75,9 @@ test('a file or a part of a page that the baseline never sends is named', async 
     const lines = [
       line('GET /export', 0, { response: { headers: [['Content-Type', type]], body } }),
     ]
-    const service = () => (_: string, response: Parameters<typeof send>[0]) =>
-      response.writeHead(202, { 'Content-Type': 'text/html' }).end('<p>Running</p>')
-    const { code, all } = await gate(lines, service)
+    const { code, all } = await gate(lines, stillRunning)
     assert.equal(code, 1, all)
     assert.ok(all.includes(`GET /export ${place}: 1`), all)
-    assert.equal((await gate(lines, service, `--ignore=${place}`)).code, 0)
+    assert.equal((await gate(lines, stillRunning, `--ignore=${place}`)).code, 0)
   }
 })
