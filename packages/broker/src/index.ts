@@ -248,3 +248,4 @@ export {
   type Permits,
   type PermitSource,
 } from './channel/rate/cluster-rate.ts'
+export { CANCELLATION_MARKER } from './dedupe/directives.ts'

@@ -53,6 +53,7 @@ import {
 import { ShardFollower } from './shard-follower.ts'
 import { mayHavePending } from './shard-logs.ts'
 import { ShardWriter } from './shard-writer.ts'
+import { countUnfinished } from './unfinished.ts'
 
 /** How often a shard is claimed again after a node has taken it back. */
 const MAX_ATTEMPTS = 3
@@ -65,6 +66,8 @@ export interface ClusterRestoreOptions {
   readonly replaces: boolean
   readonly isDryRun: boolean
   readonly onProgress?: OnProgress | undefined
+  /** Called before anything is changed, if messages would be discarded. It rejects to stop the restore. */
+  readonly confirm?: ((discarded: readonly string[]) => Promise<void>) | undefined
 }
 
 export interface ClusterRestoreReport extends ClusterBackupReport {
@@ -136,7 +139,12 @@ class ClusterRestore {
     const topics = await this.#plan(selected).catch((cause: unknown) => {
       throw new BackupError(`${(cause as Error).message}. Nothing was changed`, { cause })
     })
-    if (!this.#options.isDryRun) {
+    const { isDryRun, confirm } = this.#options
+    const discarded = topics.flatMap((topic) => this.#describeDiscarded(topic) ?? [])
+    for (const text of discarded)
+      this.#notes.add(`${isDryRun ? 'would discard' : 'discarded'} ${text}`)
+    if (!isDryRun) {
+      if (discarded.length > 0) await confirm?.(discarded)
       await this.#write(topics, selected).catch((cause: unknown) => {
         const advice = 'The restore is incomplete: run the same command again'
         throw new BackupError(`${(cause as Error).message}. ${advice}`, { cause })
@@ -155,7 +163,7 @@ class ClusterRestore {
   async #plan(topics: readonly SavedTopic[]): Promise<SavedTopic[]> {
     const context = this.#context
     await persistently(context, 'read the catalog', () => this.#catalog.refresh())
-    for (const shard of new Set(topics.flatMap(({ logs }) => [...logs.keys()]))) {
+    for (const shard of new Set(topics.flatMap((topic) => this.#shardsWith(topic)))) {
       const view = await viewOfShard(context, shard)
       if (view !== undefined) await this.#followerOf(shard, view.key).catchUp()
     }
@@ -172,6 +180,30 @@ class ClusterRestore {
       }
     }
     return topics.filter((topic) => this.#needsWork(topic))
+  }
+
+  /** The shards of the backup's logs, and those of the partitions that a replacement would discard. */
+  #shardsWith({ name, logs }: SavedTopic): number[] {
+    const layout = this.#options.replaces ? this.#catalog.get(name)?.layout : undefined
+    const live = [...(layout?.partitions ?? []), ...(layout?.retired ?? [])]
+    return [...new Set([...logs.keys(), ...live.map(({ shard }) => shard)])]
+  }
+
+  /** Undefined if the restore leaves the messages that the topic has now. */
+  #describeDiscarded(topic: SavedTopic, live = this.#catalog.get(topic.name)): string | undefined {
+    if (!this.#discards(topic, live)) return undefined
+    const totals = new Map<string, number>()
+    for (const shard of this.#shardsWith(topic)) {
+      const log = this.#followers.get(shard)?.logs.byName.get(topic.name)
+      if (log === undefined || wasDeleted(log, live)) continue
+      if (topic.logs.has(shard) && this.#placeOf(topic, shard, live) === 'restored') continue
+      for (const [channel, count] of countUnfinished(log))
+        totals.set(channel, (totals.get(channel) ?? 0) + count)
+    }
+    const counts = [...totals].flatMap(([channel, count]) =>
+      count === 0 ? [] : `${count} unfinished${channel === '' ? '' : ` in channel ${channel}`}`,
+    )
+    return `the current messages of topic ${topic.name} (${counts.join(', ') || 'none is unfinished'})`
   }
 
   #followerOf(shard: number, key: string): ShardFollower {
@@ -251,8 +283,6 @@ class ClusterRestore {
       const text = `topic ${name} was not restored${but}: it has been partitioned since the backup`
       if ([...logs.values()].some(mayHavePending)) this.#problems.push(text)
       else this.#notes.add(text)
-    } else if (this.#options.isDryRun && this.#discards(topic, live)) {
-      this.#notes.add(`would discard the messages that topic ${name} has now`)
     }
     return step !== 'skip'
   }

@@ -1,4 +1,4 @@
-import { type BatchHeader, type NamedState, readCheckpoint } from '@tsq/broker'
+import { type BatchHeader, CANCELLATION_MARKER, type NamedState, readCheckpoint } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
 import { type BatchSink, Contents, type TopicContents } from '../replication/reading/contents.ts'
@@ -12,6 +12,21 @@ export interface ShardLog extends TopicContents {
   readonly end: number
   /** The size of the log's messages, including finished ones that were not purged yet. */
   readonly bytes: number
+  /** The sequence numbers of the messages that are due at once, as the start and the exclusive end of each range. */
+  readonly plain: readonly number[]
+  /** Likewise for those that are deferred, or addressed to one channel. */
+  readonly deferred: readonly number[]
+}
+
+interface Extent {
+  end: number
+  bytes: number
+  readonly plain: number[]
+  readonly deferred: number[]
+}
+
+function emptyExtent(): Extent {
+  return { end: 0, bytes: 0, plain: [], deferred: [] }
 }
 
 /** Collects what a shard's records say about its logs, and keeps no messages. */
@@ -19,7 +34,7 @@ export class ShardLogs implements BatchSink {
   /** The highest epoch in any record, including those of deleted and incomplete logs. */
   lastEpoch = 0
   readonly #contents = new Contents(this)
-  readonly #sizes = new Map<number, { end: number; bytes: number }>()
+  readonly #sizes = new Map<number, Extent>()
   #byName: Map<TopicName, ShardLog> | undefined
 
   /** Must be called in record order. */
@@ -41,17 +56,26 @@ export class ShardLogs implements BatchSink {
     const logs = new Map<TopicName, ShardLog>()
     for (const [name, epoch] of epochsByName(topics)) {
       const topic = topics.get(epoch)!
-      logs.set(name, { ...topic, state: topic.state!, end: 0, bytes: 0, ...this.#sizes.get(epoch) })
+      logs.set(name, {
+        ...topic,
+        state: topic.state!,
+        ...(this.#sizes.get(epoch) ?? emptyExtent()),
+      })
     }
     return (this.#byName = logs)
   }
 
-  take(topic: number, batch: Buffer, { firstSequence, count }: BatchHeader): void {
-    const { end = 0, bytes = 0 } = this.#sizes.get(topic) ?? {}
-    this.#sizes.set(topic, {
-      end: Math.max(end, firstSequence + count),
-      bytes: bytes + batch.length,
-    })
+  take(topic: number, batch: Buffer, { firstSequence, count, dueMs }: BatchHeader): void {
+    const extent = this.#sizes.get(topic) ?? emptyExtent()
+    this.#sizes.set(topic, extent)
+    // A batch may be written again after a retry.
+    const [from, to] = [Math.max(firstSequence, extent.end), firstSequence + count]
+    extent.end = Math.max(extent.end, to)
+    extent.bytes += batch.length
+    if (from >= to || dueMs === CANCELLATION_MARKER) return
+    const bounds = dueMs === 0 ? extent.plain : extent.deferred
+    if (bounds.at(-1) === from) bounds[bounds.length - 1] = to
+    else bounds.push(from, to)
   }
 
   drop(topic: number): void {

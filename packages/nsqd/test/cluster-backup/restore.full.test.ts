@@ -81,13 +81,17 @@ test('a topic that exists is replaced only on request', async () => {
   const { cluster, file } = await backedUp()
   await consume(cluster)
   await publish(cluster, range(20, 25))
+  await cluster.timeline.pass(3_000)
   const { last } = cluster.nats.catalog
   await assert.rejects(restore(cluster, file), /already has .*--replace.*Nothing was changed/)
   await assert.rejects(restore(cluster, file, { topics: ['typo'] }), /no topic "typo"; it has: /)
   const { notes } = await restore(cluster, file, { replaces: true, isDryRun: true })
-  assert.match(notes.join(), /would discard/)
+  assert.match(notes.join(), /would discard .*\(5 unfinished in channel \w+\)/)
+  const declined = { replaces: true, confirm: () => Promise.reject(new Error('aborted')) }
+  await assert.rejects(restore(cluster, file, declined), /aborted/)
   assert.equal(cluster.nats.catalog.last, last)
-  await restore(cluster, file, { replaces: true })
+  const report = await restore(cluster, file, { replaces: true })
+  assert.match(report.notes.join(), /discarded .*\(5 unfinished/)
   assertDelivered(await consume(cluster), range(5, 20))
 })
 

@@ -15,6 +15,7 @@ import {
 import { formatSize } from '@tsq/protocol'
 
 import { counted, printable } from '../common/output.ts'
+import { confirm, isInteractive } from '../common/safety.ts'
 import { coverageNotes, type CoverageOptions } from './coverage.ts'
 import { openSeekable, readRange, showingProgress, STANDARD_STREAM, writerOf } from './files.ts'
 import { counting, withFileSize } from './file-size.ts'
@@ -25,6 +26,7 @@ interface RestoreOptions extends NatsConnectionOptions {
   readonly topics: readonly string[]
   readonly replace: boolean
   readonly dryRun: boolean
+  readonly yes: boolean
 }
 
 export async function backUpFromNats(
@@ -80,13 +82,24 @@ export async function restoreToNats(
   const backup = await showingProgress(warn, (show) =>
     verifyClusterBackup(read(0, size), size, show),
   )
+  const ask = isInteractive() && !options.yes ? confirmDiscarding : undefined
   const report = await connected(options, 'tsq restore', (context) =>
     showingProgress(warn, (onProgress) =>
-      restoreCluster(context, backup, read, { topics, replaces, isDryRun, onProgress }),
+      restoreCluster(context, backup, read, {
+        topics,
+        replaces,
+        isDryRun,
+        onProgress,
+        confirm: ask,
+      }),
     ),
   )
   for (const note of report.notes) warn(printable(note))
   return conclude(isDryRun ? 'would restore' : 'restored', report, warn)
+}
+
+function confirmDiscarding(discarded: readonly string[]): Promise<void> {
+  return confirm(printable(`Discard ${discarded.join(', and ')}?`))
 }
 
 /** Returns whether nothing is missing. */

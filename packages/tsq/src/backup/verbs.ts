@@ -23,6 +23,7 @@ import { formatSize } from '@tsq/protocol'
 
 import { HTTP_USE } from '../common/nodes.ts'
 import { counted, printable } from '../common/output.ts'
+import { safetyOptions } from '../common/safety.ts'
 import { backUpFromNats, restoreToNats, verify } from './cluster.ts'
 import { coverageOptions } from './coverage.ts'
 import { refuseDirectory, showingProgress, sourceOf, STANDARD_STREAM, writerOf } from './files.ts'
@@ -86,8 +87,9 @@ export const restore = defineVerb({
     replace: boolean({
       flag: 'replace',
       default: false,
-      doc: 'discard the messages that the restored topics have in the cluster now',
+      doc: 'discard the messages that the restored topics have in the cluster now; it counts them, and asks on a terminal',
     }),
+    yes: safetyOptions.yes,
     connectionFile: connectionOption({ uses: [NATS_USE] }),
     ...natsConnectionOptions,
     replicateMaxBytes: maxBytesOption,
