@@ -45,6 +45,7 @@ import { FORMER_SETTINGS_FILE, FormerSettings } from './settings/former-settings
 import { TopicRules } from './settings/rules.ts'
 import { TopicSettings } from './settings/topic-settings.ts'
 import type { TopicFolder } from './storage/topic-folder.ts'
+import { startingEpoch } from './storage/id-ranges.ts'
 import { TopicFolders } from './storage/topic-folders.ts'
 import { Turn } from './time/turn.ts'
 import { recoverRecords } from './finished/recovery.ts'
@@ -129,6 +130,8 @@ export class Broker implements TopicHost {
       pool?: ChunkPool | undefined
       /** The total memory of the machine or container. */
       memoryBytes?: number
+      /** Whether a new data path may replace a lost one, whose message ids it must then avoid. */
+      avoidsEarlierIds?: boolean
     },
   ) {
     const { files, memoryBytes = Infinity } = context
@@ -212,7 +215,8 @@ export class Broker implements TopicHost {
       close: (topic) => this.#close(topic),
     })
     const damaged = (text: string): void => this.logger.error(text)
-    for (const folder of this.#folders.open(damaged)) {
+    const epoch = context.avoidsEarlierIds === true ? startingEpoch(this.random()) : 0
+    for (const folder of this.#folders.open(damaged, epoch)) {
       if (replicator?.isReplicated(folder.name) === true) this.replicated.addClosed(folder)
       else this.#open(folder, this.#uncleanStops)
     }

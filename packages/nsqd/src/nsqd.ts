@@ -280,6 +280,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
         logger,
         replicator: replication?.replicator,
         memoryBytes: memoryBytes(),
+        avoidsEarlierIds: true,
       },
     )
     this.schedules = new ScheduleService({

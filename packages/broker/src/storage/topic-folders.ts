@@ -117,9 +117,14 @@ export class TopicFolders {
     this.#files.remove(this.#runningFile)
   }
 
-  /** Opens the folders of all topics. Removes those that a crash left partly created or partly deleted. */
-  open(onDamage: (text: string) => void): TopicFolder[] {
+  /**
+   * Opens the folders of all topics. Removes those that a crash left partly created or partly deleted.
+   *
+   * @param startingEpoch where the epochs start if the data path has never had a topic.
+   */
+  open(onDamage: (text: string) => void, startingEpoch = 0): TopicFolder[] {
     const found = this.#read()
+    if (found.length === 0 && this.#epoch === 0) this.#epoch = startingEpoch
     for (const { state } of found) this.#epoch = Math.max(this.#epoch, state?.epoch ?? 0)
     if (this.#isEpochLost) {
       onDamage(

@@ -87,7 +87,14 @@ export class EmbeddedBroker implements AsyncDisposable {
     this.#graceMs = options.shutdownGraceMs
     this.#broker = new Broker(
       { ...options, prefersNear: false, hasLocalHolders: true },
-      { files, clock, random: Math.random, logger, memoryBytes: memoryBytes() },
+      {
+        files,
+        clock,
+        random: Math.random,
+        logger,
+        memoryBytes: memoryBytes(),
+        avoidsEarlierIds: true,
+      },
     )
     // advance() would wait for each of a connection's 2,880 heartbeats a day. To them, a jump looks like a stall.
     const real = new SystemClock()
