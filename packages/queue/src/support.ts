@@ -117,6 +117,7 @@ export function retryJob(
     if (result.count > 0) return 'retried'
     if (!result.ok) throw failureOf(result)
     if (result.isFull) throw new QueueFullError(result.warnings.join('; '))
+    // If a new job has just taken the id, the next attempt finds that job.
     throw new Unsettled(`job ${id} is dead, but nsqd did not change it`)
   })
 }

@@ -323,6 +323,8 @@ export interface SettledDeadLetters {
   readonly left: number
   /** Set if some were not returned because the channel is at its `max_depth`. */
   readonly isFull?: true
+  /** How many of those that remain were not returned because a pending message has their publish id. */
+  readonly idTaken?: number
 }
 
 /** How and when a message ended, as `keep_finished` has recorded it. Times are in ISO 8601. */

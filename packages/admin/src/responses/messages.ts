@@ -135,6 +135,9 @@ export const RETURNED = object(
     warnings,
     unstored,
     full: boolean('True if some dead letters were kept because the channel is at its `max_depth`.'),
+    id_taken: integer(
+      'How many dead letters were kept because a pending message has their publish id. They do not count as `left`.',
+    ),
     ...scoped,
   },
 )

@@ -1,4 +1,4 @@
-import { type ChannelName, frameBytesAt } from '@tsq/protocol'
+import { type ChannelName, frameBytesAt, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
 import { KEPT } from '../base/dead-letter-names.ts'
 import { SETTLED } from '../window/cells.ts'
@@ -15,7 +15,7 @@ import type { Publisher } from '../publishing/publisher.ts'
 import type { Steps } from '../base/steps.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
-import { readMessage } from '../channel/dead/format.ts'
+import { type Message, readMessage } from '../channel/dead/format.ts'
 import { deadIdOf, type DeadLetterSelector, DeadLetterFilter } from '../peek/filter.ts'
 import { ReturnTargets } from './return-targets.ts'
 
@@ -40,6 +40,8 @@ export interface Taken {
   readonly last?: string
   /** Set if some were not returned because the channel is at its `max_depth`. */
   readonly full?: true
+  /** How many were not returned because a pending message has their publish id. They do not count as `left`. */
+  readonly idTaken?: number
 }
 
 /** A dead letter that is being removed from the queue. */
@@ -58,8 +60,8 @@ interface Returned {
   readonly sequence: number
 }
 
-/** Claims a dead letter, or returns false to leave it and all later ones of its log. */
-type Take = (letter: Claimed, frame: FoundFrame) => boolean
+/** Claims a dead letter. With `passed` it leaves that one, and with false also all later ones of its log. */
+type Take = (letter: Claimed, frame: FoundFrame) => boolean | 'passed'
 
 /** Lists, drops and returns the waiting dead letters of a channel. Dead letters in flight to a consumer are skipped. */
 export class DeadLetterQueue {
@@ -134,7 +136,8 @@ export class DeadLetterQueue {
    * Republishes the oldest matching dead letters to one channel only, then removes them. Resolves once the removal
    * would survive a crash. An earlier crash may leave dead letters whose messages were already returned.
    *
-   * Those that would make the channel drop messages at `max_depth` are kept.
+   * Those that would make the channel drop messages at `max_depth` are kept. With `track_ids`, so are those whose id
+   * a pending message has, because the two could run at once.
    *
    * @param limitBytes no further one is returned once their size has reached this.
    * @throws {PublishFailure} if none could be returned for another reason.
@@ -151,6 +154,7 @@ export class DeadLetterQueue {
     const stored: Claimed[] = []
     let takenBytes = 0
     let confirmedBytes = 0
+    let idTaken = 0
     const targets = new ReturnTargets(topic)
     const drops = topic.settings.forChannel(channel).whenFull !== 'refuse'
     /** The logs and publishers without room. A smaller message must not overtake the one that they refused. */
@@ -163,6 +167,10 @@ export class DeadLetterQueue {
     const publish: Take = (letter, { bytes, start, hasHeaders }) => {
       if (letters.length >= limit || takenBytes >= limitBytes || failure !== undefined) return false
       const message = readMessage(bytes, start, hasHeaders)
+      if (isIdTaken(topic, channel, message)) {
+        idTaken += 1
+        return 'passed'
+      }
       const part = targets.partFor(letter.dead, deadIdOf(bytes, start, hasHeaders))
       const { intake } = part ?? targets.publisherFor(message)
       if (full.has(intake)) return false
@@ -209,6 +217,7 @@ export class DeadLetterQueue {
       return {
         count: stored.length,
         left: left + failed,
+        ...(idTaken > 0 && { idTaken }),
         // After `limitBytes` other partitions may still have room, so the next call must follow.
         ...(full.size > 0 && (takenBytes < limitBytes || stored.length === 0) && { full: true }),
         ...(failed + full.size === 0 && lastOf(stored, choice, left)),
@@ -252,7 +261,8 @@ export class DeadLetterQueue {
       yield* eachWaiting(dead, kept, from, onReadError, (sequence, frame) => {
         if (!filter.matches(frame)) return true
         if (!filter.matchesAll) matching += 1
-        isFull ||= !take({ kept, dead, sequence }, frame)
+        const outcome = !isFull && take({ kept, dead, sequence }, frame)
+        isFull = outcome === false
         if (!isFull) taken += 1
         return !isFull || (!filter.matchesAll && first === -1)
       })
@@ -262,6 +272,14 @@ export class DeadLetterQueue {
     }
     return Math.max(0, matching - taken)
   }
+}
+
+function isIdTaken(topic: Topic, channel: ChannelName, { bytes, hasHeaders }: Message): boolean {
+  const headers = hasHeaders ? HEADERS_LENGTH_BYTES : 0
+  const body = hasHeaders ? headers + bytes.readUInt16BE(0) : 0
+  return topic.parts.some(
+    ({ intake }) => intake.tracked?.pending.isTakenIn(channel, bytes, headers, body) === true,
+  )
 }
 
 function showLetter(

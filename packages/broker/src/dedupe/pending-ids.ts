@@ -1,6 +1,12 @@
 // Hot: runs for every publish with an id to a topic with `track_ids`.
 
-import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
+import {
+  type ChannelName,
+  extensionBytesAt,
+  frameBytesAt,
+  HEADERS_AT,
+  MESSAGE_BODY_OFFSET,
+} from '@tsq/protocol'
 
 import type { DeliveryGate } from '../part/delivery-gate.ts'
 import { SequenceSet } from '../window/sequence-set.ts'
@@ -172,6 +178,35 @@ export class PendingIds {
       if ((isEphemeral || !channel.isEphemeral) && channel.admin.isRunning(sequence)) return true
     }
     return false
+  }
+
+  /** Whether a pending message will run in no channel again. `find` calls it dead, so its id must be free. */
+  isDying(sequence: number): boolean {
+    const { channels, isEphemeral } = this.part
+    let isDying = false
+    for (const channel of channels.values()) {
+      if (channel.isEphemeral && !isEphemeral) continue
+      if (channel.admin.isDying(sequence)) isDying = true
+      else if (channel.admin.isPending(sequence)) return false
+    }
+    return isDying
+  }
+
+  /** Whether another message with this one's id may still run in a channel. Its headers end where its body begins. */
+  isTakenIn(name: ChannelName, source: Buffer, headers: number, body: number): boolean {
+    const admin = this.part.channels.get(name)?.admin
+    if (admin === undefined || !this.#id.find(source, headers, body, source.length)) return false
+    const { pairs, table, part } = this
+    const { value } = this.#id
+    const holder = this.find(value.bytes, value.start, value.end)
+    const others =
+      pairs === undefined
+        ? [holder, ...this.#shared.findAll(table.hash)]
+        : [pairs.find(value, pairs.keyOf(source, headers, body, source.length), holder)]
+    return others.some(
+      (one) =>
+        one > 0 && (one >= part.releasedSequence || (admin.isPending(one) && !admin.isDying(one))),
+    )
   }
 
   /** Whether a channel has a released message pending, but not in flight. */

@@ -125,6 +125,7 @@ export class TrackedPublishes {
       if (owner.error !== undefined) throw diskFailure(owner.error)
       earlier = owner.find(id.bytes, id.start, id.end)
     }
+    if (earlier > 0 && directive !== CANCEL && owner.isDying(earlier)) earlier = 0
     if (!supersedes) {
       if (earlier === 0 && recent > 0 && !isSet(REUSE, source, headers, body))
         return this.#repeated(recent)

@@ -98,7 +98,16 @@ export async function settleDeadLetters(
       `${node}: ${topic}/${channel} is at its max_depth, so the remaining dead letters are kept; return them once it has room`,
     )
   }
-  const totals = { count: sum(nodes, 'count'), left: sum(nodes, 'left') }
+  const idTaken = nodes.reduce((all, node) => all + (node.idTaken ?? 0), 0)
+  if (idTaken > 0)
+    operation.warnings.push(
+      `dead letters that were kept, because a pending job has the same id and both could run at once: ${idTaken}; return them once that job has ended, or drop them`,
+    )
+  const totals = {
+    count: sum(nodes, 'count'),
+    left: sum(nodes, 'left'),
+    ...(idTaken > 0 && { idTaken }),
+  }
   if (totals.left === 0 && !hasTakenAll(totals, { ...filter, limit }))
     refuseGaps(operation.result(nodes), gaps, dryRun ? 0 : totals.count)
   return { ...operation.result(nodes), ...totals, ...(full.length > 0 && { isFull: true }) }
@@ -201,6 +210,12 @@ async function settleOnNode(
   let goal = limit
   let count = 0
   let left = 0
+  let idTaken = 0
+  const result = (): SettledDeadLetters => ({
+    count,
+    left: left + idTaken,
+    ...(idTaken > 0 && { idTaken }),
+  })
   /** Where a filtered search continues. Without it every batch would read all dead letters again. */
   let after: { after: string } | undefined
   const addProgress = (error: unknown): never => {
@@ -215,12 +230,14 @@ async function settleOnNode(
     }
     const batch = { ...params, ...after, ...limits }
     const json = await operation.post(node, `/dead/${verb}`, batch).catch(addProgress)
-    const { taken, left: reported, last, full, unstored = 0 } = settledIn(json, verb)
+    const { taken, left: reported, last, full, unstored = 0, id_taken = 0 } = settledIn(json, verb)
+    // A request without `after` starts at the oldest dead letter, and so meets the kept ones again.
+    idTaken = id_taken + (after === undefined ? 0 : idTaken)
     left = after !== undefined && reported > 0 ? Math.max(left - taken, reported) : reported
     after = last === undefined ? undefined : { after: last }
     count += taken
     // After a whole batch, other partitions may still have room.
-    if (full === true && taken < Number(batch.limit)) return { count, left, isFull: true }
+    if (full === true && taken < Number(batch.limit)) return { ...result(), isFull: true }
     goal = Math.min(goal, count + left)
     if (taken > 0 && count < goal && performance.now() < deadline) continue
     if (unstored > 0) {
@@ -228,7 +245,7 @@ async function settleOnNode(
         `${node}: ${unstored} failed messages still wait for disk space for their dead letters; repeat this once consumers have finished the returned ones`,
       )
     }
-    return { count, left }
+    return result()
   }
 }
 

@@ -90,6 +90,11 @@ export class Administration {
     return state === IN_FLIGHT || state === DEAD_LETTERING
   }
 
+  /** Whether a message has failed for good, and stays pending only until its dead letter is stored. */
+  isDying(sequence: number): boolean {
+    return this.#state.window.stateOf(sequence) === DEAD_LETTERING
+  }
+
   /** Whether a message has outlived its TTL. A delay is ignored, so the answer may come too early. */
   mayHaveExpired({ bytes, start, hasHeaders }: FoundFrame): boolean {
     return this.#context.expiry.isExpired(bytes, start, hasHeaders, 0)

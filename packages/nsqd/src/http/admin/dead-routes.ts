@@ -55,14 +55,14 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
         const { topic, channelName } = queueOf(request, returning)
         const { name } = channelOf(topic, channelName)
         try {
-          const { count, ...rest } = await settle(
+          const { count, idTaken, ...rest } = await settle(
             request,
             returning,
             (queue, choice, limit, limitBytes) =>
               returnFailed(topic, name, queue, { choice, limit, limitBytes, run }),
             (selector) => countUnstored(topic, name, selector),
           )
-          return { returned: count, ...rest, ...filterWarningsOf(request) }
+          return { returned: count, id_taken: idTaken, ...rest, ...filterWarningsOf(request) }
         } catch (error) {
           if (!(error instanceof PublishFailure)) throw error
           const next = isFull(error.cause)

@@ -49,6 +49,7 @@ export async function settleDead(
     [field]: taken,
     left,
     unstored: total(bodies, 'unstored') || undefined,
+    id_taken: total(bodies, 'id_taken') || undefined,
     full: bodies.some(({ full }) => full) || undefined,
     ...filterWarningsOf(request),
     ...answers.require(isEnough).marks,
