@@ -4,6 +4,8 @@ const SIMULATION = 'packages/nsqd/test/simulation/leases/leases.full.test.ts'
 const STAGED = 'packages/broker/test/channel/leases/leases.test.ts'
 const RESTARTS = 'packages/broker/test/channel/leases/restarts.test.ts'
 const MODEL = 'packages/broker/test/channel/leases/model.full.test.ts'
+const CONFIRMATIONS = 'packages/broker/test/channel/leases/confirmations.test.ts'
+const POWER_CUTS = 'packages/broker/test/file-faults/power-cuts.full.test.ts'
 const LEASES = 'broker/dist/src/channel/leases/leases.js'
 
 /** Bugs in the leases of one node. ADR 53 numbers the rules. */
@@ -116,9 +118,44 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'leases, rule 6: a renewal is confirmed before the leaders have answered',
     file: 'broker/dist/src/channel/consumers/connection-leases.js',
-    text: 'route.renew(passed, done);',
-    replacement: '{ route.renew(passed, () => {}); done(); }',
+    text: 'route === undefined ? 1 : 2',
+    replacement: '1',
     caughtBy: STAGED,
+  },
+  {
+    name: 'leases, rule 8: a response is confirmed before it is written',
+    file: 'broker/dist/src/channel/leases/unsaved-responses.js',
+    text: 'save <= this.#savedCount &&',
+    replacement: '',
+    caughtBy: POWER_CUTS,
+  },
+  {
+    name: 'leases, rule 8: a response is confirmed before it is synced',
+    file: 'broker/dist/src/storage/topic-folder.js',
+    text: 'this.#replaced.syncNow(this.#channelFile(name), done)',
+    replacement: 'done(null)',
+    caughtBy: POWER_CUTS,
+  },
+  {
+    name: "leases, rule 8: a response is confirmed before its checkpoint's name is synced",
+    file: 'broker/dist/src/log/sync/replaced-files.js',
+    text: 'this.#withSyncedName?.has(file) === true',
+    replacement: 'true',
+    caughtBy: POWER_CUTS,
+  },
+  {
+    name: 'leases, rule 8: a rejection is confirmed before its dead letter is stored',
+    file: 'broker/dist/src/channel/leases/unsaved-responses.js',
+    text: 'this.#deadLetters.add(sequence);',
+    replacement: '',
+    caughtBy: CONFIRMATIONS,
+  },
+  {
+    name: 'leases, rule 8: a repeated response is called lost while the first is unsaved',
+    file: LEASES,
+    text: 'unsaved?.has(sequence) !== true',
+    replacement: 'true',
+    caughtBy: CONFIRMATIONS,
   },
   {
     name: 'leases, rule 7: responses are applied after the last checkpoint',

@@ -36,7 +36,7 @@ export const RECEIVE_MUTANTS: readonly Mutant[] = [
   mutant(
     'a receive does not finish its tokens',
     `${HTTP}/receive-route.js`,
-    ['tokens, FINISH)', 'tokens, { renew: {} })'],
+    ['tokens, FINISH,', 'tokens, { renew: {} },'],
     SIMULATION,
   ),
   mutant(
@@ -49,8 +49,17 @@ export const RECEIVE_MUTANTS: readonly Mutant[] = [
   mutant(
     'a renewal does not move the end',
     RESPONSES,
-    ['responseOf(action)', "action.renew ? { verb: 'check lease' } : responseOf(action)"],
+    [
+      'responseOf(action, confirmation)',
+      "action.renew ? { verb: 'check lease' } : responseOf(action, confirmation)",
+    ],
     SIMULATION,
+  ),
+  mutant(
+    'a response is confirmed before it is saved',
+    RESPONSES,
+    ['if (saving !== false)', 'if (false)'],
+    `${TESTS}/cluster/leases/confirmed-responses.full.test.ts`,
   ),
   mutant('a consumer never leaves', CONSUMER, ['if (this.isWaiting)', 'if (true)'], SIMULATION),
   mutant(

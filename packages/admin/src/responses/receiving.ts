@@ -30,7 +30,12 @@ export const TOKEN_RESULT = object(
       '`lost`: the lease had already ended, perhaps by an earlier copy of this request, and nothing has changed. `wrong_node` makes the status 409 and `unavailable` 503; such a response still has `results`.',
     ),
   },
-  { node: text('With `wrong_node`: the HTTP address of the nsqd that has delivered the message.') },
+  {
+    node: text('With `wrong_node`: the HTTP address of the nsqd that has delivered the message.'),
+    unsaved: boolean(
+      'With `unavailable`: the response is applied, but a crash or a failover could still undo it. This alone does not fail a `/receive` with `X-Tsq-Worker`.',
+    ),
+  },
 )
 
 const results = (description: string): ReturnType<typeof list> =>

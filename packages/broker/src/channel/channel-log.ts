@@ -319,12 +319,12 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
       case 'touch':
         return by === undefined ? 'not in flight' : this.#responses.touch(by, source, offset)
       case 'finish lease':
-        return this.leases.finish(source, offset)
+        return this.leases.finish(source, offset, response.confirmation)
       case 'requeue lease':
-        return this.leases.requeue(source, offset, response.delayMs, response.how)
+        return this.leases.requeue(source, offset, response)
       case 'renew lease':
         if (by === undefined) return this.leases.renewFor(source, offset, response)
-        return this.leases.renew(source, offset, by)
+        return this.leases.renew(source, offset, by, response.confirmation)
       case 'check lease':
         return this.leases.check(source, offset)
       default:
@@ -342,8 +342,17 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#leases ??= new Leases(this, this.#host, this.#shared, this.#state, {
       responses: this.#responses,
       retries: this.#retries,
+      save:
+        this.#host.acksDurably && !this.isEphemeral
+          ? (done): void => this.#host.saveResponses(this, done)
+          : undefined,
     })
     return this.#leases
+  }
+
+  /** Saves the responses that have not been confirmed yet. Call it before the log closes. */
+  flushResponses(): void {
+    this.#messages.unsavedResponses?.flush()
   }
 
   /** How many of the messages in flight are leased. */

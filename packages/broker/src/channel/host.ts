@@ -6,7 +6,6 @@ import type { Clock } from '../time/clock.ts'
 import type { Turn } from '../time/turn.ts'
 import type { DeadLetterHost, DeadLetterTopic, Pin } from './dead/dead-letters.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import type { Leadership } from '../storage/leadership.ts'
 import type { Moves } from '../storage/moves.ts'
 import type { PartTraits } from '../storage/part-kind.ts'
 import type { Logger } from '../base/logger.ts'
@@ -58,8 +57,8 @@ export interface ChannelHost<C> {
   readonly isWithholding: boolean
   /** Whether subscribers are being disconnected by a shutdown. */
   readonly isStopping: boolean
-  /** Set for a partition. */
-  readonly leadership: Leadership | undefined
+  /** Whether an acknowledged publish survives a crash. A confirmed response must then do so too. */
+  readonly acksDurably: boolean
   readonly traits: PartTraits
   readonly gate: Gate<C>
   /** The channel has changed since its last checkpoint. */
@@ -68,6 +67,8 @@ export interface ChannelHost<C> {
   filterHistoryChanged(): void
   /** The channel waits for its next checkpoint. */
   channelAwaitsSave(channel: C): void
+  /** Saves the channel at once. Calls back when that is as durable as a publish, or cannot become so. */
+  saveResponses(channel: C, done: (isSaved: boolean) => void): void
   /** Writes the channel's checkpoint before returning. */
   saveNow(channel: C): void
   /** The channel's dead-letter topic. @throws {PublishFailure} */

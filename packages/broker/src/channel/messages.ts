@@ -8,6 +8,7 @@ import type { UnhandledJobs } from './leases/unhandled-jobs.ts'
 import { LastErrors } from './leases/last-errors.ts'
 import type { Grant } from './leases/holder.ts'
 import type { LeaseTable } from './leases/table.ts'
+import type { UnsavedResponses } from './leases/unsaved-responses.ts'
 import type { ChannelTimes } from './time/channel-times.ts'
 import type { FilterHistory } from './filter/filter-history.ts'
 import type { HeldMessages } from './order/held-messages.ts'
@@ -104,6 +105,8 @@ export class Messages {
   sizes: SizeObserver | undefined
   /** Undefined until the channel has had a holder. */
   leases: LeaseTable | undefined
+  /** Also undefined if its responses are confirmed from memory. */
+  unsavedResponses: UnsavedResponses | undefined
   /** Undefined unless a replacement waits for a message in flight. */
   replacedRuns: RunWatcher | undefined
   /** Undefined until a lease is finished. */

@@ -12,6 +12,8 @@ export class SaveState {
   wholeCount = 0
   /** How many whole checkpoints the replica is having encoded. It gets no changes meanwhile. */
   replicaEncodings = 0
+  /** Called, and then forgotten, when one of those encodings has ended. */
+  afterReplicaEncoding: (() => void)[] = []
   readonly file = new CheckpointChain()
   readonly replica = new CheckpointChain()
   /** Neither the checkpoint on disk nor one that is being written lists a message from here on as pending. */
@@ -23,6 +25,12 @@ export class SaveState {
    * checkpoints are synced before they count as written as long as the log has older messages.
    */
   confirmedEnd = 0
+  /** How many of those operations wait for a checkpoint now. */
+  durableWaits = 0
+  /** How many saves of workers' responses wait for a checkpoint (`part/response-save.ts`). */
+  responseWaits = 0
+  /** Whether responses were saved since the last periodic checkpoint, so that more will probably follow. */
+  hasSavedResponses = false
   /** Set while the checkpoint that is being written waits for the successors of moved messages. */
   pause: { onEnd: (() => void) | undefined } | undefined
   /** The paused flag in the last checkpoint. */

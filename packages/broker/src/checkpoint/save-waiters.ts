@@ -6,6 +6,11 @@ export class SaveWaiters {
   #now: (() => void)[] = []
   #isWriting = false
 
+  /** Whether a checkpoint is in progress, or has failed and will be repeated. */
+  get isWriting(): boolean {
+    return this.#isWriting
+  }
+
   /** Whether a caller is waiting for the checkpoint in progress. */
   get hasWaiters(): boolean {
     return this.#now.length > 0

@@ -19,6 +19,8 @@ export interface WriteOptions {
   /** Whether the checkpoint is a periodic one, which no operation waits for. */
   readonly isRoutine: boolean
   readonly isClosing: boolean
+  /** Whether a small channel too saves only its changes, because it is saved many times a second. */
+  readonly isFrequent: boolean
   onFailure(error: Error): void
   /** Runs between the snapshot of the channel and its write. @throws file system errors. */
   beforeWrite(): Steps<void>
@@ -40,7 +42,8 @@ export function* writeChannel(
   const { name, saves } = channel
   const { isDurable, isRoutine } = options
   const attempt = (write: Steps<unknown>): Steps<boolean> => tryWrite(write, saves.file, options)
-  if (channel.checkpoints.listedCount <= (options.isClosing ? MAX_PLAIN_AT_CLOSE : MAX_SMALL)) {
+  const maxPlain = options.isClosing ? MAX_PLAIN_AT_CLOSE : MAX_SMALL
+  if (!options.isFrequent && channel.checkpoints.listedCount <= maxPlain) {
     const parts = yield* encodeWhole(channel.checkpoints, 'plain')
     if (!(yield* attempt(folder.writeChannelInSteps(name, parts, isDurable)))) return 'failed'
     saves.file.end()
@@ -141,6 +144,7 @@ export function* encodeForReplica(
     })
   } finally {
     saves.replicaEncodings -= 1
+    for (const resume of saves.afterReplicaEncoding.splice(0)) resume()
   }
   if (isSmall(channel)) saves.replica.end()
   return checkpoint

@@ -7,6 +7,7 @@ import type { LogContext } from '../log/context.ts'
 import { codeOf } from '../log/disk/disk-health.ts'
 import { Holes } from '../log/holes.ts'
 import { diskFailure } from '../log/outcomes.ts'
+import type { Done } from '../log/sync/sync-later.ts'
 import { doAll, type Steps } from '../base/steps.ts'
 import { PLAIN_FORMAT, type TopicState } from '../storage/stored-state.ts'
 import { isSmall, writeChannel } from './channel-writer.ts'
@@ -219,13 +220,34 @@ export class TopicSaver {
    *
    * @param isRoutine whether the `Checkpointer` runs the steps. Only then may they pause.
    */
-  *saveChannelInSteps(
+  saveChannelInSteps(
     channel: CheckpointedChannel,
     mustBeDurable = false,
     isRoutine = true,
   ): Steps<void> {
-    const steps = this.#saveChannel(channel, mustBeDurable, isRoutine)
+    return this.#supersede(channel, this.#saveChannel(channel, mustBeDurable, isRoutine))
+  }
+
+  /**
+   * Like {@link saveChannelInSteps}, for a `ResponseSave`. It writes nothing but the checkpoint, and
+   * leaves the rest to the periodic save that follows. The steps may pause.
+   */
+  saveResponsesInSteps(channel: CheckpointedChannel): Steps<void> {
+    channel.saves.hasSavedResponses = true
+    // The caller syncs without blocking, unless an operation relies on this very write.
+    const isDurable = channel.saves.durableWaits > 0
+    return this.#supersede(channel, this.#writeChannel(channel, isDurable, true, true))
+  }
+
+  /** Calls back once a channel's last checkpoint is as durable as `--ack-after` requires, or its sync has failed. */
+  syncChannel({ name }: CheckpointedChannel, done: Done): void {
+    this.#folder!.syncChannel(name, done)
+  }
+
+  /** Runs a save in place of the one in progress, until another takes its own place. */
+  *#supersede(channel: CheckpointedChannel, steps: Steps<void>): Steps<void> {
     channel.saves.current = steps
+    channel.saves.pause = undefined
     try {
       while (steps.next().done !== true) {
         yield
@@ -248,17 +270,37 @@ export class TopicSaver {
       return
     }
     const { saves } = channel
+    const isFrequent = isRoutine && (saves.hasSavedResponses || saves.responseWaits > 0)
+    if (isRoutine) saves.hasSavedResponses = false
+    const isConfirmed = this.#topic.log.firstSequence < saves.confirmedEnd
+    yield* this.#writeChannel(channel, mustBeDurable || isConfirmed, isRoutine, isFrequent)
+    // All logs share the quota, and `isUnsaved` is about the node's own.
+    const { quota } = channel
+    const isQuotaUsed = quota !== undefined && (quota.isUnsaved || this.#topic.kind !== 'own')
+    if (isQuotaUsed || (this.#isStateStale && !mustBeDurable)) this.saveState()
+    channel.afterSave()
+  }
+
+  *#writeChannel(
+    channel: CheckpointedChannel,
+    mustBeDurable: boolean,
+    isRoutine: boolean,
+    isFrequent: boolean,
+  ): Steps<void> {
+    const { saves } = channel
+    channel.checkpoints.isUnsaved = false
     saves.waiters.began()
     const { isPaused, cursor, absorbedSequence } = channel
     const { unsettled, held } = channel.view().window
     const listedEnd = unsettled + held.count === 0 ? 0 : Math.max(cursor, absorbedSequence)
     saves.listedEnd = Math.max(saves.listedEnd, listedEnd)
-    const isConfirmed = saves.awaitedCount > 0 || this.#topic.log.firstSequence < saves.confirmedEnd
-    const outcome = yield* writeChannel(channel, this.#folder, {
+    const folder = this.#folder!
+    const outcome = yield* writeChannel(channel, folder, {
       // Whether a channel is paused must survive a power cut.
-      isDurable: mustBeDurable || isConfirmed || isPaused || saves.isPaused,
+      isDurable: mustBeDurable || saves.awaitedCount > 0 || isPaused || saves.isPaused,
       isRoutine: isRoutine && saves.awaitedCount === 0 && isPaused === saves.isPaused,
-      isClosing: this.#folder.skipsUnchanged,
+      isClosing: folder.skipsUnchanged,
+      isFrequent,
       onFailure: (error) => this.#writeFailed(checkpointOf(channel.name), error),
       beforeWrite: () => this.#beforeCheckpoint(channel, isRoutine),
     })
@@ -273,11 +315,6 @@ export class TopicSaver {
     } else {
       this.#topic.channelUnsaved(channel)
     }
-    // All logs share the quota, and `isUnsaved` is about the node's own.
-    const { quota } = channel
-    const isQuotaUsed = quota !== undefined && (quota.isUnsaved || this.#topic.kind !== 'own')
-    if (isQuotaUsed || (this.#isStateStale && !mustBeDurable)) this.saveState()
-    channel.afterSave()
   }
 
   /** @throws file system errors. */
@@ -309,6 +346,7 @@ export class TopicSaver {
       if (saves.pause === pause) saves.pause = undefined
       pause.onEnd?.()
     })
+    if (saves.responseWaits > 0) moves.hurry()
     try {
       while (!wait.isOver) yield
     } finally {

@@ -37,6 +37,8 @@ class Group {
   /** For each log, a range that includes its successors. */
   readonly successors = new Map<SuccessorLog, [from: number, to: number]>()
   readonly waiters: (() => void)[] = []
+  /** Whether a client waits for it, so that its syncs do not queue up with those in the background. */
+  isUrgent = false
 }
 
 /** The messages that were moved out of one log, and whose successors may not be durable yet. */
@@ -116,6 +118,13 @@ export class Moves {
     if (this.#syncing === undefined) this.#start()
   }
 
+  /** Exempts the syncs that the moves so far need from the limit on their rate. */
+  hurry(): void {
+    if (this.isEmpty) return
+    for (const group of this.#groups()) group.isUrgent = true
+    if (this.#context.successorSyncs.drop(this.#task)) this.#continue()
+  }
+
   /** Blocks until all successors are durable, for a caller that cannot wait. @throws file system errors. */
   syncNow(): void {
     if (this.isEmpty) return
@@ -173,7 +182,8 @@ export class Moves {
     const group = this.#syncing!
     for (const [log, range] of group.successors)
       if (log.isSynced(range)) group.successors.delete(log)
-    if (group.successors.size > 0) return this.#context.successorSyncs.add(this.#task)
+    if (group.successors.size > 0)
+      return group.isUrgent ? this.#task(() => {}) : this.#context.successorSyncs.add(this.#task)
     this.#syncing = undefined
     if (this.#next !== undefined && this.#next.waiters.length > 0) this.#start()
     else if (this.#next !== undefined) this.#syncAfterDelay()

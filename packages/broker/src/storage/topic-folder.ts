@@ -30,6 +30,7 @@ import {
   readReplaced,
   ReplacedFiles,
 } from '../log/sync/replaced-files.ts'
+import type { Done } from '../log/sync/sync-later.ts'
 import type { LogContext } from '../log/context.ts'
 import { TopicFiles } from '../log/topic-files.ts'
 import { SETTINGS_FILE } from '../settings/topic-settings.ts'
@@ -307,6 +308,15 @@ export class TopicFolder {
     if (this.skipsFiles || (!sync && this.#isUnchanged(file, parts))) return
     if (this.#replaced === undefined) yield* this.#files.replaceInSteps(file, parts, sync)
     else yield* this.#replaced.replace(file, parts, sync, isNew)
+  }
+
+  /**
+   * Calls back once what was written to a checkpoint is as durable as `--ack-after` requires, or
+   * its sync has failed. It does not block.
+   */
+  syncChannel(name: string, done: Done): void {
+    if (!this.#sync || this.#replaced === undefined) done(null)
+    else this.#replaced.syncNow(this.#channelFile(name), done)
   }
 
   /** Whether changes may be appended to a checkpoint. After a failed sync only a new file can be trusted. */

@@ -36,6 +36,7 @@ import type { PartState } from '../part/part-state.ts'
 import { Durability } from '../part/durability.ts'
 import { RecordedCancellations } from '../part/recorded-cancellations.ts'
 import { Removals } from '../part/removals.ts'
+import { ResponseSave } from '../part/response-save.ts'
 import { restorePart } from '../part/restore.ts'
 import { type Logger, PrefixedLogger } from '../base/logger.ts'
 import { KeptLog } from '../kept/kept-log.ts'
@@ -388,6 +389,15 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   filterHistoryChanged(): void {
     this.saver.saveState()
+  }
+
+  get acksDurably(): boolean {
+    const { ackAfter } = this.#host.logContext.options
+    return !this.log.isEphemeral && (ackAfter !== 'memory' || this.isReplicated)
+  }
+
+  saveResponses(channel: ChannelLog, done: (isSaved: boolean) => void): void {
+    new ResponseSave(this, channel, this.#host).start(done)
   }
 
   saveNow(channel: ChannelLog): void {
@@ -765,6 +775,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   /** Commits the last publishes, closes the log, and saves the topic's state and checkpoints. */
   async close(): Promise<void> {
     if (this.intake.isDirty) this.commit()
+    for (const channel of this.channels.values()) channel.flushResponses()
     this.isExiting = true
     this.#host.compactor.remove(this)
     this.retention.stop()

@@ -4,7 +4,7 @@ export type ResponseOutcome = 'done' | 'not in flight' | 'not owned'
 /**
  * The result of a response or renewal with a lease. `elsewhere` means that the lease may still be
  * valid: its message is of another log, or this node does not serve the log now. `unsaved` means
- * that a response has ended it, but must be repeated in case of a failover.
+ * that a response has ended it, but that a crash or a failover could still undo that response.
  */
 export type LeaseOutcome = 'done' | 'unsaved' | 'lost' | 'elsewhere'
 

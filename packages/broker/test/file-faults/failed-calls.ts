@@ -20,8 +20,8 @@ import { Clients, discard, type Level, prepare, PROCESSES, startBroker } from '.
 const FAULT_MS = 20_000
 /** Longer than any pause between retries, except compaction's. */
 const REPAIR_MS = 12_000
-/** The limit on file calls while the fault lasts and consumers only wait. */
-const MAX_CALLS_PER_SECOND = 100
+/** The limit on file calls while the fault lasts and consumers only wait. Each of the nine topics retries once a second. */
+const MAX_CALLS_PER_SECOND = 9 * 16
 
 export interface Case extends Fault {
   readonly level: Level

@@ -70,6 +70,19 @@ export function checkCut(
   }
 }
 
+/** Everything that was acknowledged or confirmed survives the end of the process. */
+function checkKill(
+  files: RecordingFiles,
+  { level, ledger, wallMs }: { level: Level; ledger: Ledger; wallMs: number },
+): void {
+  const broker = startBroker(files.afterKill(), level, wallMs)
+  try {
+    ledger.check(broker, Infinity, 0)
+  } finally {
+    discard(broker)
+  }
+}
+
 /** A full pool keeps names and lengths, but no unsynced content. With `fsync`, none of that was acknowledged. */
 export function checkRemount(
   files: RecordingFiles,
@@ -122,6 +135,20 @@ export async function enumeratePowerCuts(
       }
     }
   }
+  const attempt = (when: string, check: () => void): void => {
+    try {
+      check()
+    } catch (error) {
+      violations.set((error as Error).message, `after a confirmation, if ${when}`)
+    }
+  }
+  // A confirmation changes no file, but the first instant after it is the most dangerous one.
+  const onConfirmed = (): void => {
+    const state = { level, ledger, wallMs: broker!.clock.wallMs() }
+    attempt('nsqd is killed', () => checkKill(files, state))
+    for (const [name, cut] of level === 'fsync' ? Object.entries(CUTS) : [])
+      attempt(name, () => checkCut(files, cut, state, startMs))
+  }
   for (const run of PROCESSES) {
     // The syncs of a start must wait for the new broker's clock, since the last one's has stopped.
     const started: (() => void)[] = []
@@ -130,9 +157,10 @@ export async function enumeratePowerCuts(
     const { clock } = broker
     if (latencyMs > 0) files.delay = (finish) => void clock.after(latencyMs, finish)
     for (const finish of started) clock.after(latencyMs, finish)
-    await run(new Clients(broker, ledger))
+    await run(Object.assign(new Clients(broker, ledger), { onConfirmed }))
     await broker.close(latencyMs)
   }
+  assert.equal(ledger.confirmedCount, 7, "the worker's responses are confirmed")
   const found = [...violations].map(([message, when]) => `${when}: ${message}`)
   assert.ok(found.length === 0, `--ack-after=${level}, ${latencyMs} ms:\n${found.join('\n')}`)
   return checked

@@ -13,10 +13,11 @@ import { ChunkPool } from '../../src/log/memory/chunk-pool.ts'
 import type { BrokerOptions } from '../../src/settings/options.ts'
 import { PublishFailure } from '../../src/log/outcomes.ts'
 import { doAll } from '../../src/base/steps.ts'
+import { Worker } from '../channel/leases/worker.ts'
 import type { Consumer } from '../support/consumer.ts'
 import { DATA_PATH, ManualBroker } from '../support/manual-broker.ts'
 import { RecordingFiles } from '../support/recording-files.ts'
-import { bodyOf, CHANNEL, Ledger, nameIn, SCHEDULE, SYNCED_MS } from './ledger.ts'
+import { bodyOf, CHANNEL, DRAIN_MS, Ledger, nameIn, SCHEDULE, SYNCED_MS } from './ledger.ts'
 
 export const LEVELS = ['write', 'fsync'] as const satisfies readonly AckAfter[]
 export type Level = (typeof LEVELS)[number]
@@ -28,11 +29,13 @@ const TOPICS = [
   { match: 'paused', ...TRACKED },
   { match: 'failing', max_attempts: 1 },
   { match: 'events', retain_for: '7d' },
+  { match: 'leased', max_attempts: 5, keep_finished: '7d' },
 ]
 
 /** Shared, since the first touch of fresh memory would take most of the time. */
 const pool = new ChunkPool(64 * 1024 * 1024)
 
+type Answer = 'finish' | 'postpone' | 'reject'
 type Files = LogFiles & Pick<RecordingFiles, 'clock'>
 
 export function startBroker(files: Files, level: Level, wallMs: number, nodeId = 7): ManualBroker {
@@ -54,6 +57,8 @@ export function discard(broker: ManualBroker): void {
 /** Publishers, consumers and an operator, who record in a ledger what they were told. */
 export class Clients {
   readonly broker: ManualBroker
+  /** Called at the instant of each confirmation to a worker. */
+  onConfirmed = (): void => {}
   readonly #ledger: Ledger
   #unanswered: (() => boolean)[] = []
 
@@ -131,6 +136,33 @@ export class Clients {
     await this.pass(10)
   }
 
+  /** Lets a worker take all jobs, and then answer them in groups. It asks for a confirmation after each group. */
+  async work(topic: string, groups: readonly Record<string, Answer>[]): Promise<void> {
+    const worker = new Worker(this.broker.channel(topic, CHANNEL))
+    await this.pass(10)
+    worker.setReady(0)
+    const jobs = new Map(worker.takeLeased().map((job) => [nameIn(job.body), job]))
+    for (const group of groups) {
+      const answered = Object.keys(group).filter((name) => jobs.has(name))
+      for (const name of answered) {
+        const answer = group[name]
+        if (answer !== 'reject') this.#ledger.mayBeGone(name)
+        if (answer === 'finish') worker.fin(jobs.get(name)!)
+        else if (answer === 'postpone') worker.req(jobs.get(name)!, 'postponed', 100 * DRAIN_MS)
+        else worker.req(jobs.get(name)!, { isRejected: true, error: undefined })
+      }
+      const renewal = { isAnswered: false }
+      worker.confirm((refused) => {
+        renewal.isAnswered = true
+        for (const name of answered)
+          if (!refused.has(jobs.get(name)!.lease)) this.#ledger.confirmed(name)
+        this.onConfirmed()
+      })
+      while (!renewal.isAnswered) await this.pass(50)
+    }
+    worker.leave()
+  }
+
   /** Takes deliveries from all topics for a while, and then gives them back. */
   async keepReading(ms: number): Promise<void> {
     const consumers = TOPICS.map(({ match }) => this.broker.subscribe(match, CHANNEL))
@@ -186,6 +218,10 @@ async function fill(level: Level): Promise<Prepared> {
   await clients.consume('events', { finish: /./ })
   for (let i = 0; i < 6; i++) clients.publish('events', `backlog-${i}`)
   for (let i = 0; i < 6; i++) clients.publish('failing', `doomed-${i}`)
+  // These create the topics of its dead letters and of its records.
+  for (const name of ['finished', 'rejected']) clients.publish('leased', name)
+  await clients.work('leased', [{ finished: 'finish', rejected: 'reject' }])
+  for (let i = 0; i < 6; i++) clients.publish('leased', `job-${i}`)
   for (let i = 0; i < 5; i++) clients.publish('jobs', `returned-${i}`)
   await clients.consume('jobs', { fail: /./ })
   for (let i = 0; i < 12; i++) {
@@ -220,6 +256,13 @@ export const PROCESSES: readonly ((clients: Clients) => Promise<void>)[] = [
       clients.publish('jobs', `replaced-${i}`, { version: 2, delayMs: LATER_MS })
     clients.publish('paused', 'withheld', { version: 2 })
     clients.publish('events', 'fresh')
+    // The first save is a whole checkpoint, and the others are changes. The last job keeps running.
+    await clients.work('leased', [
+      { 'job-1': 'finish' },
+      { 'job-0': 'postpone' },
+      { 'job-2': 'reject' },
+      { 'job-3': 'finish', 'job-4': 'finish' },
+    ])
     await clients.pass(4_000)
   },
   async (clients) => {

@@ -1,43 +1,75 @@
 // Hot: runs for every token that a client sends back.
 
-import type { LeaseOutcome } from '@tsq/broker'
+import { Confirmation, confirmedOutcome, type LeaseOutcome } from '@tsq/broker'
 import { allPartitions, channelIn, type LeaseAction, responseOf } from '@tsq/cluster'
 import { LEASE_BYTES, readIdPrefix } from '@tsq/protocol'
 
 import type { ReceiveHost } from './host.ts'
 import type { Origin } from './tokens.ts'
 
-/** How long a node looks for a log's owner. The client then repeats, perhaps at another node. */
+/** How long a node looks for a log's owner, or waits for a save. The client then repeats, perhaps at another node. */
 const TRY_MS = 2_000
+const SAVE_AT_ONCE = { limitMs: TRY_MS, delayMs: 0 }
 
 export const OUTCOMES = ['ok', 'lost', 'wrong_node', 'unavailable'] as const
-export type Outcome = (typeof OUTCOMES)[number]
+type ReportedOutcome = (typeof OUTCOMES)[number]
+/** `unsaved` means that a response is applied, but is not durable yet. */
+export type Outcome = ReportedOutcome | 'unsaved'
+
+/** A client repeats an unsaved response like one that has not reached its log. */
+export function reportedOutcome(outcome: Outcome): ReportedOutcome {
+  return outcome === 'unsaved' ? 'unavailable' : outcome
+}
 
 /** Takes responses and renewals to the log that has each lease, here or on another node. */
 export class LeaseResponses {
-  readonly counts: Record<Outcome, number> = { ok: 0, lost: 0, wrong_node: 0, unavailable: 0 }
+  readonly counts: Record<ReportedOutcome, number> = {
+    ok: 0,
+    lost: 0,
+    wrong_node: 0,
+    unavailable: 0,
+  }
   readonly #host: ReceiveHost
 
   constructor(host: ReceiveHost) {
     this.#host = host
   }
 
-  /** Returns the outcome of each lease. This node's logs are changed before it returns. */
+  /**
+   * Resolves to the outcome of each lease, which is `ok` only for a response that is as durable as a
+   * publish. This node's logs are changed before it returns.
+   */
   async apply(origin: Origin, leases: readonly string[], action: LeaseAction): Promise<Outcome[]> {
     const { replication } = this.#host
-    const local = this.#applyHere(origin, leases, action)
+    const confirmation = action.renew === undefined ? new Confirmation() : undefined
+    const local = this.#applyHere(origin, leases, action, confirmation)
+    const saving =
+      confirmation?.isEmpty === false &&
+      new Promise<boolean>((resolve) => confirmation.wait(SAVE_AT_ONCE, resolve))
     const outcomes =
       replication?.isReplicated(origin.topic) === true
         ? await this.#askCluster(origin, leases, action, local)
         : local.map((outcome, i) => this.#outcomeAlone(origin, leases[i]!, outcome))
-    for (const outcome of outcomes) this.counts[outcome] += 1
+    if (saving !== false) {
+      const isSaved = await saving
+      for (const [i, outcome] of local.entries()) {
+        const confirmed = confirmedOutcome(outcome, isSaved)
+        if (confirmed !== outcome) outcomes[i] = outcomeOf(confirmed, action)
+      }
+    }
+    for (const outcome of outcomes) this.counts[reportedOutcome(outcome)] += 1
     return outcomes
   }
 
-  #applyHere(origin: Origin, leases: readonly string[], action: LeaseAction): LeaseOutcome[] {
+  #applyHere(
+    origin: Origin,
+    leases: readonly string[],
+    action: LeaseAction,
+    confirmation: Confirmation | undefined,
+  ): LeaseOutcome[] {
     const listed = Buffer.from(leases.join(''), 'latin1')
     const channel = this.#host.broker.find(origin.topic)?.channels.get(origin.channel)
-    const response = responseOf(action)
+    const response = responseOf(action, confirmation)
     return leases.map(
       (_, i) => channel?.respond(undefined, listed, i * LEASE_BYTES, response) ?? 'elsewhere',
     )
@@ -47,6 +79,7 @@ export class LeaseResponses {
   #outcomeAlone(origin: Origin, lease: string, outcome: LeaseOutcome): Outcome {
     // The node is compared only now, since its address may change in a restart.
     if (outcome === 'done') return 'ok'
+    if (outcome === 'unsaved') return outcome
     // Independent nodes can issue equal ids, so `lost` says nothing about another's lease.
     if (origin.node !== this.#host.address()) return 'wrong_node'
     return outcome === 'elsewhere' && this.#hasLog(origin, lease) ? 'unavailable' : 'lost'
@@ -107,7 +140,8 @@ export class LeaseResponses {
 
 /** For a lease whose log has answered. */
 function outcomeOf(outcome: LeaseOutcome, { renew }: LeaseAction): Outcome {
-  return outcome === 'done' || (outcome === 'unsaved' && renew === undefined) ? 'ok' : 'lost'
+  if (outcome === 'done') return 'ok'
+  return outcome === 'unsaved' && renew === undefined ? 'unsaved' : 'lost'
 }
 
 function prefixOf(lease: string): number {

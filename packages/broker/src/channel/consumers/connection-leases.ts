@@ -4,8 +4,23 @@ import { LEASE_BYTES } from '@tsq/protocol'
 
 import type { Channel } from '../channel.ts'
 import type { LeaseOutcome, RequeueKind } from '../../window/outcomes.ts'
-import { FINISH_LEASE, RENEW_LEASE } from '../responses/verbs.ts'
+import { Confirmation } from '../leases/confirmation.ts'
+import type { LeaseResponse } from '../responses/verbs.ts'
 import type { HoldingSender, LeaseRoute } from './lease-route.ts'
+import { UnconfirmedLeases } from './unconfirmed-leases.ts'
+
+/** How long a renewal waits for the save of earlier responses. The holder is then told to repeat them. */
+const MAX_WAIT_MS = 2_000
+/** So many responses are saved even if no renewal follows them. */
+const MAX_UNCONFIRMED = 65_536
+
+/** A point in the connection's commands, up to which the holder is about to be told every outcome. */
+interface Report {
+  /** How many of its waits are open: for this node's logs, and for other nodes. */
+  waits: number
+  /** Answers the renewal, if one has asked for the report. */
+  readonly done?: () => void
+}
 
 /**
  * Handles the responses and renewals of one connection that uses leases. Each goes to the channel
@@ -18,6 +33,13 @@ export class ConnectionLeases {
   readonly #isShared: boolean
   readonly #open: () => LeaseRoute | undefined
   #route: LeaseRoute | undefined
+  readonly #confirmation = new Confirmation()
+  readonly #finish: LeaseResponse = { verb: 'finish lease', confirmation: this.#confirmation }
+  readonly #renewal: LeaseResponse = { verb: 'renew lease', confirmation: this.#confirmation }
+  #unconfirmed = new UnconfirmedLeases()
+  /** Oldest first. Each ends within a few seconds. */
+  readonly #reports: Report[] = []
+  #isClosed = false
 
   /**
    * @param isShared whether other nodes may serve this node's logs, and this node theirs.
@@ -42,8 +64,8 @@ export class ConnectionLeases {
   }
 
   finish(source: Buffer, offset: number): void {
-    const outcome = this.#channel.respond(this.#sender, source, offset, FINISH_LEASE)
-    if (outcome === 'done') return
+    const outcome = this.#channel.respond(this.#sender, source, offset, this.#finish)
+    if (outcome === 'done') return this.#accepted(source, offset)
     const lease = leaseAt(source, offset)
     this.#routeFor(lease, outcome)?.finish(lease)
   }
@@ -55,13 +77,19 @@ export class ConnectionLeases {
 
   /** See `Leases.finishRun`. */
   finishRun(source: Buffer, offset: number, stride: number, count: number): number {
-    return this.#channel.own.leases.finishRun(source, offset, stride, count)
+    const confirmation = this.#confirmation
+    const done = this.#channel.own.leases.finishRun(source, offset, stride, count, confirmation)
+    if (confirmation.isEmpty) return done
+    for (let i = 0; i < done; i++) this.#unconfirmed.add(source, offset + i * stride)
+    this.#saveIfDue()
+    return done
   }
 
   requeue(source: Buffer, offset: number, delayMs: number, kind: RequeueKind): void {
-    const response = { verb: 'requeue lease', delayMs, how: kind } as const
+    const confirmation = this.#confirmation
+    const response = { verb: 'requeue lease', delayMs, how: kind, confirmation } as const
     const outcome = this.#channel.respond(this.#sender, source, offset, response)
-    if (outcome === 'done') return
+    if (outcome === 'done') return this.#accepted(source, offset)
     const lease = leaseAt(source, offset)
     this.#routeFor(lease, outcome)?.requeue(lease, delayMs, kind)
   }
@@ -70,12 +98,12 @@ export class ConnectionLeases {
    * Renews the listed leases, and ends the others of the holder's earlier connections.
    *
    * @param listed all leases that the holder has, one after another; borrowed for the call.
-   * @param done called once this and all earlier calls are applied or refused.
+   * @param done called once this and all earlier calls are refused, or are applied and durable.
    */
   renew(listed: Buffer, done: () => void): void {
     const passed: string[] = []
     for (let at = 0; at < listed.length; at += LEASE_BYTES) {
-      const outcome = this.#channel.respond(this.#sender, listed, at, RENEW_LEASE)
+      const outcome = this.#channel.respond(this.#sender, listed, at, this.#renewal)
       if (outcome === 'done') continue
       const lease = leaseAt(listed, at)
       if (this.#routeFor(lease, outcome) !== undefined) passed.push(lease)
@@ -83,13 +111,54 @@ export class ConnectionLeases {
     const { holder } = this.#sender
     for (const log of this.#channel.logs) log.leases.reclaim(holder)
     const route = this.#openRoute()
-    if (route === undefined) done()
-    else route.renew(passed, done)
+    const report = this.#save({ waits: route === undefined ? 1 : 2, done })
+    route?.renew(passed, () => this.#waitEnded(report))
   }
 
   close(): void {
+    this.#isClosed = true
+    // Otherwise the logs would keep a note of these responses until another holder asks for a save.
+    this.#save({ waits: 1 })
     // The route also counts the leases that other nodes deliver, so it may exist without a command.
     this.#openRoute()?.close()
+  }
+
+  // ---- Confirmations --------------------------------------------------------------------------------------------
+
+  #accepted(source: Buffer, offset: number): void {
+    if (this.#confirmation.isEmpty) return
+    this.#unconfirmed.add(source, offset)
+    this.#saveIfDue()
+  }
+
+  /** Usually a renewal asks for the save. But the holder must learn of a lost lease without one. */
+  #saveIfDue(): void {
+    const { count, ended } = this.#unconfirmed
+    const isDue = count >= MAX_UNCONFIRMED || (ended.length > 0 && this.#reports.length === 0)
+    if (isDue) this.#save({ waits: 1 })
+  }
+
+  /** Has the responses so far saved, and then names those that the holder must repeat or give up. */
+  #save(report: Report): Report {
+    const leases = this.#unconfirmed
+    this.#unconfirmed = new UnconfirmedLeases()
+    this.#reports.push(report)
+    // The holder sends no other renewal while it waits, so its leases must outlast the wait.
+    const limitMs = Math.min(MAX_WAIT_MS, this.#sender.msgTimeoutMs / 4)
+    this.#confirmation.wait({ limitMs, delayMs: 0 }, (isSaved) => {
+      if (this.#isClosed) return
+      if (isSaved) for (const lease of leases.ended) this.#sender.refused(lease, 'lost')
+      else for (const lease of leases.all()) this.#sender.refused(lease, 'unsaved')
+      this.#waitEnded(report)
+    })
+    return report
+  }
+
+  /** Answers the renewals in their order, each after the refusals of everything before it. */
+  #waitEnded(report: Report): void {
+    report.waits -= 1
+    while (this.#reports[0]?.waits === 0) this.#reports.shift()!.done?.()
+    this.#saveIfDue()
   }
 
   /**
@@ -97,6 +166,11 @@ export class ConnectionLeases {
    * be valid elsewhere or there is no route, it tells the sender instead.
    */
   #routeFor(lease: string, outcome: Exclude<LeaseOutcome, 'done'>): LeaseRoute | undefined {
+    if (outcome === 'unsaved') {
+      this.#unconfirmed.ended.push(lease)
+      this.#saveIfDue()
+      return undefined
+    }
     const route = outcome === 'elsewhere' ? this.#openRoute() : undefined
     if (route !== undefined) return route
     const mayExist = this.#isShared || !this.#channel.own.leases.isServed

@@ -12,18 +12,18 @@ import {
   type Subscriber,
   totalInFlight,
 } from '../consumers/subscriber.ts'
-import type { Leadership } from '../../storage/leadership.ts'
 import type { ChannelContext, ChannelLimits } from '../host.ts'
 import type { Responses } from '../responses/responses.ts'
-import type { Renewal } from '../responses/verbs.ts'
+import type { LeaseResponse, Renewal } from '../responses/verbs.ts'
 import type { ChannelState } from '../state.ts'
 import { isGrantId } from '../../window/cells.ts'
-import type { LeaseOutcome, RequeueKind } from '../../window/outcomes.ts'
+import type { LeaseOutcome } from '../../window/outcomes.ts'
+import type { Confirmation } from './confirmation.ts'
 import { LeaseEndings, type LeaseFailures } from './endings.ts'
 import type { Grant, Holder } from './holder.ts'
 import { restoreLeases, saveLeases } from './saved.ts'
 import { LeaseTable } from './table.ts'
-import { UnsavedResponses } from './unsaved-responses.ts'
+import { type SavingLog, UnsavedResponses } from './unsaved-responses.ts'
 
 /** What `#find` returns instead of a sequence number if a lease is not valid. */
 const LOST = -1
@@ -40,7 +40,6 @@ interface LeasingChannel {
     readonly wallOffsetMs: number
     markChanged(): void
     expectCrash(): void
-    onceSaved(saved: () => void): void
   }
   ready(subscriber: Subscriber): void
   requestTurn(): void
@@ -53,8 +52,16 @@ interface LeaseHost {
   readonly idPrefixes: readonly number[]
   readonly gate: { readonly servesLeases: boolean }
   readonly isStopping: boolean
-  readonly leadership: Leadership | undefined
 }
+
+interface LeaseParts {
+  readonly responses: Responses
+  readonly retries: LeaseFailures
+  /** Undefined if responses are confirmed from memory, as publishes then are. */
+  readonly save: SavingLog['save'] | undefined
+}
+
+type LeaseRequeue = Extract<LeaseResponse, { verb: 'requeue lease' }>
 
 /**
  * The leases of one log's channel. A lease is a message in flight that belongs to a holder and not
@@ -69,7 +76,6 @@ export class Leases {
   readonly #responses: Responses
   readonly #table: LeaseTable
   readonly #endings: LeaseEndings
-  /** Set for a partition. */
   readonly #unsaved: UnsavedResponses | undefined
   /** The end of the log when the checkpoint with the restored leases was taken. */
   #savedEnd = Infinity
@@ -79,7 +85,7 @@ export class Leases {
     host: LeaseHost,
     shared: ChannelContext,
     state: ChannelState,
-    { responses, retries }: { responses: Responses; retries: LeaseFailures },
+    { responses, retries, save }: LeaseParts,
   ) {
     this.#channel = channel
     this.#host = host
@@ -89,7 +95,9 @@ export class Leases {
     this.#responses = responses
     this.#table = new LeaseTable(shared.random(), shared.clock.wallMs())
     this.#endings = new LeaseEndings(channel, shared.clock, state, retries)
-    this.#unsaved = host.leadership && new UnsavedResponses(channel, host.leadership)
+    this.#unsaved =
+      save && new UnsavedResponses({ window: state.window, leases: this.#table, save }, shared)
+    state.messages.unsavedResponses = this.#unsaved
     state.messages.leases = this.#table
   }
 
@@ -121,22 +129,28 @@ export class Leases {
 
   // ---- Responses and renewals -----------------------------------------------------------------------------------
 
-  finish(source: Buffer, offset: number): LeaseOutcome {
-    const sequence = this.#find(source, offset)
+  finish(source: Buffer, offset: number, confirmation?: Confirmation): LeaseOutcome {
+    const sequence = this.#find(source, offset, confirmation)
     if (sequence < 0) return refusal(sequence)
-    const grant = this.#grantOf(sequence)
-    const outcome = this.#accept(sequence, grant)
-    this.#responses.finishLease(sequence, grant)
-    return outcome
+    this.#responses.finishLease(sequence, this.#grantOf(sequence))
+    if (confirmation !== undefined)
+      this.#unsaved?.add(sequence, sequence + 1, confirmation.needOf(this.#unsaved))
+    return 'done'
   }
 
   /**
    * Finishes up to `count` leases that are `stride` bytes apart, and differ only in the tails of
    * their ids. Returns how many it has finished. It stops at the first that needs {@link finish}.
    */
-  finishRun(source: Buffer, offset: number, stride: number, count: number): number {
+  finishRun(
+    source: Buffer,
+    offset: number,
+    stride: number,
+    count: number,
+    confirmation: Confirmation,
+  ): number {
     const first = this.#find(source, offset)
-    if (first < 0 || this.#unsaved !== undefined) return 0
+    if (first < 0) return 0
     const grant = this.#grantOf(first)
     const base = first - readIdTail(source, offset)
     let done = 0
@@ -148,31 +162,23 @@ export class Leases {
         length += 1
         next = done + length < count ? readIdTail(source, offset + (done + length) * stride) : -1
       }
-      const finished = this.#responses.finishLeases(base + tail, length, grant)
+      const from = base + tail
+      const finished = this.#responses.finishLeases(from, length, grant)
+      this.#unsaved?.add(from, from + finished, confirmation.needOf(this.#unsaved))
       done += finished
       tail = finished < length ? -1 : next
     }
     return done
   }
 
-  /** @param delayMs 0 means the `retry` backoff, or no delay without one. */
-  requeue(source: Buffer, offset: number, delayMs: number, kind: RequeueKind): LeaseOutcome {
-    const sequence = this.#find(source, offset)
+  requeue(source: Buffer, offset: number, response: LeaseRequeue): LeaseOutcome {
+    const { delayMs, how, confirmation } = response
+    const sequence = this.#find(source, offset, confirmation)
     if (sequence < 0) return refusal(sequence)
-    const grant = this.#grantOf(sequence)
-    const outcome = this.#accept(sequence, grant)
-    this.#responses.requeueLease(sequence, grant, delayMs, kind)
-    return outcome
-  }
-
-  /** The outcome of a valid response. Call it before the lease ends. */
-  #accept(sequence: number, { holder, token }: Grant): LeaseOutcome {
-    const unsaved = this.#unsaved
-    // Only a worker repeats its responses.
-    if (unsaved === undefined || !holder.isWorker) return 'done'
-    if (!unsaved.isInCheckpoint(this.#state.window.deliveredAtOf(sequence))) return 'done'
-    unsaved.add(sequence, token)
-    return 'unsaved'
+    this.#responses.requeueLease(sequence, this.#grantOf(sequence), delayMs, how)
+    if (confirmation !== undefined)
+      this.#unsaved?.addFailure(sequence, confirmation.needOf(this.#unsaved))
+    return 'done'
   }
 
   /**
@@ -180,17 +186,24 @@ export class Leases {
    *
    * @param by a subscriber with a holder, which takes the lease over. It must be released in the end.
    */
-  renew(source: Buffer, offset: number, by?: Subscriber): LeaseOutcome {
-    return this.#renew(source, offset, by?.holder, (named) => this.#table.link(by!, named))
+  renew(
+    source: Buffer,
+    offset: number,
+    by?: Subscriber,
+    confirmation?: Confirmation,
+  ): LeaseOutcome {
+    const sequence = this.#find(source, offset, confirmation)
+    if (sequence < 0) return refusal(sequence)
+    return this.#renew(sequence, by?.holder, (named) => this.#table.link(by!, named))
   }
 
   /** Like {@link renew}, for a connection to any node. */
-  renewFor(source: Buffer, offset: number, { renewer: by, isClosing }: Renewal): LeaseOutcome {
-    if (isClosing === true) {
-      const sequence = this.#find(source, offset)
-      if (sequence >= 0) this.#grantOf(sequence).holder.isClosing = true
-    }
-    return this.#renew(source, offset, by?.holder, (named) => {
+  renewFor(source: Buffer, offset: number, renewal: Renewal): LeaseOutcome {
+    const { renewer: by, isClosing, confirmation } = renewal
+    const sequence = this.#find(source, offset, confirmation)
+    if (sequence < 0) return refusal(sequence)
+    if (isClosing === true) this.#grantOf(sequence).holder.isClosing = true
+    return this.#renew(sequence, by?.holder, (named) => {
       const holder = this.#table.holder(named, by!.msgTimeoutMs)
       this.#table.name(holder, by!.name)
       return holder
@@ -204,13 +217,10 @@ export class Leases {
   }
 
   #renew(
-    source: Buffer,
-    offset: number,
+    sequence: number,
     by: LeaseHolder | undefined,
     holderOf: (named: LeaseHolder) => Holder,
   ): LeaseOutcome {
-    const sequence = this.#find(source, offset)
-    if (sequence < 0) return refusal(sequence)
     const { holder: former, token } = this.#grantOf(sequence)
     // A renewal from a closed connection may arrive after one from its successor.
     const isStale = by?.id === former.id && by.connection < former.connection
@@ -255,14 +265,22 @@ export class Leases {
     }
   }
 
-  /** The sequence number of the message, if the lease is valid. Otherwise why it is not. */
-  #find(source: Buffer, offset: number): number {
+  /**
+   * The sequence number of the message, if the lease is valid. Otherwise why it is not.
+   *
+   * A worker that repeats a response takes "lost" to mean that the first one was applied, and forgets
+   * it. So that answer waits for `confirmation` as well, while the message has an unsaved response.
+   */
+  #find(source: Buffer, offset: number, confirmation?: Confirmation): number {
     const { window } = this.#state
     const sequence = readSequence(source, offset, this.#host.idPrefixes, window.cursor)
     if (sequence === -1 || !this.isServed) return ELSEWHERE
     const token = readToken(source, offset + MESSAGE_ID_BYTES)
     if (this.#state.messages.leaseOf(sequence)?.token === token) return sequence
-    return this.#unsaved?.has(sequence, token) === true ? UNSAVED : LOST
+    const unsaved = this.#unsaved
+    if (confirmation === undefined || unsaved?.has(sequence) !== true) return LOST
+    unsaved.addRepeat(sequence, confirmation.needOf(unsaved))
+    return UNSAVED
   }
 
   #grantOf(sequence: number): Grant {
@@ -395,7 +413,6 @@ export class Leases {
 
   /** @param isExact whether every later change will be saved before a client learns of it. */
   save(isExact: boolean): SavedLeases {
-    this.#unsaved?.checkpointed(this.#clock.now())
     const holders = saveLeases(this.#table, this.#state, this.#channel.checkpoints.wallOffsetMs)
     const interruptions = this.#state.messages.interruptions?.save()
     return { logEnd: this.#state.log.committedSequence, isExact, holders, interruptions }
@@ -410,7 +427,6 @@ export class Leases {
     const now = this.#clock.now()
     const { wallOffsetMs } = this.#channel.checkpoints
     this.#savedEnd = saved.logEnd
-    this.#unsaved?.checkpointed(now)
     restoreLeases(saved, this.#table, this.#state, { now, wallOffsetMs, takes })
     this.resume()
   }

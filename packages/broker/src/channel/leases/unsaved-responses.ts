@@ -1,59 +1,207 @@
-// Hot: `isInCheckpoint` runs for every response to a lease.
+// Hot: `add` runs for every response to a lease. See docs/dev/adr/0053-leases.md.
 
-import type { Leadership } from '../../storage/leadership.ts'
+import type { Clock } from '../../time/clock.ts'
+import type { Dispatchable, Turn } from '../../time/turn.ts'
+import { DEAD_LETTERING } from '../../window/cells.ts'
+import { SequenceSet } from '../../window/sequence-set.ts'
+import type { WindowView } from '../../window/window.ts'
 
-interface SavingChannel {
-  readonly checkpoints: { onceSaved(saved: () => void): void }
+/**
+ * Every save lists all leases of the channel. So the next one waits for a millisecond for each so
+ * many leases, which limits the saves to a few percent of a core and 5 MB a second.
+ */
+const LEASES_PER_MS = 200
+
+export interface SavingLog {
+  readonly window: WindowView
+  readonly leases: { readonly count: number }
+  /** Calls back once the channel's present state is as durable as a publish, or cannot become so. */
+  save(done: (isSaved: boolean) => void): void
+}
+
+/** What some responses to one log need before they may be confirmed. */
+export interface Need {
+  /** The number of the save that has the latest of them. */
+  save: number
+  /** Their messages whose dead letters were not stored yet. */
+  readonly deadLetters: number[]
+}
+
+export interface WaitTimes {
+  /** After this long, the responses count as unsaved. */
+  readonly limitMs: number
+  /** How long the save may be put off, so that later responses share it. */
+  readonly delayMs: number
+}
+
+interface Save {
+  readonly number: number
+  readonly sequences: SequenceSet
+  readonly startMs: number
+}
+
+interface Waiter {
+  readonly need: Need
+  /** When its save should start at the latest. */
+  readonly dueMs: number
+  readonly end: (isSaved: boolean) => void
 }
 
 /**
- * The responses that a failover would turn back into leases.
+ * The responses to one log's leases that are applied, but that a crash or a failover would undo.
  *
- * A partition's next leader restores the leases of the last checkpoint in the stream. If a worker
- * had been allowed to forget its response to one of them, nobody would claim or end that lease, and
- * its key would wait for a whole period. So such a response is applied at once, but confirmed only
- * when a later checkpoint is in the stream. Until then the worker repeats it, also to a next leader.
- *
- * Each checkpoint adds at most the leases that it lists.
+ * A response costs only a bit here. The channel is saved when a holder asks for a confirmation, and
+ * that save has all responses so far. One save runs at a time, so the responses that arrive during a
+ * sync or a round trip to NATS share the next one.
  */
-export class UnsavedResponses {
-  readonly #channel: SavingChannel
-  readonly #leadership: Leadership
-  readonly #leases = new Set<string>()
-  #checkpointAtMs = -Infinity
+export class UnsavedResponses implements Dispatchable {
+  isDirty = false
+  readonly #log: SavingLog
+  readonly #clock: Clock
+  readonly #turn: Turn
+  /** The messages that have had a response since the latest save began. */
+  #open = new SequenceSet()
+  /** The saves in progress, oldest first. Only {@link flush} starts a second one. */
+  #saving: Save[] = []
+  /** The messages that a response has sent to the dead-letter topic, until they are stored there. */
+  readonly #deadLetters = new Set<number>()
+  readonly #waiters = new Set<Waiter>()
+  #startedCount = 0
+  #savedCount = 0
+  #restEndMs = -Infinity
+  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined
 
-  constructor(channel: SavingChannel, leadership: Leadership) {
-    this.#channel = channel
-    this.#leadership = leadership
+  constructor(log: SavingLog, { clock, turn }: { clock: Clock; turn: Turn }) {
+    this.#log = log
+    this.#clock = clock
+    this.#turn = turn
   }
 
-  /** Called when a checkpoint with leases is taken or restored. */
-  checkpointed(nowMs: number): void {
-    this.#checkpointAtMs = nowMs
+  /** Notes that the messages of a range, end exclusive, have had a response. */
+  add(from: number, to: number, need: Need): void {
+    this.#open.addRange(from, to)
+    need.save = this.#startedCount + 1
   }
 
-  /** Whether a checkpoint may list a lease that began at this time and has lasted until now. */
-  isInCheckpoint(deliveredAtMs: number): boolean {
-    return deliveredAtMs <= this.#checkpointAtMs
+  /** Like {@link add}, for a response that may have made a dead letter. */
+  addFailure(sequence: number, need: Need): void {
+    this.add(sequence, sequence + 1, need)
+    if (this.#log.window.stateOf(sequence) !== DEAD_LETTERING) return
+    this.#deadLetters.add(sequence)
+    need.deadLetters.push(sequence)
   }
 
-  add(sequence: number, token: number): void {
-    const lease = keyOf(sequence, token)
-    this.#leases.add(lease)
-    this.#channel.checkpoints.onceSaved(() => {
-      // It rejects only if the term has ended. The response then stays unconfirmed.
-      this.#leadership.written().then(
-        () => this.#leases.delete(lease),
-        () => undefined,
-      )
+  /** Whether a response to this message can still be undone. */
+  has(sequence: number): boolean {
+    return this.#saveWith(sequence) > 0 || this.#awaitsDeadLetter(sequence)
+  }
+
+  /** Makes `need` wait for the earlier responses to a message. */
+  addRepeat(sequence: number, need: Need): void {
+    need.save = Math.max(need.save, this.#saveWith(sequence))
+    if (this.#awaitsDeadLetter(sequence)) need.deadLetters.push(sequence)
+  }
+
+  /** The number of the unfinished save that has the latest response to a message; 0 if none has. */
+  #saveWith(sequence: number): number {
+    if (this.#open.has(sequence)) return this.#startedCount + 1
+    return this.#saving.findLast(({ sequences }) => sequences.has(sequence))?.number ?? 0
+  }
+
+  /**
+   * A checkpoint lists a message as pending until its dead letter is stored. From then on, recovery
+   * settles the message if the checkpoint still lists it (`dead/recovery.ts`).
+   */
+  #awaitsDeadLetter(sequence: number): boolean {
+    return this.#deadLetters.has(sequence) && this.#log.window.stateOf(sequence) === DEAD_LETTERING
+  }
+
+  /** Called when a message is settled because its dead letter is stored. */
+  deadLetterStored(sequence: number): void {
+    if (this.#deadLetters.delete(sequence) && this.#waiters.size > 0) this.#requestTurn()
+  }
+
+  /**
+   * Has the responses saved, and calls back once. The limit counts from the start of the save in
+   * progress, if there is one, so that nobody waits again and again for a disk or a stream that is down.
+   */
+  wait(need: Need, { limitMs, delayMs }: WaitTimes, done: (isSaved: boolean) => void): void {
+    if (this.#isMet(need)) return done(true)
+    const now = this.#clock.now()
+    const leftMs = (this.#saving[0]?.startMs ?? now) + limitMs - now
+    if (leftMs <= 0) return done(false)
+    const end = (isSaved: boolean): void => {
+      cancel()
+      this.#waiters.delete(waiter)
+      done(isSaved)
+    }
+    const waiter: Waiter = { need, dueMs: now + delayMs, end }
+    const cancel = this.#clock.after(leftMs, () => end(false))
+    this.#waiters.add(waiter)
+    this.#requestTurn()
+  }
+
+  #isMet({ save, deadLetters }: Need): boolean {
+    return save <= this.#savedCount && !deadLetters.some((one) => this.#awaitsDeadLetter(one))
+  }
+
+  #requestTurn(): void {
+    if (!this.isDirty) this.#turn.addChannel(this)
+  }
+
+  /** Runs at the end of a turn, so that all of its responses share one save. */
+  dispatch(): void {
+    this.#release()
+    if (this.#saving.length > 0) return
+    let dueMs = Infinity
+    for (const waiter of this.#waiters)
+      if (waiter.need.save > this.#savedCount) dueMs = Math.min(dueMs, waiter.dueMs)
+    if (dueMs === Infinity) return
+    const startMs = Math.max(dueMs, this.#restEndMs)
+    if (startMs <= this.#clock.now()) this.#start()
+    else this.#wakeAt(startMs)
+  }
+
+  #wakeAt(atMs: number): void {
+    if (this.#timer !== undefined && this.#timer.atMs <= atMs) return
+    this.#timer?.cancel()
+    const cancel = this.#clock.after(atMs - this.#clock.now(), () => {
+      this.#timer = undefined
+      this.#requestTurn()
     })
+    this.#timer = { atMs, cancel }
   }
 
-  has(sequence: number, token: number): boolean {
-    return this.#leases.has(keyOf(sequence, token))
+  /** Saves the responses now, because the log is about to close. They can then be confirmed afterwards. */
+  flush(): void {
+    if (this.#open.count > 0) this.#start()
   }
-}
 
-function keyOf(sequence: number, token: number): string {
-  return `${sequence} ${token}`
+  #start(): void {
+    const startMs = this.#clock.now()
+    const save = { number: ++this.#startedCount, sequences: this.#open, startMs }
+    this.#open = new SequenceSet()
+    this.#saving.push(save)
+    this.#restEndMs = startMs + Math.floor(this.#log.leases.count / LEASES_PER_MS)
+    this.#timer?.cancel()
+    this.#timer = undefined
+    // These messages were emptied out of the channel, or returned to it.
+    for (const sequence of this.#deadLetters)
+      if (!this.#awaitsDeadLetter(sequence)) this.#deadLetters.delete(sequence)
+    this.#log.save((isSaved) => this.#ended(save, isSaved))
+  }
+
+  #ended(save: Save, isSaved: boolean): void {
+    this.#saving = this.#saving.filter((other) => other !== save)
+    if (isSaved) this.#savedCount = Math.max(this.#savedCount, save.number)
+    else for (const [from, to] of save.sequences.ranges()) this.#open.addRange(from, to)
+    this.#release()
+    if (!isSaved)
+      for (const { need, end } of this.#waiters) if (need.save <= save.number) end(false)
+    if (this.#waiters.size > 0) this.#requestTurn()
+  }
+
+  #release(): void {
+    for (const { need, end } of this.#waiters) if (this.#isMet(need)) end(true)
+  }
 }

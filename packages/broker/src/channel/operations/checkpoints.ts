@@ -83,8 +83,13 @@ export class Checkpoints {
    * `--ack-after=fsync` it survives a power cut.
    */
   onceDurable(saved: () => void): void {
-    this.#channelLog.saves.confirmedEnd = this.#state.log.endSequence
-    this.onceSaved(saved)
+    const { saves } = this.#channelLog
+    saves.confirmedEnd = this.#state.log.endSequence
+    saves.durableWaits += 1
+    this.onceSaved(() => {
+      saves.durableWaits -= 1
+      saved()
+    })
   }
 
   /** Called when the channel is opened after a crash, and before a suspect starts. */

@@ -3,11 +3,20 @@
 
 import type { LeaseOutcome, RequeueKind, ResponseOutcome } from '../../window/outcomes.ts'
 import type { Subscriber } from '../consumers/subscriber.ts'
+import type { Confirmation } from '../leases/confirmation.ts'
 
 interface Requeue {
   /** 0 means the `retry` backoff, or no delay without one. */
   readonly delayMs: number
   readonly how: RequeueKind
+}
+
+interface Confirmed {
+  /**
+   * Must be waited for before the sender is told of the outcome `done` or `unsaved`. Without it, the
+   * change is saved only by the next periodic checkpoint, and no outcome is `unsaved`.
+   */
+  readonly confirmation?: Confirmation | undefined
 }
 
 /** A connection, to this node or another, that takes over the leases that it renews. */
@@ -21,8 +30,8 @@ export type PlainResponse =
 
 /** Names its message by the id and a token. Anyone who knows the token may send it. */
 export type LeaseResponse =
-  | { readonly verb: 'finish lease' }
-  | ({ readonly verb: 'requeue lease' } & Requeue)
+  | ({ readonly verb: 'finish lease' } & Confirmed)
+  | ({ readonly verb: 'requeue lease' } & Requeue & Confirmed)
   /** If a subscriber sends the renewal, it takes the lease over instead of `renewer`. */
   | ({ readonly verb: 'renew lease' } & Renewal)
   /** Changes nothing. Its outcome tells whether the lease is valid. */
@@ -31,14 +40,12 @@ export type LeaseResponse =
 export type AnyResponse = PlainResponse | LeaseResponse
 export type AnyOutcome = ResponseOutcome | LeaseOutcome
 
-// The responses without arguments are constants, so that sending one allocates nothing.
-export interface Renewal {
+export interface Renewal extends Confirmed {
   readonly renewer?: Renewer | undefined
   /** Whether the lease's holder, which has no connection to send CLS on, is stopping. */
   readonly isClosing?: boolean | undefined
 }
 
+// The responses without arguments are constants, so that sending one allocates nothing.
 export const FINISH: PlainResponse = { verb: 'finish' }
 export const TOUCH: PlainResponse = { verb: 'touch' }
-export const FINISH_LEASE: LeaseResponse = { verb: 'finish lease' }
-export const RENEW_LEASE: LeaseResponse = { verb: 'renew lease' }

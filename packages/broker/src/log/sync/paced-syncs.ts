@@ -40,12 +40,14 @@ export class PacedSyncs {
     this.#startWaiting()
   }
 
-  /** Removes a task that has not started. */
-  drop(task: SyncTask): void {
-    this.#waiting.delete(task)
-    if (this.#waiting.size > 0 || this.#cancelPause === undefined) return
-    this.#cancelPause()
-    this.#endPause()
+  /** Removes a task that has not started, and returns whether it was waiting. */
+  drop(task: SyncTask): boolean {
+    const wasWaiting = this.#waiting.delete(task)
+    if (this.#waiting.size === 0 && this.#cancelPause !== undefined) {
+      this.#cancelPause()
+      this.#endPause()
+    }
+    return wasWaiting
   }
 
   #startWaiting(): void {

@@ -76,7 +76,8 @@ interface Unsynced {
   isChanged: boolean
   /** Whether the sync of this version has failed. A second sync would prove nothing. */
   isDoubtful: boolean
-  onSyncEnd: (() => void) | undefined
+  /** Called, and then forgotten, when the sync in progress has ended. */
+  readonly afterSync: (() => void)[]
 }
 
 /** The replaced files of one folder. */
@@ -88,6 +89,9 @@ export class ReplacedFiles {
   readonly #unsynced = new Map<string, Unsynced>()
   /** The kinds of earlier versions that may exist. Most topics never have the other two. */
   #suffixes: readonly string[] = [SYNCED]
+  /** The files that {@link syncNow} has synced with their folder, and that were only appended to since. */
+  #withSyncedName: Set<string> | undefined
+  #isStopped = false
 
   constructor(files: LogFiles, syncs: PacedSyncs) {
     this.#files = files
@@ -135,6 +139,7 @@ export class ReplacedFiles {
       if (this.#unsynced.has(file)) this.#forget(file)
       return
     }
+    this.#withSyncedName?.delete(file)
     const known = this.#unsynced.get(file)
     const isSmall = parts.reduce((sum, { length }) => sum + length, 0) <= AT_ONCE_BYTES
     // The present version need not be kept, which saves a rename. With many topics this is the usual case.
@@ -164,6 +169,7 @@ export class ReplacedFiles {
   #install(file: string, state: Unsynced): void {
     // Until the rename has succeeded, there may be nothing to sync.
     state.isDoubtful = true
+    this.#withSyncedName?.delete(file)
     this.#files.rename(file + NEW, file)
     state.isDoubtful = false
     this.changed(file)
@@ -176,6 +182,33 @@ export class ReplacedFiles {
     if (state.syncing === undefined && !state.isDoubtful) this.#syncs.add(state.task)
   }
 
+  /**
+   * Syncs a file for a client that waits, ahead of the queue and without blocking. Calls back once
+   * its present content or a later version is durable.
+   */
+  syncNow(file: string, done: Done): void {
+    if (this.#isStopped) return done(new Error(`the topic of ${file} is closed or deleted`))
+    const state = this.#unsynced.get(file)
+    if (state === undefined) return done(null)
+    // That sync may have begun before the latest write.
+    if (state.syncing !== undefined)
+      return void state.afterSync.push(() => this.syncNow(file, done))
+    if (state.isDoubtful) return done(new Error(`a sync of ${file} has failed`))
+    this.#syncs.drop(state.task)
+    let isDurable = false
+    const syncName = (end: Done): void => {
+      const ended: Done = (error) => {
+        isDurable = error === null && state.syncing === 'in place'
+        if (isDurable) (this.#withSyncedName ??= new Set()).add(file)
+        end(error)
+      }
+      if (this.#withSyncedName?.has(file) === true) ended(null)
+      else syncFolderLater(this.#files, path.dirname(file), ended)
+    }
+    // If the file was replaced meanwhile, the new version is synced. A failure makes it doubtful.
+    this.#sync(file, state, () => (isDurable ? done(null) : this.syncNow(file, done)), syncName)
+  }
+
   /** Whether a file must be replaced instead of appended to, because its sync has failed. */
   isDoubtful(file: string): boolean {
     return this.#unsynced.get(file)?.isDoubtful === true
@@ -184,6 +217,7 @@ export class ReplacedFiles {
   /** Removes a file and its earlier versions. @throws file system errors. */
   remove(file: string): void {
     this.#drop(file)
+    this.#withSyncedName?.delete(file)
     // The earlier versions go last. Otherwise a power cut could leave only a version that was never synced.
     for (const suffix of [NEW, '', ...EARLIER]) this.#files.remove(file + suffix)
   }
@@ -194,7 +228,8 @@ export class ReplacedFiles {
     const waiting: Done[] = []
     let folder = ''
     for (const [file, state] of this.#unsynced) {
-      while (state.syncing !== undefined) await new Promise<void>((end) => (state.onSyncEnd = end))
+      while (state.syncing !== undefined)
+        await new Promise<void>((end) => state.afterSync.push(end))
       this.#syncs.drop(state.task)
       folder = path.dirname(file)
       await new Promise((next) => this.#sync(file, state, next, (end) => next(waiting.push(end))))
@@ -208,6 +243,7 @@ export class ReplacedFiles {
 
   /** Cancels the syncs that have not started. */
   stop(): void {
+    this.#isStopped = true
     for (const file of this.#unsynced.keys()) this.#drop(file)
   }
 
@@ -220,7 +256,7 @@ export class ReplacedFiles {
       syncing: undefined,
       isChanged: false,
       isDoubtful: false,
-      onSyncEnd: undefined,
+      afterSync: [],
     }
     this.#unsynced.set(file, state)
     return state
@@ -254,8 +290,8 @@ export class ReplacedFiles {
       try {
         if (this.#unsynced.get(file) === state) this.#synced(file, state, syncing, error)
       } finally {
-        state.onSyncEnd?.()
         done(true)
+        for (const resume of state.afterSync.splice(0)) resume()
       }
     }
     syncFileLater(this.#files, file, (error) => {

@@ -28,12 +28,14 @@ export class Worker extends Consumer implements HoldingSender {
   route: LeaseRoute | undefined
   readonly leases: ConnectionLeases
   isSilent = false
+  readonly #channel: Channel
   readonly #leased: Leased[] = []
   #token = -1
   #refused = new Map<string, LeaseOutcome>()
 
   constructor(channel: Channel, holder = holderOf(1), settings: ConsumerSettings = {}) {
     super(channel, { msgTimeoutMs: PERIOD_MS, ...settings, holder })
+    this.#channel = channel
     this.leases = new ConnectionLeases(channel, this, true, () => this.route)
   }
 
@@ -79,9 +81,18 @@ export class Worker extends Consumer implements HoldingSender {
     return this.#outcomes(listed, (bytes) => this.leases.renew(bytes, () => {}))
   }
 
+  /** Sends a RENEW that lists nothing. `done` gets the refusals since the last command. */
+  confirm(done: (refused: ReadonlyMap<string, LeaseOutcome>) => void): void {
+    this.leases.renew(Buffer.alloc(0), () => done(this.#refused))
+  }
+
   #outcomes(all: readonly Pick<Leased, 'lease'>[], send: (bytes: Buffer) => void): LeaseOutcome[] {
     this.#refused = new Map()
+    // A lease that an unsaved response has ended is refused only after the turn.
+    const isLost = ({ lease }: Pick<Leased, 'lease'>): boolean =>
+      this.#channel.respond(undefined, Buffer.from(lease), 0, { verb: 'check lease' }) === 'lost'
+    const lost = all.map(isLost)
     send(Buffer.from(all.map(({ lease }) => lease).join('')))
-    return all.map(({ lease }) => this.#refused.get(lease) ?? 'done')
+    return all.map(({ lease }, i) => this.#refused.get(lease) ?? (lost[i] ? 'lost' : 'done'))
   }
 }

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { FINISH_LEASE } from '../../../src/channel/responses/verbs.ts'
 import { adopt, otherNode } from '../../support/adoption.ts'
 import { type MemoryBroker, withChannels } from '../../support/memory-broker.ts'
 import { Worker } from '../leases/worker.ts'
@@ -39,7 +38,8 @@ test('a response to a lease needs no subscriber, and has the same outcomes in ev
   const broker = withThreeLogs()
   const worker = new Worker(broker.c)
   broker.run()
-  const finish = (lease: string) => broker.c.respond(undefined, Buffer.from(lease), 0, FINISH_LEASE)
+  const finish = (lease: string) =>
+    broker.c.respond(undefined, Buffer.from(lease), 0, { verb: 'finish lease' })
   const outcomes = worker
     .takeLeased()
     .map(({ lease }) => [finish(`fff${lease.slice(3)}`), finish(lease), finish(lease)])

@@ -10,6 +10,8 @@ export interface LeaseCall {
   readonly topic: string
   readonly channel: ChannelName
   readonly action: LeaseAction
+  /** Whether no slot of the holder waits for the answer, so that later calls may share the save. 0.7.0 ignores it. */
+  readonly mayWait?: boolean | undefined
 }
 
 /** Has exactly one field. Each action may be repeated. */
@@ -126,6 +128,7 @@ export const LEASE_CALL = json.object<LeaseCall>({
   topic: ['topic', json.string],
   channel: ['channel', json.string as json.Codec<ChannelName>],
   action: ['action', ACTION],
+  mayWait: ['mayWait', json.optional(json.boolean)],
 })
 
 export const MOVED = json.object<Moved>({

@@ -62,9 +62,9 @@ export class LeaseCalls {
   /** Answers a call from another node. */
   serve(node: string, number: number, call: LeaseCall, listed: Buffer): void {
     this.#context.shards.prioritize(call.topic, 'request')
-    this.#queueOf(node).send('outcomes', number, {}, [
-      serveCall(this.#context.broker, call, listed),
-    ])
+    serveCall(this.#context.broker, call, listed, (answer) =>
+      this.#queueOf(node).send('outcomes', number, {}, [answer]),
+    )
   }
 
   onAnswer(number: number, answer: Buffer): void {
@@ -164,7 +164,7 @@ export class LeaseCalls {
     const listed = Buffer.from(leases.join(''), 'latin1')
     if (node === peers.self.id) {
       this.#context.shards.prioritize(call.topic, 'request')
-      onAnswer(serveCall(broker, call, listed))
+      serveCall(broker, call, listed, onAnswer)
       return
     }
     const number = (this.#lastNumber = (this.#lastNumber + 1) >>> 0)

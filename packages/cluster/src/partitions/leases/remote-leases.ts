@@ -232,7 +232,7 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
       return
     }
     this.#openCount += leases.length
-    const call = { topic: topic.name, channel: channel.name, action }
+    const call = { topic: topic.name, channel: channel.name, action, mayWait: true }
     const ended = calls.send(call, leases, isWanted).then((verdicts) => {
       this.#openCount -= leases.length
       return end(verdicts)

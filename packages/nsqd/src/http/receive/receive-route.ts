@@ -83,7 +83,7 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   checkExisting(host, wanted.topic, existing)
   checkLease(host, wanted, wanted.leaseMs)
 
-  const finished = tokens && (await applyAll(consumers, tokens, FINISH))
+  const finished = tokens && (await applyAll(consumers, tokens, FINISH, wanted.workerId !== ''))
   if (finished?.failure !== undefined) return finished.failure
 
   let opened = consumers.open(wanted)

@@ -4,7 +4,7 @@ import type { LeaseAction } from '@tsq/cluster'
 import { HttpReply, JSON_TYPE } from '@tsq/daemon'
 
 import { type HttpConsumers, RETRY_SOON } from '../../receive/consumers.ts'
-import type { Outcome } from '../../receive/responses.ts'
+import { type Outcome, reportedOutcome } from '../../receive/responses.ts'
 import type { Tokens } from './arguments.ts'
 
 /** What became of the tokens of a request. */
@@ -15,11 +15,17 @@ export interface Results {
   readonly failure: HttpReply | undefined
 }
 
-/** Applies an action to each token. The caller has checked the permissions. */
+/**
+ * Applies an action to each token. The caller has checked the permissions.
+ *
+ * @param readsResults whether the client is known to read each outcome. A response that is applied
+ *   but not durable is then no failure of the request, so that a worker can empty a full disk.
+ */
 export async function applyAll(
   consumers: HttpConsumers,
   { texts, groups }: Tokens,
   action: LeaseAction,
+  readsResults = false,
 ): Promise<Results> {
   const calls = groups.map(({ origin, leases }) =>
     consumers.responses.apply(origin, leases, action),
@@ -33,7 +39,9 @@ export async function applyAll(
       const isMisdirected = outcomes[j] === 'wrong_node'
       const node = isMisdirected ? `,"node":${JSON.stringify(origin.node)}` : ''
       // A valid token needs no escapes.
-      items[position] = `{"token":"${texts[position]}","outcome":"${outcomes[j]}"${node}}`
+      const outcome = reportedOutcome(outcomes[j]!)
+      const unsaved = outcomes[j] === 'unsaved' ? ',"unsaved":true' : ''
+      items[position] = `{"token":"${texts[position]}","outcome":"${outcome}"${node}${unsaved}}`
       if (isMisdirected) rightNode ??= origin.node
     }
     const consumer = consumers.find(origin)
@@ -45,7 +53,7 @@ export async function applyAll(
     else if (count > 0) consumer.leasedFor(action.renew?.by?.msgTimeoutMs ?? consumer.msgTimeoutMs)
   }
   const field = `"results":[${items.join(',')}]`
-  return { field, failure: failureOf(field, all, rightNode) }
+  return { field, failure: failureOf(field, all, rightNode, readsResults) }
 }
 
 /** A client that checks only the status must not take an unsettled token for a success. */
@@ -53,6 +61,7 @@ function failureOf(
   field: string,
   all: readonly (readonly Outcome[])[],
   rightNode: string | undefined,
+  readsResults: boolean,
 ): HttpReply | undefined {
   const reply = (status: number, code: string, detail: string, headers = {}): HttpReply => {
     const body = `{"message":"${code}","detail":${JSON.stringify(detail)},${field}}`
@@ -60,6 +69,10 @@ function failureOf(
   }
   if (all.some((outcomes) => outcomes.includes('unavailable'))) {
     const detail = 'the node that has a message cannot be reached now; repeat the request'
+    return reply(503, 'LEASE_UNAVAILABLE', detail, RETRY_SOON)
+  }
+  if (!readsResults && all.some((outcomes) => outcomes.includes('unsaved'))) {
+    const detail = 'a response is applied, but not saved or replicated yet; repeat the request'
     return reply(503, 'LEASE_UNAVAILABLE', detail, RETRY_SOON)
   }
   if (rightNode === undefined) return undefined
