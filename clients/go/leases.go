@@ -30,6 +30,7 @@ type lease struct {
 
 	// Guarded by the worker's mutex.
 	batch     int
+	isUnsaved bool // see setUnsaved
 	renewedAt time.Time
 	downAt    time.Time // when its nsqd was last known to be down
 }

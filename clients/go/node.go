@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -195,7 +196,9 @@ func (n *node) statusError(path string, status int, body []byte, sentBytes int) 
 	isBusy := status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
 	// A full topic is reported at once, so that the application can slow down.
 	e.temporary = reply.Results != nil || isBusy && code != CodeTopicFull || isForeign && !isAboutRequest(status)
-	if e.temporary {
+	// A node that has applied every response needs no new connection.
+	isApplied := reply.Results != nil && !slices.ContainsFunc(reply.Results, tokenResult.isPending)
+	if e.temporary && !isApplied {
 		return n.failed(e)
 	}
 	return e

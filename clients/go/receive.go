@@ -74,12 +74,19 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 	if reply.Scope == "node" && len(reply.Messages) == 0 {
 		w.lookElsewhere(n)
 	}
+	var unsaved []*lease
 	for i, l := range finished {
 		delete(w.held, l)
-		if reply.outcome(i) != "ok" {
+		switch outcome := reply.outcome(i); {
+		case outcome == "unsaved" && w.setUnsaved(l):
+			unsaved = append(unsaved, l)
+		case outcome == "unsaved":
+			w.warnUnconfirmed(l, errUnsaved)
+		case outcome != "ok":
 			w.warnUnconfirmed(l, errLeaseEnded)
 		}
 	}
+	w.respond(unsaved, response{path: finish.path, isRepeat: true})
 	w.learnRunLimit(reply.tokenReply)
 	now := time.Now()
 	leases := make([]*lease, len(reply.Messages))

@@ -9,7 +9,10 @@ import (
 	"time"
 )
 
-var errLeaseEnded = errors.New("its lease had ended")
+var (
+	errLeaseEnded = errors.New("its lease had ended")
+	errUnsaved    = errors.New("nsqd has applied the response, but cannot save or replicate it")
+)
 
 // A response is a request to one of the routes that take tokens.
 type response struct {
@@ -43,12 +46,19 @@ type tokenReply struct {
 
 type tokenResult struct {
 	Outcome string `json:"outcome"`
+	Unsaved bool   `json:"unsaved"`
 }
+
+// isPending reports whether the response has yet to reach its log.
+func (r tokenResult) isPending() bool { return !r.Unsaved && r.Outcome != "ok" && r.Outcome != "lost" }
 
 // outcome is empty if the request has failed as a whole.
 func (r tokenReply) outcome(i int) string {
 	if i >= len(r.Results) {
 		return ""
+	}
+	if r.Results[i].Unsaved {
+		return "unsaved"
 	}
 	return r.Results[i].Outcome
 }
@@ -125,6 +135,8 @@ func (w *worker) confirm(leases []*lease, r response) {
 			case outcome == "ok", outcome == "lost" && r.isRepeat:
 			case outcome == "lost":
 				w.warnUnconfirmed(l, errLeaseEnded)
+			case outcome == "unsaved" && !w.keepsUnsaved(l):
+				w.warnUnconfirmed(l, errUnsaved)
 			case isLast:
 				w.warnUnconfirmed(l, cmp.Or(err, errLeaseEnded))
 			default:
@@ -141,12 +153,37 @@ func (w *worker) confirm(leases []*lease, r response) {
 	}
 }
 
+// setUnsaved frees the slot of a lease whose response nsqd has applied, but could not save. The
+// response is still repeated, for a node that takes over. It returns false if too many are, since
+// stopping instead would keep the worker from emptying a full disk. It needs the lock.
+func (w *worker) setUnsaved(l *lease) bool {
+	if !l.isUnsaved && w.unsaved < max(w.concurrency, 100) {
+		if w.unsaved == 0 {
+			w.log.Warn("tsq: nsqd has not saved a response, so the worker repeats it")
+		}
+		l.isUnsaved = true
+		w.unsaved++
+		delete(w.held, l)
+		w.notify()
+	}
+	return l.isUnsaved
+}
+
+func (w *worker) keepsUnsaved(l *lease) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.setUnsaved(l)
+}
+
 func (w *worker) release(l *lease) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l.cancel(nil)
 	delete(w.held, l)
 	w.busy--
+	if l.isUnsaved {
+		w.unsaved--
+	}
 	w.notify()
 }
 

@@ -53,7 +53,7 @@ type source struct {
 //
 // Messages that succeed are finished by its next request, so a busy worker needs one request per
 // batch. If that request does not come soon, they are finished together by one of their own. Such a
-// response, like any other, keeps its slots until nsqd confirms it.
+// response, like any other, keeps its slots until nsqd confirms it or says that it is unsaved.
 type worker struct {
 	source
 	client      *Client
@@ -73,7 +73,8 @@ type worker struct {
 	mu          sync.Mutex
 	held        map[*lease]struct{} // the leases to renew
 	runs        map[*lease]struct{} // the leases whose handlers are waited for
-	busy        int                 // the slots in use
+	busy        int                 // the jobs that run, or whose responses are being sent
+	unsaved     int                 // how many of those are free again, since nsqd has applied the response
 	abandoned   int                 // the handlers that still run, but have no slot
 	batch       int                 // the number of the last batch
 	batchRuns   int                 // how many of runs are from that batch
@@ -205,7 +206,7 @@ func (w *worker) freeSlots() int {
 	if w.abandoned >= w.maxAbandoned() {
 		return 0
 	}
-	return max(w.concurrency-w.busy, 0)
+	return max(w.concurrency-w.busy+w.unsaved, 0)
 }
 
 func (w *worker) dispatch(leases []*lease, isFull bool) {

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -132,4 +133,30 @@ func TestAWorkerTurnsOnWhatAJobNeeds(t *testing.T) {
 		return nil
 	})()
 	s.await(1, tsq.Finished)
+}
+
+func TestUnsavedResponsesAreRepeatedAndTakeNoSlots(t *testing.T) {
+	s := newStage(t, nil)
+	const unsaved = `{"outcome":"unavailable","unsaved":true}`
+	// Only the finishes that go with a /receive are applied before the repair.
+	s.rewrite = strings.NewReplacer(`,"results":[{"outcome":"ok"}`, `,"results":[`+unsaved)
+	var isRepaired atomic.Bool
+	s.intercept = func(url string) (int, string) {
+		if !strings.Contains(url, "/finish") || isRepaired.Load() {
+			return 0, ""
+		}
+		return 503, `{"message":"LEASE_UNAVAILABLE","results":[` + unsaved + `]}`
+	}
+	s.add(103)
+	var runs atomic.Int32
+	stop := s.start(tsq.WorkOptions{}, func(context.Context, *tsq.Job[int]) error {
+		runs.Add(1)
+		return nil
+	})
+	for began := time.Now(); s.log.count("cannot save") < 3 && time.Since(began) < 20*time.Second; {
+		time.Sleep(time.Millisecond)
+	}
+	isRepaired.Store(true)
+	stop()
+	equal(t, []int{int(runs.Load()), s.log.count("may run again")}, []int{103, 3})
 }

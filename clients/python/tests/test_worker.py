@@ -7,7 +7,7 @@ import time
 from contextlib import asynccontextmanager
 
 import pytest
-from support import is_running, reaches, until, working
+from support import Nsqd, get, is_running, reaches, until, working
 
 from tsq import Client, NewJob, Postpone, Queue, Reject
 from tsq._worker.lease import Lease
@@ -334,3 +334,27 @@ def test_a_handler_that_cannot_work_is_refused_at_the_start(listener_url):
     ):
         with pytest.raises(TypeError, match=message):
             queue.work(handler, **options)
+
+
+def test_a_worker_goes_on_while_nsqd_cannot_save_and_no_confirmed_job_returns(tmp_path, caplog):
+    folder = tmp_path / "data"
+    folder.mkdir()
+    runs = []
+    with Nsqd(folder) as nsqd, Queue("q", nsqd.url) as queue:
+        queue.add_bulk([NewJob(number) for number in range(103)])
+        (checkpoint,) = folder.glob("topics/q/*.channel")
+        # A checkpoint is first written under one of these names.
+        obstacles = [checkpoint.with_name(checkpoint.name + end) for end in (".tmp", ".new.tmp")]
+        for obstacle in obstacles:
+            obstacle.mkdir()
+        with working(queue, runs.append):
+            until(lambda: caplog.text.count("cannot save") == 3)
+            for obstacle in obstacles:
+                obstacle.rmdir()
+        nsqd.kill()
+        nsqd.wait()
+    assert (len(runs), caplog.text.count("may run again")) == (103, 3)
+    nsqd.log.unlink()  # It has the address of the first process.
+    with Nsqd(folder) as nsqd:
+        (channel,) = get(f"{nsqd.url}/stats?format=json&topic=q")["topics"][0]["channels"]
+    assert (channel["depth"], channel["in_flight_count"]) == (0, 0)

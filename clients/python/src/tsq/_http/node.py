@@ -195,7 +195,11 @@ class Node:
         if "results" in reply:
             pending = TokensPending(code, detail)
             pending.results = reply["results"]
-            return self._failed(pending)
+            # A node that has applied every response needs no new connection.
+            is_applied = all(
+                one.get("unsaved") or one["outcome"] in ("ok", "lost") for one in pending.results
+            )
+            return pending if is_applied else self._failed(pending)
         # A full topic is reported at once, so that the application can slow down.
         if is_temporary and code != "TOPIC_FULL":
             return self._failed(UnavailableError(code, detail))

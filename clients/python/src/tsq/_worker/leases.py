@@ -15,6 +15,8 @@ from .._runtime import log, start_thread
 from .lease import FINISH, TOO_LONG, Lease, Response, tokens_of
 
 _MAX_TOKENS = 1000
+_MAX_UNSAVED = 100
+"""How many unsaved responses are repeated at a time, or as many as the worker has slots."""
 _OUTAGE = 60.0
 """How long jobs continue while nsqd is known to be down."""
 
@@ -33,11 +35,14 @@ class Leases:
         worker_id: str,
         changed: threading.Condition,
         on_lost: Callable[[Lease], None],
+        concurrency: int = 1,
     ) -> None:
         self.held: set[Lease] = set()
         """The leases to renew."""
         self.unconfirmed: set[Lease] = set()
-        """The leases whose response is being sent. Each takes a slot."""
+        """The leases whose response is being sent. Each takes a slot, unless it is unsaved."""
+        self.unsaved: set[Lease] = set()
+        """Those whose response nsqd has applied, but could not save."""
         self.is_stopping = False
         self.is_closed = False
         self.run_limit = 0.0
@@ -47,6 +52,7 @@ class Leases:
         self._worker_id = worker_id
         self._changed = changed
         self._on_lost = on_lost
+        self._max_unsaved = max(_MAX_UNSAVED, concurrency)
         self._finishes: dict[Node, list[Lease]] = {}
 
     def note_limit(self, reply: Json) -> None:
@@ -115,6 +121,23 @@ class Leases:
             self.unconfirmed.update(leases)
             start_thread("response", self._deliver, leases, FINISH, True)
 
+    def keep_unsaved(self, lease: Lease) -> bool:
+        """Free the slot of an unsaved response, and return whether to repeat it for a next node.
+
+        Beyond the limit it is given up, since a worker that stopped could not empty a full disk.
+        """
+        self.held.discard(lease)
+        if not self.unsaved:
+            log.warning("%s: nsqd has not saved a response, so the worker repeats it", self._topic)
+        if len(self.unsaved) < self._max_unsaved:
+            self.unsaved.add(lease)
+            self._changed.notify_all()
+        if lease in self.unsaved:
+            return True
+        reason = "nsqd has applied the response, but cannot save or replicate it"
+        self.warn_unconfirmed(lease, reason)
+        return False
+
     def warn_unconfirmed(self, lease: Lease, reason: str) -> None:
         log.warning("%s: %s may run again: %s", self._topic, lease.label, reason)
 
@@ -158,7 +181,11 @@ class Leases:
         ended: list[Lease] = []
         failed: list[Lease] = []
         for lease, outcome in zip(leases, outcomes, strict=True):
-            (ended if outcome in ("ok", "lost") else failed).append(lease)
+            has_ended = outcome in ("ok", "lost")
+            if outcome == "unsaved":
+                with self._changed:
+                    has_ended = not self.keep_unsaved(lease)
+            (ended if has_ended else failed).append(lease)
             # A repeat gets `lost` also if the earlier request was applied. At the run time's
             # limit, nsqd may have failed the attempt itself.
             if outcome == "lost" and not is_repeat and response != TOO_LONG:
@@ -170,6 +197,7 @@ class Leases:
         with self._changed:
             self.held.difference_update(leases)
             self.unconfirmed.difference_update(leases)
+            self.unsaved.difference_update(leases)
             self._changed.notify_all()
 
     def _send(self, leases: list[Lease], request: Response) -> tuple[list[str], TsqError | None]:
@@ -195,14 +223,14 @@ class Leases:
                 if all(holder.is_down for holder in holders):
                     lease.node_down_at = time.monotonic()
             if isinstance(error, TokensPending):
-                return _outcomes(error.results), error
+                return outcomes_of(error.results), error
             return ["unavailable"] * len(leases), error
         self.note_limit(reply)
-        return _outcomes(reply["results"]), None
+        return outcomes_of(reply["results"]), None
 
 
-def _outcomes(results: Sequence[Json]) -> list[str]:
-    return [result["outcome"] for result in results]
+def outcomes_of(results: Sequence[Json]) -> list[str]:
+    return ["unsaved" if result.get("unsaved") else result["outcome"] for result in results]
 
 
 def _for_older_nsqd(fields: Json) -> Json:

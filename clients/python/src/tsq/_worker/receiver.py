@@ -11,6 +11,7 @@ from .._http.waiting import Waiter, run
 from .._models import Json, format_duration
 from .._runtime import log
 from .lease import Lease, tokens_of
+from .leases import outcomes_of
 from .worker import Worker
 
 
@@ -79,9 +80,14 @@ class Receiver:
         sent_at = time.monotonic()
         reply = run(self._channel.receive(node, Waiter(wait + timeout), fields, self._worker.id))
         self._worker.leases.note_limit(reply)
-        for lease, result in zip(finished, reply.get("results", ()), strict=False):
-            if result["outcome"] != "ok":
+        unsaved = []
+        for lease, outcome in zip(finished, outcomes_of(reply.get("results", ())), strict=False):
+            if outcome == "unsaved":
+                unsaved.append(lease)
+            elif outcome != "ok":
                 self._worker.leases.warn_unconfirmed(lease, "its lease had ended")
+        if unsaved:
+            self._worker.repeat_unsaved(unsaved)
         if reply.get("scope") == "node" and not reply["messages"]:
             self._look_elsewhere(node)
         now = time.monotonic()

@@ -45,8 +45,8 @@ class Worker:
     """The slots of a worker. Any thread may call it.
 
     A job takes a slot from its arrival until its handler has ended or is abandoned, and nsqd has
-    confirmed the response. Jobs that succeed between two `/receive` requests are finished by the
-    second, so a busy worker needs one request per batch.
+    confirmed the response or said that it is unsaved. Jobs that succeed between two `/receive`
+    requests are finished by the second, so a busy worker needs one request per batch.
     """
 
     runner: Runner
@@ -69,7 +69,9 @@ class Worker:
         self._shutdown_timeout = shutdown_timeout
         self._should_stop = should_stop
         self._changed = threading.Condition()
-        self.leases = Leases(self._transport, self._topic, self.id, self._changed, self._on_lost)
+        self.leases = Leases(
+            self._transport, self._topic, self.id, self._changed, self._on_lost, concurrency
+        )
         self._running: set[Lease] = set()  # Those that the runner has, unless they are abandoned.
         self._unstarted: set[Lease] = set()  # Those that the runner has yet to look at.
         self._abandoned: set[Lease] = set()
@@ -104,7 +106,8 @@ class Worker:
     def _free_slots(self) -> int:
         if self._unstarted or len(self._abandoned) >= max(_MAX_ABANDONED, self._concurrency):
             return 0
-        return self._concurrency - len(self._running | self.leases.unconfirmed)
+        responding = self.leases.unconfirmed - self.leases.unsaved
+        return self._concurrency - len(self._running | responding)
 
     def _send_finished(self) -> None:
         for lease in self._finished:
@@ -118,6 +121,11 @@ class Worker:
                 self.leases.held.difference_update(finished)
             else:
                 self.leases.repeat_finishes(finished)
+
+    def repeat_unsaved(self, finished: list[Lease]) -> None:
+        """Take the leases that this request has finished, but that nsqd could not save."""
+        with self._changed:
+            self.leases.repeat_finishes([one for one in finished if self.leases.keep_unsaved(one)])
 
     def dispatch(self, leases: list[Lease], is_late: bool, next_node: Node) -> None:
         """Start jobs. If their response `is_late`, their leases may have ended already."""
