@@ -14,27 +14,39 @@ import type * as Tsq from 'tsq'
 
 import { bundled, ROOT } from '../bundle.ts'
 import { compare, type Side } from '../guard/compare.ts'
+import { startCluster } from '../guard/partitioned.ts'
 import type { Runs } from '../guard/workload.ts'
 
 const LIBRARY = 'packages/tsq/dist/src/index.js'
 const LEAD = 6
-const MIN_RATIO = 0.9
+/** 0.7.0 confirms completions without saving them, so it may be this much faster. */
+const MIN_RATIO = 0.7
 const BULK = 1_000
 /** Until V8 has compiled the code for a second worker too, a run takes up to four times as long. */
 const WARM_UP_RUNS = 5
-const WORKLOADS = [
-  { name: 'nsqd, concurrency 100', isEmbedded: false, concurrency: 100, count: 40_000 },
-  { name: 'nsqd, concurrency 1', isEmbedded: false, concurrency: 1, count: 5_000 },
+
+interface Workload {
+  readonly name: string
+  readonly isEmbedded?: boolean
+  /** Three nodes and NATS. Its ratio is only reported. */
+  readonly isCluster?: boolean
+  readonly concurrency: number
+  readonly count: number
+}
+
+const WORKLOADS: readonly Workload[] = [
+  { name: 'nsqd, concurrency 100', concurrency: 100, count: 40_000 },
+  { name: 'nsqd, concurrency 1', concurrency: 1, count: 5_000 },
   { name: 'embedded, concurrency 100', isEmbedded: true, concurrency: 100, count: 40_000 },
   { name: 'embedded, concurrency 1', isEmbedded: true, concurrency: 1, count: 10_000 },
+  { name: 'cluster, concurrency 100', isCluster: true, concurrency: 100, count: 10_000 },
 ]
-type Workload = (typeof WORKLOADS)[number]
 
 /** In a child process: replies to each message with the microseconds per job of one run. */
 async function serve(checkout: string, workload: Workload, where: string): Promise<void> {
   const library = pathToFileURL(path.join(checkout, LIBRARY)).href
   const { Queue, openBroker } = (await import(library)) as typeof Tsq
-  const connection = workload.isEmbedded ? await openBroker({ dataPath: where }) : where
+  const connection = workload.isEmbedded === true ? await openBroker({ dataPath: where }) : where
   const queue = new Queue<number>('jobs', { connection })
   const { concurrency, count } = workload
   const run = async (): Promise<number> => {
@@ -63,10 +75,14 @@ async function replyOf(child: ChildProcess, exited: Promise<unknown>): Promise<n
 async function* runsIn(checkout: string, workload: Workload): Runs {
   using folder = new TempFolder('queue')
   const command = [process.execPath, bundled('nsqd', checkout)]
-  await using nsqd = workload.isEmbedded
-    ? undefined
-    : await NsqdProcess.start({ command, dataPath: folder.path, killsOnDispose: true })
-  const setup = JSON.stringify([checkout, workload, nsqd?.httpAddress ?? folder.path])
+  const { isEmbedded = false, isCluster = false } = workload
+  await using cluster = isCluster ? await startCluster(command[1]!, folder.path, true) : undefined
+  await using nsqd =
+    isEmbedded || isCluster
+      ? undefined
+      : await NsqdProcess.start({ command, dataPath: folder.path, killsOnDispose: true })
+  const where = (cluster?.lookupd ?? nsqd)?.httpAddress ?? folder.path
+  const setup = JSON.stringify([checkout, workload, where])
   const child = fork(import.meta.filename, ['--serve', setup])
   const exited = once(child, 'exit')
   try {
@@ -93,7 +109,7 @@ async function report(baseline: string, only: string): Promise<void> {
     const rates = `${rate(result.current)} jobs/s here, ${rate(result.baseline)} there`
     const pairs = `${result.ratios.length} pairs`
     process.stdout.write(`${workload.name}: ${ratio.toFixed(2)} (${rates}, ${pairs})\n`)
-    if (ratio < MIN_RATIO) process.exitCode = 1
+    if (ratio < MIN_RATIO && workload.isCluster !== true) process.exitCode = 1
   }
 }
 

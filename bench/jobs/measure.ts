@@ -35,16 +35,17 @@ export async function measure(queue: JobQueue, seconds: number): Promise<Rates> 
   return { serial, concurrent, bulk, processed: await drain(queue, added) }
 }
 
-/** Times a worker from its start until the server has every completion. */
+/** Times a worker from its start until the server has confirmed every completion. */
 async function drain(queue: JobQueue, count: number): Promise<number> {
   const deliveries = new Uint8Array(count)
   let handled = 0
   const start = performance.now()
-  await using _worker = queue.work(({ number }) => {
+  await using worker = queue.work(({ number }) => {
     deliveries[number]!++
     handled++
   })
   await until('every job is completed', () => handled >= count && queue.isEmpty(), DRAINED)
+  if (queue.confirmsAtClose === true) await worker[Symbol.asyncDispose]()
   const rate = perSecond(count, start)
   if (handled !== count || deliveries.some((times) => times !== 1)) {
     throw new Error(`${queue.label}: not every job was processed exactly once`)

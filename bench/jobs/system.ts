@@ -1,6 +1,6 @@
 // What the benchmark needs from a job queue.
 
-/** When the server syncs an added job: in the background, or before it responds. */
+/** When the server syncs an added job or a completion: in the background, or before it responds. */
 export type Sync = 'background' | 'always'
 
 export interface Job {
@@ -22,6 +22,8 @@ export interface JobQueue extends AsyncDisposable {
   addBulk(jobs: readonly Job[]): Promise<unknown>
   /** Starts a worker, which runs until it is disposed. */
   work(handler: (job: Job) => void): AsyncDisposable
+  /** Whether a completion that the server has applied is known to be durable only once the worker has closed. */
+  readonly confirmsAtClose?: boolean
   /** Whether the server has no waiting or active job. */
   isEmpty(): Promise<boolean>
 }

@@ -23,11 +23,12 @@ export async function startTsq(sync: Sync): Promise<JobQueue> {
     add: (job) => producer.publishJson(QUEUE, job),
     addBulk: (jobs) => producer.publishManyJson(QUEUE, jobs),
     work: (handler) => {
-      const limits = { concurrency: CONCURRENCY, maxInFlight: BULK }
+      const limits = { concurrency: CONCURRENCY, maxInFlight: BULK, leases: true }
       const consumer = new Consumer({ nsqd, topic: QUEUE, channel: CHANNEL, ...limits })
       consumer.run(async ({ data }) => handler(data as Job))
       return consumer
     },
+    confirmsAtClose: true,
     isEmpty: () => server.isDrained(QUEUE, CHANNEL),
     [Symbol.asyncDispose]: async () => {
       await producer.close()
@@ -52,6 +53,7 @@ export async function startQueue(sync: Sync, keepsRecords = false): Promise<JobQ
     add: (job) => queue.add(job),
     addBulk: (jobs) => queue.addBulk(jobs.map((data) => ({ data }))),
     work: (handler) => queue.work(async ({ data }) => handler(data), { concurrency: CONCURRENCY }),
+    confirmsAtClose: true,
     isEmpty: () => server.isDrained(QUEUE, CHANNEL),
     [Symbol.asyncDispose]: async () => {
       await queue.close()
