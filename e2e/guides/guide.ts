@@ -36,6 +36,7 @@ const LOG_LINE = /(?:(?:\[nsqd\] )?\d{4}\/\d\d\/\d\d |Adding consumer for topic)
 const START_CLUSTER = `tsq up --base-port=0 --nsqadmin=false$1 > up.log &
 until grep -qs 'tsq pub' up.log; do kill -0 $! || { cat up.log >&2; exit 1; }; sleep 0.1; done
 read -r _ _ tcp _ < <(grep '^ *nsqd-1  *tcp' up.log)
+http=$(sed -n 's|^ *nsqd-1  *tcp.*http://||p' up.log)
 export TSQ_CLI_LOOKUPD_HTTP_ADDRESS=$(sed -n 's|^ *nsqlookupd-1  *tcp.*http://||p' up.log)`
 
 export interface Block {
@@ -88,6 +89,7 @@ export async function followGuide(
     adapted(script, [...(options.adapt ?? []), [/^tsq up\b(.*)$/m, START_CLUSTER]])
       .replaceAll(/^tsq pub /gm, 'tsq pub --nsqd-tcp-address=$tcp ')
       .replaceAll('127.0.0.1:4150', '$tcp')
+      .replaceAll('127.0.0.1:4151', '$http')
       // A quoted here-document would not expand the address.
       .replaceAll("<<'END'", '<<END'),
   )
