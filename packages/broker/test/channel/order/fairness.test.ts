@@ -121,13 +121,13 @@ test('weights divide the messages in flight, and the turns of a single consumer'
   }
 })
 
-test('a weight applies to a number and to the same digits in a string', () => {
+test('a number and the same digits in a string are one key, with one weight', () => {
   const broker = fairBroker({ fair_weights: '7:3' })
-  for (const k of [7, '7', 8]) broker.mpub(Array(9).fill(JSON.stringify({ k, name: typeof k + k })))
-  const names = received(broker, broker.consume('c', { readyCount: 7 })).split(' ')
+  for (const k of [7, '7', 8]) broker.mpub(Array(4).fill(JSON.stringify({ k, name: typeof k + k })))
+  const names = received(broker, broker.consume('c', { readyCount: 8 })).split(' ')
   assert.deepEqual(
     ['number7', 'string7', 'number8'].map((key) => countOf(names, key)),
-    [3, 3, 1],
+    [4, 2, 2],
   )
 })
 
