@@ -185,7 +185,8 @@ async function withOrphan(
   beforeDeath?: (cluster: SimulatedCluster, survivor: SimulatedNode) => unknown,
   waitMs = 40_000,
 ) {
-  const cluster = await SimulatedCluster.start(SEED, 2)
+  // With a local topic, the finding would stay to name it.
+  const cluster = await SimulatedCluster.start(SEED, 2, 0, false)
   const [survivor, lost] = cluster.listening as [SimulatedNode, SimulatedNode]
   await cluster.change({ kind: 'create', channel: CHANNEL })
   await cluster.timeline.pass(4_000)

@@ -15,7 +15,7 @@ import type { SimulatedNode } from './simulation/node.ts'
 import { CHANNEL, clusterWith, leaderOf, publishTo } from './support.ts'
 
 async function withBacklog(partitions: number) {
-  const cluster = await clusterWith({ partitions })
+  const cluster = await clusterWith({ partitions }, {}, false)
   for (let id = 0; id < 30; id++) await publishTo(cluster, cluster.listening[0]!, { id, key: id })
   await cluster.timeline.pass(1_500)
   return cluster

@@ -19,7 +19,8 @@ const finish = ({ respond }: Delivery) => respond('FIN')
 
 /** One partition with a backlog, on disks that another program has filled. */
 async function withFullDisks(values = {}) {
-  const cluster = await clusterWith({ partitions: 1, ...values })
+  // A local publish must not be the first to find the disk full.
+  const cluster = await clusterWith({ partitions: 1, ...values }, {}, false)
   const { timeline, listening } = cluster
   const leader = leaderOf(cluster)!
   for (const id of IDS) assert.ok(await publishTo(cluster, leader, { id, key: 0, padding }))

@@ -7,6 +7,10 @@ import { SEED } from '@tsq/testing'
 
 import { awaitOpening } from '../../src/http/middleware/await-opening.ts'
 import type { Transport, TransportEvents } from '../../src/session/transport.ts'
+import { CatchUp } from '../../src/shared-topics/catch-up.ts'
+import { SharedNames } from '../../src/shared-topics/shared-names.ts'
+import { overNats } from '../../src/shared-topics/sources.ts'
+import { SimulatedApi } from '../support/simulated-api.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'
 import { LOCAL_TOPIC, type SimulatedNode } from './simulation/node.ts'
 
@@ -184,4 +188,38 @@ test('a node that stops without a quorum waits for one while it still serves loc
     `its ports were closed for ${timeline.now - closedMs} ms`,
   )
   assert.deepEqual(cluster.history.violations, [])
+})
+
+const namesOf = ({ broker, files }: SimulatedNode) =>
+  new SharedNames('/data', {
+    files,
+    clock: broker.clock,
+    logger: broker.logger,
+    find: (name) => broker.find(name),
+  })
+
+test('a new node that trusts only NATS gets the local topics of the others once it has a quorum', async () => {
+  const { cluster, node: other, timeline, loseQuorum } = await oneNode()
+  const api = new SimulatedApi(other, { sharedNames: namesOf(other) })
+  // As Admin sends them.
+  const forAll = `topic=${LOCAL_TOPIC}&cluster=true&request_id=${'0'.repeat(8)}${'-0000'.repeat(3)}-${'0'.repeat(12)}`
+  for (const target of [
+    `/topic/create?${forAll}-topic`,
+    `/channel/create?channel=c&${forAll}-create`,
+    `/channel/create?channel=own&topic=${LOCAL_TOPIC}`,
+  ])
+    assert.equal((await timeline.wait(api.request('POST', target))).status, 200)
+  loseQuorum(5_000)
+  const node = cluster.add()
+  const { broker, replication } = node
+  const catchUp = new CatchUp({
+    broker,
+    names: namesOf(node),
+    source: overNats(replication, broker.clock, 60_000),
+    restored: undefined,
+    requestTimeoutMs: 60_000,
+    signal: new AbortController().signal,
+  })
+  await timeline.wait(catchUp.run())
+  assert.deepEqual([...broker.find(LOCAL_TOPIC)!.channels.keys()], ['c'])
 })

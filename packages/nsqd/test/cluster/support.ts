@@ -11,10 +11,14 @@ import type { Flags, SimulatedNode } from './simulation/node.ts'
 
 export const CHANNEL = 'c' as ChannelName
 
-/** Three nodes with an ordered, deduplicated topic and one channel. */
-export async function clusterWith(values: object, flags: Flags = {}): Promise<SimulatedCluster> {
+/** Three nodes with an ordered, deduplicated topic and one channel, and by default a local topic in use. */
+export async function clusterWith(
+  values: object,
+  flags: Flags = {},
+  hasLocalTopic = true,
+): Promise<SimulatedCluster> {
   const cluster = new SimulatedCluster(SEED)
-  cluster.useLocalTopic()
+  if (hasLocalTopic) cluster.useLocalTopic()
   for (let i = 0; i < 3; i++) cluster.add(undefined, undefined, flags)
   await cluster.timeline.until(() => cluster.listening.length === 3, 10_000)
   const settings = { order_by: 'json:/key', dedupe_by: 'json:/id', dedupe_count: 1_000 }

@@ -50,10 +50,15 @@ export class SimulatedCluster implements ClientContext {
     this.nats = new SimulatedNats(this.timeline, this.random)
   }
 
-  static async start(seed: number, count = 3, standbyChance = 0): Promise<SimulatedCluster> {
+  static async start(
+    seed: number,
+    count = 3,
+    standbyChance = 0,
+    hasLocalTopic = true,
+  ): Promise<SimulatedCluster> {
     const cluster = new SimulatedCluster(seed)
     cluster.standbyChance = standbyChance
-    cluster.useLocalTopic()
+    if (hasLocalTopic) cluster.useLocalTopic()
     for (let i = 0; i < count; i++) cluster.add()
     await cluster.timeline.until(() => cluster.listening.length === count, 10_000)
     return cluster
