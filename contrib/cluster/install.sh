@@ -9,20 +9,27 @@ PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 monitor=http://127.0.0.1:8222
 connection=--connection-file=/etc/tsq/connection.toml
 recovering=/etc/nsqd/applied/recovering
+# Each archive is unpacked into a folder of its own in here, since a running nsqd still loads files from the former.
+archives=/usr/local/lib/tsq
+own_nats=$archives/nats-server
 
 fail() {
   echo "install.sh: $*" >&2
   exit 1
 }
 
+version_of() { found=$("$1" --version 2>/dev/null) && echo "${found##*v}"; }
+is_at_least() { printf '%s\n' "$2" "$1" | sort -V -C; }
+
+# require_version <program> <oldest version> <alternative>
 require_version() {
-  found=$("$1" --version 2>/dev/null) || fail "install $1 $2 or later in /usr/local/bin or /usr/bin"
-  printf '%s\n' "$2" "${found##*v}" | sort -V -C || fail "$1 must be $2 or later, not ${found##*v}"
+  found=$(version_of "$1") || fail "install $1 $2 or later in /usr/local/bin or /usr/bin, or $3"
+  is_at_least "$found" "$2" || fail "$1 must be $2 or later, not $found"
 }
 
 # Prints the response of the URL $2, as soon as it succeeds and lacks the text $3. Gives up after $1 seconds.
 await() {
-  node --input-type=module -e '
+  "$node" --input-type=module -e '
     import { once } from "node:events"
     import { get } from "node:http"
     import { text as textOf } from "node:stream/consumers"
@@ -88,6 +95,76 @@ put() {
   done
 }
 
+# Sets $unpacked to a folder with the archive's files, and $installed to where they belong. Nothing uses them yet.
+unpack_archive() {
+  installed=$archives/$(sha256sum tsq.tgz | cut -c1-16)
+  unpacked=$installed
+  if [ ! -d "$installed" ]; then
+    unpacked=$archives/partial
+    rm -rf $unpacked
+    trap 'rm -rf $archives/partial' EXIT
+    install -d -m 755 $archives $unpacked
+    tar -xzf tsq.tgz -C $unpacked --strip-components=1 --no-same-owner || fail "cannot unpack tsq.tgz; nothing was changed"
+  fi
+  "$unpacked/bin/tsq" --version >/dev/null ||
+    fail "${top%%/*} does not run on this machine, which is $(uname -sm); nothing was changed. Repeat \"tsq cluster init\" with its archive as --package"
+}
+
+# link <file>: makes it a command, atomically.
+link() {
+  ln -sfn "$1" "/usr/local/bin/.${1##*/}.new"
+  mv -T "/usr/local/bin/.${1##*/}.new" "/usr/local/bin/${1##*/}"
+}
+
+has_own_nats() { [ "$(readlink /usr/local/bin/nats-server)" = $own_nats ]; }
+
+# A nats-server that the operator has installed stays, and so does a later version, whose data an earlier one may not read.
+needs_archived_nats() {
+  [ -e nats.conf ] && [ "$unpacked" ] && [ -e "$unpacked/bin/nats-server" ] || return 1
+  present=$(version_of nats-server) || return 0
+  has_own_nats && ! cmp -s "$unpacked/bin/nats-server" $own_nats && is_at_least "$(version_of "$unpacked/bin/nats-server")" "$present"
+}
+
+install_archive() {
+  if [ "$unpacked" != "$installed" ]; then
+    sync -f "$unpacked"
+    mv -T "$unpacked" "$installed"
+  fi
+  install -d /usr/local/bin
+  for file in "$installed"/bin/*; do
+    [ "${file##*/}" = nats-server ] || link "$file"
+  done
+  if [ "$nats" != nats-server ]; then
+    install "$installed/bin/nats-server" $own_nats.new
+    sync $own_nats.new
+    mv $own_nats.new $own_nats
+    link $own_nats
+  fi
+  node=$installed/lib/node
+}
+
+# npm refuses to replace a link that it has not made, so an archive's links are removed, and restored if npm fails.
+install_with_npm() {
+  linked=$(find /usr/local/bin -maxdepth 1 -lname "$archives/*/bin/*" -printf '%l\n')
+  for file in $linked; do rm "/usr/local/bin/${file##*/}"; done
+  npm install --global --prefix=/usr/local --no-audit --no-fund ./tsq.tgz && return
+  for file in $linked; do link "$file"; done
+  fail "npm has failed"
+}
+
+# A folder that a process still runs from is left for the next time.
+remove_former_packages() {
+  for folder in "$archives"/*/; do
+    [ -d "$folder" ] && [ "$folder" != "$installed/" ] || continue
+    if grep -qsF "$folder" /proc/[0-9]*/cmdline; then continue; fi
+    # Half a folder must not keep the name of a whole one.
+    rm -rf $archives/partial
+    mv -T "${folder%/}" $archives/partial
+    rm -rf $archives/partial
+  done
+  [ ! "$installed" ] || rm -rf /usr/local/lib/node_modules/tsq
+}
+
 configure_nsqd() {
   put 600 root /etc/tsq admin/*
   put 640 nsqd /etc/nsqd users.toml nsqd.cfg
@@ -121,9 +198,18 @@ check_single_machine() {
 
 [ "$(id -u)" = 0 ] || fail "run it as root"
 [ -d /run/systemd/system ] || fail "this machine does not run systemd"
-require_version node 20.19.0
-[ ! -e nats.conf ] || require_version nats-server "$oldest_nats"
-node -e 'net.createServer().listen(0, process.argv[1], process.exit)' "$host" 2>/dev/null ||
+top=$(tar -tzf tsq.tgz 2>/dev/null | head -1)
+node=node nats=nats-server unpacked='' installed=''
+case $top in
+  tsq-*/*)
+    unpack_archive
+    node=$unpacked/lib/node
+    ;;
+  *) require_version node 20.19.0 "repeat \"tsq cluster init\" with tsq's archive as --package" ;;
+esac
+if needs_archived_nats; then nats=$unpacked/bin/nats-server; fi
+[ ! -e nats.conf ] || require_version "$nats" "$oldest_nats" "use an archive of tsq that includes it"
+"$node" -e 'net.createServer().listen(0, process.argv[1], process.exit)' "$host" 2>/dev/null ||
   fail "this folder is for $host, which is not an address of this machine"
 joins=
 if [ -e /etc/nsqd/nsqd.cfg ] && ! grep -Eq '^[[:space:]]*replicate.to' /etc/nsqd/nsqd.cfg && [ ! -e /etc/nsqd/applied/nsqd ]; then
@@ -143,10 +229,12 @@ fi
 getent passwd nsqd >/dev/null || useradd --system --user-group nsqd
 install -d -m 750 -g nsqd /etc/nsqd /etc/nsqd/applied
 install -d -m 700 /etc/tsq /var/backups/tsq
-if ! is_applied package || ! command -v nsqd >/dev/null; then
-  npm install --global --prefix=/usr/local --no-audit --no-fund ./tsq.tgz
-  record package tsq.tgz
+if [ "$installed" ]; then
+  install_archive
+elif ! is_applied package || ! command -v nsqd >/dev/null; then
+  install_with_npm
 fi
+record package tsq.tgz
 put 640 nsqd /etc/nsqd machine.env ca.pem host.key host.pem gossip.key backup.sh
 [ "$joins" ] || configure_nsqd
 put 644 root /etc/systemd/system ./*.service ./*.timer
@@ -168,8 +256,11 @@ if [ -e nats.conf ]; then
     restart tsq-nats
     expect tsq-nats 600 $monitor/healthz
   fi
-  record nats-unit tsq-nats.service
-  record nats nats.conf host.pem tsq-nats.service
+  # A new program from an archive needs a restart, as a new unit does.
+  set -- tsq-nats.service
+  if has_own_nats; then set -- "$@" $own_nats; fi
+  record nats-unit "$@"
+  record nats nats.conf host.pem "$@"
 fi
 
 if [ "$joins" ]; then
@@ -206,4 +297,5 @@ if [ "${relay_address-}" ]; then
 elif [ -e /etc/tsq-outbox/relay.cfg ] && grep -q '^# Generated by "tsq cluster"' /etc/tsq-outbox/relay.cfg; then
   systemctl disable --quiet --now tsq-outbox-relay
 fi
+remove_former_packages
 echo "$host is installed. When all machines are, check with: tsq status"

@@ -124,6 +124,8 @@ services:
   prometheus:
     image: docker.io/prom/prometheus:v3.5.0
     profiles: [monitoring]
+    # Compose recreates a container for a new label, but not always for new targets in its config.
+    labels: { tsq.targets: nsqd-1 nsqd-2 nsqd-3 }
     restart: unless-stopped
     stop_grace_period: 10s
     ports: ['127.0.0.1:9090:9090']

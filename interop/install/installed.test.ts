@@ -17,7 +17,7 @@ import { installRuntime } from './node-versions.ts'
 import { useShop } from './shop.ts'
 import { SMOKE_RESULT, smokeProgram } from './smoke.ts'
 
-const { GUIDES, runExamples, typeCheck } = (await import(
+const { GUIDE_EXAMPLES, GUIDES, runExamples, typeCheck } = (await import(
   join(repositoryFolder, 'scripts/dist/manual/examples.js')
 )) as typeof Examples
 const { followGuide } = (await import(
@@ -38,32 +38,6 @@ const RUNTIMES = [
     from: `@deno/${platform}-${arch}${platform === 'linux' ? '-glibc' : ''}@2.9.6`,
     command: 'deno run --allow-all --cached-only',
   },
-]
-
-const guide = (name: string): string => `docs/guides/${name}.md`
-/** In this order, on one cluster. The other examples are fragments of the reader's program, or need a framework. */
-const EXAMPLES: readonly Examples.Example[] = [
-  { page: guide('build/publish'), number: 1, prints: /^$/ },
-  { page: guide('build/publish'), number: 2, prints: /^$/ },
-  { page: guide('build/consume'), number: 1, prints: /^{ id: 1 }\n/ },
-  { page: guide('build/typed-messages'), number: 1, prints: /^1 EUR\n$/ },
-  { page: guide('build/testing'), number: 2, isTyped: true, prints: /^billed 1\n$/ },
-  { page: guide('build/testing'), number: 1, isTyped: true, prints: /^(?:#|ℹ) pass 1$/m },
-  { page: guide('build/headers'), number: 1, prints: /source: 'web'.* c7 order-17\n/s },
-  { page: guide('build/delays-and-schedules'), number: 1, prints: /^[\da-f]{16}\n$/ },
-  { page: guide('build/delays-and-schedules'), number: 2, prints: /^(?:{"due":"\S+Z"}\n){3}$/ },
-  { page: guide('build/jobs'), number: 1, prints: /^job \S{36}: mail to ann@example\.com\n$/ },
-  { page: guide('build/jobs'), number: 2, isTyped: true, prints: /'delayed'.*\ncancelled\n$/s },
-  { page: guide('build/jobs'), number: 3, isTyped: true, prints: /^$/ },
-  { page: guide('build/jobs'), number: 5, prints: /^[\da-f]{64}\n$/ },
-  {
-    page: guide('migrate/from-bullmq'),
-    number: 1,
-    isTyped: true,
-    prints: /^sent to ann@example\.com\n$/,
-  },
-  { page: guide('start/choosing-a-setup'), number: 1, prints: /^billed {"id":1}\n$/ },
-  { page: guide('run/administration'), number: 1, prints: /^1\n$/ },
 ]
 
 const machine = new Machine()
@@ -93,7 +67,7 @@ function runSmoke(command: string, file: string): Promise<string> {
 test('the examples of the guides compile in strict mode and do what they say', async () => {
   const folder = machine.folder.at('app/examples')
   typeCheck(folder, GUIDES)
-  await runExamples(folder, tsq, EXAMPLES)
+  await runExamples(folder, tsq, GUIDE_EXAMPLES)
 })
 
 test("the README's examples do what they say", () => machine.runReadmeExamples())

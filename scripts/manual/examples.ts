@@ -1,7 +1,12 @@
 // Type-checks and runs the code examples of the manual in a project that has tsq's packages installed.
 
 import assert from 'node:assert/strict'
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import {
+  type ChildProcessWithoutNullStreams,
+  execFileSync,
+  spawn,
+  spawnSync,
+} from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
@@ -49,6 +54,32 @@ export const README_EXAMPLES: readonly Example[] = [
     hasTopology: true,
     prints: /^{"id":"e2","type":"order\.paid","order":7}\n$/,
   },
+]
+
+const guide = (name: string): string => `docs/guides/${name}.md`
+/** In this order, on one cluster. The other examples are fragments of the reader's program, or need a framework. */
+export const GUIDE_EXAMPLES: readonly Example[] = [
+  { page: guide('build/publish'), number: 1, prints: /^$/ },
+  { page: guide('build/publish'), number: 2, prints: /^$/ },
+  { page: guide('build/consume'), number: 1, prints: /^{ id: 1 }\n/ },
+  { page: guide('build/typed-messages'), number: 1, prints: /^1 EUR\n$/ },
+  { page: guide('build/testing'), number: 2, isTyped: true, prints: /^billed 1\n$/ },
+  { page: guide('build/testing'), number: 1, isTyped: true, prints: /^(?:#|ℹ) pass 1$/m },
+  { page: guide('build/headers'), number: 1, prints: /source: 'web'.* c7 order-17\n/s },
+  { page: guide('build/delays-and-schedules'), number: 1, prints: /^[\da-f]{16}\n$/ },
+  { page: guide('build/delays-and-schedules'), number: 2, prints: /^(?:{"due":"\S+Z"}\n){3}$/ },
+  { page: guide('build/jobs'), number: 1, prints: /^job \S{36}: mail to ann@example\.com\n$/ },
+  { page: guide('build/jobs'), number: 2, isTyped: true, prints: /'delayed'.*\ncancelled\n$/s },
+  { page: guide('build/jobs'), number: 3, isTyped: true, prints: /^$/ },
+  { page: guide('build/jobs'), number: 5, prints: /^[\da-f]{64}\n$/ },
+  {
+    page: guide('migrate/from-bullmq'),
+    number: 1,
+    isTyped: true,
+    prints: /^sent to ann@example\.com\n$/,
+  },
+  { page: guide('start/choosing-a-setup'), number: 1, prints: /^billed {"id":1}\n$/ },
+  { page: guide('run/administration'), number: 1, prints: /^1\n$/ },
 ]
 
 function examplesIn(page: string): string[] {
@@ -108,10 +139,10 @@ export async function runExamples(
     const nsqd = / nsqd-1 +tcp (\S+)/.exec(log)![1]!
     const nsqdHttp = / nsqd-1 .*http:\/\/(\S+)/.exec(log)![1]!
     const lookupd = / nsqlookupd-1 .*http:\/\/(\S+)/.exec(log)![1]!
-    for (const { page, number, isTyped, hasTopology, prints } of examples) {
+    for (const example of examples) {
+      const { page, hasTopology, prints } = example
       if (hasTopology) applyTopology(page, folder, tsq, lookupd)
-      const file = path.join(folder, 'out', `${fileOf(page, number)}.${isTyped ? 'js' : 'mjs'}`)
-      const script = isTyped ? readFileSync(file, 'utf8') : examplesIn(page)[number - 1]!
+      const { file, script } = programOf(example, folder)
       const local = script
         .replaceAll(/127\.0\.0\.1:4150\b/g, nsqd)
         .replaceAll(/127\.0\.0\.1:4151\b/g, nsqdHttp)
@@ -125,16 +156,48 @@ export async function runExamples(
   }
 }
 
+/**
+ * Runs examples with the addresses that they print, against a broker that is already there.
+ *
+ * @param start runs a program with Node where that broker has the default ports.
+ */
+export async function runUnchanged(
+  folder: string,
+  examples: readonly Example[],
+  start: Start,
+): Promise<void> {
+  for (const example of examples) {
+    const { file, script } = programOf(example, folder)
+    mkdirSync(path.dirname(file), { recursive: true })
+    writeFileSync(file, PRELUDE + script)
+    await run(file, example.prints, start)
+  }
+}
+
+function programOf(
+  { page, number, isTyped }: Example,
+  folder: string,
+): { file: string; script: string } {
+  const file = path.join(folder, 'out', `${fileOf(page, number)}.${isTyped ? 'js' : 'mjs'}`)
+  return { file, script: isTyped ? readFileSync(file, 'utf8') : examplesIn(page)[number - 1]! }
+}
+
 function applyTopology(page: string, folder: string, tsq: string, lookupd: string): void {
   const file = path.join(folder, 'topology.toml')
   writeFileSync(file, codeBlocks(page, 'toml')[0]!)
   execFileSync(process.execPath, [tsq, 'apply', `--lookupd-http-address=${lookupd}`, file])
 }
 
-async function run(file: string, output: RegExp): Promise<void> {
+type Start = (file: string) => ChildProcessWithoutNullStreams
+
+const startHere: Start = (file) => {
   // An example that is itself a test must not report to this test runner.
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined }
-  const child = spawn(process.execPath, [file], { cwd: path.dirname(file), env, stdio: 'pipe' })
+  return spawn(process.execPath, [file], { cwd: path.dirname(file), env, stdio: 'pipe' })
+}
+
+async function run(file: string, output: RegExp, start = startHere): Promise<void> {
+  const child = start(file)
   const printed = { out: '', err: '' }
   child.stdout.on('data', (bytes: Buffer) => (printed.out += bytes.toString()))
   child.stderr.on('data', (bytes: Buffer) => (printed.err += bytes.toString()))

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync } from 'node:fs'
+import { mkdtempSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -79,6 +79,16 @@ export class Engine implements AsyncDisposable {
     return spawn(join(this.folder, 'enter'), [...limit, ...command], {
       cwd: this.folder,
       env: this.#env,
+    })
+  }
+
+  /** Like {@link spawn}, but only in the engine's network. The child is then the command itself, and gets signals. */
+  spawnStoppable(...command: readonly string[]): ChildProcessWithoutNullStreams {
+    const target = `--target=${readFileSync(join(this.folder, 'pid'), 'utf8').trim()}`
+    return spawn('nsenter', [target, '--net', ...command], {
+      cwd: this.folder,
+      env: this.#env,
+      timeout: WAIT.timeoutMs,
     })
   }
 

@@ -109,6 +109,11 @@ export class Site {
 
   async followGuide(): Promise<void> {
     await this.prepare()
+    await this.install()
+  }
+
+  /** Follows steps 1 to 3. */
+  async install(): Promise<void> {
     await this.on('computer', INIT.replace('100GB', '1GB'))
     const installed = await this.on('computer', `exec 2>&1\n${INSTALL}`)
     assert.equal(installed.match(/ is installed/g)?.length, 3, installed)

@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 
+import { ownArchive, packArchive } from '../archive/archive.ts'
 import { packageFolder } from '../package-folder.ts'
 
 const isCheckout = !existsSync(path.join(packageFolder, 'contrib'))
@@ -14,8 +15,18 @@ export function contribFile(name: string): Buffer {
   return readFileSync(path.join(root, 'contrib', name))
 }
 
-/** The tarball of the tsq that is running. */
+/** The tsq that is running, in the form in which it came: the archive with Node, or npm's tarball. */
 export function packSelf(): Buffer {
+  const archive = ownArchive()
+  if (archive === undefined) return packWithNpm()
+  if (process.platform !== 'linux')
+    throw new Error(
+      `this archive is for ${process.platform}; give the one for the machines' Linux with --package`,
+    )
+  return packArchive(archive)
+}
+
+function packWithNpm(): Buffer {
   const work = mkdtempSync(path.join(tmpdir(), 'tsq-pack-'))
   try {
     const flags = ['--offline', '--no-update-notifier', '--ignore-scripts', '--loglevel=error']

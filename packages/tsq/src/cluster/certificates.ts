@@ -99,6 +99,9 @@ function openssl(args: readonly string[], input = ''): string {
     })
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw cause
-    throw new Error('openssl is not in PATH; it is needed to create certificates', { cause })
+    throw new Error(
+      'openssl is not in PATH; it is needed to create certificates. Install the package openssl on this computer',
+      { cause },
+    )
   }
 }

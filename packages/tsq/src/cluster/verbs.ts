@@ -75,7 +75,7 @@ export const init = defineVerb({
     tarball: text({
       flag: 'package',
       default: '',
-      doc: 'tarball of tsq for the machines; by default the version that runs this command',
+      doc: 'archive or npm tarball of tsq for the machines; by default the tsq that runs this command, in the form in which it was installed',
     }),
   },
   args: { host: repeated(host, 0) },
@@ -85,6 +85,7 @@ export const init = defineVerb({
   ],
   notes: [
     'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. `haproxy.cfg` is for an optional load balancer, which takes producers on port 4150 and the consumers of partitioned topics on 4250, or over HTTPS on 4152 and 4252. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
+    "From [the archive](../../guides/run/archive.md), the machines need neither Node nor a registry. The install script unpacks it under `/usr/local/lib/tsq`, links its commands into `/usr/local/bin`, and removes an installation that npm had put there. The archive's nats-server is used unless the machine has its own, or has got a later version from another archive. From an npm tarball, the machines need Node, nats-server and npm's registry.",
     "NATS is limited to a fifth of `--disk`, and stored backups to another. Two fifths are for nsqd's copies and history, and the rest stays free.",
     'Repeat it, without hosts, after editing `users.toml`, `nsqd.extra.cfg` or `outbox-relay.cfg`, or for another alias, disk size or version of tsq. Then install again. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
     'The install script restarts only what has changed, and then waits until `tsq ok-to-stop` succeeds. If the cluster had a problem before the restart, it warns and waits only for its own servers, so that it can be used for repairs. It refuses a machine that has another address, less than four fifths of `--disk` free at the first installation, or the configuration of another cluster.',

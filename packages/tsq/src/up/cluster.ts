@@ -18,9 +18,9 @@ import { freePorts } from './free-ports.ts'
 import {
   checkNatsProgram,
   NATS_ENV,
-  NATS_PROGRAM,
   NATS_SERVERS,
   natsArguments,
+  natsProgram,
   replicationFlags,
 } from './nats.ts'
 import {
@@ -229,7 +229,7 @@ export class Cluster {
       const folder = path.join(this.dataFolder, name)
       const others = routes.filter((_, other) => other !== i)
       const node = { name, folder, host: this.host, routes: [routes[i]!, ...others] }
-      const spec = { name, program: NATS_PROGRAM, isNative: true, ports: { tcp, http } }
+      const spec = { name, program: natsProgram(), isNative: true, ports: { tcp, http } }
       const args = (bound: Ports): string[] => natsArguments(node, bound)
       this.#natsServers.push(new SupervisedProcess({ ...spec, env: NATS_ENV, args }, this.#events))
     }

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { hostPort } from '@tsq/daemon'
 import { alignColumns, defineVerb, print, UsageError } from '@tsq/daemon/command'
 
+import { commandOf, ownArchive } from '../archive/archive.ts'
 import { printable } from '../common/output.ts'
 import { packageFolder } from '../package-folder.ts'
 import { addressesOf } from './addresses.ts'
@@ -121,12 +122,12 @@ function startupSummary(cluster: Cluster, instructions: readonly string[]): stri
   )
 }
 
-/** How to call this command from another terminal: by its name if it is installed globally, else through npx. */
-const TSQ = isInstalledGlobally() ? 'tsq' : 'npx tsq'
-
-function isInstalledGlobally(): boolean {
+/** How to call this command from another terminal: by its name if it is installed globally, else by its path or through npx. */
+function ownCommand(): string {
+  const archive = ownArchive()
+  if (archive !== undefined) return commandOf(archive)
   const isInstalled = packageFolder.includes(`${path.sep}node_modules${path.sep}`)
-  return isInstalled && process.env['npm_execpath'] === undefined
+  return isInstalled && process.env['npm_execpath'] === undefined ? 'tsq' : 'npx tsq'
 }
 
 /** Example commands to run from another terminal. */
@@ -139,6 +140,7 @@ function instructionsFor({ processes, host, dataFolder, lookupAddresses }: Clust
     const port = processes.find(({ name }) => name === wanted)?.ports.http
     return port === undefined ? undefined : `http://${hostPort(host, port)}`
   }
+  const tsq = ownCommand()
   const page = pageOf('nsqadmin')
   const demo = pageOf('demo')
   const isDefaultAddress = nsqd[0] === DEFAULT_NSQD_FLAG
@@ -150,10 +152,10 @@ function instructionsFor({ processes, host, dataFolder, lookupAddresses }: Clust
   return [
     ...(demo === undefined ? [] : [`the demo: ${demo}`]),
     ...(page === undefined ? [] : [`see it:   ${page}`]),
-    `consume:  ${TSQ} tail${isDefaultAddress && lookupd !== undefined ? '' : consumeFrom} greetings`,
-    `publish:  ${TSQ} pub${publishTo} greetings "hello world"`,
-    ...(isReplicated ? [`failover: ${TSQ} drill${data}`] : []),
-    `stop:     Ctrl-C, or ${TSQ} down${data}; published messages are kept`,
+    `consume:  ${tsq} tail${isDefaultAddress && lookupd !== undefined ? '' : consumeFrom} greetings`,
+    `publish:  ${tsq} pub${publishTo} greetings "hello world"`,
+    ...(isReplicated ? [`failover: ${tsq} drill${data}`] : []),
+    `stop:     Ctrl-C, or ${tsq} down${data}; published messages are kept`,
   ]
 }
 

@@ -1,20 +1,28 @@
 // The NATS servers of `tsq up --replicated`, which store a replica of every topic.
 
 import { execFile } from 'node:child_process'
-import { readdirSync, statfsSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, statfsSync, statSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { promisify } from 'node:util'
 
 import { hostPort, makeFolder, StartupError } from '@tsq/daemon'
 
+import { NATS_FILE, ownArchive } from '../archive/archive.ts'
 import { diskBudget } from '../cluster/plan.ts'
 import type { Ports } from './options.ts'
 
 export const NATS_SERVERS = 3
-export const NATS_PROGRAM = 'nats-server'
+const NATS_PROGRAM = 'nats-server'
 /** As in the systemd unit. nsqd warns of a server with too few workers for its streams. */
 export const NATS_ENV = { GOMAXPROCS: '16' }
 const DOWNLOAD = 'https://nats.io/download'
+
+/** The one in tsq's archive, or else the one in `PATH`. */
+export function natsProgram(): string {
+  const archive = ownArchive()
+  const file = archive === undefined ? undefined : path.join(archive, NATS_FILE)
+  return file !== undefined && existsSync(file) ? file : NATS_PROGRAM
+}
 
 /** @throws {StartupError} if the program is missing or too old. */
 export async function checkNatsProgram(): Promise<void> {
@@ -22,10 +30,15 @@ export async function checkNatsProgram(): Promise<void> {
   const wanted = `${NATS_PROGRAM} ${OLDEST_NATS_SERVER} or later`
   let version: string
   try {
-    const { stdout } = await promisify(execFile)(NATS_PROGRAM, ['--version'])
+    const { stdout } = await promisify(execFile)(natsProgram(), ['--version'])
     version = /v(\d\S*)/.exec(stdout)?.[1] ?? ''
   } catch (cause) {
-    throw new StartupError(`${wanted} is not in PATH: ${DOWNLOAD}`, { cause })
+    const archive = ownArchive()
+    const advice =
+      archive === undefined
+        ? ''
+        : ` (or save it as the executable ${path.join(archive, NATS_FILE)})`
+    throw new StartupError(`${wanted} is not in PATH: ${DOWNLOAD}${advice}`, { cause })
   }
   if (isNatsServerTooOld(version)) {
     throw new StartupError(`--replicated requires ${wanted}, not ${version}: ${DOWNLOAD}`)

@@ -78,7 +78,7 @@ const clusterOptions = defineOptions({
     flag: 'replicated',
     default: false,
     group: CLUSTER,
-    doc: 'start three NATS servers and replicate every topic to them, so that a lost nsqd fails over; requires nats-server in PATH',
+    doc: "start three NATS servers and replicate every topic to them, so that a lost nsqd fails over; requires nats-server in PATH or in tsq's archive",
   }),
 })
 
