@@ -11,7 +11,7 @@ import {
   TEXT_TYPE,
 } from '@tsq/daemon'
 
-import { isLone } from '../gossip/lone.ts'
+import { isLone } from './lone.ts'
 import { jsonInSteps } from '../stats/long-text.ts'
 import { findRemovedFiles, statsSnapshot } from '../stats/snapshot.ts'
 import { statsText } from '../stats/text.ts'

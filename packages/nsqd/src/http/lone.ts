@@ -1,4 +1,4 @@
-import type { HttpHost } from '../http/host.ts'
+import type { HttpHost } from './host.ts'
 
 /**
  * Whether a node that gossips is the whole cluster. One that has a node to join, or remembers a failed one, is not: its
