@@ -32,6 +32,7 @@ void test('the guide replicates invoices, which then outlive their machine', opt
         .replaceAll(/(?:0\.0\.0\.0|127\.0\.0\.1):(\d{4})\b/g, `${host}:$1`)
         .replaceAll(/10\.0\.0\.1\d:\d{4}\b/g, (address) => addresses.get(address)!)
         .replaceAll('/usr/local/bin/nats-server', nats)
+        .replace(/^id=1 /m, `id=${host.slice(-2)} `)
         .replaceAll('$(hostname)', `host-${host.slice(-2)}`)
     nodes.push(await GuideNode.start(t, lookupd, localize))
   }
@@ -63,8 +64,19 @@ void test('the guide replicates invoices, which then outlive their machine', opt
   }
   await first.run(t, create!)
   const exports = `${/^export .*/m.exec(create!)![0]}\n`
+  // The check also fails in the seconds in which nsqd first reads the age of a backlog.
+  const untilHealthy = async (): Promise<void> => {
+    const passes = (): Promise<boolean> =>
+      first.run(t, exports + check!).then(
+        () => true,
+        () => false,
+      )
+    await until('the check passes', passes, { timeoutMs: 30_000, everyMs: 1_000 }).catch(() =>
+      first.run(t, exports + check!),
+    )
+  }
   await publishEverywhere()
-  await first.run(t, exports + check!)
+  await untilHealthy()
   await restarted.run(t, exports + restart!)
   await publishEverywhere()
 
@@ -83,7 +95,7 @@ void test('the guide replicates invoices, which then outlive their machine', opt
     assert.match(stats, new RegExp(`\\[${name} *\\]`))
   await publishEverywhere()
   await arrival(invoices, { billing })
-  await first.run(t, exports + check!)
+  await untilHealthy()
 })
 
 /** A free local address for each `host:port` of the guide. */

@@ -130,7 +130,7 @@ function awaitsStandby({ topics }: NodeReport): boolean {
 function caveatsOf(nodes: readonly NodeReport[], findings: readonly Finding[]): string[] {
   const caveats: string[] = []
   if (nodes.some(hasUnreplicatedTopics))
-    caveats.push('its schedules and the messages of its local topics wait until it returns')
+    caveats.push('the messages and schedules of its local topics wait until it returns')
   if (findings.some(({ code }) => code === 'NODE_LEFT')) caveats.push('a node has already left')
   const groups = [nodes, ...nodes.map(({ replication }) => replication?.diagnosis?.servers ?? [])]
   if (groups.some(sharesHost)) caveats.push('some servers share a host, so stop only one of them')

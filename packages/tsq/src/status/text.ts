@@ -71,7 +71,10 @@ function findingLines({ level, cause, next }: Findings[number]): string[] {
 }
 
 /** The notices of one code share a line. Logged lines have nothing else in common, so the first few get their own. */
-function noticeLines(notices: Findings, hasProblems: boolean): string[] {
+function noticeLines(all: Findings, hasProblems: boolean): string[] {
+  // What has become of a failed node's messages matters most when there is much else to report.
+  const adoptions = all.filter(({ code, level }) => code === 'ADOPTION' && level === 'notice')
+  const notices = all.filter((one) => !adoptions.includes(one))
   const logged = notices.filter(({ code }) => code === 'PROBLEM_LOGGED').slice(0, MAX_NOTICES)
   const kinds = [
     ...groupBy(notices, (one) => (logged.includes(one) ? one.cause : one.code)).values(),
@@ -85,12 +88,12 @@ function noticeLines(notices: Findings, hasProblems: boolean): string[] {
   })
   const hidden = Array.from(
     groupBy(kinds.slice(shown.length).flat(), ({ code }) => code),
-    ([code, all]) => `${code} (${all.length})`,
+    ([code, same]) => `${code} (${same.length})`,
   )
   if (hidden.length > 0) lines.push(`not shown: ${hidden.join(', ')}`)
   if (!hasRoom || shown.length < notices.length)
     lines.push('To see every notice with its advice, add --all.')
-  return lines
+  return [...adoptions.flatMap(findingLines), ...lines]
 }
 
 function nodeLines({ nodes, daemons }: Report, showsAll: boolean): string[] {

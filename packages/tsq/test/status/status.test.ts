@@ -184,7 +184,7 @@ test('tsq ok-to-stop fails while a node is down, and can wait for it', async (t)
   assert.equal(io.outcome.code, 0)
   assert.match(
     io.outcome.out,
-    /^ok to stop one machine: yes \(its schedules and the messages of its local topics wait .*share a host/,
+    /^ok to stop one machine: yes \(the messages and schedules of its local topics wait .*share a host/,
   )
 })
 

@@ -154,7 +154,7 @@ const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegEx
   [
     'a topic is not replicated',
     onOne({}, [{ topic_name: 't' }]),
-    /: yes \(its schedules and the messages of its local topics wait/,
+    /: yes \(the messages and schedules of its local topics wait/,
     /^healthy$/,
   ],
   [
