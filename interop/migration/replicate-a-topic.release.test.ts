@@ -33,6 +33,7 @@ void test('the guide replicates invoices, which then outlive their machine', opt
         .replaceAll(/10\.0\.0\.1\d:\d{4}\b/g, (address) => addresses.get(address)!)
         .replaceAll('/usr/local/bin/nats-server', nats)
         .replace(/^id=1 /m, `id=${host.slice(-2)} `)
+        .replaceAll('--retry 600', '--retry 60')
         .replaceAll('$(hostname)', `host-${host.slice(-2)}`)
     nodes.push(await GuideNode.start(t, lookupd, localize))
   }
@@ -64,17 +65,15 @@ void test('the guide replicates invoices, which then outlive their machine', opt
   }
   await first.run(t, create!)
   const exports = `${/^export .*/m.exec(create!)![0]}\n`
-  // The check also fails in the seconds in which nsqd first reads the age of a backlog.
-  const untilHealthy = async (): Promise<void> => {
-    const passes = (): Promise<boolean> =>
-      first.run(t, exports + check!).then(
-        () => true,
-        () => false,
-      )
-    await until('the check passes', passes, { timeoutMs: 30_000, everyMs: 1_000 }).catch(() =>
-      first.run(t, exports + check!),
+  const runCheck = (): Promise<void> => first.run(t, exports + check!)
+  const passes = (): Promise<boolean> =>
+    runCheck().then(
+      () => true,
+      () => false,
     )
-  }
+  // The check also fails in the seconds in which nsqd first reads the age of a backlog. The last run shows why it fails.
+  const untilHealthy = (): Promise<unknown> =>
+    until('the check passes', passes, { timeoutMs: 30_000, everyMs: 1_000 }).catch(runCheck)
   await publishEverywhere()
   await untilHealthy()
   await restarted.run(t, exports + restart!)
@@ -87,7 +86,7 @@ void test('the guide replicates invoices, which then outlive their machine', opt
     first.run(t, exports + status!),
     /is down\. .* replicated .* Local topics, such as clicks, are not replicated/,
   )
-  await assert.rejects(first.run(t, exports + check!), /missing: /)
+  await assert.rejects(runCheck(), /missing: /)
 
   await lost.run(t, exports + rejoin!)
   const stats = await (await fetch(`http://${lost.httpAddress}/stats`)).text()
