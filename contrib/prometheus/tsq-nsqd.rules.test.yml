@@ -492,6 +492,52 @@ tests:
         exp_samples:
           - { labels: '{alertname="NsqdDeepChannel",topic="t",channel="c"}', value: 1 }
 
+  - name: messages that no filter accepts
+    interval: 1m
+    input_series:
+      - series: up{job="nsqd",instance="a"}
+        values: 1x60
+      - series: nsqd_topic_unmatched_total{job="nsqd",instance="a",topic="once"}
+        values: 0x20 1x40
+      - series: nsqd_topic_unmatched_total{job="nsqd",instance="a",topic="new"}
+        values: _x20 3x40
+      - series: nsqd_topic_unmatched_total{job="nsqd",instance="a",topic="earlier"}
+        values: 7x60
+    promql_expr_test:
+      - { expr: *firing, eval_time: 10m }
+      - expr: *firing
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="NsqdUnmatchedMessages",topic="once"}', value: 1 }
+          - { labels: '{alertname="NsqdUnmatchedMessages",topic="new"}', value: 1 }
+      - { expr: *firing, eval_time: 45m }
+
+  - name: a filter that skips everything, but not one for a rare event or on a quiet topic
+    interval: 1m
+    input_series:
+      - series: nsqd_channel_filtered_total{job="nsqd",instance="a",topic="t",channel="misspelled"}
+        values: 0+50x180
+      - series: nsqd_channel_messages_total{job="nsqd",instance="a",topic="t",channel="misspelled"}
+        values: 0x180
+      - series: nsqd_channel_filtered_total{job="nsqd",instance="a",topic="t",channel="rare"}
+        values: 0+50x180
+      - series: nsqd_channel_messages_total{job="nsqd",instance="a",topic="t",channel="rare"}
+        values: 0x180
+      - series: nsqd_channel_filtered_total{job="nsqd",instance="b",topic="t",channel="rare"}
+        values: 0+50x180
+      - series: nsqd_channel_messages_total{job="nsqd",instance="b",topic="t",channel="rare"}
+        values: 0x5 1x175
+      - series: nsqd_channel_filtered_total{job="nsqd",instance="a",topic="t",channel="quiet"}
+        values: 0+1x180
+      - series: nsqd_channel_messages_total{job="nsqd",instance="a",topic="t",channel="quiet"}
+        values: 0x180
+    promql_expr_test:
+      - { expr: *firing, eval_time: 10m }
+      - expr: *firing
+        eval_time: 170m
+        exp_samples:
+          - { labels: '{alertname="NsqdFilterSkipsAll",topic="t",channel="misspelled"}', value: 1 }
+
   - name: old messages
     interval: 1m
     input_series:

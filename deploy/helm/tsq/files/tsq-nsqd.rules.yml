@@ -480,6 +480,31 @@ groups:
           finding: DEAD_LETTERS
           runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
 
+      - alert: NsqdUnmatchedMessages
+        # A new filter can skip messages before its topic's series is first scraped.
+        expr: >-
+          sum by (job, topic) (increase(nsqd_topic_unmatched_total[15m]) > 0
+          or ((nsqd_topic_unmatched_total > 0 unless nsqd_topic_unmatched_total offset 15m) and on (job, instance) up offset 15m == 1))
+        labels: { severity: warning }
+        annotations:
+          summary: no channel's filter has accepted some messages of {{ $labels.topic }}
+          next: Compare the filters of `tsq topic show {{ $labels.topic }}` with what its publishers send.
+          finding: FILTER_FIELD_MISSING
+          runbook_url: docs/guides/run/troubleshooting.md#a-filter-skips-too-much
+
+      - alert: NsqdFilterSkipsAll
+        # Silence it for a channel whose events are rarer than one in six hours.
+        expr: >-
+          sum by (job, topic, channel) (increase(nsqd_channel_filtered_total[1h])) >= 100
+          unless sum by (job, topic, channel) (increase(nsqd_channel_messages_total[6h])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: the filter of channel {{ $labels.channel }} skips every message of {{ $labels.topic }}
+          next: Check the spelling of its values with `tsq channel show {{ $labels.topic }} {{ $labels.channel }}`.
+          finding: FILTER_FIELD_MISSING
+          runbook_url: docs/guides/run/troubleshooting.md#a-filter-skips-too-much
+
       - alert: NsqdBacklogOverdue
         # For a channel with alert_after, this rule replaces the fixed limits of the following ones.
         expr: >-

@@ -513,6 +513,7 @@ export const FINDINGS = {
   FILTER_FIELD_MISSING: {
     levels: ['warning', 'notice'],
     entry: 'a-filter-skips-too-much',
+    alerts: ['NsqdUnmatchedMessages', 'NsqdFilterSkipsAll'],
     advice: {
       correct:
         'Correct the publishers or the filter. Skipped messages can be replayed if the topic has retain_for. To get all messages meanwhile, run: tsq channel set {target} filter=off',

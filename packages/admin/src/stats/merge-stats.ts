@@ -15,12 +15,14 @@ import {
 export function mergeTopic(name: string, nodes: readonly TopicStats[]): TopicStats {
   const channels = mergeChannels(nodes.flatMap((node) => node.channels ?? []))
   const latencies = nodes.map((node) => node.e2e_processing_latency).filter((one) => one !== null)
+  const unmatched = sum(nodes, (node) => node.unmatched_count ?? 0)
   return {
     node: nodes.length === 0 ? '' : '*',
     hostname: '',
     topic_name: name,
     ...sums(nodes, DEPTHS),
     message_count: sum(nodes, (node) => node.message_count),
+    ...(unmatched > 0 && { unmatched_count: unmatched }),
     nodes: nodes.length === 0 ? null : byHost(nodes),
     channels: channels.length === 0 ? null : channels,
     paused: nodes.some((node) => node.paused),

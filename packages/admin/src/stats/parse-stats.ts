@@ -50,6 +50,7 @@ function oneTopic(json: TopicSnapshot, from: From): TopicStats {
     topic_name: name,
     ...depthsOf(json),
     message_count: json.message_count,
+    ...(json.unmatched_count ? { unmatched_count: json.unmatched_count } : {}),
     nodes: null,
     channels: json.channels.map((channel) => oneChannel(channel, name, from)),
     ...(json.replicated === undefined ? {} : { replicated: json.replicated }),

@@ -85,6 +85,8 @@ export interface ChannelStats
 /** A topic on one node, or merged over several. `nodes` then lists what each has. */
 export interface TopicStats extends QueueStats {
   readonly message_count: number
+  /** The messages that no channel's filter has accepted. Absent if there are none. */
+  readonly unmatched_count?: number
   readonly nodes: readonly TopicStats[] | null
   readonly channels: readonly ChannelStats[] | null
   /** Present only on nsqds that run with `--replicate-to`. */

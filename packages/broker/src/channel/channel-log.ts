@@ -426,6 +426,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#messages.filterHistory ??= new FilterHistory()
     this.#messages.filterHistory.add(before, this.cursor)
     this.#host.filterHistoryChanged()
+    this.#host.unmatched.passed(this.cursor)
+    this.#host.unmatched.channelsChanged()
   }
 
   get filterHistory(): FilterHistory | undefined {

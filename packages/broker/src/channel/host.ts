@@ -12,6 +12,7 @@ import type { Logger } from '../base/logger.ts'
 import type { PermitSource } from './rate/cluster-rate.ts'
 import type { IndexMemory } from './order/index-memory.ts'
 import type { RecordLog } from './finished/recorder.ts'
+import type { UnmatchedCounter } from './filter/unmatched-counter.ts'
 import type { ChannelValues } from '../settings/table.ts'
 
 /** What a `Channel` needs of its topic. */
@@ -61,6 +62,7 @@ export interface ChannelHost<C> {
   readonly acksDurably: boolean
   readonly traits: PartTraits
   readonly gate: Gate<C>
+  readonly unmatched: UnmatchedCounter
   /** The channel has changed since its last checkpoint. */
   channelUnsaved(channel: C): void
   /** A channel's `FilterHistory` must be saved. */

@@ -104,6 +104,8 @@ export interface TopicStats {
   readonly refusedCount: number
   /** Publishes that `dedupe_by` discarded as duplicates. */
   readonly duplicateCount: number
+  /** The messages that every channel's filter has skipped. */
+  readonly unmatchedCount: number
 }
 
 export function addTopicStats(a: TopicStats, b: TopicStats | undefined): TopicStats {
@@ -115,5 +117,6 @@ export function addTopicStats(a: TopicStats, b: TopicStats | undefined): TopicSt
     messageBytes: a.messageBytes + b.messageBytes,
     refusedCount: a.refusedCount + b.refusedCount,
     duplicateCount: a.duplicateCount + b.duplicateCount,
+    unmatchedCount: a.unmatchedCount + b.unmatchedCount,
   }
 }

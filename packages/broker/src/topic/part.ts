@@ -12,6 +12,7 @@ import { withoutSyncedAcks } from '../log/context.ts'
 import type { TopicReplica } from '../log/replicator.ts'
 import { ChannelLog } from '../channel/channel-log.ts'
 import type { ChannelContext, ChannelHost } from '../channel/host.ts'
+import { UnmatchedCounter } from '../channel/filter/unmatched-counter.ts'
 import { Intake } from '../publishing/intake.ts'
 import { Marks } from '../storage/marks.ts'
 import type { DeadLetterTopic, Pin } from '../channel/dead/dead-letters.ts'
@@ -78,6 +79,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   readonly settings: TopicSettings
   readonly retention: Retention
   readonly cleaner = new LogCleaner(this)
+  readonly unmatched = new UnmatchedCounter(this)
   readonly moves: Moves
   readonly marks = new Marks()
   readonly removals: Removals
@@ -308,6 +310,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     channel.checkpoints.isUnsaved = true
     channel.admin.history.createdAt = createdAt
     this.logger.info(`new channel(${name})`)
+    if (isLate) this.unmatched.passed(createdAt)
     this.fanout.releaseAll()
     // Move the channel before its first save, because nothing would repeat the seek after a crash.
     if (start !== undefined) this.#move(channel, start, createdAt)
@@ -347,6 +350,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#owner?.openChannel(channel, context)
     this.#applyChannelSettings(channel)
     this.channels.set(name, channel)
+    this.unmatched.channelsChanged()
     this.#applyTtlAfter(channel)
     return channel
   }
@@ -361,6 +365,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const channel = this.channels.get(name)
     if (channel === undefined) return false
     freeDiscardedIds(this, channel, () => this.channels.delete(name))
+    this.unmatched.passed(channel.cursor)
+    this.unmatched.channelsChanged()
     if (this.removals.isUrgent) this.saver.saveState()
     this.saver.unlistChannel(channel)
     channel.exit()
@@ -609,6 +615,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const { history } = channel.admin
     const source = start.sourceChannel && this.channels.get(start.sourceChannel)
     if (!channel.isEphemeral) history.record(source?.admin.history, unreadFrom)
+    this.unmatched.passed(unreadFrom)
     moveTo(start, this, channel)
     channel.filterHistory?.forgetFrom(Math.min(channel.cursor, channel.usage.floor))
     // Save the topic's state before the checkpoint, so that no crash leaves a replay without the
@@ -678,6 +685,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
       messageBytes: this.intake.messageBytes,
       refusedCount: this.intake.refusedCount,
       duplicateCount: this.intake.duplicateCount,
+      unmatchedCount: this.unmatched.count,
     }
   }
 

@@ -72,7 +72,8 @@ class ConditionWatch {
       this.#nearMatch = undefined
     } else if (missing > 0) {
       this.#absent = { count: this.#absent.count + missing, lastMs: nowMs }
-      this.#nearMatch ??= similarField(topic, field)
+      // A field that a message has had is not misspelled, however similar another one is.
+      if (this.#foundCount === 0) this.#nearMatch ??= similarField(topic, field)
     }
     const neverMatches = !isNegated && !this.#hasListed && this.#foundCount >= MIN_UNLISTED
     const reasons = [

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
 import { Admin } from '@tsq/admin/api'
+import { until } from '@tsq/testing'
 
 import { startNsqd, tsq } from '../support/tsq.ts'
 
@@ -117,4 +118,33 @@ test('a message that every filter has skipped is neither found nor cancelled', a
   await set('filter=json:/type in a', '--yes')
   await assert.rejects(admin.findMessage('shop', id), { code: 'MESSAGE_NOT_FOUND' })
   await assert.rejects(admin.cancel('shop', id), { code: 'MESSAGE_NOT_FOUND' })
+})
+
+test('a rare type of event does not fail the check, but a misspelled field does', async (t) => {
+  const nsqd = await startNsqd(t)
+  const at = `--nsqd-http-address=${nsqd.httpAddress}`
+  using admin = new Admin({ nsqd: nsqd.httpAddress })
+  const filters = {
+    value: 'json:/type in refund',
+    field: 'json:/refund/amount in *',
+    typo: 'json:/tpye in paid',
+  }
+  for (const [name, filter] of Object.entries(filters))
+    await admin.createChannel('shop', name, { settings: { filter } })
+  const body = Array.from({ length: 200 }, () => '{"type":"paid"}').join('\n')
+  await fetch(`http://${nsqd.httpAddress}/mpub?topic=shop`, { method: 'POST', body })
+  let findings: { code: string; level: string; cause: string; failsCheck?: true }[] = []
+  const areReported = async () => {
+    const report = JSON.parse((await tsq('status', '--json', '--all', at)).out)
+    findings = (report.findings as typeof findings).filter(
+      ({ code }) => code === 'FILTER_FIELD_MISSING',
+    )
+    return findings.length === 3
+  }
+  await until('all three filters are reported', areReported, { everyMs: 500 })
+  const failing = findings.filter(({ level, failsCheck }) => level !== 'notice' || failsCheck)
+  assert.deepEqual(
+    failing.map(({ cause }) => /typo/.test(cause)),
+    [true],
+  )
 })

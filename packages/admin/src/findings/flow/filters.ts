@@ -12,7 +12,7 @@ import {
   totalOf,
 } from './observed.ts'
 
-/** Fewer messages may lack an optional field by chance. */
+/** Fewer messages may be unreadable by chance. */
 const MIN_MISSES = 10
 
 export function filterFindings(nodes: readonly NodeReport[]): TopicFinding[] {
@@ -25,7 +25,11 @@ export function filterFindings(nodes: readonly NodeReport[]): TopicFinding[] {
     const { topic, channel, field, reason, skipped } = first
     const near = group.find((one) => one.near_match !== undefined)?.near_match
     const count = group.reduce((sum, one) => sum + one.count, 0)
-    const skipsAll = skipped && count >= MIN_MISSES && group.every((one) => one.affects_all)
+    // A field or a value that no recent message has may belong to a rare type of event. Only a
+    // similar field in those messages shows that the filter is wrong.
+    const mayBeRare = reason === 'absent' || reason === 'no_match'
+    const skipsAll =
+      skipped && !mayBeRare && count >= MIN_MISSES && group.every((one) => one.affects_all)
     const why = describe(reason, field)
     const hint = near === undefined ? '' : `; they have ${near}`
     const found = finding('FILTER_FIELD_MISSING', {

@@ -235,6 +235,7 @@ export const TOPIC = object(
   },
   {
     refused_count: integer('How many messages were refused because of `max_depth`.'),
+    unmatched_count: integer("How many messages no channel's filter has accepted."),
     duplicate_count: integer('How many messages were removed as duplicates.'),
     missing_id_count: integer(
       'How many messages were published without the id that deduplication uses.',

@@ -11,6 +11,7 @@ import { FrameFinder } from '../order/frame-finder.ts'
 import type { ChannelState } from '../state.ts'
 import { FOR_CURSOR, FOR_RECHECK } from '../wakeups.ts'
 import { type FieldCounts, Matcher } from './matcher.ts'
+import type { UnmatchedCounter } from './unmatched-counter.ts'
 import { UnreleasedMatches } from './unreleased-matches.ts'
 import { unsettledBelow } from './unsettled.ts'
 
@@ -21,6 +22,7 @@ const OVERHEAD = 128
 
 interface FilterHost {
   readonly releasedSequence: number
+  readonly unmatched: UnmatchedCounter
   filterHistoryChanged(): void
 }
 
@@ -186,6 +188,7 @@ export class ChannelFilter implements MessageFilter {
     const { log, window, messages, counts } = this.#state
     const { bytes } = chunk
     const matcher = this.#matcher
+    const { unmatched } = this.#host
     const first = window.cursor
     const hasHeaders = chunk.hasHeaders(first)
     const gap = Math.min(log.holes.nextFrom(first), window.droppedAhead.nextFrom(first))
@@ -195,6 +198,7 @@ export class ChannelFilter implements MessageFilter {
     for (let sequence = first; sequence < end; sequence++, at += frameBytesAt(bytes, at)) {
       if (!matcher.matches(bytes, at, hasHeaders, sequence)) {
         skipped += 1
+        unmatched.skipped(this, sequence, bytes, at, hasHeaders)
         continue
       }
       messages.jumpTo(sequence)
@@ -202,6 +206,7 @@ export class ChannelFilter implements MessageFilter {
       if (sequence >= this.#countedEnd) counts.received += 1
     }
     messages.jumpTo(end)
+    unmatched.passed(end)
     messages.countSettled(skipped, 'filtered')
     return at - offset + (end - first) * OVERHEAD
   }
@@ -210,16 +215,22 @@ export class ChannelFilter implements MessageFilter {
   #checkDeferred(chunk: Chunk, offset: number): number {
     const { window, messages, deferral, counts } = this.#state
     const { cursor } = window
+    const { unmatched } = this.#host
     const state = window.stateOf(cursor)
     if (state !== SETTLED) {
       const isWanted =
         isAddressed(chunk.dueMsOf(cursor)) ||
         this.#matcher.matches(chunk.bytes, offset, chunk.hasHeaders(cursor), cursor)
-      if (!isWanted) this.#remove(cursor)
-      // A replayed message keeps its place among the held ones. A key scheduler sees to that itself.
-      else if (state === DUE && messages.order === undefined) messages.move(cursor, HELD)
+      if (!isWanted) {
+        unmatched.skipped(this, cursor, chunk.bytes, offset, chunk.hasHeaders(cursor))
+        this.#remove(cursor)
+      } else if (state === DUE && messages.order === undefined) {
+        // A replayed message keeps its place among the held ones. A key scheduler sees to that itself.
+        messages.move(cursor, HELD)
+      }
       if (isWanted && cursor >= this.#countedEnd) counts.received += 1
     }
+    unmatched.passed(cursor + 1)
     deferral.pass()
     return frameBytesAt(chunk.bytes, offset)
   }

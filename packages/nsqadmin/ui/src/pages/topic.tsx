@@ -155,7 +155,7 @@ function TopicTables({ topic, response, at }: TopicTablesProps) {
           <ChannelTable topic={topic} channels={channels} lags={lags} rates={rates} />
         )}
       </Section>
-      <ChannelFilters topic={topic} channels={channels} />
+      <ChannelFilters topic={topic} channels={channels} unmatched={response.unmatched_count ?? 0} />
     </>
   )
 }

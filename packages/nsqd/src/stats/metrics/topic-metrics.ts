@@ -98,6 +98,12 @@ const topicCounters: readonly MetricDefinition<Topic, TopicStats>[] = [
     (topic) => topic.intake.deduplicates,
   ],
   [
+    'nsqd_topic_unmatched_total',
+    "messages that no channel's filter accepted",
+    (stats) => stats.unmatchedCount,
+    (topic, count) => count > 0 || topic.settings.mentions('filter'),
+  ],
+  [
     'nsqd_topic_missing_id_total',
     'messages not deduplicated because they have no value for dedupe_by',
     (_, topic) => sumOf(topic, ({ intake }) => intake.missingIdCount),

@@ -2,6 +2,7 @@
 
 import type { ChannelStats } from '@tsq/admin'
 import { useQuery } from '@tanstack/react-query'
+import { Notice } from '@tsq/ui'
 import { formatCount } from '@tsq/ui/format'
 
 import { settingsQuery, topicDetailQuery } from '../../api/queries.ts'
@@ -18,11 +19,13 @@ const OFF = 'off'
 interface ChannelFiltersProps {
   readonly topic: string
   readonly channels: readonly ChannelStats[]
+  /** How many messages no filter has accepted. */
+  readonly unmatched: number
 }
 
-export function ChannelFilters({ topic, channels }: ChannelFiltersProps) {
+export function ChannelFilters({ topic, channels, unmatched }: ChannelFiltersProps) {
   const columns = [...useFilterColumn(topic, channels), ...useDeadColumn(topic)]
-  if (columns.length === 0) return undefined
+  if (columns.length === 0 && unmatched === 0) return undefined
   const name: Column<ChannelStats> = {
     id: 'channel',
     label: 'Channel',
@@ -31,6 +34,13 @@ export function ChannelFilters({ topic, channels }: ChannelFiltersProps) {
   }
   return (
     <Section title="Filters and Dead Letters">
+      {unmatched === 0 ? undefined : (
+        <Notice>
+          No channel's filter has accepted {formatCount(unmatched)}{' '}
+          {unmatched === 1 ? 'message' : 'messages'} since nsqd started. Such messages are deleted,
+          unless the topic has <code>retain_for</code>.
+        </Notice>
+      )}
       <Table
         label="Filters and dead letters, by channel"
         prefix="filters."
