@@ -137,6 +137,7 @@ export type { ChannelView } from './channel/interfaces.ts'
 export { peekChannel, peekTopic } from './peek/peek.ts'
 export { listPages } from './peek/page.ts'
 export type { FieldCounts } from './channel/filter/matcher.ts'
+export { type ChangePreview, previewChange } from './topic/change-preview.ts'
 export { countUnmatched, type FilterPreview, previewFilter } from './history/unmatched.ts'
 export {
   coversFilter,

@@ -38,8 +38,9 @@ export function directoryRoutes(
     {
       method: 'GET',
       path: '/nodes',
-      handle: () => {
-        const producers = directory.listed().map((node) => `{${nodeFields(node)}}`)
+      handle: ({ query }) => {
+        const only = query.get('only_topic')
+        const producers = directory.listed().map((node) => `{${nodeFields(node, only)}}`)
         return jsonReply(`{"producers":[${producers.join(',')}]${loneField()}}`)
       },
     },
@@ -57,8 +58,11 @@ export function directoryRoutes(
 }
 
 /** A node's entry in `/nodes`, without the braces. No topic is tombstoned, because deletions propagate at once. */
-export function nodeFields({ jsonFields, topics }: KnownNode): string {
-  const names = [...topics.keys()].toSorted()
+export function nodeFields({ jsonFields, topics }: KnownNode, onlyTopic?: string): string {
+  const names =
+    onlyTopic === undefined
+      ? [...topics.keys()].toSorted()
+      : [onlyTopic].filter((name) => topics.has(name))
   return `${jsonFields},"tombstones":${JSON.stringify(names.map(() => false))},"topics":${goJson(names)}`
 }
 

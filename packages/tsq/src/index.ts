@@ -168,6 +168,7 @@ export type {
   Rerun,
   SeekOptions,
   SettingsChange,
+  SettingsPreview,
   SettingsResult,
   SettleDeadLettersOptions,
   StrandedCopy,

@@ -37,6 +37,7 @@ export const ADMIN_API = {
     setTopicSettings: ['topic', 'settings', 'options'],
     setChannelSettings: ['topic', 'channel', 'settings'],
     previewFilter: ['topic', 'channel', 'filter'],
+    previewSettings: ['topic', 'settings', 'options'],
     findMessage: ON_MESSAGE,
     listMessages: ON_CHANNEL,
     countMessages: CHANNEL,

@@ -37,6 +37,7 @@ import { listMessages } from './operations/list-messages.ts'
 import { hasTakenAll, listDeadLetters, settleDeadLetters } from './operations/dead-letters.ts'
 import { copyChannel, createChannel, seek } from './operations/positions.ts'
 import { cancel, findMessage, promote } from './operations/one-message.ts'
+import { previewSettings } from './operations/preview-settings.ts'
 import { rerun } from './operations/records.ts'
 import { replace } from './operations/replace.ts'
 import {
@@ -72,6 +73,7 @@ import type {
   Position,
   SeekOptions,
   SettingsChange,
+  SettingsPreview,
   SettingsResult,
   SettledDeadLetters,
   SettleDeadLettersOptions,
@@ -459,7 +461,25 @@ export class Admin implements Disposable {
     )
   }
 
-  /** Counts the waiting messages that setting this `filter` would skip, and changes nothing. */
+  /**
+   * Counts what a change of an existing topic and its `channels` would discard, and changes nothing. A
+   * channel that is missing counts as created. Needs an nsqd later than 0.7.0.
+   */
+  previewSettings(
+    topic: string,
+    settings: SettingsChange,
+    options: { readonly channels?: Readonly<Record<string, SettingsChange>> | undefined } = {},
+  ): Promise<TotalResult<SettingsPreview>> {
+    return this.#runOnAll(
+      'counts',
+      { topic, settings, options },
+      ['channels'],
+      (op) => previewSettings(op, topic, settings, options.channels ?? {}),
+      this.#inTotal(topic),
+    )
+  }
+
+  /** Counts the waiting messages that setting this `filter` would skip, and changes nothing. Needs the permission to subscribe to the channel. */
   previewFilter(
     topic: string,
     channel: string,

@@ -205,7 +205,7 @@ async function lateNodes(operation: Operation, topic: string): Promise<NodeFailu
   const lists = await step.read(
     lookupdsOf(operation),
     '/nodes',
-    {},
+    { only_topic: topic },
     registeredNodesIn,
     'nsqlookupd',
   )

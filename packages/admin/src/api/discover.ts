@@ -1,6 +1,6 @@
 // Finds the nodes that an operation of Admin must reach.
 
-import { httpAddressOf, type NodeInfo } from '../node-info.ts'
+import { httpAddressOf, type NodeInfo, registeredNodesIn } from '../node-info.ts'
 import { readAs } from '../responses/fields.ts'
 import { DEPARTED } from '../responses/nodes.ts'
 import { type Getter, Survey, valuesOf } from '../survey.ts'
@@ -22,11 +22,13 @@ export async function discover(
   const survey = new Survey(api)
   const hasLookupds = lookupds.length > 0
   const { nodes, warnings } = hasLookupds
-    ? await registeredNodes(survey, lookupds)
+    ? await registeredNodes(survey, lookupds, topic ?? NO_TOPIC)
     : { nodes: [], warnings: [] }
   const asked = hasLookupds ? [...new Set(nodes.map(httpAddressOf))] : nsqds
   // Each node is asked, because nsqlookupd hides tombstoned nodes and learns of new topics late.
-  const answers = await survey.stats(asked, statsParams(topic ?? NO_TOPIC), (stats) => ({
+  // Every call begins with this, so it asks for no channels and no other topics. Older servers send them all the same.
+  const params = { ...statsParams(topic ?? NO_TOPIC), include_channels: 'false' }
+  const answers = await survey.stats(asked, params, (stats) => ({
     found: stats.topics?.find((one) => one.topic_name === topic),
     replication: stats.replication,
     reconnected: stats.reconnected_lookupds ?? 0,
@@ -129,8 +131,14 @@ async function rememberedNodes(
 async function registeredNodes(
   survey: Survey,
   lookupds: readonly string[],
+  topic: string,
 ): Promise<{ nodes: NodeInfo[]; warnings: string[] }> {
-  const answers = await survey.registered(lookupds)
+  const answers = await survey.askLookupds(
+    lookupds,
+    '/nodes',
+    { only_topic: topic },
+    registeredNodesIn,
+  )
   if (answers.length === 0) {
     const { failed } = survey
     const result = { ok: false, nodes: [], failed, absent: [], warnings: [] }

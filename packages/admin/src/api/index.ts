@@ -51,6 +51,7 @@ export type {
   Position,
   SeekOptions,
   SettingsChange,
+  SettingsPreview,
   SettingsResult,
   SettledDeadLetters,
   SettleDeadLettersOptions,

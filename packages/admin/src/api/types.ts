@@ -174,6 +174,8 @@ export interface TopicSummary {
   readonly depth: number
   readonly messageCount: number
   readonly messageBytes: number
+  /** Messages that no channel's filter has accepted. Absent if there are none. */
+  readonly unmatchedCount?: number
   /** In a total: paused on at least one node. */
   readonly paused: boolean
   readonly channels: readonly ChannelSummary[]
@@ -210,6 +212,8 @@ export interface EffectiveSettings {
   readonly damaged: boolean
   /** Values that were accepted but may be mistakes, and how to repair damaged settings. */
   readonly warnings: readonly string[]
+  /** The codes of the warnings that a program may act on, if there are any. `SETTINGS_UNSAVED`: a crash would undo the last change. */
+  readonly warningCodes?: readonly string[]
 }
 
 /** A position in a topic's log: `'beginning'`, `'end'`, a duration ago (`'2h'`), a time, a message id, a publish id (`'id:order-17'`) or `'channel:name'`. */
@@ -377,6 +381,27 @@ export interface MessageStatus {
   /** Whether nsqd's log still has the message. Without channels, it then waits for the first one. */
   readonly stored: boolean
   readonly channels: readonly MessageInChannel[]
+}
+
+/** What a change of settings would do to the stored messages. */
+export interface SettingsPreview {
+  /** Empty if nothing would be lost. */
+  readonly discards: readonly {
+    /** Absent for history, and for the messages of a topic without channels. */
+    readonly channel?: string
+    /** `filter`, `ttl`, `max_depth`, `retain_for`, `retain_bytes`, `max_dead`, `keep_dead_for` or `keep_finished`. */
+    readonly setting: string
+    /** How many messages, dead letters or records it would discard. */
+    readonly count: number
+    /** How many an nsqd could not read within 2 s. Those may be discarded too. */
+    readonly unchecked: number
+  }[]
+  /** For each given `filter`: whether it matches a stored message, and how many were read to find out. */
+  readonly filters: readonly {
+    readonly channel: string
+    readonly checked: number
+    readonly hasMatch: boolean
+  }[]
 }
 
 /** What a new filter would do to a channel's unfinished messages. One in flight would lose its retries. */

@@ -59,3 +59,5 @@ export function hasGuaranteedBacklog(responses: readonly Pick<StatsSnapshot, 'to
       hashes?.some((one) => ORDER_OR_IDS.test(one)) ?? fingerprint !== undefined,
   )
 }
+
+export { mergePreviews } from './previews.ts'

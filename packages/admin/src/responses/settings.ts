@@ -1,6 +1,17 @@
 // nsqd's responses about settings and declarations.
 
-import { annotated, boolean, essential, integer, list, map, object, text } from './fields.ts'
+import {
+  annotated,
+  boolean,
+  choice,
+  essential,
+  integer,
+  list,
+  map,
+  name,
+  object,
+  text,
+} from './fields.ts'
 import { scoped } from './scope.ts'
 
 const damaged = boolean("True if the node could not read the topic's stored settings.")
@@ -16,8 +27,37 @@ const preview = object(
     unchecked: integer('How many of them could not be read within 2 s. Those may be skipped too.'),
   },
   {},
-  { description: 'Present with `preview=true`.' },
+  { description: 'Present with `preview=true` and `channel`.' },
 )
+
+const discard = object(
+  {
+    setting: choice(
+      [
+        'filter',
+        'ttl',
+        'max_depth',
+        'retain_for',
+        'retain_bytes',
+        'max_dead',
+        'keep_dead_for',
+        'keep_finished',
+      ],
+      'The limit that discards. `ttl` includes `when_expired`, and `max_depth` includes `when_full`.',
+    ),
+    count: integer(
+      'How many messages, dead letters or records it would discard. For a size, the number follows from their average size.',
+    ),
+    unchecked: integer('How many could not be read within 2 s. Those may be discarded too.'),
+  },
+  { channel: name('Absent for history, and for the messages of a topic without channels.') },
+)
+
+const filterTrial = object({
+  channel: name(),
+  checked: integer('How many stored messages were read, up to the first match or for 2 s.'),
+  has_match: boolean('True if the filter matches one of them.'),
+})
 
 export const SETTINGS = object(
   {
@@ -31,6 +71,15 @@ export const SETTINGS = object(
     declared: list(text(), 'The names in `own` whose values an application has declared.'),
     damaged,
     preview,
+    discards: list(
+      discard,
+      'With `preview=true` and `with_channels=true`: what the change would discard.',
+    ),
+    filters: list(filterTrial, 'Likewise: whether each given filter matches a stored message.'),
+    warning_codes: list(
+      choice(['SETTINGS_UNSAVED']),
+      'The codes of the warnings that a program may act on. `SETTINGS_UNSAVED`: a crash would undo the last change.',
+    ),
     widens_filter: widensFilter,
     ...scoped,
   },

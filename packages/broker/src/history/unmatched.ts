@@ -3,24 +3,13 @@
 import { type ChannelName, frameBytesAt } from '@tsq/protocol'
 
 import type { Steps } from '../base/steps.ts'
-import type { ChannelLog } from '../channel/channel-log.ts'
-import { isAddressed } from '../channel/filter/channel-filter.ts'
 import { Matcher } from '../channel/filter/matcher.ts'
-import { unsettledBelow } from '../channel/filter/unsettled.ts'
-import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
-import type { TopicLog } from '../log/topic-log.ts'
 import type { PartSet, PartState } from '../part/part-state.ts'
 import type { SettingOverrides } from '../settings/overrides.ts'
 import { coversFilter, type Filter } from '../settings/values/filter.ts'
 import type { Clock } from '../time/clock.ts'
+import { deadlineOn, existingIn, pendingIn, readEach, skips, until } from './counting.ts'
 import type { ResolvedPosition } from './positions.ts'
-
-/** A count ends after this long, so that no request times out, not even one between nodes. */
-export const MAX_COUNT_MS = 2_000
-/** How many messages are looked at per step. */
-const STEP = 4_096
-/** A message that is further ahead than this is looked up in the segment's index. */
-const MAX_SCANNED_GAP = 1_024
 
 /** What a new filter would do to a channel's unfinished messages. One in flight would lose its retries. */
 export interface FilterPreview {
@@ -36,9 +25,9 @@ export function* previewFilter(
   name: ChannelName,
   filter: Filter,
   clock: Clock,
+  isLate = deadlineOn(clock),
 ): Steps<FilterPreview> {
   const preview = { waiting: 0, skipped: 0, unchecked: 0 }
-  const isLate = deadlineOn(clock)
   const next = new Matcher(filter)
   for (const part of parts) {
     const channel = part.channels.get(name)
@@ -108,61 +97,28 @@ export function* countUnmatched(
   return result
 }
 
-function deadlineOn(clock: Clock): () => boolean {
-  const endMs = clock.now() + MAX_COUNT_MS
-  return () => clock.now() >= endMs
+/** What a search for a message that a filter matches has found. */
+export interface FilterTrial {
+  /** How many stored messages were read. The search ends at the first match. */
+  checked: number
+  hasMatch: boolean
 }
 
-function skips(matcher: Matcher, { bytes, start, hasHeaders, dueMs }: FoundFrame): boolean {
-  return !isAddressed(dueMs) && !matcher.matches(bytes, start, hasHeaders)
-}
-
-/** A superset of a channel's pending messages below `end`, ascending. */
-function* pendingIn(channel: ChannelLog, end: number): Iterable<number> {
-  const { log, window } = channel.view()
-  const { cursor } = window
-  yield* unsettledBelow(window, cursor)
-  yield* existingIn(log, cursor, end)
-}
-
-function* existingIn(
-  { holes, firstSequence }: TopicLog,
-  from: number,
-  to: number,
-): Iterable<number> {
-  for (let at = holes.skip(Math.max(from, firstSequence)); at < to; at = holes.skip(at + 1))
-    yield at
-}
-
-/** Visits the wanted messages. Returns false if it ran out of time, or could not read one. */
-function* readEach(
-  log: TopicLog,
-  sequences: Iterable<number>,
-  isWanted: (sequence: number) => boolean,
+/** Looks for a stored message that the filter matches, whether that is finished or not. */
+export function* tryFilter(
+  { parts }: PartSet,
+  filter: Filter,
   isLate: () => boolean,
-  visit: (frame: FoundFrame) => void,
-): Steps<boolean> {
-  const reader = new LogReader(log, Infinity)
-  let lastRead = 0
-  let scans = 0
-  let work = 0
-  for (const sequence of sequences) {
-    if (work >= STEP || reader.isPauseDue || reader.scans > scans + 2) {
-      reader.beforePause()
-      yield
-      if (isLate() || log.isClosed) return false
-      work = 0
-      scans = reader.scans
-    }
-    work += 1
-    if (!isWanted(sequence)) continue
-    // The scanner reads everything in between.
-    if (sequence > lastRead + MAX_SCANNED_GAP) reader.resetScanner()
-    else work += (sequence - lastRead) >> 2
-    lastRead = sequence
-    const found = reader.find(sequence)
-    if (found.kind === 'frame') visit(found)
-    else if (found.error !== undefined) return false
+): Steps<FilterTrial> {
+  const trial = { checked: 0, hasMatch: false }
+  const matcher = new Matcher(filter)
+  for (const { log, removals } of parts) {
+    const stored = until(existingIn(log, 0, log.committedSequence), () => trial.hasMatch)
+    const isMessage = (at: number): boolean => !removals.isOmitted(at)
+    yield* readEach(log, stored, isMessage, isLate, ({ bytes, start, hasHeaders }) => {
+      trial.checked += 1
+      trial.hasMatch = matcher.matches(bytes, start, hasHeaders)
+    })
   }
-  return true
+  return trial
 }

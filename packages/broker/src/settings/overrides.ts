@@ -16,6 +16,9 @@ import { type ChannelValues, channelTable, type TopicValues, topicTable } from '
 /** By default, go-nsq and pynsq discard a message whose attempt count is higher. */
 export const CLIENT_MAX_ATTEMPTS = 5
 
+/** How much of an invalid value an error repeats. The reason follows it, and readers truncate long errors. */
+const MAX_SHOWN = 200
+
 export type SettingOverrides = Readonly<Record<string, RawValue>>
 
 const topicRows = byName(topicTable)
@@ -100,7 +103,13 @@ function ambiguityOf(row: Setting<unknown>, raw: unknown): string | undefined {
   return typeof raw === 'string' ? row.ambiguity?.(raw) : undefined
 }
 
+/** A value as an error quotes it. */
 function shown(raw: unknown): string {
+  const text = asJson(raw) ?? String(raw)
+  return text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}...` : text
+}
+
+function asJson(raw: unknown): string | undefined {
   if (typeof raw === 'number') return String(raw)
   try {
     return JSON.stringify(raw, (_key, value: unknown) =>
@@ -114,8 +123,8 @@ function shown(raw: unknown): string {
 
 function problemOf(row: Setting<unknown>, raw: unknown): string {
   const problem = typeof raw === 'string' ? row.problem?.(raw) : undefined
-  const hint = hintFor(row, raw) || adviceOnValue(row.name, row.allowed, raw)
-  return problem ?? `must be ${row.allowed}${hint}`
+  if (problem !== undefined) return problem
+  return `must be ${row.allowed}${hintFor(row, raw) || adviceOnValue(row.name, row.allowed, raw)}`
 }
 
 /** Names the likely cause of an invalid value. */

@@ -302,6 +302,23 @@ export class TopicSettings {
     this.preservesFile = false
   }
 
+  /**
+   * A copy that has these changes, for a preview.
+   *
+   * @throws {SettingsError}
+   */
+  withChanges(
+    topic: SettingOverrides,
+    channels: ReadonlyMap<ChannelName, SettingOverrides> = new Map(),
+  ): TopicSettings {
+    const copy = new TopicSettings(this.#name, this.#rules, undefined)
+    copy.takeFrom(this)
+    copy.deadLimits = this.deadLimits
+    if (Object.keys(topic).length > 0) copy.change(topic)
+    for (const [name, values] of channels) copy.change(values, name)
+    return copy
+  }
+
   /** Damaged settings protect the topic's history. An unrelated change must not end that. */
   refuses(change: SettingOverrides): boolean {
     return this.isDamaged && !Object.hasOwn(change, 'retain_for')

@@ -46,6 +46,7 @@ export const FEATURES = [
   'filter',
   'own_run_time',
   'if_standalone',
+  'preview_settings',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {
@@ -146,6 +147,7 @@ export function statsRoute(
         topic: params.topic(request),
         channel: params.channel(request),
         includeClients: params.include_clients(request),
+        includeChannels: params.include_channels(request),
         includeMemory: params.include_mem(request),
         includeLogTexts: mayReadLog?.(request) === true,
       }

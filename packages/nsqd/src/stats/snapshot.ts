@@ -53,6 +53,8 @@ interface StatsFilter {
   /** Only channels of this name. */
   readonly channel: string | undefined
   readonly includeClients: boolean
+  /** True by default. */
+  readonly includeChannels?: boolean
   readonly includeMemory: boolean
   /** The texts may name any topic, user, file or server. */
   readonly includeLogTexts?: boolean
@@ -179,11 +181,12 @@ function topicSnapshot(
   const stale = staleDepths(replication?.coordinator, topic)
   const resize = topic.router && resizeSnapshot(replication?.coordinator, topic)
   const missing = missingPartitions(broker, topic)
+  const { includeChannels = true } = filter
   const { fingerprint } = topic.settings
   const missingIds = topic.parts.reduce((sum, { intake }) => sum + intake.missingIdCount, 0)
   return {
     topic_name: topic.name,
-    channels: named.map((channel) => {
+    channels: (includeChannels ? named : []).map((channel) => {
       const counts = channel.stats()
       const isDeclared =
         topic.settings.isDeclared && topic.settings.declaredFor(channel.name) !== undefined
@@ -227,13 +230,13 @@ function topicSnapshot(
     ...(stats.refusedCount > 0 ? { refused_count: stats.refusedCount } : {}),
     paused: topic.isPaused,
     ...(stats.duplicateCount > 0 ? { duplicate_count: stats.duplicateCount } : {}),
+    ...(stats.unmatchedCount > 0 ? { unmatched_count: stats.unmatchedCount } : {}),
     ...(missingIds > 0 ? { missing_id_count: missingIds } : {}),
     e2e_processing_latency: latencySnapshot(topic.channels.values(), percentiles),
     lag: lagSnapshot(lags.ofTopic(topic, stats.depth)),
     ...(replication === undefined ? {} : { replicated: replication.isReplicated(topic.name) }),
-    ...(fingerprint === undefined
-      ? {}
-      : { settings_fingerprint: fingerprint, setting_hashes: topic.settings.hashes }),
+    ...(fingerprint !== undefined && { settings_fingerprint: fingerprint }),
+    ...(fingerprint !== undefined && includeChannels && { setting_hashes: topic.settings.hashes }),
     ...(hasOnlyScheduled(topic) && { only_scheduled: true }),
     ...(topic.isUnlisted && { unlisted: true }),
     ...(sharedNames?.has(topic.name) === true && { for_all_nodes: true }),

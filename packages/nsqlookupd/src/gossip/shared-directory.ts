@@ -47,9 +47,11 @@ export class SharedDirectory {
     return `{"channels":${goJson(this.channels(name))},"producers":[${producers.join(',')}]}`
   }
 
-  nodesJson(): string {
-    const members = this.#gossip.directory.listed().map((node) => `{${nodeFields(node)}}`)
-    const others = registeredNodes(this.#registry, this.#isMember())
+  nodesJson(onlyTopic?: string): string {
+    const members = this.#gossip.directory
+      .listed()
+      .map((node) => `{${nodeFields(node, onlyTopic)}}`)
+    const others = registeredNodes(this.#registry, this.#isMember(), onlyTopic)
     return `{"producers":[${[...members, ...others].join(',')}]}`
   }
 

@@ -42,7 +42,10 @@ export function queryRoutes(registry: Registry, shared?: SharedDirectory): Route
     {
       method: 'GET',
       path: '/nodes',
-      handle: () => jsonReply(shared?.nodesJson() ?? nodesJson(registry)),
+      handle: ({ query }) => {
+        const only = query.get('only_topic')
+        return jsonReply(shared?.nodesJson(only) ?? nodesJson(registry, only))
+      },
     },
     {
       method: 'GET',

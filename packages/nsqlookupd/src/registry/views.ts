@@ -27,23 +27,32 @@ export function channelNames(topic: TopicRecord): string[] {
 }
 
 /** Every active node with its topics, by name, and which of them are tombstoned. */
-export function nodesJson(registry: Registry): string {
-  return `{"producers":[${registeredNodes(registry).join(',')}]}`
+export function nodesJson(registry: Registry, onlyTopic?: string): string {
+  return `{"producers":[${registeredNodes(registry, undefined, onlyTopic).join(',')}]}`
 }
 
-/** The entries of `/nodes` as JSON texts. @param isLeftOut selects nodes to omit. */
+/**
+ * The entries of `/nodes` as JSON texts.
+ *
+ * @param isLeftOut selects nodes to omit.
+ * @param onlyTopic omits each node's other topics, so that a call about one topic does not cost as much as all.
+ */
 export function registeredNodes(
   registry: Registry,
   isLeftOut?: (node: RegisteredNode) => boolean,
+  onlyTopic?: string,
 ): string[] {
-  const topics = registry.topics()
+  const topics =
+    onlyTopic === undefined ? registry.topics() : [registry.topic(onlyTopic) ?? []].flat()
   const names = topics.map(({ name }) => goJson(name))
   const indexes = new Map(topics.map((topic, index) => [topic, index]))
   const producers: string[] = []
   // Node by node: building the lists of all nodes at once would take most of the time (bench/lookup.ts).
   for (const node of registry.nodes) {
     if (!registry.isActive(node) || isLeftOut?.(node) === true) continue
-    const own = Uint32Array.from(node.topics(), (topic) => indexes.get(topic)!).toSorted()
+    const carried =
+      onlyTopic === undefined ? node.topics() : topics.filter(({ nodes }) => nodes.has(node))
+    const own = Uint32Array.from(carried, (topic) => indexes.get(topic)!).toSorted()
     const tombstones = Array.from(own, (index) =>
       registry.isTombstoned(topics[index]!.tombstonedAt(node)),
     )

@@ -5,7 +5,8 @@ import { Admin, type AdminOptions } from '@tsq/admin/api'
 import { warnOfAttempts } from './attempts.ts'
 import { makeChanges, repartitions } from './changes.ts'
 import { checkPlan, fitToCluster, isReadOnly } from './checks.ts'
-import { type Loss, lossesOf, lossLine, withoutLoss } from './losses.ts'
+import { type Loss, lossLine, withoutLoss } from './loss.ts'
+import { lossesOf } from './losses.ts'
 import { pauseNotes, warnOfLateStarts } from './notes.ts'
 import { makePlan, type Plan } from './plan.ts'
 import { RunningCluster } from './running.ts'
@@ -81,6 +82,7 @@ export async function applyAtStart(options: AdminOptions, topology: Topology): P
   const omitted: string[] = []
   // Each round removes a key from the topology, or makes it harmless.
   for (let [loss] = plan.losses; loss !== undefined; [loss] = plan.losses) {
+    if (loss.keys.length === 0) throw new Error(lossLine(loss))
     const filter = loss.instead?.['filter']
     const outcome = filter === undefined ? 'is not applied' : `is applied as ${filter}`
     omitted.push(
@@ -99,5 +101,6 @@ export async function applyAtStart(options: AdminOptions, topology: Topology): P
 export function allWarnings(cluster: RunningCluster, { warnings }: Topology): string[] {
   const fromNodes = [...cluster.warnings].filter((text) => !text.startsWith('filter='))
   const all = [...warnings, ...fromNodes]
-  return all.filter((text) => !all.some((one) => one.endsWith(`] ${text}`)))
+  const placed = new Set(all.flatMap((text) => /^\[.*?\] (.*)/s.exec(text)?.[1] ?? []))
+  return all.filter((text) => !placed.has(text))
 }

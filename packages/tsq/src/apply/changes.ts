@@ -1,32 +1,39 @@
 // Makes the changes of a plan, in an order in which the states in between lose no messages.
 
-import type { TopicSummary } from '@tsq/admin/api'
+import type { EffectiveSettings, TopicSummary } from '@tsq/admin/api'
 import { asError } from '@tsq/protocol'
 
 import { wideningFirst } from './filter-order.ts'
-import { type Change, type ChangeOf, labelOf, type Plan, settingsOf } from './plan.ts'
+import {
+  type Change,
+  type ChangeOf,
+  changesByTopic,
+  labelOf,
+  type Plan,
+  settingsOf,
+} from './plan.ts'
 import type { RunningCluster } from './running.ts'
 import { definitionOf } from './schedules.ts'
 import { COPY_OF, type Topology } from './topology.ts'
 
-/** Settings that decide what a channel discards. Those of a topic reach its channels at once. */
-const DISCARDING = new Set([
-  'ttl',
-  'when_expired',
-  'max_depth',
-  'when_full',
-  'max_dead',
-  'keep_dead_for',
-  'keep_finished',
-])
+/** The settings that decide what a channel discards, each with the value that keeps most. Those of a topic reach its channels at once. */
+const KEEPING: Readonly<Record<string, string>> = {
+  ttl: 'off',
+  when_expired: 'dead_letter',
+  max_depth: '0',
+  when_full: 'refuse',
+  max_dead: '0',
+  keep_dead_for: '0',
+}
 
 export async function makeChanges(
   cluster: RunningCluster,
-  { topics, schedules }: Topology,
+  { schedules }: Topology,
   plan: Plan,
   maxPauseMs?: number,
 ): Promise<void> {
-  for (const { name } of topics) await changeTopic(cluster, name, plan)
+  for (const [topic, changes] of changesByTopic(plan))
+    await changeTopic(cluster, topic, changes, plan.running.get(topic))
   // After the topics, so that their first messages find all channels.
   await inTurn(
     plan.changes.filter((one) => one.kind === 'schedule'),
@@ -49,7 +56,7 @@ export async function obstacleToResize(
   cluster: RunningCluster,
   topic: string,
 ): Promise<string | undefined> {
-  const running = (await cluster.topics()).find(({ name }) => name === topic)
+  const running = await cluster.topic(topic)
   if (running?.partitions === undefined) return undefined
   for (const { name, depth, consumers, paused } of running.channels) {
     if (depth === 0 || (consumers > 0 && !paused)) continue
@@ -65,9 +72,13 @@ export function repartitions(change: Change): change is ChangeOf<'topic'> {
   return change.action === 'update' && 'partitions' in settingsOf(change)
 }
 
-async function changeTopic(cluster: RunningCluster, topic: string, plan: Plan): Promise<void> {
+async function changeTopic(
+  cluster: RunningCluster,
+  topic: string,
+  changes: readonly ChangeOf<'topic' | 'channel'>[],
+  running: TopicSummary | undefined,
+): Promise<void> {
   const { admin } = cluster
-  const changes = plan.changes.filter((one) => one.kind !== 'schedule' && one.topic === topic)
   const ofTopic = changes.filter(({ kind }) => kind === 'topic')
   const channels = changes.filter((one) => one.kind === 'channel')
 
@@ -77,6 +88,8 @@ async function changeTopic(cluster: RunningCluster, topic: string, plan: Plan): 
   )
   const isLate =
     ofTopic[0]?.action === 'create' && channels.length > 0 && (await hasAppeared(cluster, topic))
+  /** What each node has, if the topic was created together with its channels. */
+  let created: readonly EffectiveSettings[] | undefined
   await inTurn(ofTopic, async (change) => {
     // Publishers and consumers may be waiting for a new topic, and must find it with its channels.
     if (
@@ -86,14 +99,14 @@ async function changeTopic(cluster: RunningCluster, topic: string, plan: Plan): 
       (await cluster.createsWithSettings(topic))
     ) {
       const byName = Object.fromEntries(channels.map((one) => [one.channel, settingsOf(one)]))
-      return cluster.complete(
-        admin.setTopicSettings(topic, settingsOf(change), { channels: byName }),
-      )
+      const request = admin.setTopicSettings(topic, settingsOf(change), { channels: byName })
+      created = (await cluster.complete(request)).nodes
+      return
     }
     const values = change.values.filter(
       ({ name }) => change.action === 'create' || name !== 'partitions',
     )
-    return cluster.complete(
+    await cluster.complete(
       values.length === 0
         ? admin.createTopic(topic)
         : admin.setTopicSettings(topic, settingsOf({ ...change, values })),
@@ -102,19 +115,23 @@ async function changeTopic(cluster: RunningCluster, topic: string, plan: Plan): 
   const missing = channels
     .filter(({ action }) => action === 'create')
     .map((one) => (isLate ? { ...one, from: 'beginning' } : one))
-  if (missing.length > 0) {
+  if (missing.length > 0 && created === undefined) {
     const create = (await cluster.createsWithSettings(topic)) ? createChannels : createOnOlderNodes
-    await create(cluster, missing, plan.running.get(topic))
+    await create(cluster, missing, running)
   }
   // Also for new channels, since some nodes may have had them already.
-  await inTurn(wideningFirst(channels.filter(({ values }) => values.length > 0)), (change) =>
+  const isPending = ({ channel, values }: ChangeOf<'channel'>): boolean =>
+    values.some(
+      ({ name, value }) => !created?.every((one) => one.channels[channel]?.[name] === value),
+    )
+  await inTurn(wideningFirst(channels.filter(isPending)), (change) =>
     cluster.complete(admin.setChannelSettings(topic, change.channel, settingsOf(change))),
   )
 }
 
 /** Whether consumers have begun to use a topic that the plan takes for new. That causes a warning. */
 async function hasAppeared(cluster: RunningCluster, topic: string): Promise<boolean> {
-  const channels = (await cluster.topics()).find(({ name }) => name === topic)?.channels ?? []
+  const channels = (await cluster.topic(topic))?.channels ?? []
   if (channels.length === 0) return false
   const names = channels.map(({ name }) => name).join(', ')
   cluster.warnings.add(
@@ -123,7 +140,11 @@ async function hasAppeared(cluster: RunningCluster, topic: string): Promise<bool
   return true
 }
 
-/** If a topic gets `ttl=1h` and one of its channels `ttl=off`, the channel must have its value first. */
+/**
+ * If a topic gets `ttl=1h` and one of its channels `ttl=off`, the channel must have its value first.
+ * In general, a channel's old values can combine with its topic's new ones to discard more than the
+ * final settings do. So the limits that the channel changes are lifted until the topic has changed.
+ */
 async function setExemptions(
   cluster: RunningCluster,
   change: ChangeOf<'channel'>,
@@ -131,10 +152,16 @@ async function setExemptions(
 ): Promise<void> {
   if (ofTopic === undefined) return
   const inherited = settingsOf(ofTopic)
-  const values = change.values.filter(
-    ({ name, value }) =>
-      DISCARDING.has(name) && (name in inherited || value === 'refuse' || value === 'dead_letter'),
-  )
+  const changesLimits = Object.keys(inherited).some((name) => name in KEEPING)
+  const values = change.values.flatMap((one) => {
+    const { name, value } = one
+    // It combines with no other setting, and no value of it lifts its limit.
+    if (name === 'keep_finished') return name in inherited && value !== null ? one : []
+    const keeping = KEEPING[name]
+    // A channel that is going to drop messages need not refuse publishes meanwhile.
+    const willDiscard = name.startsWith('when_') && value !== null && value !== keeping
+    return changesLimits && keeping !== undefined && !willDiscard ? { ...one, value: keeping } : []
+  })
   if (values.length === 0) return
   await cluster.complete(
     cluster.admin.setChannelSettings(
@@ -159,6 +186,7 @@ async function createChannels(
   await inTurn(changes, async (change) => {
     if (await startsByDefault(cluster, change, running)) group.push(change)
   })
+  const grouped = new Set(group)
   const together = Object.fromEntries(group.slice(1).map((one) => [one.channel, settingsOf(one)]))
   await inTurn(group.slice(0, 1), (change) =>
     cluster.complete(
@@ -166,7 +194,7 @@ async function createChannels(
     ),
   )
   await inTurn(
-    changes.filter((one) => !group.includes(one)),
+    changes.filter((one) => !grouped.has(one)),
     async (change) => {
       const { topic, channel, from } = change
       const settings = settingsOf(change)

@@ -19,7 +19,7 @@ export async function fitToCluster(
   if (replicates) return { topology, notes: [] }
   const topics = topology.topics.map((topic) => {
     const { partitions: _, ...settings } = topic.settings
-    return partitioned.includes(topic) ? { ...topic, settings } : topic
+    return Number(topic.settings['partitions']) > 0 ? { ...topic, settings } : topic
   })
   const notes = partitioned.map(
     ({ name }) => `topic ${name}: partitions is left out, because nsqd does not replicate`,
@@ -46,9 +46,9 @@ export async function checkPlan(
         : [...(await refusalsOf(cluster, change)), ...(await creationDenials(cluster, change))]
     problems.push(...refusals.map((text) => `${labelOf(change)}: ${text}`))
   }
+  const inFile = new Set(topology.topics.map(({ name }) => name))
   for (const [name, { topic }] of topology.schedules) {
-    if (plan.running.has(String(topic)) || topology.topics.some((one) => one.name === topic))
-      continue
+    if (plan.running.has(String(topic)) || inFile.has(String(topic))) continue
     cluster.warnings.add(
       `schedule ${name} publishes to ${topic}, which is neither in the file nor in the cluster`,
     )
@@ -90,7 +90,7 @@ async function refusalsOf(
     dryRun: true,
   })
   // Filters and this dry run came with the same release.
-  const older = filter === undefined ? [] : absent.filter(({ code }) => code === 'NOT_SUPPORTED')
+  const older = !filter ? [] : absent.filter(({ code }) => code === 'NOT_SUPPORTED')
   return [
     ...failed.map(({ node, message }) => `${node}: ${message}`),
     ...older.map(({ node }) => `${node} does not support filters; upgrade it first`),

@@ -1,154 +1,125 @@
-// Finds out which stored messages a plan would discard or reorder, so that the user can be asked.
+// Asks nsqd which stored messages a plan would discard or reorder, so that the user can be asked.
 
-import { describeFilterPreview } from '@tsq/admin/api'
-import {
-  coversFilter,
-  deadTopicName,
-  filterOf,
-  formatFilter,
-  SETTINGS,
-  uniteFilters,
-} from '@tsq/broker'
-import { isObject } from '@tsq/protocol'
+import { AdminError, describeFilterPreview, type SettingsPreview } from '@tsq/admin/api'
+import { coversFilter, filterOf, formatFilter, uniteFilters } from '@tsq/broker'
 
 import { counted } from '../common/output.ts'
-import { type ChangeOf, type Difference, labelOf, type Plan, settingsOf } from './plan.ts'
+import { estimatedLosses } from './estimated-losses.ts'
+import type { Loss } from './loss.ts'
+import { type ChangeOf, changesByTopic, labelOf, type Plan, settingsOf } from './plan.ts'
 import type { RunningCluster } from './running.ts'
-import { COPY_OF, type Settings, type Topology } from './topology.ts'
+import { COPY_OF } from './topology.ts'
 
-/** The limits that also apply to what is stored already. */
-const LIMITS: Readonly<
-  Record<string, 'history' | 'waiting messages' | 'dead letters' | 'records'>
-> = {
-  retain_for: 'history',
-  retain_bytes: 'history',
-  ttl: 'waiting messages',
-  max_dead: 'dead letters',
-  keep_dead_for: 'dead letters',
-  keep_finished: 'records',
-}
+type Change = ChangeOf<'topic' | 'channel'>
+type Discard = SettingsPreview['discards'][number]
 
-export interface Loss {
-  readonly change: ChangeOf<'topic' | 'channel'>
-  /** The keys of the file that cause it. */
-  readonly keys: readonly string[]
-  readonly text: string
-  /** Values for those keys that lose nothing, where leaving them out would. */
-  readonly instead?: Settings
-  /** Set if nsqd would refuse it, because the channel is protected. */
-  readonly isRefused?: boolean
+/** For each limit that nsqd reports: what it discards, and the keys of the file that decide that. */
+const LIMITS: Readonly<Record<string, readonly [noun: string, ...keys: string[]]>> = {
+  ttl: ['unfinished message', 'ttl', 'when_expired'],
+  max_depth: ['waiting message', 'max_depth', 'when_full'],
+  retain_for: ['retained message', 'retain_for'],
+  retain_bytes: ['retained message', 'retain_bytes'],
+  max_dead: ['dead letter', 'max_dead'],
+  keep_dead_for: ['dead letter', 'keep_dead_for'],
+  keep_finished: ['record', 'keep_finished'],
 }
+/** How nsqd 0.7.0 and earlier refuse a preview, when asked directly or through another node. */
+const TOO_OLD = new Set(['NOT_SUPPORTED', 'INVALID_ARG_PREVIEW'])
 
 export async function lossesOf(cluster: RunningCluster, plan: Plan): Promise<Loss[]> {
   const losses: Loss[] = []
-  for (const change of plan.changes) {
-    if (change.kind === 'schedule' || !plan.running.has(change.topic)) continue
-    losses.push(...(await limitLosses(cluster, change, plan)))
-    if (change.kind === 'channel')
+  for (const [topic, changes] of changesByTopic(plan)) {
+    if (!plan.running.has(topic)) continue
+    const preview = await previewOf(cluster, topic, changes)
+    if (preview === undefined) {
+      cluster.notes.add('an nsqd is too old to count what a change discards, so that is estimated')
+      losses.push(...(await estimatedLosses(cluster, changes, plan)))
+    } else {
+      losses.push(...preview.discards.flatMap((one) => lossOf(one, changes)))
+      noteIdleFilters(cluster, topic, preview)
+    }
+    const channels = changes.filter((one) => one.kind === 'channel')
+    for (const change of channels)
       losses.push(
         ...(await filterLosses(cluster, change, plan)),
-        ...(await startLosses(cluster, change, plan)),
-        ...backlogLosses(change, plan),
+        ...(await startLosses(cluster, change, change === channels[0], plan)),
       )
   }
   return losses
 }
 
-export function lossLine({ change, text }: Loss): string {
-  return `${labelOf(change)}: ${text}`
+/** Previews the changes of a topic and its channels together, since one may exempt a channel from another. Undefined if a node is too old. */
+async function previewOf(
+  cluster: RunningCluster,
+  topic: string,
+  changes: readonly Change[],
+): Promise<SettingsPreview | undefined> {
+  const ofTopic = changes.find(({ kind }) => kind === 'topic')
+  // Partitioning moves the messages and discards none.
+  const { partitions: _, ...settings } = ofTopic === undefined ? {} : settingsOf(ofTopic)
+  const ask = (triesEveryFilter: boolean) => {
+    const entries = changes
+      .filter((one) => one.kind === 'channel')
+      .map((change) => {
+        const { filter: _filter, ...others } = settingsOf(change)
+        const hasFilter = triesEveryFilter || change.action === 'create'
+        return [change.channel, hasFilter ? settingsOf(change) : others] as const
+      })
+    return cluster.admin.previewSettings(topic, settings, { channels: Object.fromEntries(entries) })
+  }
+  try {
+    let result = await ask(true)
+    if (result.failed.some(({ code }) => TOO_OLD.has(code))) return undefined
+    // Changing a filter takes less permission than trying it. `filterLosses` reports what that leaves unknown.
+    if (result.failed.some(({ isDenied }) => isDenied)) result = await ask(false)
+    return await cluster.complete(Promise.resolve(result))
+  } catch (error) {
+    if (error instanceof AdminError && TOO_OLD.has(error.code)) return undefined
+    throw error
+  }
 }
 
-/** The topology without the keys that cause a loss. */
-export function withoutLoss(topology: Topology, { change, keys, instead }: Loss): Topology {
-  const kept = (settings: Settings): Settings => ({
-    ...Object.fromEntries(Object.entries(settings).filter(([name]) => !keys.includes(name))),
-    ...instead,
-  })
-  const topics = topology.topics.map((topic) => {
-    if (topic.name !== change.topic) return topic
-    if (change.kind === 'topic') return { ...topic, settings: kept(topic.settings) }
-    const channels = topic.channels.map((one) =>
-      one.name === change.channel
-        ? {
-            ...one,
-            settings: kept(one.settings),
-            from: keys.includes('from') ? undefined : one.from,
-          }
-        : one,
+function lossOf(
+  { channel, setting, count, unchecked }: Discard,
+  changes: readonly Change[],
+): Loss[] {
+  const more = unchecked === 0 ? '' : `, and perhaps some of the ${unchecked} that were not checked`
+  if (setting === 'filter') {
+    // `filterLosses` deals with a channel that exists.
+    const change = channel ?? changes.find((one) => settingsOf(one)['filter'])
+    if (typeof change !== 'object') return []
+    const text = `the topic has ${counted(count, 'waiting message')} that no filter matches${more}`
+    return [{ change, keys: ['filter'], text }]
+  }
+  // A later release may report further limits.
+  const [noun, ...keys] = LIMITS[setting] ?? ['message', setting]
+  const causesIn = ({ values }: Change) => values.filter(({ name }) => keys.includes(name))
+  // The channel's own change comes first, since its values win.
+  const change =
+    changes.findLast(
+      (one) => (one.kind === 'topic' || one.channel === channel) && causesIn(one).length > 0,
+    ) ?? changes[0]!
+  const causes = causesIn(change).length > 0 ? causesIn(change) : change.values
+  const stated = causes.map(({ name, value }) =>
+    value === null ? `resetting ${name}` : `${name}=${value}`,
+  )
+  const place = change.kind === 'topic' && channel !== undefined ? ` of channel ${channel}` : ''
+  const text = `${stated.join(' with ')} discards ${counted(count, noun)}${place}${more}`
+  return [{ change, keys: causes.map(({ name }) => name), text }]
+}
+
+/** A filter that matches nothing is often misspelled. It may also be for a new or rare type of event, so it needs no consent. */
+function noteIdleFilters(
+  cluster: RunningCluster,
+  topic: string,
+  { filters }: SettingsPreview,
+): void {
+  for (const { channel, checked, hasMatch } of filters) {
+    if (hasMatch || checked === 0) continue
+    cluster.notes.add(
+      `channel ${topic}/${channel}: the filter matches none of the ${counted(checked, 'retained message')} checked; is it spelled as the publishers write it?`,
     )
-    return { ...topic, channels }
-  })
-  return { ...topology, topics }
-}
-
-async function limitLosses(
-  cluster: RunningCluster,
-  change: ChangeOf<'topic' | 'channel'>,
-  { running }: Plan,
-): Promise<Loss[]> {
-  const channel = change.kind === 'channel' ? change.channel : undefined
-  const topic = running.get(change.topic)!
-  const channels = topic.channels.filter(({ name }) => channel === undefined || name === channel)
-  if (channel !== undefined && channels.length === 0) return []
-  const dead = channels.flatMap(
-    ({ name }) => running.get(deadTopicName(topic.name, name) ?? '')?.channels ?? [],
-  )
-  const before = (await cluster.settings(topic.name, channel)).nodes[0]?.settings ?? {}
-  const has = {
-    history: before['retain_for'] !== '0',
-    'waiting messages': [topic, ...channels].some(({ depth }) => depth > 0),
-    'dead letters': dead.some(({ depth }) => depth > 0),
-    records: await hasRecords(cluster, change, channels),
   }
-  const losses = change.values
-    .filter((one) => one.name in LIMITS && has[LIMITS[one.name]!] && isLowered(one))
-    .map(({ name, value }) => ({
-      change,
-      keys: [name],
-      text: `${name}=${value} discards any ${LIMITS[name]} beyond that limit`,
-    }))
-  const changed = settingsOf(change)
-  const { max_depth: limit, when_full: whenFull } = { ...before, ...changed }
-  const drops =
-    ('max_depth' in changed || 'when_full' in changed) && limit !== '0' && whenFull !== 'refuse'
-  // The size of a backlog is unknown here, so any may exceed a limit in bytes.
-  if (drops && [topic, ...channels].some(({ depth }) => depth > (Number(limit) || 0)))
-    losses.push({
-      change,
-      keys: ['max_depth', 'when_full'],
-      text: `max_depth=${limit} with when_full=${whenFull} discards any waiting messages beyond that limit`,
-    })
-  return losses
-}
-
-async function hasRecords(
-  cluster: RunningCluster,
-  change: ChangeOf<'topic' | 'channel'>,
-  channels: readonly { readonly name: string }[],
-): Promise<boolean> {
-  if (!('keep_finished' in settingsOf(change))) return false
-  for (const { name } of channels) {
-    const { finished } = await cluster.complete(cluster.admin.countMessages(change.topic, name))
-    if (finished) return true
-  }
-  return false
-}
-
-function isLowered({ name, old, value }: Difference): boolean {
-  const after = limitsOf(name, value)
-  return (old.length === 0 ? [null] : old).some((one) =>
-    limitsOf(name, one).some((limit, at) => limit > (after[at] ?? after[0]!)),
-  )
-}
-
-/** The numbers in a value. Only `keep_finished` has two. */
-function limitsOf(name: string, text: string | null): number[] {
-  if (text === null || text === '0') return [name === 'retain_for' ? 0 : Infinity]
-  const limit = SETTINGS.find((one) => one.name === name)!.read(text, {
-    maxReqTimeoutMs: undefined,
-  })
-  if (isObject(limit)) return [Number(limit['forMs']), Number(limit['count'])]
-  return [typeof limit === 'number' ? limit : Infinity]
 }
 
 async function filterLosses(
@@ -159,9 +130,12 @@ async function filterLosses(
   const { topic, channel } = change
   const { filter, protected: protection } = settingsOf(change)
   if (!filter || !plan.running.get(topic)!.channels.some(({ name }) => name === channel)) return []
-  const preview = await cluster.complete(cluster.admin.previewFilter(topic, channel, filter))
-  if (preview.skipped + preview.unchecked === 0) return []
-  const text = describeFilterPreview(preview)
+  const request = cluster.admin.previewFilter(topic, channel, filter)
+  const preview = await cluster.complete(request, 'UNAUTHORIZED')
+  if (preview.ok && preview.skipped + preview.unchecked === 0) return []
+  const text = preview.ok
+    ? describeFilterPreview(preview)
+    : 'the filter may skip unfinished messages; counting them needs the permission "subscribe_only"'
   const { nodes } = await cluster.settings(topic, channel)
   const isRefused =
     protection !== 'no' && nodes.some(({ settings }) => settings['protected'] === 'yes')
@@ -176,6 +150,7 @@ async function filterLosses(
 async function startLosses(
   cluster: RunningCluster,
   change: ChangeOf<'channel'>,
+  isFirst: boolean,
   plan: Plan,
 ): Promise<Loss[]> {
   const { topic, channel, from } = change
@@ -197,20 +172,9 @@ async function startLosses(
     const text = `from=${from} delivers the messages from before a change of partitions out of order, unlike from=${orderedSince}`
     losses.push({ change, keys: ['from'], text })
   }
-  const first = plan.changes.find((one) => one.kind === 'channel' && one.topic === topic)
-  if (plan.running.get(topic)!.channels.length === 0 && first === change && skipped) {
+  if (plan.running.get(topic)!.channels.length === 0 && isFirst && skipped) {
     const text = `from=${from} skips ${counted(skipped, 'message')} that no channel has received`
     losses.push({ change, keys: ['from'], text })
   }
   return losses
-}
-
-/** A topic keeps its messages for its first channels. If they all have filters, the rest is gone. */
-function backlogLosses(change: ChangeOf<'channel'>, plan: Plan): Loss[] {
-  const { channels, depth } = plan.running.get(change.topic)!
-  const created = plan.changes.filter((one) => one.kind === 'channel' && one.topic === change.topic)
-  if (channels.length > 0 || depth === 0 || created[0] !== change) return []
-  if (created.some((one) => (settingsOf(one)['filter'] ?? 'off') === 'off')) return []
-  const text = `any of the topic's ${counted(depth, 'waiting message')} that no filter matches are skipped`
-  return [{ change, keys: ['filter'], text }]
 }

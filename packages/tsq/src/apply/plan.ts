@@ -1,7 +1,9 @@
 // Compares a topology with a cluster. Nothing here changes anything.
 
+import { groupBy } from '@tsq/admin'
 import type { TopicSummary } from '@tsq/admin/api'
 import { parsePosition } from '@tsq/broker'
+import { FIXED_SETTINGS } from '@tsq/cluster/catalog'
 
 import { isAutomatic, type NodeSettings, overridesOf, type RunningCluster } from './running.ts'
 import { fieldsOf, type ScheduleFields } from './schedules.ts'
@@ -16,7 +18,7 @@ export interface Difference {
   readonly name: string
   /** The values that it has now: several if the nodes differ, and none if it is not set. */
   readonly old: readonly string[]
-  /** Null for a field that a schedule loses. */
+  /** Null for a setting that is reset, or a field that a schedule loses. */
   readonly value: string | null
 }
 
@@ -30,7 +32,12 @@ export type Change = Target & {
 export type ChangeOf<Kind extends Target['kind']> = Extract<Change, { kind: Kind }>
 
 /** Something that the cluster has and the file lacks. With `setting`, only that is missing. */
-export type Extra = Target & { readonly setting?: string; readonly value?: string }
+export type Extra = Target & {
+  readonly setting?: string
+  readonly value?: string
+  /** Set if the setting cannot be reset, because its topic is partitioned. */
+  readonly isFixed?: true
+}
 
 export interface Plan {
   /** In the order in which they are made. */
@@ -45,16 +52,17 @@ export interface Plan {
 export async function makePlan(cluster: RunningCluster, topology: Topology): Promise<Plan> {
   const running = new Map((await cluster.topics()).map((one) => [one.name, one]))
   const plan: Plan = { changes: [], extras: [], toCopy: [], running }
-  for (const topic of topology.topics) await planTopic(cluster, topic, plan)
+  for (const topic of topology.topics)
+    await planTopic(cluster, topic, plan, topology.resets === true)
+  const inFile = new Map(topology.topics.map(({ name, channels }) => [name, namesOf(channels)]))
   for (const { name: topic, channels } of running.values()) {
-    const wanted = topology.topics.find(({ name }) => name === topic)
+    const wanted = inFile.get(topic)
     if (wanted === undefined && !isAutomatic(topic)) {
       plan.extras.push({ kind: 'topic', topic })
       continue
     }
     for (const { name: channel } of channels) {
-      if (isAutomatic(topic, channel) || wanted?.channels.some(({ name }) => name === channel))
-        continue
+      if (isAutomatic(topic, channel) || wanted?.has(channel)) continue
       plan.extras.push({ kind: 'channel', topic, channel })
     }
   }
@@ -62,7 +70,12 @@ export async function makePlan(cluster: RunningCluster, topology: Topology): Pro
   return plan
 }
 
-async function planTopic(cluster: RunningCluster, wanted: WantedTopic, plan: Plan): Promise<void> {
+async function planTopic(
+  cluster: RunningCluster,
+  wanted: WantedTopic,
+  plan: Plan,
+  resets: boolean,
+): Promise<void> {
   const topic = wanted.name
   const running = plan.running.get(topic)
   const nodes = running === undefined ? [] : (await cluster.settings(topic)).nodes
@@ -71,31 +84,49 @@ async function planTopic(cluster: RunningCluster, wanted: WantedTopic, plan: Pla
   )
   if (hasSettings && running && !running.partitions && nodes.length < cluster.nodes.length)
     plan.toCopy.push(topic)
+  /** Reports the settings that the file lacks, or returns the differences that reset them. */
+  const settle = (extras: readonly Extra[]): Difference[] => {
+    const reset = resets ? extras.filter(({ isFixed }) => !isFixed) : []
+    plan.extras.push(...extras.filter((one) => !reset.includes(one)))
+    return reset.map(({ setting, value }) => ({ name: setting!, old: [value!], value: null }))
+  }
   const values = differences(wanted.settings, nodes)
+  // A file that only adds channels to a topic leaves its settings to whoever owns it. That cannot
+  // hold for a reset, since a revert may have removed the topic's last setting from the file.
+  if (resets || Object.keys(wanted.settings).length > 0 || wanted.channels.length === 0) {
+    const fixed: readonly string[] = running?.partitions === undefined ? [] : FIXED_SETTINGS
+    const extras = extraSettings({ kind: 'topic', topic }, wanted.settings, nodes)
+    values.push(
+      ...settle(
+        extras.map((one) => (fixed.includes(one.setting!) ? { ...one, isFixed: true } : one)),
+      ),
+    )
+  }
   if (running === undefined || values.length > 0)
     plan.changes.push({ kind: 'topic', topic, action: running ? 'update' : 'create', values })
-  // A file that only adds channels to a topic leaves its settings to whoever owns it.
-  if (Object.keys(wanted.settings).length > 0 || wanted.channels.length === 0)
-    plan.extras.push(...extraSettings({ kind: 'topic', topic }, wanted.settings, nodes))
 
+  const existing = namesOf(running?.channels ?? [])
   for (const { name: channel, settings, from } of inOrderOfStart(wanted.channels)) {
     const target = { kind: 'channel', topic, channel } as const
-    const exists = running?.channels.some(({ name }) => name === channel) === true
-    const found = exists ? await cluster.settings(topic, channel) : undefined
+    const found = existing.has(channel) ? await cluster.settings(topic, channel) : undefined
+    const resetValues = settle(extraSettings(target, settings, found?.nodes ?? []))
     if (found === undefined || found.absent.some(({ code }) => code === 'CHANNEL_NOT_FOUND')) {
       const start = running !== undefined && from !== undefined && { from }
       plan.changes.push({
         ...target,
         action: 'create',
-        values: differences(settings, []),
+        values: [...differences(settings, []), ...resetValues],
         ...start,
       })
     } else {
-      const changed = differences(settings, found.nodes)
+      const changed = [...differences(settings, found.nodes), ...resetValues]
       if (changed.length > 0) plan.changes.push({ ...target, action: 'update', values: changed })
     }
-    plan.extras.push(...extraSettings(target, settings, found?.nodes ?? []))
   }
+}
+
+function namesOf(items: readonly { readonly name: string }[]): Set<string> {
+  return new Set(items.map(({ name }) => name))
 }
 
 /**
@@ -142,8 +173,9 @@ async function planSchedules(
   plan: Plan,
 ): Promise<void> {
   const all = await cluster.schedules()
+  const byName = groupBy(all, ({ name }) => name)
   for (const [schedule, fields] of wanted) {
-    const copies = all.filter(({ name }) => name === schedule)
+    const copies = byName.get(schedule) ?? []
     const running = (await Promise.all(copies.map((one) => cluster.withBody(one)))).map(fieldsOf)
     const names = new Set([fields, ...running].flatMap((one) => Object.keys(one)))
     const values = [...names].flatMap((name) => {
@@ -158,6 +190,12 @@ async function planSchedules(
   const others = all.filter(({ name, configured }) => !configured && !wanted.has(name))
   for (const schedule of new Set(others.map(({ name }) => name)))
     plan.extras.push({ kind: 'schedule', schedule })
+}
+
+/** The changes of topics and channels, by topic. */
+export function changesByTopic({ changes }: Plan): Map<string, ChangeOf<'topic' | 'channel'>[]> {
+  const ofQueues = changes.filter((one) => one.kind !== 'schedule')
+  return groupBy(ofQueues, ({ topic }) => topic)
 }
 
 export function settingsOf({ values }: Change): Readonly<Record<string, string | null>> {

@@ -1,7 +1,14 @@
 // Reads what a cluster has, for a comparison with the topology file or for an export.
 
 import { groupBy } from '@tsq/admin'
-import type { Admin, AdminResult, EffectiveSettings, Schedule, TopicSummary } from '@tsq/admin/api'
+import {
+  type Admin,
+  AdminError,
+  type AdminResult,
+  type EffectiveSettings,
+  type Schedule,
+  type TopicSummary,
+} from '@tsq/admin/api'
 import { isKeptTopic, KEPT } from '@tsq/broker'
 import { isEphemeralName } from '@tsq/protocol'
 
@@ -9,8 +16,6 @@ export type NodeSettings = EffectiveSettings & { readonly node: string }
 
 /** Applications and operators change these while they run, so they are not part of a topology. */
 const TRANSIENT = new Set(['hold_until', 'rate_nodes'])
-/** In nsqd's warning about settings that a crash would undo. */
-const UNSAVED = 'in effect but not saved'
 const UNKNOWN_CA = /SELF_SIGNED_CERT|UNABLE_TO_VERIFY_LEAF|UNABLE_TO_GET_ISSUER/
 
 /** Calls Admin, collects its warnings, and takes no partial answer for a whole one. */
@@ -34,7 +39,9 @@ export class RunningCluster {
   async complete<R extends AdminResult>(call: Promise<R>, ...harmless: string[]): Promise<R> {
     const result = await call
     for (const text of result.warnings) this.warnings.add(text)
-    const isUnsaved = result.warnings.some((text) => text.includes(UNSAVED))
+    const isUnsaved = result.nodes.some((one) =>
+      (one as Partial<EffectiveSettings>).warningCodes?.includes('SETTINGS_UNSAVED'),
+    )
     if (result.departed !== undefined || isUnsaved) this.isWhole = false
     const failed = result.failed.filter(({ code }) => !harmless.includes(code))
     if (failed.length === 0) return result
@@ -55,9 +62,17 @@ export class RunningCluster {
     const { topics, nodes } = await this.complete(this.admin.listTopics())
     if (nodes.length === 0) throw new Error('no nsqd was found')
     this.nodes = nodes.map(({ node }) => node)
-    return topics
-      .filter(isDurable)
-      .map((one) => ({ ...one, channels: one.channels.filter(isDurable) }))
+    return topics.filter(isDurable).map(withDurableChannels)
+  }
+
+  /** One of them, without reading the others. Undefined if no node has it. */
+  async topic(topic: string): Promise<TopicSummary | undefined> {
+    try {
+      return (await this.complete(this.admin.stats({ topic }))).topics.map(withDurableChannels)[0]
+    } catch (error) {
+      if (error instanceof AdminError && error.code === 'TOPIC_NOT_FOUND') return undefined
+      throw error
+    }
   }
 
   async settings(topic: string, channel?: string): Promise<AdminResult<EffectiveSettings>> {
@@ -92,6 +107,10 @@ export class RunningCluster {
 
 function isDurable({ name }: { readonly name: string }): boolean {
   return !isEphemeralName(name)
+}
+
+function withDurableChannels(topic: TopicSummary): TopicSummary {
+  return { ...topic, channels: topic.channels.filter(isDurable) }
 }
 
 /** Whether nsqd itself creates this topic or channel, for dead letters or records. */

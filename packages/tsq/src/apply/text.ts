@@ -1,5 +1,6 @@
 // A plan as lines of text.
 
+import { escaped } from '../common/output.ts'
 import { type Change, type Extra, labelOf } from './plan.ts'
 
 export function changeLines(change: Change): string[] {
@@ -9,7 +10,7 @@ export function changeLines(change: Change): string[] {
     `${isNew ? '+' : '~'} ${labelOf(change)}${start}`,
     ...change.values.map(({ name, old, value }) => {
       const before = isNew ? '' : `${old.join(' or ') || '(unset)'} -> `
-      return `    ${name}: ${before}${value ?? '(unset)'}`
+      return escaped(`    ${name}: ${before}${value ?? '(unset)'}`)
     }),
   ]
 }
@@ -19,5 +20,8 @@ export function extraLine(extra: Extra): string {
   if (setting === undefined || extra.kind === 'schedule')
     return `${labelOf(extra)} is not in the file`
   const names = extra.kind === 'topic' ? extra.topic : `${extra.topic} ${extra.channel}`
-  return `${labelOf(extra)} keeps ${setting}=${value}, which is not in the file; to remove it: tsq ${extra.kind} unset ${names} ${setting}`
+  const repair = extra.isFixed
+    ? 'a partitioned topic cannot lose it, so add it to the file'
+    : `to remove it: tsq ${extra.kind} unset ${names} ${setting}`
+  return `${labelOf(extra)} keeps ${setting}=${escaped(value!)}, which is not in the file; ${repair}`
 }

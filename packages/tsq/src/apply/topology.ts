@@ -33,6 +33,8 @@ export interface WantedTopic {
 export interface Topology {
   readonly topics: readonly WantedTopic[]
   readonly schedules: ReadonlyMap<string, ScheduleFields>
+  /** Whether an operator's settings that the file lacks are removed from its topics and channels. */
+  readonly resets?: boolean
   /** About valid values that may be mistakes. */
   readonly warnings: readonly string[]
 }
@@ -42,17 +44,27 @@ type Path = readonly string[]
 
 /** The start of a `from` that names another channel. */
 export const COPY_OF = 'channel:'
+const MAX_FILE_BYTES = 16 * 1024 * 1024
+/** An error lists this many problems, each in up to `MAX_PROBLEM_LENGTH` characters. */
+const MAX_PROBLEMS = 100
+const MAX_PROBLEM_LENGTH = 2_000
 const SECTIONS = ['topics', 'schedules']
 const POSITIONS = 'a duration such as "7d", a time, "beginning", "end" or "channel:NAME"'
 /** Converts the TOML parser's values to those of JSON, as for nsqd's configuration file. */
 const TABLES = tables({ flag: 'topics', doc: '' })
 
-/** Lists all problems of a file, or all reasons why a cluster cannot take it. */
+/** Lists the problems of a file, or the reasons why a cluster cannot take it. */
 export class TopologyError extends Error {
   override readonly name = 'TopologyError'
 
   constructor(heading: string, problems: readonly string[]) {
-    super([`${heading}; nothing was changed`, ...problems].join('\n  '))
+    const lines = problems
+      .slice(0, MAX_PROBLEMS)
+      .map((one) =>
+        one.length > MAX_PROBLEM_LENGTH ? `${one.slice(0, MAX_PROBLEM_LENGTH)}...` : one,
+      )
+    if (problems.length > MAX_PROBLEMS) lines.push(`and ${problems.length - MAX_PROBLEMS} more`)
+    super([`${heading}; nothing was changed`, ...lines].join('\n  '))
   }
 }
 
@@ -60,7 +72,7 @@ export class TopologyError extends Error {
 export function readTopology(path: string): Topology {
   let text: string
   try {
-    text = readTextFile(path)
+    text = readTextFile(path, MAX_FILE_BYTES)
   } catch (error) {
     throw new TopologyError(`cannot read ${path}`, [asError(error).message + typographyHint(path)])
   }

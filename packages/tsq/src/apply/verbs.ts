@@ -10,7 +10,7 @@ import { confirm, isInteractive } from '../common/safety.ts'
 import { allWarnings, carryOut, type CheckedPlan, prepare, REQUEST_TIMEOUT_MS } from './apply.ts'
 import { repartitions } from './changes.ts'
 import { exportTopology } from './export.ts'
-import { lossLine } from './losses.ts'
+import { lossLine } from './loss.ts'
 import { settingsOf } from './plan.ts'
 import { RunningCluster } from './running.ts'
 import { changeLines, extraLine } from './text.ts'
@@ -30,6 +30,11 @@ export const apply = defineVerb({
       default: false,
       doc: 'exit code 1 also if the cluster has anything that the file lacks',
     }),
+    reset: boolean({
+      flag: 'reset',
+      default: false,
+      doc: "also remove an operator's settings that the file lacks from its topics and channels; deletes no topic, channel or schedule",
+    }),
     yes: boolean({
       flag: 'yes',
       default: false,
@@ -45,13 +50,13 @@ export const apply = defineVerb({
   },
   args: { file: argument('a TOML file of topics, channels and schedules') },
   isDestructive: true,
-  examples: ['topology.toml --dry-run', 'topology.toml'],
+  examples: ['topology.toml --dry-run', 'topology.toml', 'topology.toml --reset'],
   notes: [
-    `It checks the whole file first, and can be repeated. It never deletes or moves a channel, and only names what the file lacks. ${REFERENCE}`,
+    `It checks the whole file first, and can be repeated. It never deletes or moves a channel, and without --reset only names what the file lacks. ${REFERENCE}`,
   ],
   run(call) {
-    const { dryRun, strict, yes, json, maxPauseMs } = call.options
-    const topology = readArgument(call.args.file)
+    const { dryRun, strict, reset, yes, json, maxPauseMs } = call.options
+    const topology = { ...readArgument(call.args.file), resets: reset }
     return onCluster(
       call,
       async (admin, options) => {

@@ -24,3 +24,12 @@ export function counted(count: number, noun: string): string {
 export function printable(text: string): string {
   return text.replaceAll(/\p{C}/gu, '·')
 }
+
+/** Like {@link printable}, for a value that the reader may compare or copy. Inside the quotes of a filter, the escapes mean the same text. */
+export function escaped(value: string): string {
+  return value.replaceAll(/\p{C}/gu, (one) => one.split('').map(escapeOf).join(''))
+}
+
+function escapeOf(unit: string): string {
+  return `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+}

@@ -33,7 +33,9 @@ export async function confirmFilter(
   // They may explain the count. Otherwise they are printed with the result of the change.
   if (!options.yes) for (const text of filterWarnings(filter)) warn(printable(`warning: ${text}`))
   const counted =
-    preview === undefined ? 'the filter may skip waiting messages' : describeFilterPreview(preview)
+    preview === undefined || preview.nodes.length === 0
+      ? 'the filter may skip waiting messages'
+      : describeFilterPreview(preview)
   const effect = `${topic}/${channel}: ${counted}${isComplete ? '' : '; not every node was counted'}`
   if (options.yes) warn(effect)
   else if (isInteractive()) await confirm(`${effect}. Set it?`)

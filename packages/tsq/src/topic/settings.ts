@@ -1,12 +1,13 @@
 // `tsq topic show|set|unset` and `tsq channel show|set|unset`
 
-import type {
-  Admin,
-  AdminResult,
-  EffectiveSettings,
-  KeyBacklog,
-  PartitionSummary,
-  SettingsResult,
+import {
+  type Admin,
+  AdminError,
+  type AdminResult,
+  type EffectiveSettings,
+  type KeyBacklog,
+  type PartitionSummary,
+  type SettingsResult,
 } from '@tsq/admin/api'
 import { defineOptions, duration } from '@tsq/daemon'
 import {
@@ -27,10 +28,16 @@ import { formatDuration } from '@tsq/protocol'
 import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
 import { channelArgs } from '../common/channel-argument.ts'
 import { clusterOptions, hint, onCluster, topicArgs } from '../common/nodes.ts'
+import { escaped } from '../common/output.ts'
 import { confirmFilter } from './filter-change.ts'
 
 type Subject = 'topic' | 'channel'
 type Setting = readonly [name: string, value: string | null]
+
+interface ShownSettings extends EffectiveSettings {
+  /** By channel, the values that are in effect although `channels` has others. */
+  readonly inEffect?: EffectiveSettings['channels']
+}
 
 const changeOptions = defineOptions({ yes: safetyOptions.yes, ...clusterOptions })
 const setTopicOptions = defineOptions({
@@ -76,7 +83,10 @@ export const showTopic = defineVerb({
   run: (call) =>
     onCluster(
       call,
-      (admin) => withPartitions(admin, call.args.topic),
+      async (admin) => {
+        const result = await withPartitions(admin, call.args.topic)
+        return withValuesInEffect(admin, call.args.topic, result)
+      },
       (result) => [...describe(result), ...partitionLines(result.partitions)],
     ),
 })
@@ -206,6 +216,44 @@ async function withPartitions(
   }
 }
 
+/**
+ * Adds the values that channels have in place of their own. A value that an application has declared
+ * yields to an operator's on the topic, so only a setting that the topic also has can be hidden.
+ */
+async function withValuesInEffect<R extends AdminResult<EffectiveSettings>>(
+  admin: Admin,
+  topic: string,
+  result: R,
+): Promise<R> {
+  const names = result.nodes.flatMap(({ channels, own, from }) =>
+    Object.keys(channels).filter((channel) =>
+      Object.keys(channels[channel]!).some((name) => name in own || name in from),
+    ),
+  )
+  const views = new Map<string, AdminResult<EffectiveSettings>['nodes']>()
+  const warnings = new Set(result.warnings)
+  for (const channel of new Set(names)) {
+    const view = await admin.channelSettings(topic, channel).catch((error: unknown) => {
+      // A node can keep the settings of a channel that it does not have yet.
+      if (error instanceof AdminError && error.code === 'CHANNEL_NOT_FOUND') return undefined
+      throw error
+    })
+    for (const { node, message } of view?.failed ?? [])
+      warnings.add(`${node}: the values of channel ${channel} may not be in effect: ${message}`)
+    views.set(channel, view?.nodes ?? [])
+  }
+  const nodes = result.nodes.map((one): ShownSettings => {
+    const hiding = [...views].flatMap(([channel, all]) => {
+      const { own = {}, settings = {} } = all.find(({ node }) => node === one.node) ?? {}
+      const hidden = Object.keys(own).filter((name) => settings[name] !== own[name])
+      const values = Object.fromEntries(hidden.map((name) => [name, settings[name]!]))
+      return hidden.length === 0 ? [] : [[channel, values] as const]
+    })
+    return hiding.length === 0 ? one : { ...one, inEffect: Object.fromEntries(hiding) }
+  })
+  return { ...result, nodes, warnings: [...warnings] }
+}
+
 async function withKeys(
   admin: Admin,
   topic: string,
@@ -250,15 +298,20 @@ function describe({ nodes, absent }: AdminResult<EffectiveSettings>): string[] {
   return [...parts, ...(groups.size > 1 ? ['the nodes differ'] : [])].join('\n\n').split('\n')
 }
 
-function linesOf({ settings, own, from, channels, damaged }: EffectiveSettings): string[] {
+function linesOf({ settings, own, from, channels, damaged, inEffect }: ShownSettings): string[] {
   const rows = Object.entries(settings).map(([name, value]) => {
-    const source = Object.hasOwn(own, name) ? 'set here' : from[name]
-    return [name, `${value || '-'}${source === undefined ? '' : `  (${source})`}`]
+    const isOwn = Object.hasOwn(own, name)
+    const hides = isOwn && own[name] !== value ? `, in place of ${own[name]}` : ''
+    const source = isOwn && hides === '' ? 'set here' : from[name]
+    return [name, escaped(`${value || '-'}${source === undefined ? '' : `  (${source}${hides})`}`)]
   })
   const lines = alignColumns(rows)
   for (const [name, overrides] of Object.entries(channels)) {
-    const pairs = Object.entries(overrides).map((pair) => pair.join('='))
-    lines.push(`channel ${name}: ${pairs.join(' ')}`)
+    const pairs = Object.entries(overrides).map(([setting, value]) => {
+      const actual = inEffect?.[name]?.[setting]
+      return `${setting}=${actual === undefined ? value : `${actual} (in place of its own ${value})`}`
+    })
+    lines.push(escaped(`channel ${name}: ${pairs.join(' ')}`))
   }
   return damaged ? [...lines, 'the stored settings are damaged and not in effect'] : lines
 }

@@ -98,19 +98,21 @@ for (const mode of MODES) {
 test('what the cluster would refuse, or what discards messages, changes nothing', async (t) => {
   const world = await start(t, 'partitioned')
   await world.must(`apply ${fileWith(t, SHOP)}`)
-  await world.http(world.first, 'POST', '/pub?topic=early', 'x')
+  await world.http(world.first, 'POST', '/mpub?topic=early', 'x\ny')
+  await publish(world)
+  for (const name of ['billing', 'mail']) await world.must(`channel empty shop ${name}`)
   const before = await world.must('export')
   const refusals: Record<string, RegExp> = {
     '[topics.shop]\norder_by = "key"': /order_by cannot change/,
     '[topics.shop]\npartitions = 0': /partitions cannot change/,
-    '[topics.shop]\nretain_for = "1h"': /discards any history.*--yes/,
+    '[topics.shop]\nretain_for = 0': /retain_for=0 discards 4 retained messages.*--yes/,
     '[topics.shop.channels.c]\norder_by = "key"': /its partitioned topic has order_by/,
     '[topics.shop.channels.c]\nfrom = "channel:none"': /no such channel/,
-    '[topics.early]\nttl = "1h"': /ttl=1h discards any waiting/,
-    '[topics.early]\nmax_depth = "1MB"\nwhen_full = "drop_oldest"': /drop_oldest discards/,
+    '[topics.early]\nttl = "10ms"': /ttl=10ms discards 2 unfinished messages/,
+    '[topics.early]\nmax_depth = 1\nwhen_full = "drop_oldest"': /drop_oldest discards 1 waiting/,
     '[schedules.s]\ntopic = "t"\ncron = "@daily"\nzone = "BST"\nbody = "x"': /abbreviation/,
     '[topics.early.channels.c]\nfilter = "name in a"': /no filter matches.*--yes/,
-    '[topics.early.channels.c]\nfrom = "end"': /skips 1 message.*--yes/,
+    '[topics.early.channels.c]\nfrom = "end"': /skips 2 messages.*--yes/,
     '[schedules.yearly]\ntopic = "shop"\nevery = "1h"\nbody = "x"': /it publishes to shop.eu/,
   }
   for (const [text, message] of Object.entries(refusals))
@@ -180,20 +182,21 @@ test('openBroker leaves out only what would discard messages', async (t) => {
     await using nsqd = await open(SHOP)
     await using producer = new Producer({ nsqd })
     await producer.publishJson('shop', { order: 1, type: 'b' })
+    await producer.publishJson('shop', { order: 2, type: 'b' })
   }
   const warn = t.mock.method(process, 'emitWarning', () => {})
   await using nsqd = await open(
-    SHOP.replace('7d', '1h').replace(
+    SHOP.replace('retain_for = "7d"', 'max_depth = 1\nwhen_full = "drop_oldest"').replace(
       'max_attempts = 5',
       'max_attempts = 4\nfilter = "json:/type in a"',
     ),
   )
   using admin = new Admin({ nsqd })
   const { own, channels } = (await admin.topicSettings('shop')).nodes[0]!
-  assert.deepEqual([own['retain_for'], channels['billing']], ['7d', { max_attempts: '4' }])
+  assert.deepEqual([own['max_depth'], channels['billing']], [undefined, { max_attempts: '4' }])
   assert.match(
     warn.mock.calls.map((call) => String(call.arguments[0])).join(),
-    /retain_for is not applied.*filter is not applied/,
+    /max_depth or when_full is not applied.*filter is not applied/,
   )
 })
 
@@ -216,7 +219,7 @@ test('publishes are not paused for a change of partitions that cannot succeed', 
   await expectFailure(world, late.replace('--dry-run ', ''), /out of order, unlike from=.*--yes/)
 })
 
-test('a lower keep_finished needs consent if there are records', async (t) => {
+test('a lower keep_finished needs consent if it discards records', async (t) => {
   const world = await PlainWorld.start(t)
   const keeping = (value: string) =>
     `apply ${fileWith(t, `[topics.shop.channels.c]\nkeep_finished = "${value}"`)}`
@@ -224,9 +227,10 @@ test('a lower keep_finished needs consent if there are records', async (t) => {
   await world.must(keeping('2d,100'))
   await publish(world)
   using admin = new Admin({ nsqd: world.first.address })
-  await admin.cancel('shop', (await admin.listMessages('shop', 'c')).messages[0]!.id)
-  for (const lower of ['1d,200', '3d,50'])
-    await expectFailure(world, keeping(lower), /discards any records/)
+  for (const { id } of (await admin.listMessages('shop', 'c')).messages)
+    await admin.cancel('shop', id)
+  await world.must(keeping('1d,50'))
+  await expectFailure(world, keeping('3d,1'), /discards 1 record/)
   await world.must(keeping('3d'))
 })
 

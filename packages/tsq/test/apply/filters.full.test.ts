@@ -97,7 +97,11 @@ for (const mode of MODES) {
     })
     const cluster = new RunningCluster(admin)
     const plan = await prepare(cluster, readTopology(file))
-    admin.createChannel = () => Promise.reject(new Error('interrupted'))
+    const set = admin.setTopicSettings.bind(admin)
+    admin.setTopicSettings = async (...call) => {
+      await set(...call)
+      throw new Error('interrupted')
+    }
     await assert.rejects(carryOut(cluster, plan), /interrupted/)
     await publish(world)
     assert.deepEqual(await depths(world), { a: 1, b: 3 })

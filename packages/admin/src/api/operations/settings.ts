@@ -1,7 +1,7 @@
 import { isValidName } from '@tsq/protocol'
 import { withLocalZone } from '@tsq/protocol/values'
 
-import { map, readAs, text } from '../../responses/fields.ts'
+import { exactText, map, readAs } from '../../responses/fields.ts'
 import { SETTINGS } from '../../responses/settings.ts'
 import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
@@ -21,6 +21,8 @@ import { isRefusal, requireOnAll, takeRefusals } from './refusals.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
 
 const PATH = '/topic/settings'
+/** Release 0.7.0 has this warning without a code. Its wording there cannot change any more. */
+const UNSAVED_WITHOUT_CODE = 'the settings are in effect but not saved'
 const SETTING_NAME = /^[a-z_]{1,64}$/
 
 export async function readSettings(
@@ -163,8 +165,11 @@ function settingsIn(json: Json, operation: Operation): EffectiveSettings {
     channels,
     damaged = false,
     warnings,
+    warning_codes: codes,
   } = readAs(SETTINGS, json)
   operation.warnings.push(...warnings)
+  const isUnsaved = warnings.some((one) => one.startsWith(UNSAVED_WITHOUT_CODE))
+  const warningCodes = codes ?? (isUnsaved ? ['SETTINGS_UNSAVED'] : undefined)
   const names = Object.keys(channels).filter(isValidName)
   return {
     settings: asText(settings),
@@ -176,17 +181,18 @@ function settingsIn(json: Json, operation: Operation): EffectiveSettings {
     ),
     damaged,
     warnings,
+    ...(warningCodes && { warningCodes }),
   }
 }
 
-/** Values by setting name. Entries with other names are left out. @throws {ShapeError} */
+/** Values by setting name, unchanged: whoever prints them must escape them. Entries with other names are left out. @throws {ShapeError} */
 function asText(values: Json): Record<string, string> {
   return Object.fromEntries(
     Object.entries(values)
       .filter(([name]) => SETTING_NAME.test(name))
       .map(([name, value]) => [
         name,
-        typeof value === 'number' ? String(value) : text().read(value, name),
+        typeof value === 'number' ? String(value) : exactText().read(value, name),
       ]),
   )
 }

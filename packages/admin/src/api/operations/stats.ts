@@ -50,6 +50,7 @@ export function summaryOf(topic: TopicSnapshot): TopicSummary {
     depth: topic.depth,
     messageCount: topic.message_count,
     messageBytes: topic.message_bytes,
+    ...(topic.unmatched_count ? { unmatchedCount: topic.unmatched_count } : {}),
     paused: topic.paused,
     channels: topic.channels.map(channelOf),
     ...(partitions.length > 0 ? { partitions } : {}),
@@ -83,11 +84,13 @@ function channelOf(json: ChannelSnapshot): ChannelSummary {
 
 function mergeTopics(parts: readonly TopicSummary[]): TopicSummary {
   const partitions = mergePartitions(parts.flatMap((part) => part.partitions ?? []))
+  const unmatchedCount = parts.reduce((total, part) => total + (part.unmatchedCount ?? 0), 0)
   return {
     name: parts[0]!.name,
     depth: sum(parts, 'depth'),
     messageCount: sum(parts, 'messageCount'),
     messageBytes: sum(parts, 'messageBytes'),
+    ...(unmatchedCount > 0 && { unmatchedCount }),
     paused: parts.some(({ paused }) => paused),
     channels: groupByName(parts.flatMap(({ channels }) => channels)).map(mergeChannels),
     ...(partitions.length > 0 ? { partitions } : {}),

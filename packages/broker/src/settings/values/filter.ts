@@ -43,6 +43,8 @@ const JOB_NAME = `${HEADER_FIELD}name`
 const MAX_CONDITIONS = 8
 /** Commands and the web UI truncate longer values. */
 const MAX_LENGTH = 1_000
+/** Longer text is not parsed. It leaves room for the spaces and escapes that the canonical form lacks. */
+const MAX_TEXT_LENGTH = 16 * MAX_LENGTH
 
 /** It excludes the wildcards and operators of other languages, which would silently match nothing. */
 const WORD = /^[\p{L}\p{M}\p{N}_.:/@+~-]+/u
@@ -55,10 +57,15 @@ export class FilterSyntaxError extends Error {
 
 /** @throws {FilterSyntaxError} with the position of the mistake. */
 export function parseFilter(text: string): Filter {
+  if (text.length > MAX_TEXT_LENGTH) throw tooLong(text)
   const conditions = new Parser(text).filter()
-  const { length } = formatFilter(conditions)
-  if (length <= MAX_LENGTH) return conditions
-  throw new FilterSyntaxError(`it has ${length} characters, and the limit is ${MAX_LENGTH}`)
+  const canonical = formatFilter(conditions)
+  if (canonical.length > MAX_LENGTH) throw tooLong(canonical)
+  return conditions
+}
+
+function tooLong({ length }: string): FilterSyntaxError {
+  return new FilterSyntaxError(`it has ${length} characters, and the limit is ${MAX_LENGTH}`)
 }
 
 /** Like {@link parseFilter}, but returns the message of the error. */

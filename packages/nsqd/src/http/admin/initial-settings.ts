@@ -65,12 +65,8 @@ export function channelsIn(request: HttpRequest): GivenChannels {
   return permittedChannels(request, settingsIn(request.body), params.channel(request))
 }
 
-/** @param named the channel that the request itself names. @throws {HttpError} 400, 403 */
-export function permittedChannels(
-  request: HttpRequest,
-  byName: unknown,
-  named = '',
-): GivenChannels {
+/** Checks the names of an object with settings by channel. @throws {HttpError} 400 */
+export function namedChannels(byName: unknown): GivenChannels {
   if (!isObject(byName)) throw new HttpError(400, 'INVALID_SETTING channels: must be an object')
   return Object.entries(byName).map(([text, given]) => {
     const channel = parseChannelName(text)
@@ -79,6 +75,18 @@ export function permittedChannels(
         400,
         `INVALID_SETTING ${JSON.stringify(text)}: expected a channel's name with an object of settings`,
       )
+    return [channel, given]
+  })
+}
+
+/** @param named the channel that the request itself names. @throws {HttpError} 400, 403 */
+export function permittedChannels(
+  request: HttpRequest,
+  byName: unknown,
+  named = '',
+): GivenChannels {
+  const channels = namedChannels(byName)
+  for (const [channel] of channels) {
     if (channel !== named && (request.query.has('from') || [channel, named].some(isEphemeralName)))
       throw new HttpError(
         400,
@@ -91,8 +99,8 @@ export function permittedChannels(
         {},
         `creating channel ${channel} needs the permission "subscribe_only" for it`,
       )
-    return [channel, given]
-  })
+  }
+  return channels
 }
 
 /** Creates those of the channels that this node lacks. They begin with the same message. */

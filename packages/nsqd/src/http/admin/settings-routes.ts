@@ -16,6 +16,7 @@ import { parseTime } from '@tsq/protocol/values'
 
 import { catalogWarnings, changeTopic } from './cluster-changes.ts'
 import { widensFilter } from '../../declare/widening.ts'
+import { previewOfChange } from './change-preview.ts'
 import { checkFilterChange, previewOf } from './filter-changes.ts'
 import { declareRateScope } from './first-rate.ts'
 import { checkInitial, createChannels, permittedChannels } from './initial-settings.ts'
@@ -58,6 +59,12 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const given = { ...settingsIn(request.body) }
         const channel = changing.channel(request)
         const name = changing.topic(request)
+        const isTopicPreview =
+          channel === undefined && changing.with_channels(request) && changing.preview(request)
+        if (isTopicPreview && changing.dry_run(request)) {
+          const preview = await previewOfChange(nsqd, request, name)
+          return { ...settingsView(topicOf(nsqd, name), undefined), ...preview }
+        }
         const initial = changing.with_channels(request)
           ? checkInitial(nsqd, name, permittedChannels(request, given['channels']))
           : undefined
@@ -69,12 +76,12 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         if (values['partitions']) checkPartitionable(nsqd, name)
         if (changing.preview(request)) {
           if (channel === undefined || !changing.dry_run(request))
-            throw invalidArg('preview', 'false without channel and dry_run')
-          const preview = await previewOf(nsqd, name, channel, values)
+            throw invalidArg('preview', 'false without dry_run and either channel or with_channels')
+          const preview = await previewOf(nsqd, request, name, channel, values)
           return { ...dryRun(name, channel, values), preview }
         }
         if (channel !== undefined && values['filter'])
-          await checkFilterChange(nsqd, name, channel, values)
+          await checkFilterChange(nsqd, request, name, channel, values)
         if (changing.dry_run(request)) return dryRun(name, channel, values)
         // Clients could use a new topic without its channels while it asks other nodes.
         const mustNotWait = initial !== undefined && broker.find(name) === undefined
@@ -217,7 +224,14 @@ function settingsView(topic: Topic, channel: ChannelName | undefined): ResponseB
   const overrides = { own: shown(view.own), channels: Object.fromEntries(channels) }
   const record = decodeDeclared(view.own[DECLARED])
   const declared = Object.keys(overrides.own).filter((name) => view.own[name] === record[name])
-  return { ...view, ...overrides, ...(declared.length > 0 && { declared }), ...state }
+  const isUnsaved = damageReport === undefined && topic.own.saver.settingsError !== undefined
+  return {
+    ...view,
+    ...overrides,
+    ...(declared.length > 0 && { declared }),
+    ...state,
+    ...(isUnsaved && { warning_codes: ['SETTINGS_UNSAVED'] }),
+  }
 }
 
 function shown(overrides: Values): Values {

@@ -1,18 +1,22 @@
 // The routes for whole topics, channels and schedules, with `cluster=true`. The catalog brings most of
 // their changes to the other nodes, so one node that has the topic or channel carries them out.
 
-import { hasGuaranteedBacklog } from '@tsq/admin/merging'
+import { hasGuaranteedBacklog, mergePreviews } from '@tsq/admin/merging'
 import type { ResponseBody } from '@tsq/admin/responses'
 import type { StatsSnapshot } from '@tsq/admin/stats'
+import { filterOf } from '@tsq/broker'
 import { HttpError, HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import { isDeclaredQueue } from '../../declare/declaration.ts'
+import { changeIn } from '../admin/change-preview.ts'
+import { mayRead, requireReader, revealsContent } from '../admin/filter-changes.ts'
 import { channelsIn } from '../admin/initial-settings.ts'
-import { settingsIn } from '../setting-checks.ts'
+import { paramsOf } from '../params.ts'
+import { checkChange, settingsIn } from '../setting-checks.ts'
 import type { HttpHost } from '../host.ts'
 import { declarationIn } from '../jobs/declare-route.ts'
-import { readersOf } from '../spec/parameter.ts'
+import { invalidArg, readersOf } from '../spec/parameter.ts'
 import { dryRun, filterPreview } from '../spec/parameters.ts'
 import { incomplete, Inquiry, localMarks, type Marks, total } from './inquiry.ts'
 
@@ -21,6 +25,7 @@ type Response = Promise<object | undefined>
 const DRY_RUN = { params: { dry_run: 'true' } }
 const NOT_COUNTED = 'the other nodes were not counted, because one runs 0.5.0 or earlier'
 const isPreview = readersOf({ optional: filterPreview }).preview
+const changing = paramsOf('PUT /topic/settings')
 const isDryRun = readersOf({ optional: dryRun }).dry_run
 
 /** Runs the route here, with the caller's own request. */
@@ -72,17 +77,26 @@ function namesOf(inquiry: Inquiry, { path }: Route): ReturnType<Inquiry['given']
 
 export async function changeSettings(inquiry: Inquiry, host: HttpHost, route: Route): Response {
   const { request, members } = inquiry
-  if (!request.query.has('channel')) return here(inquiry, host, route)
   // Release 0.6.0 would take a dry run for the change itself.
   const older = host.replication?.coordinator?.peers.lacking('filter') ?? []
+  if (!request.query.has('channel')) {
+    const asksAll = members.isReplicated && isPreview(request) && isDryRun(request)
+    if (!asksAll) return here(inquiry, host, route)
+    // Release 0.7.0 answers the same by itself.
+    if (older.length > 0) throw invalidArg('preview', 'false until every nsqd is upgraded')
+    return previewChange(inquiry, host)
+  }
   if (members.isReplicated && isPreview(request)) {
-    if (older.length === 0) return previewFilter(inquiry)
+    if (older.length === 0) return previewFilter(inquiry, host)
     throw new HttpError(
       400,
       `INVALID_SETTING filter: upgrade every nsqd first; too old: ${older.join(', ')}`,
     )
   }
   if (members.isReplicated && older.length === 0 && isFilterOfProtected(request, host)) {
+    // Whether a node refuses would tell as much as a preview.
+    if (!mayRead(request, changing.topic(request), changing.channel(request)!))
+      await previewFilter(inquiry, host)
     // Each node refuses only for its own waiting messages.
     const answers = await inquiry.askAll(DRY_RUN)
     answers.require()
@@ -98,8 +112,19 @@ function isFilterOfProtected({ query, body }: HttpRequest, { broker }: HttpHost)
   return channel?.settings.isProtected !== false && (settingsIn(body)['filter'] ?? 'off') !== 'off'
 }
 
-async function previewFilter(inquiry: Inquiry): Response {
-  const { bodies, marks } = (await inquiry.askAll<ResponseBody<'Settings'>>()).require()
+async function previewFilter(inquiry: Inquiry, { broker }: HttpHost): Response {
+  const { request } = inquiry
+  const question = isPreview(request) ? {} : { params: { ...DRY_RUN.params, preview: 'true' } }
+  const { bodies, marks } = (await inquiry.askAll<ResponseBody<'Settings'>>(question)).require()
+  // Only this node knows the caller's permissions.
+  const [topic, channel] = [changing.topic(request), changing.channel(request)!]
+  const target = { topic, channel, of: 'channel' } as const
+  const values = checkChange(settingsIn(request.body), target, broker.topicRules.limits)
+  const filter = filterOf(values['filter'])
+  for (const { preview, settings } of bodies) {
+    if (revealsContent(preview!, filter, filterOf(String(settings['filter']))))
+      requireReader(request, topic, channel)
+  }
   const all = bodies.map(({ preview }) => preview!)
   const preview = {
     waiting: total(all, 'waiting'),
@@ -107,6 +132,13 @@ async function previewFilter(inquiry: Inquiry): Response {
     unchecked: total(all, 'unchecked'),
   }
   return { ...bodies[0], preview, ...marks }
+}
+
+async function previewChange(inquiry: Inquiry, host: HttpHost): Response {
+  // Only this node knows the caller's permissions.
+  changeIn(host, inquiry.request, changing.topic(inquiry.request))
+  const { bodies, marks } = (await inquiry.askAll<ResponseBody<'Settings'>>()).require()
+  return { ...bodies[0], ...mergePreviews(bodies), ...marks }
 }
 
 export function remove(inquiry: Inquiry, host: HttpHost, route: Route): Response {

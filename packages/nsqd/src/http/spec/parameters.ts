@@ -325,6 +325,6 @@ function parseBlockRate(given: string): number {
 
 export const filterPreview = {
   preview: flag(
-    'With `channel` and `dry_run`: count the waiting messages that the given `filter` would skip. Needs the feature `filter`.',
+    'With `dry_run` and `channel`: count the waiting messages that the given `filter` would skip; needs the feature `filter`. With `dry_run` and `with_channels`: count all that the change would discard; needs the feature `preview_settings`. Trying a filter on messages needs `subscribe_only` for its channel.',
   ),
 }

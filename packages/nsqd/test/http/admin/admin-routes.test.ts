@@ -225,6 +225,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'filter',
       'own_run_time',
       'if_standalone',
+      'preview_settings',
       'receive',
       'unregister',
       'cluster',

@@ -20,7 +20,12 @@ export const DISCOVERY = {
     returns: ['Lookup'],
     errors: NO_TOPIC,
   },
-  'GET /nodes': { summary: 'List all nodes', ...gossip, returns: ['Nodes'] },
+  'GET /nodes': {
+    summary: 'List all nodes',
+    ...gossip,
+    optional: { only_topic: anyText("List at most this topic among each node's topics.") },
+    returns: ['Nodes'],
+  },
   'GET /departed': {
     summary: 'List the nodes that have recently left',
     ...gossip,

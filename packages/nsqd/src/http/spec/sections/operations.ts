@@ -46,6 +46,10 @@ export const OPERATIONS = {
       topic: textIfAny('Report only the topic with this name.'),
       channel: textIfAny('Report only the channels with this name.'),
       include_clients: goBoolean(text('`false` or `0` omits clients.').schema, true),
+      include_channels: goBoolean(
+        text('`false` or `0` omits channels and `setting_hashes`.').schema,
+        true,
+      ),
       include_mem: goBoolean(text('`false` or `0` omits memory and disk use.').schema, true),
     },
     returns: ['Stats', TEXT],
