@@ -46,6 +46,7 @@ const VALUES: Record<string, string> = {
   keep_unread: 'false',
   format: 'json',
   include_clients: '0',
+  include_channels: '0',
   include_mem: '0',
   relayed: 'true',
   seconds: '1',
@@ -70,7 +71,7 @@ const VALUES: Record<string, string> = {
   if_standalone: 'true',
 }
 /** `opt` is part of the path, and the other routes are nsqlookupd's own. */
-const NOT_FROM_THE_TABLE = ['/config/:opt', '/lookup', '/channels', '/departed']
+const NOT_FROM_THE_TABLE = ['/config/:opt', '/lookup', '/channels', '/departed', '/nodes']
 
 test('every declared parameter is read through its parser in the table', async (t) => {
   const nsqd = await runNsqd(t, { debugEndpoints: true })
