@@ -76,7 +76,7 @@ export async function carryOut(
  */
 export async function applyAtStart(options: AdminOptions, topology: Topology): Promise<string[]> {
   using admin = new Admin({ ...options, allowPartial: true, requestTimeoutMs: REQUEST_TIMEOUT_MS })
-  const cluster = new RunningCluster(admin)
+  const cluster = new RunningCluster(admin, Boolean(options.authSecret))
   let plan = await prepare(cluster, topology)
   const leftOver = plan.extras.filter(({ setting }) => setting !== undefined).map(extraLine)
   const omitted: string[] = []

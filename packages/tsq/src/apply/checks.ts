@@ -39,11 +39,22 @@ export async function checkPlan(
       ...sourceProblems(topic, plan),
       ...(await partitionProblems(cluster, topic, plan)),
     )
+  // A generated file repeats the same values. Whether nsqd accepts them depends on the topic only
+  // through permissions, partitions and the state of a topic that exists.
+  const known = new Map<string, string[]>()
+  const refusalsOnce = async (change: ChangeOf<'topic' | 'channel'>): Promise<string[]> => {
+    const settings = settingsOf(change)
+    const isPerTopic =
+      cluster.hasLogin || 'partitions' in settings || plan.running.has(change.topic)
+    const key = JSON.stringify([isPerTopic && change.topic, settings])
+    if (!known.has(key)) known.set(key, await refusalsOf(cluster, change))
+    return known.get(key)!
+  }
   for (const change of plan.changes) {
     const refusals =
       change.kind === 'schedule'
         ? await scheduleRefusals(cluster, topology, change)
-        : [...(await refusalsOf(cluster, change)), ...(await creationDenials(cluster, change))]
+        : [...(await refusalsOnce(change)), ...(await creationDenials(cluster, change))]
     problems.push(...refusals.map((text) => `${labelOf(change)}: ${text}`))
   }
   const inFile = new Set(topology.topics.map(({ name }) => name))
@@ -101,7 +112,7 @@ async function creationDenials(
   cluster: RunningCluster,
   change: ChangeOf<'topic' | 'channel'>,
 ): Promise<string[]> {
-  if (change.kind !== 'channel' || change.action !== 'create') return []
+  if (change.kind !== 'channel' || change.action !== 'create' || !cluster.hasLogin) return []
   if (!(await cluster.createsWithSettings(change.topic))) return []
   const { failed } = await cluster.admin.createChannel(change.topic, change.channel, {
     settings: {},

@@ -28,11 +28,14 @@ export class RunningCluster {
   isWhole = true
   /** What the checks have found out for the reader of the plan. */
   readonly notes = new Set<string>()
+  /** Without a login, a node that answers at all has no permissions to check. */
+  readonly hasLogin: boolean
   #createsWithSettings: boolean | undefined
 
   /** @param admin with `allowPartial`. */
-  constructor(admin: Admin) {
+  constructor(admin: Admin, hasLogin = true) {
     this.admin = admin
+    this.hasLogin = hasLogin
   }
 
   /** @param harmless the codes of failures that leave nothing to do. @throws if a node has failed otherwise. */

@@ -60,7 +60,7 @@ export const apply = defineVerb({
     return onCluster(
       call,
       async (admin, options) => {
-        const cluster = new RunningCluster(admin)
+        const cluster = new RunningCluster(admin, Boolean(options.authSecret))
         const plan = await prepare(cluster, topology, dryRun)
         const { changes, extras, notes } = plan
         const losses = plan.losses.map(lossLine)
