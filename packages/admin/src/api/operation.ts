@@ -35,7 +35,7 @@ export class Operation {
   away: readonly NodeFailure[] | undefined
 
   readonly isWholeCluster: boolean
-  readonly #id = randomUUID()
+  #id: string | undefined
   /** Nodes that hold only the topic's settings. They are left out of `absent`. */
   readonly #unlisted = new Set<string>()
   #missed: readonly NodeFailure[] = []
@@ -52,7 +52,10 @@ export class Operation {
    * @param step distinguishes the changes of one operation.
    */
   scope(step: string): Params {
-    return { cluster: String(this.isWholeCluster), request_id: `${this.#id}-${step}` }
+    return {
+      cluster: String(this.isWholeCluster),
+      request_id: `${(this.#id ??= randomUUID())}-${step}`,
+    }
   }
 
   /** The nodes that have the topic, or all nodes. There may be none. */
@@ -269,6 +272,7 @@ function checked<T>(node: string, work: Promise<T>): Promise<T> {
 
 /** One failure per server, sorted by address. */
 function distinct(failures: readonly NodeFailure[]): NodeFailure[] {
+  if (failures.length < 2) return [...failures]
   const byServer = new Map(failures.map((one) => [`${one.node} ${one.kind}`, one]))
   return [...byServer.keys()].toSorted().map((key) => byServer.get(key)!)
 }

@@ -109,9 +109,7 @@ export function targetParams(topic: string, channel: string | undefined): Params
 
 /** Without those that are undefined. */
 export function given(params: Readonly<Record<string, string | number | undefined>>): Params {
-  return Object.fromEntries(
-    Object.entries(params).flatMap(([name, value]) =>
-      value === undefined ? [] : [[name, String(value)]],
-    ),
-  )
+  const all: Record<string, string> = {}
+  for (const name in params) if (params[name] !== undefined) all[name] = String(params[name])
+  return all
 }

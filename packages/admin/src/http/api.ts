@@ -25,10 +25,14 @@ import { SourceError } from './upstream-error.ts'
 /** Large enough for the statistics of about 100,000 clients. */
 const MAX_RESPONSE_BYTES = 256 * 1024 * 1024
 const KEEP_ALIVE_MS = 90_000
-/** Shorter than the usual idle timeouts of proxies and firewalls, since a change is not sent twice. */
-const CHANGE_KEEP_ALIVE_MS = 15_000
-/** The changes that applications make while a user waits. */
-const FREQUENT = new Set(['/message/cancel', '/message/promote', '/message/replace'])
+/** The routes that applications call while a user waits. */
+const FREQUENT = new Set([
+  '/message',
+  '/message/cancel',
+  '/message/promote',
+  '/message/replace',
+  '/channel/counts',
+])
 
 const METHODS = { Get: 'GET', Post: 'POST', Put: 'PUT' } as const
 /** Responses that contain users' JSON. The lossless parser is too slow for the others, such as `/stats`. */
@@ -76,7 +80,6 @@ export class Api {
   readonly #loneNodes = new LoneNodes()
   readonly #reads: HttpClient
   readonly #writes: HttpClient
-  readonly #frequentWrites: HttpClient
 
   constructor(options: ApiOptions = {}) {
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 5_000
@@ -93,10 +96,8 @@ export class Api {
     }
     this.#reads = new HttpClient({ ...client, keepAliveMs: KEEP_ALIVE_MS })
     // Each write gets a new connection. The server may close a keep-alive connection just as it is reused, and a write
-    // cannot be retried.
+    // cannot be retried. The frequent ones accept that rare failure, whose outcome is reported as unknown.
     this.#writes = new HttpClient(client)
-    // These accept that rare failure, which is reported as an unknown outcome, to spare each call a handshake.
-    this.#frequentWrites = new HttpClient({ ...client, keepAliveMs: CHANGE_KEEP_ALIVE_MS })
   }
 
   /**
@@ -172,9 +173,8 @@ export class Api {
     if (method === 'GET') return this.get(address, path, params, (json) => json)
     const verb = method === 'PUT' ? 'Put' : 'Post'
     const url = this.#urlOf(address, path, params)
-    const client = FREQUENT.has(path) ? this.#frequentWrites : this.#writes
     const isRepeatable = params['dry_run'] === 'true' || Boolean(params['token'])
-    const text = await this.#request(verb, client, address, url, { body, isRepeatable })
+    const text = await this.#request(verb, this.#writes, address, url, { body, isRepeatable })
     return this.#readJson(`${verb} "${url}"`, address, text || '{}', (json) => json)
   }
 
@@ -213,7 +213,6 @@ export class Api {
   close(): void {
     this.#reads.close()
     this.#writes.close()
-    this.#frequentWrites.close()
   }
 
   #urlOf(address: string, path: string, params: Params): string {
@@ -248,27 +247,28 @@ export class Api {
     const fail = (message: string, status: number, cause?: unknown): never => {
       throw new SourceError(message, address, status, cause)
     }
-    if (!URL.canParse(url)) return fail(`${verb} "${url}": not a URL`, 0)
+    const target = parseUrl(url) ?? fail(`${verb} "${url}": not a URL`, 0)
     const response = await client
-      .request(new URL(url), {
+      .request(target, {
         method: METHODS[verb],
+        isFrequent: FREQUENT.has(target.pathname),
         isRepeatable,
         ...(body === undefined ? {} : { body }),
         ...(body instanceof Uint8Array ? { headers: { ...BYTES, ...headers } } : {}),
       })
       .catch((error: unknown) =>
-        fail(`${verb} "${url}": ${this.#reason(error)}${urlHint(new URL(url), error)}`, 0, error),
+        fail(`${verb} "${url}": ${this.#reason(error)}${urlHint(target, error)}`, 0, error),
       )
     if (response.status === 200) return response.text
     const code = codeIn(response.text)
-    const isQuoted = this.#quotesErrors || needsExplanation(code, new URL(url).pathname)
+    const isQuoted = this.#quotesErrors || needsExplanation(code, target.pathname)
     const reason = isQuoted ? reasonIn(response.text) : undefined
     const status = `${response.status} ${STATUS_CODES[response.status] ?? ''}`.trimEnd()
     const shown = code === undefined ? '' : ` ${JSON.stringify(JSON.stringify({ message: code }))}`
     const got = `got response ${status}${shown} from ${url}`
     if (errorCodeIn(response.text) === undefined && !REFUSALS.has(response.status))
       throw foreign(`${got}; ${NOT_OURS}`, address, response.status)
-    const message = (reason ?? got) + urlHint(new URL(url), response.text)
+    const message = (reason ?? got) + urlHint(target, response.text)
     const hint = response.status === 401 || response.status === 403 ? this.#secretHint : ''
     throw new SourceError(message + hint, address, response.status, undefined, code)
   }
@@ -307,14 +307,22 @@ const REASONS: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'the certificate does not match the host name',
 }
 
+function parseUrl(url: string): URL | undefined {
+  try {
+    return new URL(url)
+  } catch {
+    return undefined
+  }
+}
+
 function isHttps(address: string): boolean {
   return address.startsWith('https://')
 }
 
 function urlOf(address: string, path: string, params: Params): string {
-  const query = Object.entries(params)
-    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
-    .join('&')
+  let query = ''
+  for (const name in params)
+    query += `${query === '' ? '?' : '&'}${name}=${encodeURIComponent(params[name]!)}`
   const base = /^https?:\/\//.test(address) ? address.replace(/\/$/, '') : `http://${address}`
-  return `${base}${path}${query === '' ? '' : `?${query}`}`
+  return `${base}${path}${query}`
 }

@@ -59,6 +59,7 @@ test('each call is one request on a connection that stays open', async (t) => {
   const connection = { address: proxy.address, tcpAddress: nsqd.tcpAddress }
   await using queue = new Queue('mail', { connection })
   await queue.addBulk(['a', 'b', 'c'].map((id) => ({ id, data: 1, ...LATER })))
+  await queue.find('c')
   await queue.cancel('c')
   proxy.connections = 0
   proxy.paths = []

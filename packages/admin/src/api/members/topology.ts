@@ -57,6 +57,12 @@ export function membersAmong(
   ])
 }
 
+/** The members of {@link topologyOf}. A node that answers for all need not be described. */
+export async function membersOf(operation: Operation, topic: string): Promise<HttpMembers> {
+  if (operation.transport.scope === undefined) return (await topologyOf(operation, topic)).members
+  return new HttpMembers(operation, await operation.topicNodes(topic), CHECKED_BY_NSQD)
+}
+
 /** For a search by publish id, or a list. A replicated node names its peers, which are searched too. */
 export async function topologyOf(operation: Operation, topic: string): Promise<Topology> {
   const discovered = await operation.topicNodes(topic)

@@ -8,7 +8,7 @@ import { withFailures } from '../departed.ts'
 import { AdminError } from '../error.ts'
 import type { OnOneNode, Promotion, PublishId } from '../job-types.ts'
 import type { HttpMembers } from '../members/http-members.ts'
-import { membersAmong, topologyOf } from '../members/topology.ts'
+import { membersAmong, membersOf } from '../members/topology.ts'
 import type { Operation } from '../operation.ts'
 import { given, type Params } from '../transport.ts'
 import type {
@@ -36,7 +36,7 @@ export async function findMessage(
   const members =
     typeof id === 'string'
       ? await membersForId(operation, topic, id, feature, 'finding a message')
-      : (await topologyOf(operation, topic)).members
+      : await membersOf(operation, topic)
   const verdict = await search.find(
     members,
     given({ ...paramsOf(topic, id), channel, max_bytes: maxBytes }),
@@ -65,7 +65,7 @@ export async function cancel(
   const members =
     typeof id === 'string'
       ? await membersToCancel(operation, topic, id, { dryRun, node })
-      : (await topologyOf(operation, topic)).members
+      : await membersOf(operation, topic)
   const verdict = await search.cancel(members, {
     ...paramsOf(topic, id),
     ...(dryRun && { dry_run: 'true' }),
@@ -112,7 +112,7 @@ export async function promote(
     const all = await membersForId(operation, topic, id, ...need)
     members = all.only(onlyOne(id, (await all.ask('GET /message', params)).replies, preferred))
   } else {
-    const all = (await topologyOf(operation, topic)).members
+    const all = await membersOf(operation, topic)
     members = all.only(await operation.supporting(all.addresses, ...need))
   }
   const verdict = await search.promote(members, params)

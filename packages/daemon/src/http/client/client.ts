@@ -7,11 +7,15 @@ import type { ConnectionOptions } from 'node:tls'
 
 import { CappedSet } from '../../capped.ts'
 import { exchange } from './exchange.ts'
+import { LeanConnections } from './lean-connections.ts'
+import type { RawResponse } from './response-reader.ts'
 
 /** Large enough for any response from an nsqlookupd or an auth server. */
 const MAX_RESPONSE_BYTES = 1024 * 1024
 /** Further requests to the same host are queued. */
 const MAX_SOCKETS_PER_HOST = 64
+/** Shorter than the usual idle timeouts of proxies and firewalls, since a change is not sent twice. */
+const FREQUENT_KEEP_ALIVE_MS = 15_000
 const ACCEPT = 'application/vnd.nsq; version=1.0'
 /** The `WWW-Authenticate` challenge of an nsqd that requires a secret. */
 export const NSQD_CHALLENGE = 'Basic realm="nsqd"'
@@ -46,6 +50,11 @@ interface HttpQuery {
   readonly signal?: AbortSignal | undefined
   /** Whether it is sent again if a kept connection turns out to be closed. A GET always is. */
   readonly isRepeatable?: boolean
+  /**
+   * Uses a kept connection whatever `keepAliveMs` says, and a client that costs less than Node's. Not for
+   * the first request to an address, since that client does not tell which other protocol has answered.
+   */
+  readonly isFrequent?: boolean
 }
 
 export interface HttpResponse {
@@ -68,6 +77,7 @@ export class HttpClient {
   readonly #options: HttpClientOptions
   readonly #http: HttpAgent
   readonly #https: HttpsAgent
+  readonly #lean: LeanConnections
   /** Servers that asked for the secret. They get it with every request from then on. */
   readonly #challengers = new CappedSet<string>(MAX_CHALLENGERS)
 
@@ -83,6 +93,9 @@ export class HttpClient {
     }
     this.#http = new HttpAgent(agent)
     this.#https = new HttpsAgent(agent)
+    const { connectTimeoutMs, tls, maxResponseBytes = MAX_RESPONSE_BYTES } = options
+    const limits = { connectTimeoutMs, maxResponseBytes, keepAliveMs: FREQUENT_KEEP_ALIVE_MS }
+    this.#lean = new LeanConnections({ ...limits, tls, lookup })
   }
 
   /** Sends a request. If the server requires HTTPS on another port (403 with `https_port`), repeats it there. */
@@ -133,8 +146,11 @@ export class HttpClient {
       headers['Content-Length'] = Buffer.byteLength(body)
     }
     if (authorization !== undefined) headers['Authorization'] = authorization
-    const agents = { http: this.#http, https: this.#https }
     const isRepeatable = method === 'GET' || query.isRepeatable === true
+    const isPlain = signal === undefined && url.username === '' && url.password === ''
+    if (query.isFrequent === true && isPlain && typeof body !== 'object' && this.#lean.hasRoom)
+      return this.#lean.send(url, { method, headers, body, endMs, isRepeatable }).then(bytesOf)
+    const agents = { http: this.#http, https: this.#https }
     const options = {
       method,
       headers,
@@ -158,7 +174,13 @@ export class HttpClient {
   close(): void {
     this.#http.destroy()
     this.#https.destroy()
+    this.#lean.close()
   }
+}
+
+function bytesOf({ status, headers, body: bytes }: RawResponse): HttpBytes {
+  const contentType = headers.get('content-type') ?? ''
+  return { status, contentType, challenge: headers.get('www-authenticate') ?? '', bytes }
 }
 
 /** With events, since an async iterator costs more than all the rest of a short response. */

@@ -14,6 +14,9 @@ import { asError } from '@tsq/protocol'
 import { withTrust } from '@tsq/protocol/tls'
 import { MAX_TIMER_MS } from '../../timers.ts'
 
+/** As `AbortSignal.timeout` words it. */
+export const TIMED_OUT = 'The operation was aborted due to timeout'
+
 interface ExchangeOptions {
   readonly method: string
   readonly headers: Readonly<Record<string, string | number>>
@@ -63,7 +66,7 @@ class StaleConnectionError extends Error {
   override readonly name = 'StaleConnectionError'
 }
 
-function msUntil(endMs: number): number {
+export function msUntil(endMs: number): number {
   return Math.min(Math.max(Math.ceil(endMs - performance.now()), 1), MAX_TIMER_MS)
 }
 
@@ -99,7 +102,7 @@ function exchangeOnce<T>(
       ? requestHttps(url, { ...withTrust(options.tls), ...settings }, onResponse)
       : requestHttp(url, settings, onResponse)
     const expire = (): void => {
-      timeout = new DOMException('The operation was aborted due to timeout', 'TimeoutError')
+      timeout = new DOMException(TIMED_OUT, 'TimeoutError')
       // A request that waits for a free connection reports its end only when it gets one.
       fail(timeout)
       request.destroy(timeout)
