@@ -18,7 +18,8 @@ const HELP = `Usage: node bench/dist/libraries/main.js [--jobs 15000] [--repeats
 Runs no-op jobs of 200 bytes of JSON in one worker, against one nsqd, one nats-server with a file stream, and one
 redis-server that syncs its log each second. Every worker decodes each job, and holds 10 or 100. NATS's call the
 handler inline, and do not wait for their acknowledgements. Celery has two child processes and acks_late. Dramatiq
-has that many threads, and prefetches twice as many jobs. Those two run a fifth as many jobs.
+has that many threads, and prefetches twice as many jobs. Django's worker has two child processes, as Celery's has,
+and holds one job for each. Those three run a fifth as many jobs.
 The first fifth of each run is not timed. Needs Go, Python and redis-server.
 The table goes to stdout, in Markdown.
 `
@@ -36,11 +37,14 @@ const DATA = { text: 'x'.repeat(189) }
 const FILL_BATCH = 500
 /** As in the interop tests, whose compiled packages it then shares. */
 const GO_BUILD = ['build', '-trimpath', '-buildvcs=false', '-gcflags=all=-dwarf=false']
-/** How many jobs a worker holds. With 0, the program adds jobs one at a time instead. */
-const COLUMNS = [10, 100, 0]
+/** How many jobs a worker holds. With 0, the program adds jobs one at a time instead, and with -16 from 16 callers. */
+const COLUMNS = [10, 100, 0, -16, -64]
+/** The other programs have one caller. */
+const MANY_CALLERS: ReadonlySet<string> = new Set(['python tsq-async', 'go tsq', 'go asynq'])
 const ROWS = [
   { title: 'Python: tsq, coroutine', language: 'python', mode: 'tsq-async' },
   { title: 'Python: tsq, function', language: 'python', mode: 'tsq' },
+  { title: 'Python: tsq, Django task', language: 'django', mode: 'tsq' },
   { title: 'Python: nats-py, `fetch`', language: 'python', mode: 'nats-fetch' },
   { title: 'Python: Celery', language: 'pythonOnRedis', mode: 'celery' },
   { title: 'Python: Dramatiq', language: 'pythonOnRedis', mode: 'dramatiq' },
@@ -94,9 +98,15 @@ async function onNats(port: number, name: string, backlog: number, measure: Meas
 }
 
 function format(rates: readonly number[]): string {
+  if (rates.length === 0) return ''
   const middle = median(rates)!
   const spread = (Math.max(...rates) - Math.min(...rates)) / 2 / middle
   return `${Number(middle.toPrecision(3)).toLocaleString('en-US')} ±${Math.round(100 * spread)}%`
+}
+
+function titleOf(held: number): string {
+  if (held > 0) return `Run, ${held} at a time`
+  return held === 0 ? 'Add singly' : `Add, ${-held} callers`
 }
 
 async function compare(): Promise<void> {
@@ -111,6 +121,7 @@ async function compare(): Promise<void> {
     go: [folder.at('program')],
     python: [built('python-dev'), 'program.py'],
     pythonOnRedis: [built('python-bench'), 'redis_queues.py'],
+    django: [built('python-bench'), 'django_program.py'],
   }
   const port = await findFreePort()
   const natsFlags = ['-js', '-sd', folder.path, '-a', '127.0.0.1', '-p', String(port)]
@@ -130,10 +141,13 @@ async function compare(): Promise<void> {
   for (let repeat = 1; repeat <= parseNumber(given.repeats); repeat++) {
     for (const { row, rates } of rows) {
       for (const [column, held] of COLUMNS.entries()) {
+        const isDjango = row.language === 'django'
+        if (held < 0 && !MANY_CALLERS.has(`${row.language} ${row.mode}`)) continue
+        if (isDjango && held === 100) continue
         const name = `${row.language}-${row.mode}-${held}-${repeat}`
-        const workDivisor = row.language === 'pythonOnRedis' ? 5 : 1
+        const workDivisor = row.language === 'pythonOnRedis' || isDjango ? 5 : 1
         const count = Math.ceil(parseNumber(given.jobs) / (held === 0 ? 10 : workDivisor))
-        const backlog = held === 0 ? 0 : count
+        const backlog = held <= 0 || isDjango ? 0 : count
         const measure: Measure = async (url) => {
           const [program, ...args] = [
             ...programs[row.language],
@@ -155,10 +169,7 @@ async function compare(): Promise<void> {
     }
   }
   const table = [
-    [
-      'Jobs per second',
-      ...COLUMNS.map((held) => (held === 0 ? 'Add singly' : `Run, ${held} at a time`)),
-    ],
+    ['Jobs per second', ...COLUMNS.map(titleOf)],
     ['---', ...COLUMNS.map(() => '---:')],
     ...rows.map(({ row, rates }) => [row.title as string].concat(rates.map(format))),
   ]

@@ -1,4 +1,5 @@
 // One run of main.ts: program <mode> <url> <queue> <jobs> <held>. Prints jobs per second.
+// A negative <held> is the number of callers that add jobs.
 package main
 
 import (
@@ -9,6 +10,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -51,10 +53,22 @@ func withTsq() {
 	if held > 0 {
 		check(queue.Work(ctx, handle, &tsq.WorkOptions{Concurrency: held}))
 	}
-	for ctx.Err() == nil {
-		must(queue.Add(ctx, data, nil))
-		count()
+	addFromCallers(func() { must(queue.Add(context.Background(), data, nil)) })
+}
+
+func addFromCallers(add func()) {
+	var callers sync.WaitGroup
+	for range max(-held, 1) {
+		callers.Add(1)
+		go func() {
+			defer callers.Done()
+			for ctx.Err() == nil {
+				add()
+				count()
+			}
+		}()
 	}
+	callers.Wait()
 }
 
 func withNats() {
@@ -87,14 +101,15 @@ func withNats() {
 func withAsynq() {
 	redis := must(asynq.ParseRedisURI(url))
 	client := asynq.NewClient(redis)
-	for range jobs {
+	add := func() {
 		must(client.Enqueue(asynq.NewTask("count", must(json.Marshal(data))), asynq.Queue(name)))
-		if held == 0 {
-			count()
-		}
 	}
-	if held == 0 {
+	if held <= 0 {
+		addFromCallers(add)
 		return
+	}
+	for range jobs {
+		add()
 	}
 	server := asynq.NewServer(redis, asynq.Config{Concurrency: held, Queues: map[string]int{name: 1}})
 	check(server.Start(asynq.HandlerFunc(func(_ context.Context, task *asynq.Task) error {

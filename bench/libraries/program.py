@@ -1,4 +1,7 @@
-"""One run of main.ts: program.py <mode> <url> <queue> <jobs> <held>. Prints jobs per second."""
+"""One run of main.ts: program.py <mode> <url> <queue> <jobs> <held>. Prints jobs per second.
+
+A negative <held> is the number of callers that add jobs.
+"""
 
 import asyncio
 import itertools
@@ -46,8 +49,12 @@ async def with_tsq_async() -> None:
     queue = tsq.AsyncQueue(name, url)
     if held > 0:
         await queue.work(handle, concurrency=held, stop=done)
-    while not done.is_set():
-        count(await queue.add(DATA))
+
+    async def add() -> None:
+        while not done.is_set():
+            count(await queue.add(DATA))
+
+    await asyncio.gather(*(add() for _ in range(max(-held, 1))))
 
 
 async def with_nats() -> None:

@@ -3,6 +3,7 @@ package tsq
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
@@ -188,11 +189,18 @@ func (q *Queue[T]) addOne(ctx context.Context, job *outgoing) error {
 	query.Set("existing", q.channel)
 	query.Set("answer", "id")
 	return q.client.call(ctx, nil, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) error {
-		reply, err := n.send(ctx, "POST", "/pub", query, job.body)
-		if err == nil {
-			job.confirm(string(reply) == "OK")
+		alone := func() error {
+			reply, err := n.postAdds(ctx, "/pub", query, job.body)
+			if err == nil {
+				job.confirm(string(reply) == "OK")
+			}
+			return err
 		}
-		return err
+		// A custom transport may read each caller's context, as for tracing.
+		if job.hasShared || n.custom != nil || job.size() > maxSharedJobBytes || !n.takesBatches() {
+			return alone()
+		}
+		return q.states[n].adds.add(ctx, n, job, alone)
 	}))
 }
 
@@ -206,6 +214,18 @@ type jsonMessage struct {
 }
 
 func (q *Queue[T]) addBatch(ctx context.Context, jobs []*outgoing) error {
+	return q.client.call(ctx, nil, q.whileAdding(jobs, func(ctx context.Context, n *node) error {
+		isDuplicate, err := q.sendBatch(ctx, n, jobs)
+		for i := range isDuplicate {
+			jobs[i].confirm(isDuplicate[i])
+		}
+		return err
+	}))
+}
+
+// sendBatch sends one request, and changes no job.
+func (q *Queue[T]) sendBatch(ctx context.Context, n *node, jobs []*outgoing) (isDuplicate []bool, err error) {
+	const path = "/pub/batch"
 	messages := make([]jsonMessage, len(jobs))
 	for i, job := range jobs {
 		messages[i] = jsonMessage{Body: string(job.body), Headers: job.headers, ID: job.id, Key: job.key}
@@ -213,29 +233,31 @@ func (q *Queue[T]) addBatch(ctx context.Context, jobs []*outgoing) error {
 			messages[i].Defer = formatDuration(delay)
 		}
 	}
+	body, _ := json.Marshal(map[string]any{"messages": messages}) // strings cannot fail
 	query := url.Values{"topic": {q.topic}, "declared": {"true"}, "existing": {q.channel}}
+	body, err = n.postAdds(ctx, path, query, body)
+	if hasCode(err, "NOT_FOUND", "HTTP_404") {
+		n.lacksBatches.Store(n.info.Load())
+		asError(err).temporary = false // if nsqd is away, the single adds wait for it
+	}
 	var reply struct {
 		Results []struct {
 			Duplicate bool `json:"duplicate"`
 		} `json:"results"`
 	}
-	err := q.client.call(ctx, nil, q.whileAdding(jobs, func(ctx context.Context, n *node) error {
-		err := n.sendJSON(ctx, "POST", "/pub/batch", query, map[string]any{"messages": messages}, &reply)
-		if hasCode(err, "HTTP_404") {
-			asError(err).temporary = false // if nsqd is away, the single adds wait for it
-		}
-		return err
-	}))
+	if err == nil {
+		err = n.decode(path, body, &reply)
+	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if len(reply.Results) != len(jobs) {
-		return &Error{Code: CodeBadResponse, Detail: "/pub/batch has no result for some jobs", temporary: true}
+		return nil, &Error{Code: CodeBadResponse, Detail: path + " has no result for some jobs", temporary: true}
 	}
-	for i, job := range jobs {
-		job.confirm(reply.Results[i].Duplicate)
+	for _, result := range reply.Results {
+		isDuplicate = append(isDuplicate, result.Duplicate)
 	}
-	return nil
+	return isDuplicate, nil
 }
 
 func (q *Queue[T]) replace(ctx context.Context, job *outgoing) error {

@@ -21,6 +21,9 @@ type nodeInfo struct {
 
 func (n *node) isReplicated() bool { return n.info.Load().Peers != nil }
 
+// takesBatches is false for nsqd 0.6.0 or a proxy without the route, until /info has been read again.
+func (n *node) takesBatches() bool { return n.lacksBatches.Load() != n.info.Load() }
+
 // learn reads /info, and checks that this is an nsqd that ignores none of the library's parameters.
 func (n *node) learn(ctx context.Context) error {
 	var body json.RawMessage
@@ -45,7 +48,6 @@ func (n *node) learn(ctx context.Context) error {
 			n.down.Store(false)
 		}
 		n.isStale.Store(false)
-		n.streak.Store(0)
 		return nil
 	case info.TCPPort != 0 || info.Features != nil:
 		return n.wrongAddress("is the nsqd of NSQ, or of tsq up to 0.5.0, but the library needs tsq 0.6.0 or later")

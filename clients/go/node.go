@@ -26,17 +26,18 @@ type (
 
 // A node is one address: an nsqd, or a load balancer in front of several.
 type node struct {
-	url     string
-	header  http.Header
-	log     *slog.Logger
-	pool    atomic.Pointer[http.Transport]
-	custom  http.RoundTripper        // used instead of pool, if set
-	info    atomic.Pointer[nodeInfo] // set before the first attempt
-	isStale atomic.Bool              // from a failure, which may be a restart, until info is read again; see refresh
-	failing atomic.Bool
-	probing atomic.Bool
-	streak  atomic.Int64 // see returnToFastPath
-	down    atomic.Bool  // from a sign that nsqd is not running, until it responds
+	url          string
+	header       http.Header
+	log          *slog.Logger
+	pool         atomic.Pointer[http.Transport]
+	direct       atomic.Pointer[directPool] // used for adds, unless the address has TLS
+	custom       http.RoundTripper          // used instead of pool, if set
+	info         atomic.Pointer[nodeInfo]   // set before the first attempt
+	isStale      atomic.Bool                // from a failure, which may be a restart, until info is read again; see refresh
+	lacksBatches atomic.Pointer[nodeInfo]   // the info at the time when /pub/batch was not found
+	failing      atomic.Bool
+	probing      atomic.Bool
+	down         atomic.Bool // from a sign that nsqd is not running, until it responds
 }
 
 func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duration, log *slog.Logger) *node {
@@ -45,6 +46,7 @@ func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duratio
 		n.header.Set("Authorization", "Bearer "+secret)
 	}
 	n.pool.Store(newTransport(tlsConfig, 2*timeout))
+	n.direct.Store(newDirectPool(address, n.header, 2*timeout))
 	return n
 }
 
@@ -70,6 +72,10 @@ func (n *node) sendJSON(ctx context.Context, method, path string, query url.Valu
 	if body, err = n.send(ctx, method, path, query, body); err != nil {
 		return err
 	}
+	return n.decode(path, body, reply)
+}
+
+func (n *node) decode(path string, body []byte, reply any) error {
 	if err := json.Unmarshal(body, reply); err != nil && !json.Valid(body) {
 		return n.foreign(path, body)
 	} else if err != nil {
@@ -98,8 +104,29 @@ func (n *node) send(ctx context.Context, method, path string, query url.Values, 
 	if err != nil {
 		return nil, n.networkError(ctx, path, err)
 	}
+	return n.checkReply(path, status, reply, len(body))
+}
+
+// postAdds is like send, for a request that nsqd recognizes if it is repeated.
+func (n *node) postAdds(ctx context.Context, path string, query url.Values, body []byte) ([]byte, error) {
+	direct := n.direct.Load()
+	// A long body needs a timeout that counts from its last progress.
+	if direct == nil || n.custom != nil || len(body) > sendBuffer {
+		return n.send(ctx, "POST", path, query, body)
+	}
+	status, reply, err := direct.post(ctx, path+"?"+query.Encode(), body, ctx.Value(timeoutKey{}).(time.Duration))
+	if n.direct.Load() != direct {
+		direct.closeIdle() // it was replaced during the request
+	}
+	if err != nil {
+		return nil, n.networkError(ctx, path, err)
+	}
+	return n.checkReply(path, status, reply, len(body))
+}
+
+func (n *node) checkReply(path string, status int, reply []byte, sentBytes int) ([]byte, error) {
 	if status != http.StatusOK {
-		err := n.statusError(path, status, reply, len(body))
+		err := n.statusError(path, status, reply, sentBytes)
 		// Some proxies drop the route of a container that has stopped, and so respond with 404.
 		n.down.Store(hasCode(err, "EXITING", "HTTP_404", "HTTP_502", "HTTP_503"))
 		return nil, err
@@ -111,23 +138,8 @@ func (n *node) send(ctx context.Context, method, path string, query url.Values, 
 		return reply, nil // only its fields show whether it is nsqd's
 	}
 	n.down.Store(false)
-	n.returnToFastPath(path)
 	n.failing.Store(false)
 	return reply, nil
-}
-
-// returnToFastPath replaces the connections once a client has settled into publishing and consuming.
-// nsqd serves those routes faster, but only on a connection that has sent no other request.
-func (n *node) returnToFastPath(path string) {
-	const settledAfter = 100
-	switch path {
-	case "/pub", "/receive", "/finish", "/extend", "/requeue", "/postpone", "/reject":
-		if n.streak.Add(1) == settledAfter && n.custom == nil {
-			n.disconnect()
-		}
-	case "/channel/declare", "/topic/settings": // these are rare, unlike a lookup
-		n.streak.Store(0)
-	}
 }
 
 func (n *node) networkError(ctx context.Context, path string, cause error) error {
@@ -220,4 +232,7 @@ func (n *node) disconnect() {
 		custom.CloseIdleConnections()
 	}
 	n.pool.Swap(n.pool.Load().Clone()).CloseIdleConnections()
+	if direct := n.direct.Load(); direct != nil {
+		n.direct.Swap(direct.renewed()).closeIdle()
+	}
 }

@@ -36,6 +36,7 @@ type outgoing struct {
 	at         time.Time
 	replace    Replace
 	maxRunTime time.Duration
+	hasShared  bool      // whether an attempt has shared its request; see sharedAdds
 	status     AddStatus // set once it is stored
 }
 

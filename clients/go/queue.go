@@ -61,6 +61,7 @@ type queueState struct {
 	enabled     sync.Map // by the names of the settings that jobs have needed
 	ceiling     atomic.Pointer[runTimeCeiling]
 	ignoresKeys atomic.Bool
+	adds        sharedAdds
 	unchecked   atomic.Pointer[Settings] // the settings in effect, until a job has been checked against them
 }
 
@@ -80,6 +81,9 @@ func NewQueue[T any](client *Client, name string, options *QueueOptions) *Queue[
 	}
 	for _, n := range client.nodes {
 		q.states[n] = &queueState{}
+		q.states[n].adds.send = func(ctx context.Context, jobs []*outgoing) ([]bool, error) {
+			return q.sendBatch(ctx, n, jobs)
+		}
 	}
 	if q.wanted.Settings, q.invalid = client.queueSettings(given); q.invalid == nil {
 		q.wanted.Schedules, q.needed, q.invalid = client.encodeSchedules(name, given.Schedules)

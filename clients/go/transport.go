@@ -19,6 +19,8 @@ const (
 	connectTimeout = 30 * time.Second
 	// fallbackDelay is how long an IP address has before the host's next one is tried beside it.
 	fallbackDelay = 300 * time.Millisecond
+	// idleTimeout is how long a connection is reused after its last request. A firewall may forget it later.
+	idleTimeout = 15 * time.Second
 	// sendBuffer is small because the progress of bytes that the kernel has taken cannot be seen.
 	sendBuffer = 64 << 10
 	// wsaeconnrefused is ECONNREFUSED on Windows.
@@ -37,7 +39,7 @@ func newTransport(tlsConfig *tls.Config, stepTimeout time.Duration) *http.Transp
 		TLSHandshakeTimeout: stepTimeout,
 		TLSClientConfig:     tlsConfig,
 		MaxIdleConnsPerHost: maxConcurrency,
-		IdleConnTimeout:     15 * time.Second,
+		IdleConnTimeout:     idleTimeout,
 		DisableCompression:  true,
 	}
 }

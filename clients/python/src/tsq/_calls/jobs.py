@@ -3,16 +3,18 @@
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 
 from .._errors import RefusedError, TsqError, UnavailableError
 from .._http.node import Node
 from .._http.transport import Attempt
-from .._http.waiting import Waiter
+from .._http.waiting import AsyncWaiter, Waiter
 from .._models import Added, FoundJob, Json, encode_json, merge_ended, read_found
 from .effects import warn_of_ignored, warn_of_missing_key
 from .outbox import Outbox
 from .outgoing import Outgoing, settings_for
 from .queue_channel import QueueChannel
+from .shared_adds import MAX_JOB_BYTES, SharedAdds
 
 _MAX_BODY_BYTES = 2**30
 _BATCH_JOBS = 1_000
@@ -30,6 +32,7 @@ class Jobs:
         self._outbox = outbox
         self._target = {"topic": channel.topic, "declared": "true", "existing": channel.name}
         self._has_checked_key = False
+        self._shared_adds = SharedAdds(partial(_send_batch, self._target))
 
     async def declare(self, waiter: Waiter) -> None:
         await self._channel.declare_now(waiter)
@@ -80,13 +83,25 @@ class Jobs:
         if job.replace:
             return await self._replace(waiter, job)
         query = {**self._target, **job.query(job.job_headers()), "answer": "id"}
-        reply = await self._channel.call(
+        may_share = isinstance(waiter, AsyncWaiter) and len(job.body) <= MAX_JOB_BYTES
+
+        async def send_alone(node: Node, waiter: Waiter) -> bool:
+            return await node.send("POST", "/pub", waiter, query, job.body) == b"OK"
+
+        async def send_shared(node: Node, waiter: Waiter) -> bool:
+            nonlocal may_share
+            if not may_share:
+                return await send_alone(node, waiter)
+            may_share = False
+            return await self._shared_adds.add(node, waiter, job, partial(send_alone, node, waiter))
+
+        is_duplicate = await self._channel.call(
             waiter,
-            lambda node, waiter: node.send("POST", "/pub", waiter, query, job.body),
+            send_shared if may_share else send_alone,
             needs=settings_for(job.headers) if job.headers else frozenset(),
             run_time=job.max_run_time or 0,
         )
-        return job.result("duplicate" if reply == b"OK" else "added")
+        return job.result("duplicate" if is_duplicate else "added")
 
     async def _add_batch(
         self, waiter: Waiter, jobs: list[Outgoing], entries: list[bytes]
@@ -243,6 +258,12 @@ class Jobs:
             if error.code == "MESSAGE_NOT_FOUND":
                 return None
             raise
+
+
+async def _send_batch(target: Json, node: Node, waiter: Waiter, jobs: list[Outgoing]) -> list[bool]:
+    body = b'{"messages":[%b]}' % b",".join(job.batch_entry() for job in jobs)
+    reply = await node.send_json("POST", "/pub/batch", waiter, target, body)
+    return [result["duplicate"] for _, result in zip(jobs, reply["results"], strict=True)]
 
 
 def _batches(jobs: list[Outgoing]) -> Iterator[tuple[list[Outgoing], list[bytes]]]:

@@ -20,16 +20,11 @@ T = TypeVar("T")
 _PIECE_BYTES = 65_536
 _MAX_IDLE = 15.0
 """An older connection is not reused, since a firewall may have forgotten it."""
-_FAST_REQUESTS = (b"POST /pub?", b"POST /receive ", b"POST /finish ", b"POST /extend ")
-_MAX_SLOWED_REQUESTS = 100
-"""nsqd serves those requests faster on a connection that has never had another, such as a
-declaration. After this many of them in a row, a new connection is worth its cost."""
 
 
 class Connection:
     def __init__(self, sock: socket.socket) -> None:
         self._own(sock)
-        self._slowed_requests: int | None = None
         self.opened_at = self.used_at = time.monotonic()
 
     def _own(self, sock: socket.socket) -> None:
@@ -59,10 +54,6 @@ class Connection:
         await self._complete(sock.do_handshake, False, waiter, 2 * waiter.timeout)
 
     async def exchange(self, request: bytes, waiter: Waiter) -> HttpResponse:
-        if not request.startswith(_FAST_REQUESTS):
-            self._slowed_requests = 0
-        elif self._slowed_requests is not None:
-            self._slowed_requests += 1
         sock = self._socket
         receive = partial(sock.recv, _PIECE_BYTES)
         reader = ResponseReader(partial(self._complete, receive, False, waiter, waiter.timeout))
@@ -95,8 +86,6 @@ class Connection:
 
     def is_reusable(self) -> bool:
         """An idle connection is readable only if the server has closed it."""
-        if self._slowed_requests == _MAX_SLOWED_REQUESTS:
-            return False
         return time.monotonic() - self.used_at < _MAX_IDLE and not is_ready(self._socket, False, 0)
 
     def close(self) -> None:

@@ -1,0 +1,154 @@
+package tsq
+
+// An add spends most of its time in net/http, which hands each request to two other goroutines.
+// So adds to an http:// address are written to a socket by the goroutine that makes them.
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"time"
+)
+
+// maxDirectIdle is small, because concurrent adds share their requests.
+const maxDirectIdle = 4
+
+// errWasClosed means that the server had closed an idle connection, or has closed it without a response.
+var errWasClosed = errors.New("the connection was closed")
+
+type directConn struct {
+	net.Conn
+	reader  *bufio.Reader
+	request []byte
+	usedAt  time.Time
+}
+
+// A directPool has the connections for requests that are safe to repeat.
+type directPool struct {
+	address, basePath string
+	headers           string
+	dialTimeout       time.Duration
+	idle              chan *directConn
+}
+
+// newDirectPool returns nil for an address with TLS.
+func newDirectPool(address string, header http.Header, dialTimeout time.Duration) *directPool {
+	parsed, err := url.Parse(address)
+	if err != nil || parsed.Scheme != "http" {
+		return nil
+	}
+	headers := "Host: " + parsed.Host + "\r\n"
+	for name := range header {
+		headers += name + ": " + header.Get(name) + "\r\n"
+	}
+	return &directPool{
+		address:     net.JoinHostPort(parsed.Hostname(), cmp.Or(parsed.Port(), "80")),
+		basePath:    parsed.EscapedPath(),
+		headers:     headers,
+		dialTimeout: dialTimeout,
+		idle:        make(chan *directConn, maxDirectIdle),
+	}
+}
+
+// renewed returns an empty pool for the same address.
+func (p *directPool) renewed() *directPool {
+	next := *p
+	next.idle = make(chan *directConn, maxDirectIdle)
+	return &next
+}
+
+// take returns an idle connection, or nil.
+func (p *directPool) take() *directConn {
+	for {
+		select {
+		case conn := <-p.idle:
+			if time.Since(conn.usedAt) < idleTimeout {
+				return conn
+			}
+			conn.Close()
+		default:
+			return nil
+		}
+	}
+}
+
+func (p *directPool) closeIdle() {
+	for conn := p.take(); conn != nil; conn = p.take() {
+		conn.Close()
+	}
+}
+
+// post fails with errSilent if the whole response has not come within the timeout.
+func (p *directPool) post(ctx context.Context, target string, body []byte, timeout time.Duration) (int, []byte, error) {
+	if conn := p.take(); conn != nil {
+		// Nothing watches an idle connection, so only a request shows that it was closed.
+		if status, reply, err := p.exchange(ctx, conn, target, body, timeout); err != errWasClosed {
+			return status, reply, err
+		}
+	}
+	socket, err := dial(ctx, p.address, p.dialTimeout)
+	if err != nil {
+		return 0, nil, err
+	}
+	return p.exchange(ctx, &directConn{Conn: socket, reader: bufio.NewReader(socket)}, target, body, timeout)
+}
+
+func (p *directPool) exchange(ctx context.Context, conn *directConn, target string, body []byte, timeout time.Duration) (int, []byte, error) {
+	request := append(conn.request[:0], "POST "...)
+	request = append(append(request, p.basePath...), target...)
+	request = append(append(request, " HTTP/1.1\r\n"...), p.headers...)
+	request = strconv.AppendInt(append(request, "Content-Length: "...), int64(len(body)), 10)
+	conn.request = append(append(request, "\r\n\r\n"...), body...)
+
+	_ = conn.SetDeadline(time.Now().Add(timeout)) // on a closed connection, the write fails too
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	response, reply, err := conn.roundTrip()
+	if stop() && err == nil && !response.Close && response.StatusCode == http.StatusOK && conn.reader.Buffered() == 0 {
+		p.keep(conn)
+	} else {
+		conn.Close()
+	}
+	switch {
+	case err == nil:
+		return response.StatusCode, reply, nil
+	case ctx.Err() != nil:
+		return 0, nil, ctx.Err()
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return 0, nil, errSilent
+	}
+	return 0, nil, err
+}
+
+func (p *directPool) keep(conn *directConn) {
+	conn.usedAt = time.Now()
+	select {
+	case p.idle <- conn:
+	default:
+		conn.Close()
+	}
+}
+
+func (c *directConn) roundTrip() (*http.Response, []byte, error) {
+	_, err := c.Write(c.request)
+	if err == nil {
+		_, err = c.reader.Peek(1)
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return nil, nil, err
+	} else if err != nil {
+		return nil, nil, errWasClosed
+	}
+	response, err := http.ReadResponse(c.reader, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	reply, err := io.ReadAll(response.Body)
+	return response, reply, err
+}
