@@ -15,6 +15,7 @@ const ADOPTED = 'the adopted log is served'
 
 for (const [route, state, silenceMs, isConfirmed] of [
   ['POST /message/cancel', 'the shard is served', 3_000, true],
+  ['POST /message/cancel', 'the shard is served', 20_000, false],
   ['POST /message/cancel', CLOSING, 20_000, false],
   ['POST /message/cancel', ADOPTED, 20_000, true],
   ['POST /message/promote', CLOSING, 3_000, true],

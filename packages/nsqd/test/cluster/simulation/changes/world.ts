@@ -19,6 +19,7 @@ interface Body {
   readonly channels: readonly { channel: string; state: string }[]
   readonly settings: { ttl: string }
   readonly paused: boolean
+  readonly deferred: number
 }
 
 export interface Reply {
@@ -119,9 +120,9 @@ export class World {
         assert.ok(timeline.now < endMs, `${target}: ${status} ${JSON.stringify(body)}`)
       }
     }
-    const state: Record<string, unknown> = {
-      paused: (await read(`/channel/counts?${QUEUE}`))?.paused,
-    }
+    const counts = await read(`/channel/counts?${QUEUE}`)
+    // A search finds only one of two jobs with the same id, so the count shows a replaced job that has returned.
+    const state: Record<string, unknown> = { paused: counts?.paused, deferredCount: counts?.deferred }
     const others = ['topic=q', QUEUE, 'topic=other', 'topic=q&channel=other']
     for (const id of JOBS) state[id] = stateOf(await read(`/message?topic=q&publish_id=${id}`))
     for (const names of others) {
