@@ -108,17 +108,19 @@ export class UnsavedResponses implements Dispatchable {
     return this.#saving.findLast(({ sequences }) => sequences.has(sequence))?.number ?? 0
   }
 
-  /**
-   * A checkpoint lists a message as pending until its dead letter is stored. From then on, recovery
-   * settles the message if the checkpoint still lists it (`dead/recovery.ts`).
-   */
+  /** A checkpoint lists a message as pending until its dead letter is stored. */
   #awaitsDeadLetter(sequence: number): boolean {
     return this.#deadLetters.has(sequence) && this.#log.window.stateOf(sequence) === DEAD_LETTERING
   }
 
-  /** Called when a message is settled because its dead letter is stored. */
+  /**
+   * Called when a message is settled because its dead letter is stored. That takes another save. A
+   * restart would settle the message again (`dead/recovery.ts`), but a node that adopts the log does not.
+   */
   deadLetterStored(sequence: number): void {
-    if (this.#deadLetters.delete(sequence) && this.#waiters.size > 0) this.#requestTurn()
+    if (!this.#deadLetters.delete(sequence)) return
+    this.#open.addRange(sequence, sequence + 1)
+    if (this.#waiters.size > 0) this.#requestTurn()
   }
 
   /**
@@ -141,8 +143,11 @@ export class UnsavedResponses implements Dispatchable {
     this.#requestTurn()
   }
 
-  #isMet({ save, deadLetters }: Need): boolean {
-    return save <= this.#savedCount && !deadLetters.some((one) => this.#awaitsDeadLetter(one))
+  /** Also raises `need` to the save that has the settlement of its dead letters. */
+  #isMet(need: Need): boolean {
+    const { deadLetters } = need
+    for (const one of deadLetters) need.save = Math.max(need.save, this.#saveWith(one))
+    return need.save <= this.#savedCount && !deadLetters.some((one) => this.#awaitsDeadLetter(one))
   }
 
   #requestTurn(): void {
@@ -195,9 +200,10 @@ export class UnsavedResponses implements Dispatchable {
     this.#saving = this.#saving.filter((other) => other !== save)
     if (isSaved) this.#savedCount = Math.max(this.#savedCount, save.number)
     else for (const [from, to] of save.sequences.ranges()) this.#open.addRange(from, to)
-    this.#release()
+    // The failure comes first, since `#release` would move these waiters on to the next save, without end.
     if (!isSaved)
       for (const { need, end } of this.#waiters) if (need.save <= save.number) end(false)
+    this.#release()
     if (this.#waiters.size > 0) this.#requestTurn()
   }
 
