@@ -92,6 +92,8 @@ export async function runChange(
     request.namesJob &&
     (status === 404 || (status === 200 && body.missing === undefined))
 
+  // A node that is asked alone answers only for the logs that it has.
+  const isForCluster = request.isForCluster || situation.lacksLog === true
   const node = await situation.enter(world, silence)
   const replies: Reply[] = []
   let isConfirmed = false
@@ -100,7 +102,7 @@ export async function runChange(
     if (replies.push(reply) === 2 || isConfirmed) node.kill()
   }
   for (let i = 0; i < 2 && !node.isStopping; i++)
-    await world.send(node, request.lineIn(world), request.body, onReply)
+    await world.send(node, request.lineIn(world, isForCluster), request.body, onReply)
   node.kill()
   await timeline.pass(FAILOVER_MS)
 

@@ -122,7 +122,10 @@ export class World {
     }
     const counts = await read(`/channel/counts?${QUEUE}`)
     // A search finds only one of two jobs with the same id, so the count shows a replaced job that has returned.
-    const state: Record<string, unknown> = { paused: counts?.paused, deferredCount: counts?.deferred }
+    const state: Record<string, unknown> = {
+      paused: counts?.paused,
+      deferredCount: counts?.deferred,
+    }
     const others = ['topic=q', QUEUE, 'topic=other', 'topic=q&channel=other']
     for (const id of JOBS) state[id] = stateOf(await read(`/message?topic=q&publish_id=${id}`))
     for (const names of others) {
