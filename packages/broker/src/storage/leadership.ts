@@ -4,8 +4,6 @@ export interface Leadership {
   readonly mayDeliver: boolean
   /** Whether dead letters can be stored although the disk refuses publishes. */
   readonly takesDeadLetters: boolean
-  /** Resolves once everything done so far is in the stream. Rejects if the term ends first. */
-  written(): Promise<void>
   /**
    * Called when a message could not be stored. The term must end, because this node forgets the
    * message's id although the message may still reach the stream.

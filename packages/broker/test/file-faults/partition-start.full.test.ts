@@ -32,7 +32,6 @@ async function open(fault?: Fault): Promise<Pick<FailingFiles, 'calls'> & { isOp
       mayDeliver: true,
       takesDeadLetters: true,
       onStorageFailure: () => undefined,
-      written: async () => undefined,
       onDamage: (file) => void damaged.push(file),
     },
     isPartitioned: () => true,

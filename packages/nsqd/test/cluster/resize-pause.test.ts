@@ -80,8 +80,9 @@ test('a change to a shard counts as replicated once its handover is, but not if 
   const [released, lost] = [0, 1].map((shard) =>
     leaderOf(cluster, shard)!.coordinator.shards.led.get(shard)!,
   )
+  const [kept, doubtful] = [released, lost].map((led) => led!.find(NAME)!.durability)
   await cluster.timeline.wait(released!.release())
-  await released!.written()
+  await kept!.confirm()
   lost!.end('a test')
-  await assert.rejects(lost!.written(), { name: 'StreamLost' })
+  await assert.rejects(doubtful!.confirm(), { name: 'NotDurable' })
 })

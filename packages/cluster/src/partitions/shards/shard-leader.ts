@@ -287,11 +287,6 @@ export class ShardLeader implements Leadership {
     return this.#updates.sync(topic, version)
   }
 
-  /** Resolves once everything done so far is in the stream. @throws {StreamLost} */
-  written(): Promise<void> {
-    return this.#term.writer.written()
-  }
-
   // ---- Publishing: see `ShardPublishes` ---------------------------------------------------------------------------
 
   append(batch: Buffer): Promise<Buffer> {
