@@ -141,7 +141,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/log/sync/replaced-files.js',
     text: 'this.#withSyncedName?.has(file) === true',
     replacement: 'true',
-    caughtBy: POWER_CUTS,
+    caughtBy: CONFIRMATIONS,
   },
   {
     name: 'leases, rule 8: a rejection is confirmed before its dead letter is stored',

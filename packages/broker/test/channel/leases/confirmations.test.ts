@@ -4,19 +4,24 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 
+import type { ChannelName } from '@tsq/protocol'
+
 import { ManualClock } from '../../../src/in-memory/manual-clock.ts'
 import type { Replicator } from '../../../src/log/replicator.ts'
+import { FILE_SYNCS_PER_SECOND } from '../../../src/log/sync/paced-syncs.ts'
 import type { LeaseOutcome } from '../../../src/window/outcomes.ts'
 import { inputOutput } from '../../support/faulty-files.ts'
 import {
   CHANNEL,
+  DATA_PATH,
   faultyBroker,
   freshFiles,
-  type ManualBroker,
+  ManualBroker,
   TOPIC,
 } from '../../support/manual-broker.ts'
 import { MemoryBroker, withSettings } from '../../support/memory-broker.ts'
 import { replicator } from '../../support/null-replicator.ts'
+import { RecordingFiles } from '../../support/recording-files.ts'
 import { holderOf, PERIOD_MS, Worker } from './worker.ts'
 
 const HOUR_MS = 3_600_000
@@ -140,6 +145,37 @@ for (const [ackAfter, call] of [
     assert.deepEqual(confirm(broker, worker), ['lost'])
   })
 }
+
+test('with --ack-after=fsync, a confirmation is synced even if the syncs in the background are spent', () => {
+  const files = new RecordingFiles(new ManualClock(), {
+    writesBeforeReplacing: false,
+    blockBytes: 4096,
+  })
+  files.makeFolder(DATA_PATH)
+  files.syncFolder('/')
+  const options = { ackAfter: 'fsync' } as const
+  const broker = new ManualBroker(files, options)
+  const [busy, quiet] = ['busy', 'quiet'].map((topic) => new Worker(broker.channel(topic, CHANNEL)))
+  const finishOne = (topic: string, worker: Worker): void => {
+    broker.publishAndRun(topic, 'job')
+    worker.fin(worker.takeLeased()[0]!)
+    assert.deepEqual(confirm(broker, worker), [])
+  }
+  for (let i = 0; i < FILE_SYNCS_PER_SECOND + 5; i++) finishOne('busy', busy!)
+  // Its first save replaces the checkpoint, so the folder needs a sync too.
+  finishOne('quiet', quiet!)
+  const next = new ManualBroker(
+    files.afterChosenCut(
+      () => 'lost',
+      () => false,
+    ),
+    options,
+  )
+  const pending = ['busy', 'quiet'].map(
+    (topic) => next.find(topic)!.own.channels.get(CHANNEL as ChannelName)!.pendingCount,
+  )
+  assert.deepEqual(pending, [0, 0])
+})
 
 test('a rejection is confirmed only once its dead letter is stored', () => {
   const { broker, faulty } = faultyBroker()
