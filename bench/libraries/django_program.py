@@ -1,6 +1,9 @@
 # Its dependencies are in requirements.txt, and not in the environment of the type checker.
 # mypy: disable-error-code="import-not-found"
-"""As program.py, for a Django task. It adds its own backlog, and has two child processes."""
+"""As program.py, for a Django task. It adds its own backlog, and has two child processes.
+
+A worker imports its tasks by their module, so main.ts imports this file, and calls `main`.
+"""
 
 import multiprocessing
 import os
@@ -46,10 +49,10 @@ def run(_: object) -> None:
     count()
 
 
-for _ in range(jobs):
-    run.enqueue(DATA)
-    if held == 0:
-        count()
-
-if held > 0:
-    call_command("tsq_worker", concurrency=2, verbosity=0)
+def main() -> None:
+    for _ in range(jobs):
+        run.enqueue(DATA)
+        if held == 0:
+            count()
+    if held > 0:
+        call_command("tsq_worker", concurrency=2, verbosity=0)

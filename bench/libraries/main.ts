@@ -121,7 +121,7 @@ async function compare(): Promise<void> {
     go: [folder.at('program')],
     python: [built('python-dev'), 'program.py'],
     pythonOnRedis: [built('python-bench'), 'redis_queues.py'],
-    django: [built('python-bench'), 'django_program.py'],
+    django: [built('python-bench'), '-c', 'import django_program; django_program.main()'],
   }
   const port = await findFreePort()
   const natsFlags = ['-js', '-sd', folder.path, '-a', '127.0.0.1', '-p', String(port)]
