@@ -26,6 +26,11 @@ async function withSite(t: TestContext, steps: (site: Site) => Promise<void>): P
   await steps(site)
 }
 
+/** Runs a verb of `tsq cluster`, and returns the command that it prints for each machine. */
+async function installSteps(site: Site, verb: string): Promise<string[]> {
+  return (await site.shell(`tsq cluster ${verb}`)).match(/scp .*install\.sh/g)!
+}
+
 test('three machines without Node install from the archive, and survive the loss of one', (t) =>
   withSite(t, async (site) => {
     for (const name of ['a', 'b', 'c'] as const) await site.on(name, REMOVE_NODE)
@@ -60,14 +65,18 @@ test('three machines without Node install from the archive, and survive the loss
 test('machines that were installed through npm change to the archive, and back', (t) =>
   withSite(t, async (site) => {
     await site.install()
-    await site.survives('upgraded', () => site.change(WITH_ARCHIVE))
+    await site.shell(
+      'tsq topic set kept partitions=3; tsq channel create kept billing; tsq pub kept before',
+    )
+    for (const step of await installSteps(site, WITH_ARCHIVE)) await site.shell(step)
+    assert.match(await site.shell('tsq tail --channel=billing -n 1 kept'), /^before$/m)
     // The operator's own nats-server stays.
     assert.match(
       await site.on('a', PROGRAMS),
       new RegExp(`^${ARCHIVED_NODE}\n/usr/local/bin/nats-server$`),
     )
     await site.on('a', 'test ! -e /usr/local/lib/node_modules/tsq')
-    await site.change('init')
+    await site.shell((await installSteps(site, 'init'))[0]!)
     assert.match(
       await site.on('a', `${PROGRAMS}; ls /usr/local/lib/tsq`),
       /^\/opt\/node\/\S+\n\S+nats-server$/,
@@ -80,7 +89,8 @@ test("a laptop's data moves to a server without Node", (t) =>
     const [, onLaptop = '', onServer = ''] = guide('sh', 'archive')
     const [prepare, start = ''] = guide('sh').slice(-2)
     const [enable, status = ''] = start.split('\n')
-    await site.on('computer', 'setsid -f tsq up &>up.log')
+    // The computer's first process reaps no orphans, so tsq down would wait for a zombie without this shell.
+    await site.on('computer', `setsid -f sh -c 'tsq up; exit' &>up.log`)
     await site.engine.shows(on('computer', 'cat up.log'), /tsq pub/)
     await site.on(
       'computer',
