@@ -9,10 +9,11 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
+import { createServer } from 'node:net'
 import { after, before, suite, test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 
-import { NsqdProcess, TempFolder, until } from '@tsq/testing'
+import { findFreePort, NsqdProcess, TempFolder, until } from '@tsq/testing'
 
 import { runTool, ToolProcess } from './tool-process.ts'
 
@@ -301,10 +302,16 @@ void suite('nsq_to_file', () => {
   })
 
   test('an unreachable nsqd is logged and retried, and an invalid topic is logged', async () => {
+    const port = await findFreePort()
     const args = ['--topic=away', '--topic=a b', `--output-dir=${folder.at('away')}`]
-    await using tool = new ToolProcess('nsq_to_file', [...args, '--nsqd-tcp-address=127.0.0.1:1'])
-    const refusals = (): number => tool.stderr.split('connect: connection refused').length - 1
-    await until('it was tried twice', () => refusals() >= 2, { timeoutMs: 20_000 })
+    await using tool = new ToolProcess('nsq_to_file', [...args, `--nsqd-tcp-address=127.0.0.1:${port}`])
+    await until('it was refused', () => tool.stderr.includes('connect: connection refused'))
+    let wasRetried = false
+    const server = createServer((socket) => {
+      wasRetried = true
+      socket.destroy()
+    }).listen(port, '127.0.0.1')
+    await until('it was tried again', () => wasRetried, { timeoutMs: 20_000 }).finally(() => server.close())
     assert.match(
       tool.stderr,
       /ERROR: couldn't create logger for new topic a b: invalid topic name$/m,
