@@ -18,7 +18,7 @@ export function findingsReference(): string {
       `See [troubleshooting](../guides/run/troubleshooting.md#${entry}).`,
     ]
     const steps = Object.values(advice).filter((text) => text !== '')
-    const list = steps.map((text) => `- ${text.replaceAll('<', '\\<')}`).join('\n')
+    const list = steps.map((text) => `- ${text}`).join('\n')
     return [`## ${code}`, facts.join(' '), list].filter(Boolean).join('\n\n')
   })
   return `${['# Findings', INTRODUCTION, ...sections].join('\n\n')}\n`

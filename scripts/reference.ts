@@ -24,7 +24,10 @@ const markdownPages = [
   { file: 'nsqd-http.md', text: httpReference() },
 ]
 const pages = [
-  ...markdownPages.map(({ file, text }) => ({ file, text: markGenerated(text) })),
+  ...markdownPages.map(({ file, text }) => ({
+    file,
+    text: markGenerated(quotePlaceholders(text)),
+  })),
   { file: 'metrics.md', text: withMetricTables(read(path.join(folder, 'metrics.md'))) },
   { file: 'nsqd-openapi.json', text: jsonText(openApiDocument()) },
   { file: '../../contrib/grafana/tsq-nsqd.json', text: jsonText(grafanaDashboard()) },
@@ -37,6 +40,14 @@ function jsonText(value: unknown): string {
 /** Puts the notice below the page's title. */
 function markGenerated(page: string): string {
   return page.replace('\n\n', `\n\n${NOTICE}\n\n`)
+}
+
+/** Help texts are written for a terminal. In Markdown, a bare `<TOPIC>` would be an HTML tag, which a Git host hides. */
+function quotePlaceholders(page: string): string {
+  return page.replaceAll(
+    /(^```.*?^```$|`[^`]+`)|(?:<[A-Za-z][\w-]*>\w*|\{\{\w+\}\})+/gms,
+    (text, code?: string) => code ?? `\`${text}\``,
+  )
 }
 
 /** The settings of topics and channels. */

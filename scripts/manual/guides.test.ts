@@ -19,6 +19,15 @@ test('guides import only what installing tsq provides', () => {
   }
 })
 
+test('placeholders such as <TOPIC> are in backticks, without which a Git host hides them', () => {
+  const code = /^[ >]*```.*?^[ >]*```$|(`+).+?\1|<!--.*?-->/gms
+  const tag = /(?<!\\)<(?!(?:a|br|img|picture|source)\b)[A-Za-z][\w-]*>/g
+  const found = ['README.md', 'CHANGELOG.md', ...pagesIn('docs')].flatMap((page) =>
+    (read(page).replaceAll(code, '').match(tag) ?? []).map((text) => `${page}: ${text}`),
+  )
+  assert.deepEqual(found, [])
+})
+
 test('printed commands have no test scaffolding', () => {
   const found = ['README.md', ...pagesIn('docs')].flatMap((page) =>
     [...codeBlocks(page, 'sh'), ...codeBlocks(page, 'bash')]

@@ -36,6 +36,13 @@ test('pages that code, messages, alerts and the web UIs name exist, with their a
   assert.deepEqual(links.filter(isBroken), [])
 })
 
+test('pages that earlier releases name still exist, with their anchors', () => {
+  const listed = read('scripts/manual/released-links.list').matchAll(/^([^#\s]+)(?:#(\S+))?$/gm)
+  const links = Array.from(listed, ([, file, anchor]) => ({ file: file!, anchor }))
+  assert.ok(links.length > 10, `only ${links.length} links found`)
+  assert.deepEqual(links.filter(isBroken), [])
+})
+
 function isBroken({ file, anchor }: Link): boolean {
   if (!existsSync(path.join(repository, file))) return true
   return anchor !== undefined && !anchorsIn(file).has(anchor)
