@@ -1,5 +1,5 @@
 // The first step of `npm run build`, so that `npm start` and `npm test` work in a fresh clone and after a pull. It is
-// JavaScript because nothing has been compiled yet.
+// JavaScript because nothing has been compiled yet. With a folder as its argument, it installs that folder's package instead.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
@@ -24,6 +24,8 @@ if (process.versions.node.localeCompare(oldest, 'en', { numeric: true }) < 0) {
   console.error(`tsq needs Node ${oldest} or later, but this is ${process.versions.node}.`)
   process.exit(1)
 }
+const [folder] = process.argv.slice(2)
+if (folder !== undefined) process.chdir(folder)
 if (!isUpToDate()) {
   console.error('Installing dependencies.')
   // The flags override NODE_ENV=production and the caller's --silent. Standard output belongs to the caller.
@@ -33,5 +35,5 @@ if (!isUpToDate()) {
   })
   if (status !== 0) process.exit(status ?? 1)
 }
-if (!existsSync('dist'))
+if (folder === undefined && !existsSync('dist'))
   console.error('Compiling tsq. The first time, this takes a minute or two without output.')

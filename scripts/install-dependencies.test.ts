@@ -57,6 +57,16 @@ test('they install again only when the lock file has changed', { skip: LINUX_ONL
   assert.match(stepsOf(clone, 'build'), INSTALLS)
 })
 
+test("only the site's commands install the site's package", { skip: LINUX_ONLY }, () => {
+  using clone = freshClone()
+  cpSync(path.join(repository, 'site/package-lock.json'), clone.at('site/package-lock.json'))
+  stepsOf(clone, 'start')
+  stepsOf(clone, 'test')
+  assert.ok(!existsSync(clone.at('site/steps')))
+  assert.equal(stepsOf(clone, 'site'), '')
+  assert.match(readFileSync(clone.at('site/steps'), 'utf8'), /^ci --include=dev /)
+})
+
 test('the first build says that it is compiling, and later ones are silent', () => {
   using clone = freshClone()
   cpSync(clone.at('package-lock.json'), clone.at('node_modules/.package-lock.json'))

@@ -10,21 +10,23 @@ interface Entry {
   readonly optionalDependencies?: Record<string, string>
 }
 
-const { packages } = JSON.parse(read('package-lock.json')) as { packages: Record<string, Entry> }
+for (const file of ['package-lock.json', 'site/package-lock.json']) {
+  const { packages } = JSON.parse(read(file)) as { packages: Record<string, Entry> }
 
-test('the lock file has the builds of all platforms', () => {
-  const missing = Object.entries(packages).flatMap(([folder, { optionalDependencies = {} }]) =>
-    Object.keys(optionalDependencies).filter(
-      (name) =>
-        !(`node_modules/${name}` in packages || `${folder}/node_modules/${name}` in packages),
-    ),
-  )
-  assert.deepEqual(missing, [])
-})
+  test(`${file} has the builds of all platforms`, () => {
+    const missing = Object.entries(packages).flatMap(([folder, { optionalDependencies = {} }]) =>
+      Object.keys(optionalDependencies).filter(
+        (name) =>
+          !(`node_modules/${name}` in packages || `${folder}/node_modules/${name}` in packages),
+      ),
+    )
+    assert.deepEqual(missing, [])
+  })
 
-test('the lock file names no registry', () => {
-  assert.deepEqual(
-    Object.values(packages).filter(({ resolved }) => resolved?.includes('://')),
-    [],
-  )
-})
+  test(`${file} names no registry`, () => {
+    assert.deepEqual(
+      Object.values(packages).filter(({ resolved }) => resolved?.includes('://')),
+      [],
+    )
+  })
+}

@@ -6,7 +6,7 @@ import type { Time } from './times.ts'
 const CLUSTERS =
   /^(interop\/(partitions\/|replication\/|libraries\/load-balancer|deploy\/(kubernetes|containers)\/)|e2e\/(cluster\/(kill|network)|jobs\/long\/three-nodes|nsqadmin\/partitioned-jobs))/
 /** Chromium does not wait for its rendering processes, so their CPU time is missing from the record of these. */
-const BROWSERS = /^e2e\/(nsqadmin\/|feeds\/demo|guides\/feeds-app)/
+const BROWSERS = /^e2e\/(nsqadmin\/|site\/|feeds\/demo|guides\/feeds-app)/
 /** A file that mostly waits still needs a core at once when its timers fire. */
 const LEAST_CORES = 0.5
 /** A package's tests run on one thread, which also waits at times. Three of them keep two cores busy. */

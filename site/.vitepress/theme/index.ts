@@ -1,0 +1,14 @@
+import type { Theme } from 'vitepress'
+import DefaultTheme from 'vitepress/theme'
+
+import { rememberLanguage } from './language.ts'
+import { MermaidDiagram } from './mermaid-diagram.ts'
+import './style.css'
+
+export default {
+  extends: DefaultTheme,
+  enhanceApp({ app }) {
+    app.component('MermaidDiagram', MermaidDiagram)
+  },
+  setup: rememberLanguage,
+} satisfies Theme
