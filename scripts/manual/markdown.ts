@@ -16,6 +16,7 @@ const FOLDERS = [
   'interop',
   'packages',
   'scripts',
+  'site',
 ]
 const NOT_SOURCE = /^(?:\..*|dist|node_modules)$/
 const CODE_BLOCK = /^ *```(\w*)\n(.*?)^ *```$/gms
