@@ -78,7 +78,7 @@ test('machines that were installed through npm change to the archive, and back',
 test("a laptop's data moves to a server without Node", (t) =>
   withSite(t, async (site) => {
     const [, onLaptop = '', onServer = ''] = guide('sh', 'archive')
-    const [prepare, start = ''] = guide('sh').slice(-2)
+    const [prepare, start = ''] = guide('sh', 'one-machine')
     const [enable, status = ''] = start.split('\n')
     await site.on('computer', 'setsid -f tsq up &>up.log')
     await site.engine.shows(on('computer', 'cat up.log'), /tsq pub/)
@@ -89,7 +89,7 @@ test("a laptop's data moves to a server without Node", (t) =>
     await site.on('computer', onLaptop.replaceAll('npx tsq', 'tsq').replace('@server', '@a'))
     await site.on(
       'a',
-      `${REMOVE_NODE}; cd\n${onServer}${prepare}echo '${guide('toml').at(-1)}' >/etc/nsqd/nsqd.cfg\n${enable}`,
+      `${REMOVE_NODE}; cd\n${onServer}${prepare}echo '${guide('toml', 'one-machine')[0]}' >/etc/nsqd/nsqd.cfg\n${enable}`,
     )
     await site.engine.shows(on('a', status), /^healthy/m)
     const printed = await site.on('a', 'tsq topic show mail; tsq tail --channel=workers -n 1 mail')

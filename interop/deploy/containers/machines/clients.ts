@@ -13,7 +13,7 @@ import ("fmt"; "net/http"; "os"; "time"; "github.com/nsqio/go-nsq")
 func main() {
   file, _ := os.ReadFile("app/secret")
   config, secret := nsq.NewConfig(), string(file)
-  ${guide('go')[0]}
+  ${guide('go', 'connect-applications')[0]}
   producer, _ := nsq.NewProducer("10.0.0.12:4150", config)
   if err = producer.Publish("orders", []byte("from Go")); err != nil { panic(err) }
   consumer.ChangeMaxInFlight(3)
@@ -29,7 +29,7 @@ func main() {
 `
 
 const PYTHON = `import nsq, tornado.httpclient, tornado.ioloop
-${guide('python')[0]}
+${guide('python', 'connect-applications')[0]}
 def handle(message):
     print(message.body.decode())
     tornado.ioloop.IOLoop.current().stop()

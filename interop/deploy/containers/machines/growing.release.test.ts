@@ -47,7 +47,7 @@ const REFUSALS: readonly (readonly [message: RegExp, cause: string, repair: stri
 ]
 
 async function installSingleMachine(site: Site): Promise<void> {
-  const [prepare, start] = guide('sh').slice(-2)
+  const [prepare, start] = guide('sh', 'one-machine')
   const [enable, status] = start!.split('\n')
   await site.on(
     'computer',
@@ -56,7 +56,7 @@ async function installSingleMachine(site: Site): Promise<void> {
   )
   await site.on(
     'a',
-    `cd; npm install --global ./tsq-*.tgz\n${prepare}echo '${guide('toml').at(-1)}' >/etc/nsqd/nsqd.cfg\n${enable}`,
+    `cd; npm install --global ./tsq-*.tgz\n${prepare}echo '${guide('toml', 'one-machine')[0]}' >/etc/nsqd/nsqd.cfg\n${enable}`,
   )
   await site.engine.shows(on('a', status!), /^healthy/m)
 }

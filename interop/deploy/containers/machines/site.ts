@@ -117,7 +117,7 @@ export class Site {
     await this.on('computer', INIT.replace('100GB', '1GB'))
     const installed = await this.on('computer', `exec 2>&1\n${INSTALL}`)
     assert.equal(installed.match(/ is installed/g)?.length, 3, installed)
-    const options = `${guide('js')[0]}export { options }`
+    const options = `${guide('js', 'connect-applications')[0]}export { options }`
     writeFileSync(this.at('options.mjs'), options)
     await this.settles()
   }
