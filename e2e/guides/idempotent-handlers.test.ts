@@ -5,13 +5,13 @@ import { runInNewContext } from 'node:vm'
 import { until } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 import { Client } from 'pg'
-import { Consumer, openBroker, Producer } from 'tsq'
+import { openBroker, Queue } from 'tsq'
 
 import { readGuide } from './guide.ts'
 
 const skip = postgresMissing()
 
-test('the handler of "Idempotent handlers" credits each payment once', { skip }, async (t) => {
+test('the handler of "Safe retries" credits each payment once', { skip }, async (t) => {
   const guide = readGuide('build/idempotent-handlers.md')
   await using postgres = await TestPostgres.start()
   const db = new Client({ connectionString: postgres.url })
@@ -21,12 +21,13 @@ test('the handler of "Idempotent handlers" credits each payment once', { skip },
   await db.query("INSERT INTO accounts VALUES ('ann', 0)")
   const broker = await openBroker({ inMemory: true })
   t.after(() => broker.close())
-  await using producer = new Producer({ nsqd: broker })
-  const payments = ['a', 'a', 'b', 'a'].map((payment) => ({ payment, account: 'ann', cents: 100 }))
-  await producer.publishManyJson('payments', payments)
+  await using payments = new Queue('payments', { connection: broker })
+  const ids = ['a', 'a', 'b', 'a']
+  await payments.addBulk(ids.map((payment) => ({ data: { payment, account: 'ann', cents: 100 } })))
 
-  await using consumer = new Consumer({ topic: 'payments', channel: 'ledger', nsqd: broker })
-  runInNewContext(/^```mjs\n(.*?)^```/ms.exec(guide)![1]!, { consumer, db })
-  await until('all are finished', () => consumer.stats.messagesFinished === payments.length)
+  let completed = 0
+  payments.on('completed', () => completed++)
+  runInNewContext(/^```mjs\n(.*?)^```/ms.exec(guide)![1]!, { payments, db })
+  await until('all are finished', () => completed === ids.length)
   assert.deepEqual(await postgres.query('SELECT cents FROM accounts'), [{ cents: 200 }])
 })

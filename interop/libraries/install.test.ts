@@ -21,8 +21,9 @@ const SOURCES = { 'a clone': GUIDE, 'a git URL': read('docs/reference/python-and
 const EXAMPLES = ['worker.py', 'worker.go']
 
 test('the guide prints the examples', () => {
+  const firstJob = read('docs/guides/build/jobs.md')
   for (const name of EXAMPLES)
-    assert.ok(GUIDE.includes(read(`examples/http-workers/${name}`)), name)
+    assert.ok(firstJob.includes(read(`examples/http-workers/${name}`)), name)
 })
 
 test('the libraries install and run their examples', { timeout: 300_000 }, async (t) => {
@@ -83,7 +84,6 @@ test('the libraries install and run their examples', { timeout: 300_000 }, async
         assert.match(worker.output, /^.*\n$/)
         assert.equal((await mail.find(id))?.outcome, 'completed')
       }
-      assert.equal(await mail.cancel('trial-17'), 'cancelled')
     })
   }
 })

@@ -293,7 +293,7 @@ def test_the_guide_runs(start, url, tmp_path):
         page = page.replace("django.tasks", "django_tasks")
         apps.append("django_tasks")
     blocks = re.findall(r"(?s)```python\n(.*?)```", page)
-    settings, for_tests, sentry, task, enqueue, long_task, by_id, schedules, faked, tests = blocks
+    settings, for_tests, task, enqueue, sentry, long_task, by_id, schedules, faked, tests = blocks
     (shop := tmp_path / "shop").mkdir()
     (shop / "__init__.py").touch()
     database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
