@@ -1,8 +1,8 @@
-// Follows "Going back" in docs/upgrading.md, and shows that the older release needs those steps.
+// Follows "Going back" on the pages in docs/releases, and shows that the older release needs those steps.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
 
@@ -30,7 +30,10 @@ import { natsProgram } from '../replication/nats-program.ts'
 
 /** Newest first. */
 export const TARGETS = ['0.7.0', '0.6.0', '0.5.0', '0.4.0']
-const GUIDE = readFileSync(path.join(THIS_CHECKOUT, 'docs/upgrading.md'), 'utf8')
+const RELEASE_PAGES = path.join(THIS_CHECKOUT, 'docs/releases')
+const SECTIONS = readdirSync(RELEASE_PAGES).flatMap((page) =>
+  readFileSync(path.join(RELEASE_PAGES, page), 'utf8').split(/^## /m),
+)
 const NEW_FILES = ['.tsq-warnings', '.tsq-clock']
 const SCHEDULE = '[[schedules]]\nname = "a"\ntopic = "t"\nbody = "b"\nevery = "1h"\n'
 const SETTINGS_OF_0_5 = {
@@ -80,9 +83,13 @@ function isBefore(target: string, release: string): boolean {
 
 /** The guide's text for all releases down to this one. */
 function stepsTo(target: string): string {
-  const section = GUIDE.indexOf(`\n### To ${target}\n`)
-  assert.ok(section >= 0, `the guide has no way back to ${target}`)
-  return GUIDE.slice(GUIDE.indexOf('\n## Going back\n'), GUIDE.indexOf('\n### ', section + 1))
+  assert.ok(TARGETS.includes(target), `${target} is not a target`)
+  const sections = TARGETS.filter((release) => !isBefore(release, target)).map((release) => {
+    const section = SECTIONS.find((text) => text.startsWith(`Going back to ${release}\n`))
+    assert.ok(section !== undefined, `no page in docs/releases has the way back to ${release}`)
+    return section
+  })
+  return sections.join('')
 }
 
 async function rateOf(nsqd: DaemonProcess, topic: string): Promise<unknown> {
