@@ -35,7 +35,7 @@ const isUnpartitioned = ({ layout }: Traits): boolean =>
 export const DIFFERENCES: readonly Difference[] = [
   {
     where: 'Any setup',
-    what: 'The order of messages is the same only within a key of `order_by`',
+    what: 'Messages arrive in the same order in every setup only if they have the same key of `order_by`',
     appliesTo: () => true,
     // A position at one job of a bulk depends on the order of its jobs.
     avoid: (script, setup) =>
@@ -54,7 +54,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'Several nodes',
-    what: 'A limit such as `max_depth` or `max_dead` counts for each partition, or else for each node. Publishes that overlap may exceed it by another amount',
+    what: 'A limit such as `max_depth` or `max_dead` applies to each partition, or to each node if the topic has no partitions. Publishes that overlap may exceed the limit by a different amount than on one node',
     appliesTo: hasSeveralNodes,
     avoid: (script, { layout }) => {
       if (!('max_depth' in script.settings)) return script
@@ -66,13 +66,13 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'Partitions',
-    what: 'A change of `order_by`, `dedupe_by` or `dedupe_count` is refused. The `orderBy` of a queue applies to all channels of its topic',
+    what: 'You cannot change `order_by`, `dedupe_by` or `dedupe_count`. The `orderBy` of a queue applies to all channels of its topic',
     appliesTo: ({ layout }) => layout === 'partitioned',
     avoid: (script) => withOrderOnTopic(withoutSettings(script, ['dedupe_count'])),
   },
   {
     where: 'Partitions with `order_by`',
-    what: "An add or a publish is a duplicate only if its id is taken under the same key. If an id's key changes, `replace: 'after'` may run out of order, and after a discard `find` may show the job that ran under the earlier key",
+    what: "An add or a publish is a duplicate only if its id is taken under the same key. If you use one id with several keys, a job with `replace: 'after'` may run out of order. Once such a job is discarded, `find` may show the job that ran under the earlier key",
     appliesTo: ({ layout }) => layout === 'partitioned',
     avoid: (script) => {
       if (script.orderBy === undefined) return script
@@ -91,19 +91,19 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'Several nodes without partitions',
-    what: 'Ids, order and history hold on each node only. A pool chooses the node by the `key` option, or else by the id, and another while that one is down or not yet discovered',
+    what: 'Ids, order and history hold on each node separately. A `ProducerPool` chooses a message's node by the `key` option, or else by the id. It uses another node while the chosen one is down or not yet discovered',
     appliesTo: isUnpartitioned,
     avoid: withIdsAndKeysOnOneNode,
   },
   {
     where: 'Several nodes without partitions',
-    what: 'The messages of a node that is down wait for its return or adoption. A call that depends on them says that it cannot tell',
+    what: 'The messages of a node that is down wait until the node returns, or until another node adopts them. A call whose result depends on those messages says that it cannot tell',
     appliesTo: isUnpartitioned,
     avoid: (script) => withAllNodesUp(script, isDelivery),
   },
   {
     where: 'After a restart or a failover',
-    what: 'Only a dead job still has the error of an earlier attempt. Without `keep_finished`, a finished job has the outcome `unknown` and may lack its data',
+    what: 'Only a job that has become a dead letter still has the error of an earlier attempt. Without `keep_finished`, a finished job has the outcome `unknown`, and may lack its data',
     appliesTo: ({ hasFaults }) => hasFaults,
     mask: ({ found, listed, ...rest }) => ({
       ...rest,
