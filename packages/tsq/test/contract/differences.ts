@@ -91,7 +91,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'Several nodes without partitions',
-    what: 'Ids, order and history hold on each node separately. A `ProducerPool` chooses a message's node by the `key` option, or else by the id. It uses another node while the chosen one is down or not yet discovered',
+    what: 'Ids, order and history hold on each node separately. A `ProducerPool` chooses the node by the `key` option, or else by the id. It uses another node while the chosen one is down or not yet discovered',
     appliesTo: isUnpartitioned,
     avoid: withIdsAndKeysOnOneNode,
   },
