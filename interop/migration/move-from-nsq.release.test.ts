@@ -1,5 +1,5 @@
-// docs/guides/migrate/move-from-nsq.md, done by its own commands: three nodes of NSQ 1.3.0 with a backlog and live traffic become
-// ours one by one, and go back.
+// docs/guides/migrate/move-from-nsq.md and back-to-nsq.md, done by their own commands: three nodes of NSQ 1.3.0 with a backlog
+// and live traffic become ours one by one, and go back.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
@@ -152,13 +152,13 @@ void test("the guide's drains can be reached at the address that they advertise"
   }
 })
 
-/** The commands under each of the guide's headings. */
+/** The commands under each main heading of the two pages. */
 function readGuide(): ReadonlyMap<string, string> {
-  const guide = readFileSync(
-    join(repositoryFolder, 'docs', 'guides', 'migrate/move-from-nsq.md'),
-    'utf8',
+  const sections = ['move-from-nsq.md', 'back-to-nsq.md'].flatMap((page) =>
+    readFileSync(join(repositoryFolder, 'docs/guides/migrate', page), 'utf8')
+      .split(/^## /m)
+      .slice(1),
   )
-  const sections = guide.split(/^## /m).slice(1)
   return new Map(
     sections.map((section) => {
       const blocks = Array.from(section.matchAll(/^```sh\n(.*?)^```$/gms), ([, block]) => block)

@@ -3,7 +3,7 @@
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import type { StreamClient } from 'getstream'
-import type { Consumer, ConsumerOptions, Message, Producer } from 'tsq'
+import type { Consumer, ConsumerOptions, EventBus, Message, Producer } from 'tsq'
 
 declare global {
   type Order = { readonly id: number }
@@ -13,6 +13,7 @@ declare global {
   function handle(message: Message): Promise<void>
   function saveAll(rows: unknown[]): Promise<number[]>
   const where: { topic: string; channel: string; nsqd: string }
+  const bus: EventBus
   const producer: Producer
   const broker: { close(): Promise<void> }
   const consumer: Consumer

@@ -60,10 +60,13 @@ const guide = (name: string): string => `docs/guides/${name}.md`
 /** In this order, on one cluster. The other examples are fragments of the reader's program, or need a framework. */
 export const GUIDE_EXAMPLES: readonly Example[] = [
   { page: guide('build/publish'), number: 1, prints: /^$/ },
-  { page: guide('build/publish'), number: 2, prints: /^$/ },
-  { page: guide('build/consume'), number: 1, prints: /^{ id: 1 }\n/ },
+  { page: guide('build/consume'), number: 1, prints: /^{ id: 1, total: 250 }\n$/ },
+  { page: guide('build/node-client'), number: 1, prints: /^$/ },
+  { page: guide('build/node-client'), number: 2, prints: /^$/ },
+  { page: guide('build/node-client'), number: 3, prints: /^{ id: 1 }\n/ },
   { page: guide('build/typed-messages'), number: 1, prints: /^1 EUR\n$/ },
-  { page: guide('build/headers'), number: 1, prints: /source: 'web'.* c7 order-17\n/s },
+  { page: guide('build/typed-messages'), number: 2, prints: /^2\n$/ },
+  { page: guide('build/node-client'), number: 6, prints: /source: 'web'.* c7 order-17\n/s },
   { page: guide('build/jobs'), number: 1, prints: /^added \S{36}\n$/ },
   { page: guide('build/jobs'), number: 2, prints: /^sending { to: 'ann@example\.com' }\n$/ },
   { page: guide('build/jobs'), number: 3, isTyped: true, prints: /^charging 500\n$/ },
