@@ -304,14 +304,19 @@ void suite('nsq_to_file', () => {
   test('an unreachable nsqd is logged and retried, and an invalid topic is logged', async () => {
     const port = await findFreePort()
     const args = ['--topic=away', '--topic=a b', `--output-dir=${folder.at('away')}`]
-    await using tool = new ToolProcess('nsq_to_file', [...args, `--nsqd-tcp-address=127.0.0.1:${port}`])
+    await using tool = new ToolProcess('nsq_to_file', [
+      ...args,
+      `--nsqd-tcp-address=127.0.0.1:${port}`,
+    ])
     await until('it was refused', () => tool.stderr.includes('connect: connection refused'))
     let wasRetried = false
     const server = createServer((socket) => {
       wasRetried = true
       socket.destroy()
     }).listen(port, '127.0.0.1')
-    await until('it was tried again', () => wasRetried, { timeoutMs: 20_000 }).finally(() => server.close())
+    await until('it was tried again', () => wasRetried, { timeoutMs: 20_000 }).finally(() =>
+      server.close(),
+    )
     assert.match(
       tool.stderr,
       /ERROR: couldn't create logger for new topic a b: invalid topic name$/m,
