@@ -5,7 +5,8 @@ import { SEED } from '@tsq/testing'
 import { runKillLoop } from '../crash/kill-loop.ts'
 import { CombinedWorkload } from './combined-workload.ts'
 
-const KILLS = 6
+/** sigkill.test.ts has more kills. */
+const KILLS = 2
 
 test(`${KILLS} kills: each message is stored once, and is finished or dead-lettered once in the order of its key`, async (t) => {
   const count = await runKillLoop(CombinedWorkload, {

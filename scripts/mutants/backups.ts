@@ -12,7 +12,7 @@ const caughtBy =
     replacement,
     caughtBy: `packages/${test}.test.ts`,
   })
-const backup = caughtBy('nsqd/test/cluster-backup/backup')
+const backup = caughtBy('nsqd/test/cluster-backup/backup.full')
 const restore = caughtBy('nsqd/test/cluster-backup/restore.full')
 const otherTopics = caughtBy('nsqd/test/cluster-backup/other-topics.full')
 const snapshots = caughtBy('nsqd/test/cluster-backup/snapshots.full')

@@ -106,7 +106,7 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
     file: 'admin/dist/src/api/operations/copy-settings.js',
     text: 'changes.length === 0',
     replacement: 'true',
-    caughtBy: 'packages/tsq/test/channel/position.test.ts',
+    caughtBy: 'packages/tsq/test/channel/position.full.test.ts',
   },
   {
     name: 'channel: keeps a delayed publish ahead of what a pause withheld',
@@ -148,6 +148,6 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
     file: 'admin/dist/src/api/operations/copy-settings.js',
     text: "ofChannel(destination)['when_full'] ??",
     replacement: '',
-    caughtBy: 'packages/tsq/test/channel/position.test.ts',
+    caughtBy: 'packages/tsq/test/channel/position.full.test.ts',
   },
 ]

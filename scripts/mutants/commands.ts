@@ -6,7 +6,7 @@ function mutantsCaughtBy(caughtBy: string) {
   }
 }
 
-const stalled = mutantsCaughtBy('packages/nsqd/test/flow/stalls.test.ts')
+const stalled = mutantsCaughtBy('packages/nsqd/test/flow/stalls.full.test.ts')
 const compared = mutantsCaughtBy('packages/nsqd/test/flow/settings.test.ts')
 const repaired = mutantsCaughtBy('packages/tsq/test/matrix/repairs.full.test.ts')
 const permitted = mutantsCaughtBy('packages/tsq/test/permissions/nsqd.full.test.ts')

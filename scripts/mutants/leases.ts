@@ -57,7 +57,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     file: 'nsqd/dist/src/session/commands/fin.js',
     text: '!hasId || !hasToken',
     replacement: '!hasId',
-    caughtBy: 'packages/nsqd/test/session/leases.test.ts',
+    caughtBy: 'packages/nsqd/test/session/leases.full.test.ts',
   },
   {
     name: 'leases, rule 2: a holder is not told of a lost lease',

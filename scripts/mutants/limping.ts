@@ -9,7 +9,7 @@ const caughtBy =
     replacement,
     caughtBy: `packages/${test}.test.ts`,
   })
-const choice = caughtBy('cluster/test/replication/nats/server-choice')
+const choice = caughtBy('cluster/test/replication/nats/server-choice.full')
 const hungLeader = caughtBy('cluster/test/replication/term/hung-leader')
 const listing = caughtBy('cluster/test/replication/nats/jetstream')
 const monitor = caughtBy('cluster/test/replication/nats/monitor')

@@ -36,8 +36,8 @@ import { TRUST_MUTANTS } from './trust.ts'
 import { CONFIRMATION_MUTANTS } from './confirmations.ts'
 import { CONVERSION_MUTANTS } from './conversions.ts'
 
-const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
-const OPERATOR_ACTIONS = 'packages/cluster/test/replication/operator-actions.test.ts'
+const SIMULATION = 'packages/nsqd/test/simulation/simulation.full.test.ts'
+const OPERATOR_ACTIONS = 'packages/cluster/test/replication/operator-actions.full.test.ts'
 const SCORES_OVER_TIME = 'companions/feeds/test/rank/time.test.ts'
 const RANKED_PAGES = 'companions/feeds/test/rank/pages.full.test.ts'
 

@@ -16,7 +16,7 @@ const skewed = mutantsCaughtBy('packages/nsqd/test/cluster/clock-differences.ful
 const timed = mutantsCaughtBy('packages/nsqd/test/cluster/simulation/clocks/clocks.full.test.ts')
 const paused = mutantsCaughtBy('packages/nsqd/test/cluster/resize-pause.test.ts')
 const seen = mutantsCaughtBy('packages/nsqd/test/cluster/findings.full.test.ts')
-const reported = mutantsCaughtBy('packages/nsqd/test/cluster/loss-reports.test.ts')
+const reported = mutantsCaughtBy('packages/nsqd/test/cluster/loss-reports.full.test.ts')
 const missed = mutantsCaughtBy('packages/admin/test/missed-nodes.test.ts')
 
 /** One for each rule that keeps a partitioned topic safe from routine operation. */

@@ -12,8 +12,8 @@ const caughtBy =
     replacement,
     caughtBy: `packages/${test}.test.ts`,
   })
-const padding = caughtBy('broker/test/log/disk/padding')
-const blocking = caughtBy('broker/test/log/disk/blocking-syncs')
+const padding = caughtBy('broker/test/log/disk/padding.full')
+const blocking = caughtBy('broker/test/log/disk/blocking-syncs.full')
 const deleted = caughtBy('broker/test/log/disk/deleted-during-sync')
 const offline = caughtBy('nsqd/test/offline/padded-segments')
 

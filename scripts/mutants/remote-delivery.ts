@@ -14,7 +14,7 @@ const caughtBy =
   })
 const delivery = caughtBy('remote/delivery.full')
 const faults = caughtBy('remote/faults.full')
-const uneven = caughtBy('remote/uneven-consumers')
+const uneven = caughtBy('remote/uneven-consumers.full')
 const earlier = caughtBy('remote/earlier-logs.full')
 const earlierSimulation = caughtBy('simulation/earlier/earlier.full')
 const simulation = caughtBy('simulation/simulation.full')

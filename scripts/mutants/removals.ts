@@ -2,7 +2,7 @@ import type { Mutant } from './mutant.ts'
 
 const CRASHES = 'packages/broker/test/crash-states/cancellations.full.test.ts'
 const EMPTIED = 'packages/broker/test/dedupe/emptied-ids.test.ts'
-const REPLAYS = 'packages/broker/test/dedupe/replayed-ids.test.ts'
+const REPLAYS = 'packages/broker/test/dedupe/replayed-ids.full.test.ts'
 const RESTARTS = 'packages/broker/test/dedupe/restarts.model.full.test.ts'
 const SETTINGS = 'packages/broker/test/dedupe/changed-settings.test.ts'
 

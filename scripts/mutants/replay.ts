@@ -47,7 +47,7 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
     'replay/compare/ignored-paths',
     'rule.allowsAbsence ? path : required',
     'path',
-    'replay/http/comparer',
+    'replay/http/comparer.full',
   ),
   mutant(
     'keeps the fingerprint of a password',

@@ -12,7 +12,7 @@ const caughtBy =
     caughtBy: test,
   })
 const interrupted = caughtBy('packages/nsqd/test/schedules/run.test.ts')
-const local = caughtBy('packages/nsqd/test/schedules/local.test.ts')
+const local = caughtBy('packages/nsqd/test/schedules/local.full.test.ts')
 
 /** One for each safety rule of schedules. */
 export const SCHEDULE_MUTANTS: readonly Mutant[] = [

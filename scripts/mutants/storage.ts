@@ -15,10 +15,10 @@ const powerCuts = caughtBy('broker/test/file-faults/power-cuts.full')
 const failedCalls = caughtBy('broker/test/file-faults/failed-calls.full')
 const crashedStarts = caughtBy('broker/test/file-faults/crashed-starts.full')
 const staged = caughtBy('broker/test/checkpoint/background-syncs')
-const largeFolders = caughtBy('broker/test/topic/large-folders')
+const largeFolders = caughtBy('broker/test/topic/large-folders.full')
 const lostCheckpoint = caughtBy('broker/test/checkpoint/lost-checkpoint')
 const duplicates = caughtBy('broker/test/dedupe/duplicates')
-const simulation = caughtBy('nsqd/test/simulation/simulation')
+const simulation = caughtBy('nsqd/test/simulation/simulation.full')
 
 /** Bugs in the log's files and syncs. Enumerations or random models catch most. */
 export const STORAGE_MUTANTS: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-// A schedule with an id in a cluster. `local.test.ts` has a single node.
+// A schedule with an id in a cluster. `local.full.test.ts` has a single node.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

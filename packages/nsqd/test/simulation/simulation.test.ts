@@ -7,8 +7,10 @@ import { problemOf } from './report.ts'
 import { simulate } from './simulate.ts'
 import { type Scenario, scenarioOf } from './scenario.ts'
 
-/** simulation.full.test.ts continues with the next seeds. */
-const SEEDS = 200
+/** simulation.full.test.ts runs 1,000 seeds. */
+const SEEDS = 15
+/** The search for a scenario that shows a planted bug gives up after this many seeds. */
+const MAX_SEARCHED_SEEDS = 200
 
 test('the invariants hold under random client, operator, disk, network and clock events', async () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) {
@@ -29,7 +31,7 @@ test('a seed produces the same scenario and result each time', async () => {
 
 test('a broken durability guarantee is detected and shrunk to a short scenario', async () => {
   let problem: string | undefined
-  for (let seed = 1; problem === undefined && seed <= SEEDS; seed++) {
+  for (let seed = 1; problem === undefined && seed <= MAX_SEARCHED_SEEDS; seed++) {
     const scenario = scenarioOf(seed)
     if (scenario.settings.nodes === 1) problem = await problemOf(acknowledgingEarly(scenario))
   }
