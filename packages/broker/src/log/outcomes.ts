@@ -4,14 +4,17 @@
 export type PublishOutcome = 'pending' | 'acknowledged' | PublishFailure
 
 export interface AckWaiter {
-  /** Called when publishes may have succeeded or failed. The waiter must check its own. */
+  /**
+   * Called when some publishes may have succeeded or failed. The waiter must check the outcome of
+   * its own publishes.
+   */
   acked(): void
 }
 
 /**
- * What a replacement did. Nothing is stored for `duplicate`, which means that the same replacement
- * was made before, for `running`, which means that the earlier message is in flight, or for
- * `changed`, which means that the message named by `##expects` is not the pending one.
+ * What a replacement did. Three results mean that nothing was stored. `duplicate`: the same
+ * replacement was made before. `running`: the earlier message is in flight. `changed`: the message
+ * that `##expects` names is not the pending message.
  */
 export type ReplaceResult = 'added' | 'replaced' | 'duplicate' | 'running' | 'changed'
 
@@ -84,10 +87,12 @@ export class TopicFull extends PublishFailure {
   }
 }
 
-/** A refusal that stored nothing, where any other node takes the message and keeps its key's order. */
+/**
+ * A refusal after which the publisher should use another node. Nothing was stored, and any other
+ * node can take the message without breaking its key's order.
+ */
 export class UseAnotherNode extends PublishFailure {}
 
-/** The failure of a publish that an error of the disk has caused. */
 export function diskFailure(cause: Error): PublishFailure {
   return new PublishFailure('disk', cause.message, { cause })
 }

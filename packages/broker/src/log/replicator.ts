@@ -10,10 +10,14 @@ export interface Replicator {
   /** Why replicated topics are closed; undefined while they are open. */
   readonly closedBecause: string | undefined
   isReplicated(name: TopicName): boolean
-  /** Whether the label of a crashed run (`Broker.replicated.labelRun`) also describes this run. If not, it is removed. */
+  /**
+   * Whether the label of a crashed run (`Broker.replicated.labelRun`) also describes this run. If
+   * not, the label is removed.
+   */
   keepsRunLabel?(label: string): boolean
   /**
-   * The epoch for a new topic, larger than `last`. Together with the node id it makes message ids unique, even if this disk is lost.
+   * The epoch for a new topic, larger than `last`. The epoch and the node id together make message
+   * ids unique, even if this disk is lost.
    *
    * @throws {PublishFailure} if no epoch is available now.
    */
@@ -21,7 +25,8 @@ export interface Replicator {
   /**
    * Returns the replica of a topic that is being opened or created.
    *
-   * @param epoch distinguishes it from every other topic of this data path, including deleted ones of the same name.
+   * @param epoch distinguishes the topic from every other topic of this data path, including
+   * deleted topics of the same name.
    */
   replicaOf(name: TopicName, epoch: number, events: ReplicaEvents): TopicReplica
 }
@@ -60,20 +65,26 @@ export interface TopicReplica {
   /** @param settings the new content of `settings.json`. */
   takeSettings(settings: Uint8Array): void
   /**
-   * @param checkpoint in parts.
-   * @param isRoutine whether it may be delayed and superseded: no caller waits for it, and no changes will refer to it.
+   * Submits a channel's whole checkpoint, given in parts.
+   *
+   * @param isRoutine whether the checkpoint may be delayed and superseded, because no caller waits
+   * for it and no later changes will refer to it.
    */
   takeChannel(name: string, checkpoint: readonly Uint8Array[], isRoutine: boolean): void
-  /** @param changes a frame that follows the last checkpoint or frame of the channel, in parts. */
+  /**
+   * Submits a frame of changes, given in parts, that follows the channel's last checkpoint or
+   * frame.
+   */
   takeChannelChanges(name: string, changes: readonly Uint8Array[]): void
   /** Asks for the channel's whole checkpoint to be stored again soon, which supersedes its changes. */
   rewriteChannel(name: string): void
   channelDeleted(name: string): void
-  /** Always the last update. */
+  /** Submits the deletion of the topic. No update may follow. */
   topicDeleted(): void
   /**
-   * Resolves once the replica has every update so far, so that a node which continues the log finds them. It waits for as
-   * long as there is no quorum, and rejects once the updates can no longer be stored. It may be called on a closed log.
+   * Resolves once the replica has every update so far, so that a node that continues the log finds
+   * those updates. The promise stays pending for as long as NATS has no quorum, and rejects once
+   * the updates can no longer be stored. The log may already be closed.
    */
   written(): Promise<void>
 }

@@ -38,7 +38,10 @@ import { probeOfFailedSync } from './sync/failed-syncs.ts'
 export class TopicLog extends ReadableLog {
   readonly #writer: LogWriter | undefined
   readonly #replica: TopicReplica | undefined
-  /** Undefined if no message of this log has to be durable: it is ephemeral, a copy, or deleted. */
+  /**
+   * Syncs ranges of messages on request. Undefined if no message has to be durable, because the log
+   * is ephemeral, deleted, or a copy that is rebuilt after a crash.
+   */
   #ranges: RangeSyncs | undefined
   #closed: Promise<void> | undefined
 
@@ -92,8 +95,8 @@ export class TopicLog extends ReadableLog {
   }
 
   /**
-   * Messages below this sequence number have a result. Either they are replicated and as durable as
-   * `--ack-after` requires, or they have failed: see {@link failureOf}.
+   * Messages below this sequence number have a result. Each is either replicated and as durable as
+   * `--ack-after` requires, or has failed: see {@link failureOf}.
    */
   get ackedSequence(): number {
     const written = this.#writer?.ackedSequence ?? this.committedSequence
@@ -103,16 +106,17 @@ export class TopicLog extends ReadableLog {
   /**
    * Sets the next sequence number at startup: `end`, or the log's own end if that is higher.
    *
-   * After an unclean shutdown, it also skips the sequence numbers that may have been assigned and
-   * lost, so that no id is reused. It then syncs the recovered messages, which may have been
-   * acknowledged without a sync.
+   * After an unclean shutdown, the log also skips the sequence numbers that may have been assigned
+   * and lost, so that no id is reused. The log then syncs the recovered messages, which may have
+   * been acknowledged without a sync.
    */
   resumeAfter(end: number, uncleanStops: number): void {
     const ends = this.missing.map(({ endSequence }) => endSequence)
     const known = Math.max(end, this.tail.endSequence, this.refused?.endSequence ?? 0, ...ends)
     const next = uncleanStops === 0 ? known : firstSafeSequence(known, uncleanStops)
-    // If the last messages were refused and later read as zeros, nothing else shows where they
-    // end, and the skipped numbers would count as lost messages.
+    // Mark the skipped numbers as refused too. If the last refused messages later read as zeros,
+    // nothing else shows where those messages end, and the skipped numbers would count as lost
+    // messages.
     if (this.refused?.endSequence === known) this.refused.add(known, next)
     this.#jumpTo(next)
     if (uncleanStops > 0) this.#writer?.syncRecovered()
@@ -174,7 +178,11 @@ export class TopicLog extends ReadableLog {
     this.tail.appendMany(source, start, count, timestamp, prefix)
   }
 
-  /** While the disk fails, a message is appended only if its acknowledgement depends on what fails. */
+  /**
+   * Refuses a message while the disk is failing, if the tail is full or if the message would be
+   * acknowledged before the failure shows. Any other message is appended, because its own write or
+   * sync will report the failure.
+   */
   #refuseUnsafe(bytes: number): void {
     const isTailFull = this.tail.pendingBytes + bytes > this.context.options.tailBytes
     if (isTailFull || (this.needsSyncs && this.#writer!.wouldMissFailure))
@@ -254,7 +262,7 @@ export class TopicLog extends ReadableLog {
   /**
    * Frees the part of the tail that no channel will read again.
    *
-   * @param sequence all cursors within the tail are at or past it.
+   * @param sequence the lowest cursor of the channels that read from the tail.
    */
   dropDrained(sequence: number): void {
     if (this.segments !== undefined) this.tail.dropDrained(sequence)

@@ -13,7 +13,10 @@ import type { Fanout } from './fanout.ts'
 type LogReason =
   /** The node cannot be sure that it is the partition's only leader, or is still opening it. */
   | 'no mandate'
-  /** One of the log's messages is being replaced by one in another log, which is not stored yet. Or a replay is still being searched for replacements. */
+  /**
+   * One of the log's messages is being replaced by a message in another log, which is not stored
+   * yet. This reason also applies while a replay is being searched for replacements.
+   */
   | 'replacement pending'
   /** A shutdown or the move of a shard waits for the messages in flight, or the log is moving into a shard. */
   | 'handover'
@@ -59,9 +62,9 @@ export class DeliveryGate implements Gate<ChannelLog> {
   }
 
   /**
-   * Why a channel is not delivering from this part; undefined if nothing stops it. Of several
-   * reasons it returns the first of {@link StopReason}, so what a user has set on the channel is not
-   * hidden by a passing condition.
+   * Why a channel is not delivering from this part; undefined if nothing stops the channel. If
+   * several reasons apply, the first in {@link StopReason} is returned, so that a temporary
+   * condition does not hide what a user has set on the channel.
    */
   whyNotDelivering(log: ChannelLog): StopReason | undefined {
     if (log.isPaused) return 'channel paused'
@@ -89,7 +92,10 @@ export class DeliveryGate implements Gate<ChannelLog> {
     for (const log of this.#part.channels.values()) log.requestTurn()
   }
 
-  /** Lets a partition deliver once it is recovered, and has the catalog's changes. */
+  /**
+   * Lets a partition deliver. Called once the partition is recovered and the catalog's changes are
+   * applied to it.
+   */
   endOpening(): void {
     this.#isOpening = false
     this.resumeLeases()
@@ -101,7 +107,9 @@ export class DeliveryGate implements Gate<ChannelLog> {
     return this.#pendingReplacements > 0 || this.#replaying !== undefined
   }
 
-  /** Stops delivery until {@link endReplacement} has been called as often as this. */
+  /**
+   * Stops delivery until every call of this method is matched by a call of {@link endReplacement}.
+   */
   beginReplacement(): void {
     this.#pendingReplacements += 1
   }
@@ -125,20 +133,27 @@ export class DeliveryGate implements Gate<ChannelLog> {
 
   // ---- Handovers ------------------------------------------------------------------------------------------------
 
-  /** Starts or ends a handover. During one, the channels that it waits for deliver nothing. */
+  /**
+   * Starts or ends a handover. The channels that a handover waits for deliver nothing, so that
+   * their messages in flight can drain.
+   */
   setHandingOver(isHandingOver: boolean): void {
     if (isHandingOver === this.#isHandingOver) return
     this.#isHandingOver = isHandingOver
     if (!isHandingOver) this.#wakeChannels()
   }
 
-  /** The number of messages in flight that a handover waits for. Leases outlast it. */
+  /**
+   * The number of messages in flight that a handover waits for. Leased messages do not count,
+   * because the next leader takes over their leases.
+   */
   get awaitedCount(): number {
     let count = 0
     for (const log of this.#part.channels.values()) {
       if (!this.#delaysHandover(log)) continue
       count += log.inFlightCount - log.leasedCount
-      // The messages that this node's subscribers have from other nodes count with its own log.
+      // This node's subscribers may also hold messages from other nodes' partitions. Count those
+      // once, with the channel's own log.
       const { channel } = log
       if (channel instanceof Channel && channel.own === log)
         count += channel.sources.remoteInFlightCount
@@ -146,7 +161,10 @@ export class DeliveryGate implements Gate<ChannelLog> {
     return count
   }
 
-  /** The number of leases that a handover waits for too, if the successor knows no leases. */
+  /**
+   * The number of leased messages. A handover waits for these too if the successor's release does
+   * not support leases.
+   */
   get leasedCount(): number {
     let count = 0
     for (const log of this.#part.channels.values()) {
@@ -172,7 +190,10 @@ export class DeliveryGate implements Gate<ChannelLog> {
     return this.#part.conversion === undefined && this.#part.leadership?.mayDeliver !== false
   }
 
-  /** Gives every lease a whole period. Call it when {@link servesLeases} has become true. */
+  /**
+   * Gives every lease a whole new period, since holders could not renew meanwhile. Call this when
+   * {@link servesLeases} has become true.
+   */
   resumeLeases(): void {
     for (const log of this.#part.channels.values()) if (log.leasedCount > 0) log.leases.resume()
     this.#wakeChannels()

@@ -1,6 +1,6 @@
-// A change is confirmed by the log that it was made to, as a publish is. A publish needs only its own
-// acknowledgement. Any other change is first saved in the log's folder, which passes it on to the
-// replica, and is durable once the replica has everything so far.
+// A change is confirmed by the log that it was made to, as a publish is. A publish needs only its
+// own acknowledgement. Any other change is first saved in the log's folder, which passes the change
+// on to the replica. The change is durable once the replica has stored every update so far.
 
 import type { TopicReplica } from '../log/replicator.ts'
 
@@ -32,9 +32,10 @@ export class Durability {
   }
 
   /**
-   * Must be called in the same tick as the change. A closed log has written its last checkpoint, and
-   * a frozen one has been copied into a shard, so neither could keep it. A deleted log
-   * refuses nothing, since none of its messages can return.
+   * Checks that the log can still keep a change, and must be called in the same tick as the change.
+   * A closed log cannot, because it has written its last checkpoint. A frozen log cannot, because
+   * it has already been copied into a shard. A deleted log refuses nothing, since none of its
+   * messages can return.
    *
    * @throws {NotDurable}
    */
@@ -46,8 +47,8 @@ export class Durability {
   }
 
   /**
-   * Resolves once the changes so far are durable. It waits for as long as the disk or the replica
-   * may still store them, so the caller must limit its own wait.
+   * Resolves once the changes so far are durable. The promise stays pending for as long as the disk
+   * or the replica may still store the changes, so the caller must limit its own wait.
    *
    * @param saved resolves once the change is in the log's folder, or the log has been closed.
    * @throws {NotDurable}

@@ -15,15 +15,16 @@ interface FanoutPart extends PartState {
 type Deferred = readonly [sequence: number, dueMs: number]
 
 /**
- * Releases a log's committed messages to its channels. While the topic is paused, is suspended or has
- * no channel, it applies the limits on size and age to the messages that accumulate.
+ * Releases a log's committed messages to its channels. While the topic is paused, is suspended or
+ * has no channel, messages accumulate unreleased, and this class applies the limits on size and age
+ * to them.
  */
 export class Fanout {
   /** Messages below this sequence number have been released to the channels. */
   releasedSequence: number
   isPaused = false
   /**
-   * Whether the broker itself withholds new messages. That works like a pause, but is not
+   * Whether the broker itself withholds new messages. A suspension works like a pause, but is not
    * persisted.
    */
   isSuspended = false
@@ -83,14 +84,17 @@ export class Fanout {
     this.limitUnreleased()
   }
 
-  /** Call after {@link committed}, once replaced messages are gone and no longer count towards `max_depth`. */
+  /**
+   * Applies `max_depth` to the unreleased messages. Call this after {@link committed}, once
+   * replaced messages are gone and no longer count towards the limit.
+   */
   limitUnreleased(): void {
     if (this.#isBlocked()) this.dropOldest()
   }
 
   /**
-   * Records that a partition's message failed to be stored. Neither it nor any later message is
-   * ever released.
+   * Records that a partition has failed to store a message. Neither that message nor any later one
+   * is released, since the shard's next leader may not have them.
    */
   failed(sequence: number): void {
     this.#failedSequence = Math.min(this.#failedSequence, sequence)
@@ -175,8 +179,9 @@ export class Fanout {
     const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
     const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
     if (all.length === 0 || all.some(({ whenFull }) => whenFull === 'refuse')) return
-    // A limit that drops by key cannot be applied here: a message's key is unknown until it is
-    // released. So is whether it matches a filter.
+    // A limit that drops by key, or that belongs to a channel with a filter, cannot be applied
+    // here. A message's key, and whether the message matches a filter, are unknown until the
+    // message is released.
     if (all.some((one) => keyUsageUnitOf(one) !== undefined || one.filter.length > 0)) return
     const { releasedSequence: from, endSequence: end } = this
     const limit = (this.#unreleasedLimit ??= new UnreleasedLimit(log))

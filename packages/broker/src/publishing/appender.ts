@@ -44,7 +44,10 @@ export abstract class Appender {
   protected idPrefix: number
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
   readonly #waiters = new Set<AckWaiter>()
-  /** Whether `max_depth` is unchecked in this turn, because every publish so far was exempt. */
+  /**
+   * Whether `max_depth` has not been checked yet in this turn, because every publish so far was
+   * exempt from the limit.
+   */
   #isUnchecked = false
   #fullFilters: FullFilters | undefined
   /** Whether `--max-deferred` has been checked since the last commit. */
@@ -141,7 +144,10 @@ export abstract class Appender {
     this.messageBytes += bodyBytes
   }
 
-  /** Checks no limit. The turn must have been opened by a publish. */
+  /**
+   * Appends a cancellation record without checking any limit. {@link open} must have been called in
+   * this turn, so that a commit follows.
+   */
   appendCancellation(source: Buffer, start: number, end: number): number {
     const { log, saver } = this.#topic
     saver.raiseVersion(HEADERS_FORMAT)
@@ -179,8 +185,8 @@ export abstract class Appender {
   /**
    * Counts the messages against the free disk space.
    *
-   * @throws {PublishFailure} if they begin a batch and would leave less than `share` of the
-   * reserve.
+   * @throws {PublishFailure} if the messages would leave less than `share` of the reserve. A batch
+   * that has begun is never refused.
    */
   protected takeSpace(
     count: number,
@@ -194,8 +200,9 @@ export abstract class Appender {
   }
 
   /**
-   * The channels that refuse some of this turn's publishes. Whoever publishes a batch in several calls
-   * must first check all its messages against them, so that it is not refused halfway.
+   * The full channels that refuse only the messages that match their filters. A caller that
+   * publishes a batch in several calls must first check the whole batch against these channels, so
+   * that the batch is not refused halfway.
    */
   fullFilters(): FullFilters | undefined {
     if (!this.#topic.hasMaxDepth || this.#topic.isExiting) return undefined
@@ -203,7 +210,11 @@ export abstract class Appender {
     return this.#fullFilters
   }
 
-  /** @param reason from {@link fullFilters}. @throws {TopicFull} if there is one. */
+  /**
+   * Refuses `count` messages if {@link fullFilters} has given a reason.
+   *
+   * @throws {TopicFull}
+   */
   refuseIf(reason: string | undefined, count = 1): void {
     if (reason === undefined) return
     this.refusedCount += count
@@ -285,7 +296,10 @@ export abstract class Appender {
   }
 }
 
-/** Refuses a write to a log that has been copied into a shard, since the copy would lack it. */
+/**
+ * The failure of a write to a frozen log. The log has been copied into a shard, and the copy would
+ * lack the write.
+ */
 export function frozenFailure(): PublishFailure {
   return new PublishFailure('maintenance', 'the topic is moving into its partitions; retry')
 }

@@ -31,24 +31,39 @@ import { PublishFailure, type Replacement } from '../log/outcomes.ts'
 
 /** Size of a message's length in an MPUB. */
 const SIZE_BYTES = 4
-/** A new `dedupe_by` blocks nsqd while it reads this many of the latest messages, or `dedupe_count` if that is more. */
+/**
+ * When `dedupe_by` is turned on, nsqd blocks while it reads the ids of this many recent messages,
+ * or of `dedupe_count` messages if that is more.
+ */
 const MAX_REREAD = 1_000_000
 
-/** Takes the publishes to a topic's log. This class handles their ids; its base class appends them. */
+/**
+ * Accepts the publishes to a topic's log. This class handles publish ids (deduplication,
+ * replacement and cancellation), and its base class appends the messages.
+ */
 export class Intake extends Appender {
   /** Replaces and cancels messages by id. Undefined while `track_ids` is off. */
   tracked: TrackedPublishes | undefined
-  /** The intakes of the topic's adopted logs. An id that is pending there is taken here too. */
+  /**
+   * The intakes of the topic's adopted logs. An id that is pending in one of those logs counts as
+   * taken in this log too.
+   */
   adopted: readonly Intake[] = []
-  /** Created for the first replay with `track_ids`. */
+  /** Finds the ids of replayed messages. Created at the first replay with `track_ids`. */
   replayReader: ReplayReader | undefined
   readonly #topic: IntakePart
   readonly #host: IntakeHost
   /** The ids published within `dedupe_for`. Undefined while `dedupe_by` is off. */
   #duplicates: Duplicates | undefined
-  /** The messages that may not be stored, so that their ids must stay out of any new window. */
+  /**
+   * The messages that may not have been stored. Their ids must stay out of any new deduplication
+   * window, or a publisher's retry would be discarded.
+   */
   readonly #forgotten = new Holes()
-  /** Created at the first failed sync. */
+  /**
+   * The messages whose sync has failed, but which are still in the log. Created at the first failed
+   * sync.
+   */
   #refusedOriginals: RefusedOriginals | undefined
 
   /** @param idPrefix the id prefix of new messages. */
@@ -84,9 +99,10 @@ export class Intake extends Appender {
   }
 
   /**
-   * Changes the settings of an open log, which then knows the same ids as it would after a restart.
+   * Changes the settings of an open log, so that the log knows the same ids as it would after a
+   * restart.
    *
-   * @param apply puts them into effect, which includes calling {@link apply}.
+   * @param apply puts the settings into effect, which includes calling {@link apply}.
    */
   change(values: TopicValues, apply: () => void): void {
     const { channels, log, saver } = this.#topic
@@ -98,7 +114,8 @@ export class Intake extends Appender {
       this.#endWindowAt(Math.min(this.oldestRecentSequence, log.endSequence))
     apply()
     if (tracked !== undefined && this.tracked !== tracked) {
-      // Opening the log may no longer find the removals that have not been saved.
+      // Save all removals now. Under the new settings, a restart may no longer recover unsaved
+      // removals from the log.
       saver.syncMoves()
       saver.saveState()
       for (const channel of channels.values())
@@ -116,7 +133,7 @@ export class Intake extends Appender {
     saver.saveState()
   }
 
-  /** Fills the window of a new `dedupe_by`. */
+  /** Fills the deduplication window from the log, after `dedupe_by` has changed. */
   #readRecentIds(values: TopicValues): void {
     const { log, logger, traits } = this.#topic
     const duplicates = this.#duplicates
@@ -129,7 +146,8 @@ export class Intake extends Appender {
       if (isDefect(error)) throw error
       const text = `dedupe_by: failed to read the ids of earlier messages, so their duplicates are stored - ${(error as Error).message}`
       logger.error(text, { about: 'disk' })
-      // The unread part of the log may have freed some of the ids that were read.
+      // Drop the ids that were read, because a record in the unread part of the log may have freed
+      // some of them.
       this.#endWindowAt(log.endSequence)
     }
     duplicates.restoredCancellations.length = 0
@@ -139,7 +157,8 @@ export class Intake extends Appender {
   #wantedIds({ dedupeForMs }: TopicValues): Omit<WantedIds, 'from'> {
     const { clock, kind } = this.#host
     const { replica } = this.#topic
-    // Topics that are not replicated open before the clock can be confirmed. A margin would lengthen their window at every start.
+    // Only a replicated topic gets a margin for an unconfirmed clock. A local topic opens before
+    // the clock can be confirmed, so a margin would lengthen its window at every start.
     const marginMs = replica === undefined ? 0 : ageMarginOf(clock, dedupeForMs)
     // A replicated log restores only the ids of messages of the current epoch. A message of
     // an earlier epoch may never have reached NATS, so its publisher's retry must not be discarded.
@@ -149,7 +168,10 @@ export class Intake extends Appender {
     return { sinceMs: clock.wallMs() - dedupeForMs - marginMs, marginMs, prefix }
   }
 
-  /** With `track_ids`, finds the ids of the messages that a move has given to a channel. */
+  /**
+   * With `track_ids`, finds the ids of the messages that a seek has made pending in a channel
+   * again.
+   */
   readReplay(channel: ChannelLog): void {
     // An ephemeral channel of a durable topic keeps no ids.
     if (this.tracked === undefined || (channel.isEphemeral && !this.#topic.isEphemeral)) return
@@ -216,7 +238,10 @@ export class Intake extends Appender {
     if (this.tracked !== undefined) yield* this.tracked.pending.restore(wanted.sinceMs)
   }
 
-  /** For `track_ids` that was turned on at run time. Tries again, with a new table, until the log can be read. */
+  /**
+   * Reads the ids of the pending messages, after `track_ids` was turned on at run time. If the log
+   * cannot be read, tries again later with a new table.
+   */
   readPendingIds(isRetry = false): void {
     const { tracked } = this
     if (tracked === undefined) return
@@ -415,8 +440,8 @@ export class Intake extends Appender {
     marks.add({ publisher, id, sequence })
     try {
       saver.saveStateNow()
-      // Write the message before it is delivered. Otherwise a kill could lose it after a consumer
-      // has received it, and the publisher would publish it again under another id.
+      // Write the message before it is delivered. Otherwise a kill could lose a message that a
+      // consumer has received, and the publisher would publish that message again under another id.
       log.forceWrite()
       if (hasHeaders) this.appendWithHeaders(message, 0, message.length, 0)
       else this.append(message, 0, message.length, 0)
@@ -427,7 +452,8 @@ export class Intake extends Appender {
     }
     const body = hasHeaders ? HEADERS_LENGTH_BYTES + message.readUInt16BE(0) : 0
     if (hasHeaders && isSet(REUSE, message, HEADERS_LENGTH_BYTES, body)) {
-      // It takes its `##id` over from an earlier message, as it does when the log is read again.
+      // The message takes over its `##id` from any earlier message, just as it would when a restart
+      // reads the log.
       this.#duplicates?.firstOfWithHeaders(message, 0, message.length)
       this.#duplicates?.stored(sequence)
     } else {
@@ -477,7 +503,8 @@ export class Intake extends Appender {
       if (this.#topic.log.endSequence === next) this.takeSpace(count, bodyBytes, isContinued)
       this.appendMany(source, from, some, bytes)
     })
-    // Only the lowest of the originals is known.
+    // Only the lowest sequence number among the originals is known, so check every message from
+    // there on.
     if (first < next) this.#refusedOriginals?.check(first, next)
     return Math.min(next, this.#pendingFrom(first))
   }
@@ -494,7 +521,10 @@ export class Intake extends Appender {
     return this.#pendingFrom(first)
   }
 
-  /** A duplicate is acknowledged, or fails, together with the first message of its id. */
+  /**
+   * The first sequence number that a duplicate must wait for. A duplicate is acknowledged, or
+   * fails, together with its original, `first`.
+   */
   #pendingFrom(first: number): number {
     return first < this.#topic.log.ackedSequence ? this.#topic.log.endSequence : first
   }
@@ -508,10 +538,12 @@ export class Intake extends Appender {
   /**
    * Lets publishers retry the ids of the messages `from`…`to` (exclusive), which have failed.
    *
-   * @param syncError set if the messages stay in the log.
+   * @param syncError set if only the sync has failed, so that the messages are still in the log.
    */
   failed(from: number, to: number, syncError?: Error): void {
-    // With `track_ids`, a retry takes the place of such a message.
+    // After a failed sync the messages are still delivered, so simply forgetting their ids would
+    // let a retry store a second copy. With `track_ids` that cannot happen, because the retry
+    // replaces the message.
     const mayRepeat = this.deduplicates && this.tracked === undefined && from < to
     if (syncError === undefined || !mayRepeat || this.#topic.replica !== undefined) {
       this.#forget(from, to)

@@ -8,9 +8,12 @@ export interface Publisher {
   readonly name: TopicName
   /** Whether the connection must open a new publisher before its next publish. */
   readonly isStale: boolean
-  /** Whether it is stale only because the same topic continues in partitions. */
+  /** Whether the publisher is stale only because its topic has moved into partitions. */
   readonly isMoved?: boolean
-  /** The next message's number. Read before and after a publish, it delimits that publish. */
+  /**
+   * The next message's sequence number. Its values before and after a publish delimit the messages
+   * published.
+   */
   readonly endSequence: number
   readonly intake: Pick<
     Intake,
@@ -33,9 +36,10 @@ export interface Publisher {
 }
 
 /**
- * The number of the message that the last publish has stored, for {@link Publisher.receiptOf}. A
- * retry with a `##once` token gets that of its first attempt, so that a publisher whose response was
- * lost does not take its own message for another's. Undefined for any other duplicate.
+ * The sequence number of the message that the last publish stored, for {@link Publisher.receiptOf}.
+ * A retry with a `##once` token gets the number of its first attempt, so that a publisher whose
+ * response was lost does not mistake its own message for another publisher's. Undefined for any
+ * other duplicate.
  *
  * @param next the publisher's `endSequence` before the publish.
  */
@@ -58,14 +62,14 @@ export interface TopicRouter {
   readonly joinsNumbers: boolean
   /**
    * Opens a publisher for one connection or HTTP request. The publisher keeps its messages in
-   * order, and forwards no more of them after one has failed.
+   * order, so it forwards no more messages after one has failed.
    */
   openPublisher(): Publisher
   /**
    * Finds the message at which a new channel begins, on any node.
    *
-   * @returns a promise while other nodes are asked, after which the caller repeats the call. It may
-   * reject with a `PublishFailure`.
+   * @returns a promise while other nodes are being asked. The caller must repeat the call once the
+   * promise resolves. The promise may reject with a `PublishFailure`.
    */
   locate(message: NamedMessage): Position | Promise<void>
   /**

@@ -17,7 +17,6 @@ export interface Dispatchable {
 /** A connection with buffered output, which the turn's last phase flushes. */
 export interface Flusher {
   flush(): void
-  /** Ends the connection. */
   close(): void
 }
 
@@ -112,8 +111,9 @@ export class Turn {
   }
 
   /**
-   * Schedules the delivery of messages that another node has sent. It runs ahead of all channels,
-   * so that they see the consumers' room as it is afterwards, and can fetch again in the same turn.
+   * Schedules the delivery of messages that another node has sent. This delivery runs before the
+   * channels do, so that each channel sees how much room its consumers have left, and can fetch
+   * more in the same turn.
    */
   addFetched(fetched: Dispatchable): void {
     fetched.isDirty = true
@@ -136,11 +136,11 @@ export class Turn {
   }
 
   /**
-   * Tries to make the next read a turn of its own. Call it only if that read is all that the
+   * Tries to make the next read a turn of its own. Call this only if that read is all that the
    * current callback of the event loop does.
    *
-   * If it returns true, the caller must call {@link run} after the read. That saves a callback, and
-   * the peer gets its response while the other connection is read.
+   * If the result is true, the caller must call {@link run} after the read. Running the turn at
+   * once saves a callback, and the peer gets its response while the other connection is being read.
    *
    * @param source identifies the connection.
    */

@@ -95,7 +95,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   readonly channels = new Map<ChannelName, ChannelLog>()
   /** Set for a log of dead letters or of finished records. */
   readonly kept: KeptLog | undefined
-  /** Undefined unless publishers give ids. */
+  /**
+   * Finds out whether a message's id was used again by a later message. Undefined unless publishers
+   * give ids.
+   */
   reusedIds: ReusedIds | undefined
   isExiting = false
   /** Whether `max_depth` is set for the topic or a channel. */
@@ -106,12 +109,15 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   maxDelayMs = 0
   /** The log's replica; undefined if the topic is not replicated. */
   readonly replica: TopicReplica | undefined
-  /** The term in which this node leads a partition; undefined for the other kinds. */
+  /** The term in which this node leads the partition; undefined if the part is not a partition. */
   readonly leadership: Leadership | undefined
   catalogVersion: number | undefined
-  /** While it is set, the log is frozen: it takes no publishes or responses, and delivers nothing. */
+  /**
+   * Set while the log is frozen for its move into a shard. A frozen log takes no publishes or
+   * responses, and delivers nothing.
+   */
   conversion: ConversionMark | undefined
-  /** See `TopicState.timesMoved`. */
+  /** How often this log's messages have moved into a shard. See `TopicState.timesMoved`. */
   timesMoved: number
   lastRetention: LastRetention | undefined
   readonly #host: PartHost
@@ -119,8 +125,9 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   #idPrefix: number
   readonly #owner: PartOwner | undefined
   /**
-   * While {@link keepForLateChannels} is on: the channels that existed at its start or were created
-   * since. They are not moved back to the oldest message again.
+   * While {@link keepForLateChannels} is on: the channels that existed when it was turned on, or
+   * were created since. If one of these channels is deleted and created again, it does not go back
+   * to the oldest message.
    */
   #earlyChannels: Set<ChannelName> | undefined
   #isDisconnecting = false
@@ -225,7 +232,6 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     return this.replica !== undefined
   }
 
-  /** The next message's sequence number. */
   get endSequence(): number {
     return this.log.endSequence
   }
@@ -254,7 +260,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   /**
    * Called when the log has acknowledged more messages. With few active connections the turn runs
-   * at once, which saves the publishers' responses a callback of the event loop.
+   * at once, so that the responses need not wait for another callback of the event loop.
    */
   #synced(): void {
     const { turn } = this.#host
@@ -282,8 +288,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   /**
-   * Resolves once a publisher's marked message is durable. The publisher may then record that it is
-   * stored. @throws file system errors.
+   * Resolves once a publisher's marked message is durable. The publisher may then record that the
+   * message is stored.
+   *
+   * @throws file system errors.
    */
   async syncMarked(publisher: string): Promise<void> {
     const mark = this.marks.all.find((one) => one.publisher === publisher)
@@ -317,7 +325,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     else if (isLate) moveTo(new ResolvedPosition(new Map([[this, keptFrom]])), this, channel)
     if (start === undefined ? isLate : start.sourceChannel === undefined)
       this.intake.readReplay(channel)
-    // A first channel that starts later skips the messages that the topic has kept for it.
+    // If the first channel starts at a later position, nobody will receive the backlog before that
+    // position, so free those messages' ids.
     if (start !== undefined && this.channels.size === 1)
       freeUnreleasedIds(this, createdAt, channel.cursor)
     this.saver.addChannel(channel)
@@ -355,7 +364,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     return channel
   }
 
-  /** The settings of the node's own part are those of the topic, and so go to the whole channel. */
+  /**
+   * Applies a channel's settings. The node's own part holds the topic's settings, so it applies
+   * them to the whole `Channel`. Any other part applies them to its own log only.
+   */
   #applyChannelSettings(log: ChannelLog): void {
     const target = this.#owner?.channels.get(log.name) ?? log
     target.apply(this.settings.forChannel(log.name))
@@ -425,7 +437,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     if (this.#host.isUnopened?.(this.name) === true) return undefined
     const { droppedTo } = channel.settings
     const name = droppedTo ?? recordTopicName(this.name, channel.name)
-    // The function is its own inverse, so this gives the prefix of the jobs' own log.
+    // `deadLetterIdPrefix` is its own inverse. Applied to the prefix of a dead-letter log, it gives
+    // the prefix of the log that the jobs came from.
     const prefix = droppedTo === undefined ? this.#idPrefix : deadLetterIdPrefix(this.#idPrefix)
     const target = this.#host.recordTopic(name as TopicName, prefix)
     if (target === undefined) return undefined
@@ -433,7 +446,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
       log: target.log,
       append: (record, sequence, frame, ending) => {
         target.intake.publishRecord(record)
-        // A replaced message has a successor, even if that is in another partition.
+        // A record is outdated if a later message has the same id. A replaced message always has
+        // such a successor, even if the successor is in another partition.
         if (
           ending === 'replaced' ||
           this.reusedIds?.hasSuccessor(channel, sequence, frame) === true
@@ -442,7 +456,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
       },
       commit: () => {
         target.commit()
-        // The index goes by the `dedupe_by` of the jobs' own topic.
+        // The index finds records by the jobs' ids, so it needs the `dedupe_by` of the jobs' own
+        // topic. A dead-letter topic does not know that setting.
         if (droppedTo === undefined) target.kept!.updateIndex(this.#dedupeBy)
       },
       markMissing: (untilMs) => target.kept!.markMissing(untilMs),
@@ -452,7 +467,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   /**
    * Writes the records of the messages that have ended in this turn. A channel that has stopped
-   * recording notes its gap instead, since the next start may find the setting in the configuration.
+   * recording notes a gap in its records instead, since the next start may find `keep_finished` in
+   * the configuration again.
    */
   flushRecords(): void {
     for (const { name, recorder } of this.channels.values()) {
@@ -497,7 +513,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.saver.saveState()
   }
 
-  /** For a part that is in no topic. `Topic.setChannelPaused` saves the pause in every part. */
+  /**
+   * Pauses or unpauses a channel of a part that belongs to no topic. Otherwise use
+   * `Topic.setChannelPaused`, which saves the pause in every part.
+   */
   setChannelPaused(log: ChannelLog, isPaused: boolean): void {
     log.channel.setPaused(isPaused)
     this.saver.saveChannelSoon(log, () => {})
@@ -524,8 +543,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   /**
-   * Records that the part has applied this version of its catalog entry. Call it only after the
-   * changes that the version requires have been made.
+   * Records that the part has applied this version of its catalog entry. Call this only after
+   * making the changes that the version requires.
    */
   setCatalogVersion(version: number): void {
     if (version === this.catalogVersion) return
@@ -585,7 +604,9 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    */
   dropUnreleased(sequence: number, saved: () => void): void {
     this.log.holes.add(sequence, sequence + 1)
-    // The message may be the only record of a replacement, until the replaced one is saved as a hole too.
+    // The dropped message may be the only record that it replaced an earlier message. Save the drop
+    // only once the earlier message's removal is durable, or a crash would bring the earlier
+    // message back.
     this.moves.whenSynced(() => this.saver.saveState(saved))
   }
 
@@ -609,7 +630,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   /**
    * Moves a channel to a position. The caller must save the checkpoint.
    *
-   * @param unreadFrom the channel has read no message from here on.
+   * @param unreadFrom the first message that the channel has never read.
    */
   #move(channel: ChannelLog, start: ResolvedPosition, unreadFrom: number): void {
     const { history } = channel.admin
@@ -634,7 +655,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.retention.expireAfter(ttlMs)
   }
 
-  /** For a channel that was added or deleted. Usually this need not go through the others. */
+  /**
+   * Updates the expiry after a channel was added or deleted. The shortest `ttl` is unchanged if any
+   * other channel's is as short, so the loop usually ends at once.
+   */
   #applyTtlAfter(channel: ChannelLog): void {
     for (const other of this.channels.values()) {
       if (other !== channel && other.usage.ttlMs <= channel.usage.ttlMs) return
@@ -642,7 +666,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.applyTtl()
   }
 
-  /** Expires and deletes messages in an idle topic, where no delivery or checkpoint would. */
+  /**
+   * Expires and deletes messages on a timer. An idle topic has no delivery or checkpoint that would
+   * do so.
+   */
   #expire(): void {
     this.intake.tracked?.pending.sweep()
     this.kept?.sweep()
@@ -672,7 +699,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   stats(): TopicStats {
     const { log } = this
     const { endSequence } = this.fanout
-    // A partition keeps the records of cancellations among its unreleased messages.
+    // A partition's unreleased messages include cancellation records, which must not count towards
+    // the depth.
     const countBelow = (end: number): number =>
       log.countBetween(this.releasedSequence, end) -
       this.removals.countOmitted(this.releasedSequence, end)
@@ -692,10 +720,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   // ---- Moving into a shard --------------------------------------------------------------------------------------
 
   /**
-   * Freezes the log for the last step of its copy, until {@link thaw} or {@link discardMoved}. That
-   * survives a restart.
+   * Freezes the log for the last step of its copy, until {@link thaw} or {@link discardMoved}. The
+   * log stays frozen through a restart.
    *
-   * @throws {PublishFailure} if it cannot be saved.
+   * @throws {PublishFailure} if the frozen state cannot be saved.
    */
   freeze(topic: string, id: string): void {
     assert(this.conversion === undefined, 'a log takes part in one conversion at a time')
@@ -713,7 +741,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.gate.resumeLeases()
   }
 
-  /** Without replication nobody would thaw the log. And an earlier release may have added messages that the copy lacks. */
+  /**
+   * At startup, thaws a frozen log in two cases. If replication is off, no conversion would ever
+   * thaw the log. If an earlier release has appended to the log, the copy lacks those messages.
+   */
   #checkConversion(): void {
     const { conversion, log } = this
     if (conversion === undefined) return
@@ -723,8 +754,9 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   /**
-   * Empties a frozen log whose copy continues. The log also gives up its id prefixes, so that
-   * responses and searches pass it by. Its mark goes last, so a crash repeats all of this.
+   * Empties a frozen log whose copy has taken over. The log also gives up its id prefixes, so that
+   * responses and searches go to the copy. The conversion mark is removed last, so that after a
+   * crash all these steps are repeated.
    */
   discardMoved(): void {
     const { log, conversion } = this

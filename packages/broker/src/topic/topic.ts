@@ -19,7 +19,7 @@ import type { PartSet } from '../part/part-state.ts'
 import type { Logger } from '../base/logger.ts'
 
 export interface TopicHost extends PartHost {
-  /** Deletes a topic. Called when an ephemeral one loses its last channel. */
+  /** Deletes a topic. Called when an ephemeral topic loses its last channel. */
   delete(name: TopicName): void
   topicListed(topic: Topic): void
   settingsChanged(topic: Topic): void
@@ -41,8 +41,8 @@ export interface ReplicationState {
  * A topic on one node: a set of logs, each a {@link TopicPart}. One part is the node's own. The
  * others are adopted from failed nodes, or are partitions that this node leads.
  *
- * Only this class applies an operation to all parts. It does not close them: each part is closed by
- * its host.
+ * Only this class applies an operation to all parts. The exception is closing: each part is closed
+ * by the host that opened it.
  */
 export class Topic implements PartSet, PartOwner, Publisher {
   readonly name: TopicName
@@ -85,7 +85,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     this.#parts = [own]
     if (!this.isUnlisted) return
     // A topic that is replicated or has messages must be listed. An earlier release or a failed
-    // write may have left it marked as unlisted.
+    // write may have left such a topic marked as unlisted.
     const { firstSequence, endSequence } = own.log
     if (own.isReplicated || own.log.countBetween(firstSequence, endSequence) > 0)
       this.#clearUnlisted()
@@ -187,8 +187,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
   }
 
   /**
-   * All parts with the node's own last. Listings use this order, since adopted messages are usually
-   * the older ones.
+   * All parts, with the node's own part last. Listings use this order, since adopted messages are
+   * usually older.
    */
   get partsOldestFirst(): readonly TopicPart[] {
     return [...this.#parts.slice(1), this.own]
@@ -247,8 +247,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
   // ---- Topic operations ------------------------------------------------------------------------------------------
 
   /**
-   * Releases no new messages until {@link resumeFanout}, so that all channels created meanwhile begin
-   * with the same one. Publishes are acknowledged as usual.
+   * Releases no new messages until {@link resumeFanout}, so that all channels created meanwhile
+   * begin with the same message. Publishes are acknowledged as usual.
    */
   suspendFanout(): void {
     this.#forEachPart((part) => part.suspendFanout())
@@ -268,7 +268,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
 
   /**
    * The pauses that were made for the whole cluster and are still in effect; undefined if there are
-   * none. A pause of this node alone stays here, as in NSQ.
+   * none. A pause that was made on this node alone is not passed to other nodes, as in NSQ.
    */
   get sharedPauses(): SharedPauses | undefined {
     const { topic = false, channels = [] } = this.settings.pauses ?? {}
@@ -280,7 +280,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
 
   /** Records whether the pause of the topic or of a channel is among the {@link sharedPauses}. */
   sharePause(channel: ChannelName | undefined, isShared: boolean): void {
-    // The catalog shares the pauses of a replicated topic.
+    // A replicated topic needs no record here, because the catalog shares its pauses.
     if (this.isReplicated || this.isEphemeral || isEphemeralName(channel ?? '')) return
     if (this.settings.sharePause(channel, isShared)) this.own.saver.saveSettings()
   }
@@ -335,7 +335,10 @@ export class Topic implements PartSet, PartOwner, Publisher {
     this.#host.settingsChanged(this)
   }
 
-  /** For a dead-letter topic: applies the limits of the channel that its messages come from. */
+  /**
+   * For a dead-letter topic: applies the limits that are set on the channel whose dead letters the
+   * topic stores.
+   */
   limitDeadLetters(limits: DeadLimits): void {
     const { maxDead, keepDeadForMs, droppedTo } = limits
     const before = this.settings.deadLimits
@@ -412,8 +415,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
    * Restarts a channel at a position, as if it had been created there. Responses to the messages
    * that were in flight are refused from then on.
    *
-   * A small checkpoint is written before the next delivery. A large one is written in the
-   * background, and {@link channelSaved} waits for it.
+   * A small checkpoint is written before the next delivery. A large checkpoint is written in the
+   * background, and {@link channelSaved} waits for that write.
    */
   seekChannel(channel: Channel, start: ResolvedPosition): void {
     this.#forEachPartOf(channel, (part, one) => part.seekChannel(one, start))
@@ -440,7 +443,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
 }
 
 /**
- * Lets a channel deliver from another part, and creates its log there if that is missing.
+ * Lets a channel deliver from another part, and creates the channel's log in that part if
+ * necessary.
  *
  * @param start where a new log starts.
  */

@@ -25,11 +25,14 @@ const RECHECK_GRACE_MS = 250
 export interface LinkHost {
   readonly options: ProducerSettings & Pick<Extensions, 'partitionTags' | 'fastHeartbeats'>
   readonly reporter: Reporter<ProducerEvents>
-  /** @param error undefined for `OK`. */
+  /** Called with the result of a publish. `error` is undefined if nsqd responded `OK`. */
   onResult(link: Link, publish: Publish, error: Error | undefined): void
   onUnread(publish: Publish): void
   isLost(silentMs: number): boolean
-  /** Called before the event is emitted. */
+  /**
+   * Called before the producer emits the event for this change, so that listeners see the new
+   * state.
+   */
   onChange(link: Link, change: LinkChange): void
 }
 
@@ -44,7 +47,10 @@ export class Link {
   state: Destination['state'] = 'idle'
   /** Set while connected. */
   pipeline: Pipeline | undefined
-  /** Set if the last attempt to connect has found another port of tsq at this address. */
+  /**
+   * Set if the last attempt to connect found that the address is not nsqd's TCP port, but another
+   * port of tsq.
+   */
   wrongPort: Error | undefined
   readonly #target: Address
   readonly #host: LinkHost
@@ -92,8 +98,8 @@ export class Link {
   }
 
   /**
-   * Retries now if the node was found down at least `ageMs` ago. For a grace period it is then not
-   * considered down.
+   * Reconnects now if the node was found down at least `ageMs` ago. The node does not count as down
+   * during {@link RECHECK_GRACE_MS}, which gives the attempt time to succeed.
    */
   recheck(ageMs: number): void {
     if (!this.isDown || performance.now() - this.#checkedAt < ageMs) return
@@ -112,7 +118,10 @@ export class Link {
     this.#closeIfRetired()
   }
 
-  /** @param cause why the outcome of publishes without a response is unknown. */
+  /**
+   * Closes the link for good. Publishes that were sent and have no response fail with an unknown
+   * outcome, and `cause` explains why.
+   */
   close(cause?: Error): void {
     if (this.state === 'closed') return
     this.state = 'closed'
@@ -184,7 +193,8 @@ export class Link {
     const { options, reporter } = this.#host
     this.pipeline = undefined
     if (reason === 'silence') {
-      // Its keys would otherwise wait for a connection attempt to time out.
+      // Mark a silent node as down at once. Otherwise the publishes whose keys belong to this node
+      // would wait until a connection attempt times out.
       this.#failures++
       this.#checkedAt = performance.now()
     }

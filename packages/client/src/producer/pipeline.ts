@@ -1,5 +1,6 @@
-// Hot: the publishes on one connection. nsqd responds to commands in order. Each publish that is
-// sent here is handed back exactly once, with a result or as unread.
+// Hot: the publishes on one connection. nsqd responds to commands in order, so each response
+// belongs to the oldest command. Every publish that enters the pipeline is handed back exactly
+// once, either with a result or as unread by nsqd.
 
 import { encodeNop } from '@tsq/protocol'
 import type { Connection, ConnectionHandler } from '../connection/connection.ts'
@@ -23,7 +24,10 @@ const NOP = encodeNop()
  * any.
  */
 const INVALID_BATCH_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_BAD_BODY'])
-/** The codes with which a publish can fail after nsqd has stored later ones, because it waited for NATS. */
+/**
+ * The codes with which a publish can fail although nsqd has stored later publishes. That happens
+ * when the failed publish waited for NATS and the later ones did not.
+ */
 const LATE_FAILURE_CODES: ReadonlySet<string> = new Set([
   'E_PUB_FAILED',
   'E_MPUB_FAILED',
@@ -31,19 +35,19 @@ const LATE_FAILURE_CODES: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Why a connection closed: nsqd closes it after refusing a publish, drops it while this process is
- * paused, or falls silent.
+ * Why a connection closed. `refusal`: nsqd closed it after refusing a publish. `pause`: it was
+ * dropped while this process was paused. `silence`: nsqd stopped sending heartbeats.
  */
 export type CloseReason = 'refusal' | 'pause' | 'silence' | 'other'
 
 export interface PipelineEvents {
-  /** @param error undefined for `OK`. */
+  /** Called with the result of a publish. `error` is undefined if nsqd responded `OK`. */
   onResult(publish: Publish, error: Error | undefined): void
   /** nsqd has not processed the publish, so it can be sent again. */
   onUnread(publish: Publish): void
   /** An error frame that is not the response to a publish. */
   onError(error: ServerError): void
-  /** Whether to give up an nsqd whose fast heartbeats have been missing for this long. */
+  /** Whether to drop the connection to an nsqd that has sent no fast heartbeat for `silentMs`. */
   isLost(silentMs: number): boolean
   /** Called after all publishes have been handed back. */
   onClose(error: NsqError | undefined, reason: CloseReason): void
@@ -67,13 +71,14 @@ export class Pipeline implements ConnectionHandler, Load {
   #rounds: Rounds | undefined
   #isRefused = false
   /**
-   * Set while the responses after a failed publish are read: its error, and the commands that have
-   * failed. They are handed back at the close, so that no retry overtakes another.
+   * Set after a publish has failed, while the responses to later publishes are still read. Holds
+   * the first error and the failed commands. The commands are handed back together when the
+   * connection closes, so that their retries keep their order.
    */
   #failed: { readonly error: ServerError; readonly commands: Command[] } | undefined
   /**
-   * A refusal that has failed no publish. All are sent again, in their order, until their queue
-   * timeout.
+   * An `E_UNDECLARED` from nsqd, which fails no publish. Every unanswered publish is sent again in
+   * its order, until the topic is declared or the queue timeout passes.
    */
   #undeclared: ServerError | undefined
   #isSilent = false
@@ -81,7 +86,11 @@ export class Pipeline implements ConnectionHandler, Load {
   /** The oldest command at the last tick, and how long it has been the oldest. */
   #oldest: Command | undefined
   #oldestMs = 0
-  /** Set after a pause, while nothing may be written. */
+  /**
+   * Set after a pause of this process, until it is known whether the connection is still open.
+   * Nothing is written meanwhile, because a publish written to a dead connection has an unknown
+   * outcome.
+   */
   #hold: { isStale: boolean; ticks: number; immediate: NodeJS.Immediate | undefined } | undefined
   #isEndingHold = false
 
@@ -116,7 +125,10 @@ export class Pipeline implements ConnectionHandler, Load {
     this.#rounds?.release()
   }
 
-  /** @param cause why the outcome of publishes without a response is unknown. */
+  /**
+   * Closes the connection. Publishes that were sent and have no response fail with an unknown
+   * outcome, and `cause` explains why.
+   */
   close(cause?: Error): void {
     this.#closeCause = cause
     this.connection.destroy()
@@ -124,7 +136,10 @@ export class Pipeline implements ConnectionHandler, Load {
 
   // --- writing
 
-  /** Hands back a publish that was aborted or cannot be written. */
+  /**
+   * Whether the publish can be written. If it was aborted, or this nsqd cannot accept it, it is
+   * handed back.
+   */
   #isWritable(publish: Publish): boolean {
     if (publish.isSettled) {
       this.#handBackUnread(publish)
@@ -190,7 +205,10 @@ export class Pipeline implements ConnectionHandler, Load {
     this.onOk()
   }
 
-  /** After a failed publish, those to other topics may still get their `OK`. Sending them again would double them. */
+  /**
+   * Handles an error frame, and returns whether to keep reading. After a failed publish, later
+   * publishes to other topics may still get their `OK`. Sending those again would duplicate them.
+   */
   onServerError(error: ServerError): boolean {
     if (this.#failed === undefined && !this.#mayBeFollowedByOk(error)) {
       this.#onLastError(error)
@@ -212,7 +230,8 @@ export class Pipeline implements ConnectionHandler, Load {
   }
 
   #onLastError(error: ServerError): void {
-    // It follows the response to the last command that nsqd has read.
+    // `E_STALLED` is not the response to a publish. nsqd has answered every command that it read,
+    // so all remaining commands can be sent again.
     if (error.serverCode === 'E_STALLED') {
       this.#isRefused = true
       return
@@ -229,7 +248,8 @@ export class Pipeline implements ConnectionHandler, Load {
     }
     this.#isRefused = error.fatal
     if (Array.isArray(command) && error.fatal && INVALID_BATCH_CODES.has(error.serverCode)) {
-      // Sent one by one, only the invalid message fails.
+      // nsqd does not say which message of the batch is invalid. Send the messages one by one, so
+      // that only the invalid one fails.
       for (const member of command) member.isBatchable = false
       this.#handBackUnread(command, true)
     } else {
@@ -262,7 +282,11 @@ export class Pipeline implements ConnectionHandler, Load {
     this.#events.onResult(command, error)
   }
 
-  /** @param isProgress whether nsqd responded, so that the queue timeout starts again. */
+  /**
+   * Returns publishes that nsqd has not stored to the send queue.
+   *
+   * @param isProgress whether nsqd has responded, in which case their queue timeout starts again.
+   */
   #handBackUnread(command: Command, isProgress = false): void {
     for (const publish of [command].flat()) {
       this.messages -= publish.messages
@@ -295,11 +319,12 @@ export class Pipeline implements ConnectionHandler, Load {
   }
 
   /**
-   * Writes nothing until the socket has been read, which shows whether nsqd closed it during the
-   * pause.
+   * Called after this process was paused. Holds back writes until the socket has been read, which
+   * shows whether nsqd closed the connection during the pause.
    */
   onPause(isStale: boolean): void {
-    // Otherwise a program that blocks in every turn of the event loop would never write.
+    // Do not start a new hold while ending one. Otherwise a program that blocks in every turn of
+    // the event loop would never write.
     if (this.#isEndingHold && !isStale) return
     const hold = (this.#hold ??= { isStale, ticks: 0, immediate: undefined })
     hold.isStale ||= isStale
@@ -313,10 +338,10 @@ export class Pipeline implements ConnectionHandler, Load {
   }
 
   /**
-   * A stale connection may have been dropped without notice, so it is replaced, once the responses
-   * that are due have arrived.
+   * Resumes writing after a pause. A stale connection may have been dropped without notice, so it
+   * is replaced instead, once the outstanding responses have arrived.
    *
-   * @param isStuck whether they have stopped arriving.
+   * @param isStuck whether those responses have stopped arriving.
    */
   #endHold(isStuck: boolean): void {
     if (this.#hold?.isStale === true) {
@@ -346,7 +371,8 @@ export class Pipeline implements ConnectionHandler, Load {
     }
     const commands = this.#commands
     for (let next = commands.shift(); next !== undefined; next = commands.shift()) {
-      // nsqd stops reading at a command that it refuses.
+      // A command can safely be sent again if it never left the buffer, or if it followed a refused
+      // command, at which nsqd stops reading.
       const isUnread =
         this.#isRefused || this.#undeclared !== undefined || commands.length < this.#unflushed
       if (isUnread) this.#handBackUnread(next, this.#isRefused)

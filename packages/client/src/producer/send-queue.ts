@@ -25,9 +25,9 @@ const CLOSING_RETRY_MS = 500
 
 /** What differs between a producer and a pool. */
 export interface Router {
-  /** For error texts: `producer`. */
+  /** What error messages call the owner of the queue, such as `producer`. */
   readonly name: string
-  /** For errors, if there is only one nsqd. */
+  /** The address that errors report. Undefined unless there is only one nsqd. */
   readonly address: string | undefined
   /**
    * Whether a publish that times out during `close()` fails with `ERR_CLOSED`, not
@@ -41,10 +41,9 @@ export interface Router {
    */
   route(publish: Publish): Link | undefined
   /**
-   * Called for a new publish.
+   * Decides whether a new publish is refused.
    *
-   * @param link where it is about to be sent, unless it will wait.
-   * @returns an error to refuse it.
+   * @param link the link that is about to send the publish; undefined if the publish will wait.
    */
   refusalOf(publish: Publish, link: Link | undefined): Error | undefined
   onAccepted?(publish: Publish): void
@@ -55,14 +54,17 @@ export interface Router {
    * @param acknowledgedBy that link, if the response was `OK`.
    */
   onReturn?(publish: Publish, acknowledgedBy: Link | undefined): void
-  /** Whether to send it again after it failed at `link`. */
+  /** Whether to send the publish again after it has failed at `link`. */
   mayRetry?(publish: Publish, link: Link, error: Error): boolean
-  /** Whether to give up an nsqd whose fast heartbeats have been missing for this long. */
+  /** Whether to drop the connection to an nsqd that has sent no fast heartbeat for `silentMs`. */
   isLost?(silentMs: number): boolean
-  /** If set, waiting publishes fail with it. */
+  /**
+   * Set if an address leads to a port other than nsqd's TCP port. Waiting cannot help then, so
+   * waiting publishes fail with this error.
+   */
   readonly wrongPort?: Error | undefined
   onChange(link: Link, change: LinkChange): void
-  /** The queue is closing its links. */
+  /** Called just before the queue closes its links. */
   onClose(error: ClosedError): void
 }
 
@@ -76,10 +78,13 @@ export class SendQueue implements LinkHost {
   readonly #pending = new Pending()
   readonly #links = new Set<Link>()
   #waiting: Publish[] = []
-  /** Whether waiting publishes may have become routable. New ones then queue behind them. */
+  /**
+   * Whether waiting publishes may have become routable. New publishes then queue behind the waiting
+   * ones, to keep the call order.
+   */
   #isDispatchDue = false
   #isDispatching = false
-  /** Runs until a tick finds that no publish waits. */
+  /** Times out the waiting publishes. It stops at the first tick at which no publish waits. */
   #ticker: Ticker | undefined
   #connects = 0
   #closing: Promise<void> | undefined
@@ -245,7 +250,8 @@ export class SendQueue implements LinkHost {
   #wait(publish: Publish): void {
     this.#waiting.push(publish)
     const tickMs = tickMsOf(this.options.queueTimeoutMs)
-    // The current tick began before this publish, so it does not count.
+    // The current tick began before this publish did. Discount the tick, or the publish would time
+    // out early.
     if (this.#ticker !== undefined && publish.waitedMs === 0) publish.waitedMs = 1 - tickMs
     this.#ticker ??= new Ticker(tickMs, { onTick: () => this.#expire(tickMs) })
   }
@@ -273,7 +279,10 @@ export class SendQueue implements LinkHost {
     this.#ticker = undefined
   }
 
-  /** Once an attempt may have been stored, no later error may claim that nothing was. */
+  /**
+   * Fails a publish. If an earlier attempt may have been stored, the caller gets that attempt's
+   * error, because a later error would wrongly say that nothing was stored.
+   */
   #fail(publish: Publish, error: Error): void {
     const unknown = publish.failures?.find((one) => one.error instanceof OutcomeUnknownError)
     this.#pending.settle(publish, unknown?.error ?? error)

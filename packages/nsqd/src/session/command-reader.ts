@@ -8,7 +8,10 @@ import { CLOSE, Input, NEED_MORE, PART, UPGRADE, WAIT } from './input.ts'
 
 const MAGIC_BYTES = 4
 const NO_BYTES = Buffer.alloc(0)
-/** How many commands run between two clock reads, each of which costs a tenth of a command. */
+/**
+ * How many commands run between two reads of the clock. Reading the clock costs about a tenth as
+ * much as running a command.
+ */
 const CLOCK_CHECK_INTERVAL = 16
 /** A read of up to this many bytes is handled at once, however much other connections send. */
 const SHORT_BYTES = 8 * 1024
@@ -112,7 +115,9 @@ export class CommandReader implements Reader {
     }
   }
 
-  /** Called when the peer has finished sending. Commands that are still buffered run first. */
+  /**
+   * Called when the peer has finished sending. Buffered commands run before the executor is told.
+   */
   end(): void {
     this.#input.isEnded = true
     if (this.#pauseReasons === 0) this.#run(NO_BYTES)

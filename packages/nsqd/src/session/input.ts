@@ -8,11 +8,11 @@ import type { PublishCommand } from './commands/publishing.ts'
 export const NEED_MORE = -1
 /** The line is too long, or the peer stopped in the middle of it: the connection closes without a response. */
 export const CLOSE = -2
-/** The command has to wait for an auth server, and runs again when that has answered. */
+/** The command has to wait for an auth server or the cluster, and runs again afterwards. */
 export const WAIT = -3
 /** The command starts TLS or compression, so the bytes after it are not commands. */
 export const UPGRADE = -4
-/** Part of the command is done. It continues in the connection's next share. */
+/** Part of the command is done. The command continues in the connection's next share of a turn. */
 export const PART = -5
 
 const LF = 10
@@ -39,11 +39,11 @@ export class Input {
   isEnded = false
   /** Where the command begins. */
   start = 0
-  /** After the LF: where the next command begins, or the size of this one's body. */
+  /** The offset after the line's LF, where the next command or this command's body size begins. */
   next = 0
   /** How many parameters follow the name. */
   params = 0
-  /** How many bytes the current command has at least; 0 if unknown. */
+  /** The least number of bytes that the incomplete command is known to need; 0 if unknown. */
   needed = 0
   readonly #from = new Int32Array(MAX_TOKENS)
   readonly #to = new Int32Array(MAX_TOKENS)
@@ -59,7 +59,7 @@ export class Input {
     this.#from[0] = start
     for (; at < limit; at++) {
       const byte = bytes[at]!
-      // Nearly every byte takes this one comparison.
+      // Test for ordinary characters first, so that nearly every byte costs only one comparison.
       if (byte > SP) continue
       if (byte === LF) break
       if (byte !== SP) continue
@@ -87,7 +87,7 @@ export class Input {
     return this.#to[token]!
   }
 
-  /** The bytes of a token; borrowed. */
+  /** The bytes of a token. They are a view of the read buffer, valid only during this command. */
   token(token: number): Buffer {
     return this.bytes.subarray(this.#from[token], this.#to[token])
   }
@@ -133,7 +133,10 @@ export class Input {
     return NEED_MORE
   }
 
-  /** The declared size of the body; NEED_MORE if that is incomplete. Throws like {@link readBody}. */
+  /**
+   * The declared size of the body, or NEED_MORE if the size field is incomplete. Throws like {@link
+   * readBody}.
+   */
   readBodySize(command: BodyCommand, maxBytes: number): number {
     if (!this.has(this.next, SIZE_BYTES)) {
       if (this.isEnded) refuseTornBody(command, ' size')

@@ -37,7 +37,6 @@ export class PublishTargets {
     this.#checkTopic = checkTopic
   }
 
-  /** Topic names and counts of messages published. */
   get counts(): [topic: string, count: number][] {
     const counts: [string, number][] = []
     for (const [name, { count }] of this.#all) if (count > 0) counts.push([name, count])

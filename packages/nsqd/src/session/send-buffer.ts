@@ -13,8 +13,8 @@ const OK_FRAMES = Buffer.concat(Array.from({ length: MANY_OKS }, () => OK_FRAME)
 const NO_LENDERS: Lender[] = []
 
 /**
- * If a write has more pieces than this, small ones are concatenated: the overhead per piece exceeds
- * the cost of copying.
+ * If a write has more pieces than this, small pieces are concatenated, because the overhead per
+ * piece then exceeds the cost of copying.
  */
 const MANY_PIECES = 64
 const SMALL_BYTES = 512
@@ -36,7 +36,10 @@ interface Reply {
 }
 
 export interface SendBufferEvents {
-  /** The first publish has failed. No more commands may run, and the connection must close after the last response. */
+  /**
+   * Called for the connection's first failed publish. No more commands may run, and the connection
+   * must close after the last response.
+   */
   onPublishFailed(topic: Publisher, failure: PublishFailure): void
   /** One write has been handed to the operating system. Later writes may still be pending. */
   onFlushed(): void
@@ -44,13 +47,14 @@ export interface SendBufferEvents {
 
 /**
  * A connection's outgoing data. Responses keep the order of their commands. Everything from one
- * turn is sent in one gathered write, responses before messages, since many clients expect the next
- * frame to be their response.
+ * turn is sent in one gathered write. Responses go before messages, since many clients expect the
+ * next frame to be their response.
  *
- * A publish can fail after later ones were stored, as when it waited for NATS and they did not. These
- * still get their `OK`, or the client would publish them again. A client matches responses to commands
- * by their position, so further errors are sent if an `OK` follows them. After the last `OK` they are
- * left out: as with NSQ, the client then sees one error and a closed connection.
+ * A publish can fail after later publishes were stored, for example when only the first had to wait
+ * for NATS. The later publishes still get their `OK`, or the client would send them again. A client
+ * matches responses to commands by position, so every error that precedes an `OK` must be sent too.
+ * Errors after the last `OK` are left out, so that in the usual case the client sees one error and
+ * a closed connection, as with NSQ.
  */
 export class SendBuffer {
   sendsPartitionTags = false
@@ -67,13 +71,13 @@ export class SendBuffer {
   #replyHead = 0
   #replyCount = 0
   /**
-   * Whether the next publish can share the last queued reply. Publishes of one turn can share one,
-   * since they are committed together.
+   * Whether the next publish can share the last queued reply. Publishes of one turn can share a
+   * reply, since they are committed together.
    */
   #canMerge = false
   /** Defined after a failed publish: the later responses, which are sent only if an `OK` follows. */
   #withheld: Buffer[] | undefined
-  /** Set by {@link stopWaiting}. */
+  /** The failure that pending publishes get, once {@link stopWaiting} has been called. */
   #abandonment: PublishFailure | undefined
   /** The last `OK` frame that was built with a partition tag, kept for reuse. */
   #tagged: { readonly tag: number; readonly frame: Buffer } | undefined

@@ -85,7 +85,10 @@ export interface SessionHost {
   acceptNode?(transport: Transport): boolean
   /** Returns a topic, and creates it if there is none. */
   topic(name: TopicName, isUnlisted?: boolean): Topic
-  /** See `Replication.holdOf`. */
+  /**
+   * What a command for this topic must wait for, while nsqd is opening the topic. See
+   * `Replication.holdOf`.
+   */
   readonly holdOf?: ((topic: string) => Switchover | undefined) | undefined
   /** See `Broker.leaseRoute`. */
   readonly leaseRoute?: Broker['leaseRoute']
@@ -96,7 +99,10 @@ export interface SessionHost {
    * @param orConfigured whether `track_ids` in the configuration file counts as a declaration.
    */
   isDeclared(topic: string, orConfigured: boolean): boolean
-  /** Turns on a setting that the headers at `start` need. Returns undefined if none is missing. */
+  /**
+   * Turns on the settings that a job needs, according to its headers at `start`. Returns undefined
+   * if the topic already has them.
+   */
   readonly prepareForJob?: (
     topic: string,
     source: Buffer,
@@ -179,7 +185,9 @@ export class Session
   /** Whether a publish to a replicated topic awaits its response. Tracked only with `stopsAtFirstError`. */
   #awaitsReplica = false
   #onAnswered: (() => void) | undefined
-  /** Cancels the timeout for the protocol's magic, or the one after a fatal error. */
+  /**
+   * Cancels the running timeout: the wait for the protocol's magic, or a wait after a fatal error.
+   */
   #cancelTimer: () => void
 
   /** @param transport must not have been started. The session starts it. */
@@ -194,8 +202,8 @@ export class Session
       (name, isAgain) => {
         if (this.identity.declaredOnly === 'all') {
           this.#checkDeclared(name)
-          // The topic was replaced since the last publish. Another `Queue` may have declared the new
-          // one, without this client's options.
+          // The topic was replaced since the last publish. Another `Queue` may have declared the
+          // new topic without this client's options, so make the client declare it again.
           if (isAgain) throw new ProtocolError('E_UNDECLARED', `topic ${name} was opened again`)
         }
         return this.#openTopic(name).openPublisher()
@@ -262,17 +270,20 @@ export class Session
     return new CommandReader(executor, turn, clock)
   }
 
-  /** @throws {Switchover} which makes the command wait, while nsqd is opening this topic. */
+  /**
+   * @throws {Switchover} while nsqd is opening this topic. The command then waits, and runs again.
+   */
   #checkNotHeld(topic: string): void {
     const hold = this.#host.holdOf?.(topic)
     if (hold !== undefined) throw hold
   }
 
   /**
-   * For a client that ignores the responses after an error. If a replicated publish failed, it would
-   * repeat the local ones behind it, so these are not stored before that publish has its response.
+   * Delays a publish to a local topic until earlier publishes to replicated topics have their
+   * responses. This is for clients that ignore all responses after an error: if the replicated
+   * publish failed, such a client would repeat the local publishes behind it, and duplicate them.
    *
-   * @throws {Switchover} which makes the command wait.
+   * @throws {Switchover} to make the command wait.
    */
   #checkNotBehindReplicated(topic: TopicName): void {
     if (!this.#sendBuffer.hasReplies) this.#awaitsReplica = false
@@ -298,7 +309,10 @@ export class Session
     return preparing === undefined
   }
 
-  /** Runs the waiting command again when `change` is done, or refuses it if that fails. */
+  /**
+   * Runs the waiting command again when `change` resolves, or refuses the command if `change`
+   * rejects.
+   */
   #retryAfter(change: Promise<unknown>, code: ProtocolError['code'], command: string): void {
     change.then(
       () => this.#reader.retry(),
@@ -331,7 +345,6 @@ export class Session
     return this.#host.clock.wallMs()
   }
 
-  /** The time between heartbeats; 0 if they are off. */
   get heartbeatIntervalMs(): number {
     return this.identity.heartbeatIntervalMs
   }
@@ -367,8 +380,8 @@ export class Session
   }
 
   /**
-   * Called when the peer has finished sending. It may still be reading, so it gets its responses
-   * before the connection closes.
+   * Called when the peer has finished sending. The peer may still be reading, so its responses are
+   * sent before the connection closes.
    */
   #ended(): void {
     this.#phase = 'ending'
@@ -436,7 +449,8 @@ export class Session
    * Subscribes the connection to a channel, and creates the topic and the channel if necessary.
    *
    * @param given where the channel begins if it has to be created.
-   * @returns false if the cluster must create the channel first. The command then runs again.
+   * @returns undefined if the cluster must first find that position or create the channel. The
+   * command then runs again.
    * @throws {ChannelFull | TopicFull}
    */
   subscribe(
@@ -446,7 +460,8 @@ export class Session
   ): SubscriptionReport | undefined {
     const isWatching = subscribesEverywhere(this.identity.userAgent)
     const topic = this.#openTopic(topicName, isWatching)
-    // Other consumers must find the topic too, or this channel alone would get its first messages.
+    // Announce an unlisted topic, so that other consumers find it too. Otherwise only this channel
+    // would get the topic's first messages.
     if (!isWatching && !isEphemeralName(channelName)) topic.list()
     const from = given && startOfChannel(topic, channelName, given, this.#host.logger)
     if (from instanceof Promise) {
@@ -486,8 +501,8 @@ export class Session
   }
 
   /**
-   * Returns a topic, and creates it if there is none. That may take long, so the reader checks its
-   * share of the turn afterwards.
+   * Returns a topic, and creates it if there is none. Creating a topic may be slow, so the reader
+   * checks its share of the turn after this command.
    */
   #openTopic(name: TopicName, isUnlisted = false): Topic {
     this.#checkNotHeld(name)
@@ -665,7 +680,7 @@ export class Session
 
   /**
    * Sends a last frame, if given, and closes the connection after a moment. Closing at once might
-   * reset it before the frame is read.
+   * reset the connection before the peer has read the frame.
    */
   #fail(frame: Buffer | undefined): void {
     if (!this.#stopCommands()) return
@@ -673,7 +688,10 @@ export class Session
     this.flush()
   }
 
-  /** Returns false if the connection has already failed or closed. */
+  /**
+   * Stops running commands after a fatal error. Returns false if the connection has already failed
+   * or closed.
+   */
   #stopCommands(): boolean {
     if (this.#phase === 'failed' || this.#phase === 'closed') return false
     this.#phase = 'failed'
@@ -686,7 +704,10 @@ export class Session
     return true
   }
 
-  /** Gives up the publishes that are still pending, and answers the acknowledged ones behind them. No command may follow. */
+  /**
+   * Fails the publishes that are still pending, so that the acknowledged publishes behind them get
+   * their responses. No command may run afterwards.
+   */
   stopWaiting(): void {
     if (!this.#sendBuffer.hasReplies) return
     this.#sendBuffer.stopWaiting(new PublishFailure('stopping', 'no acknowledgement in time'))

@@ -24,7 +24,10 @@ const LAST_SYNCS = 3
 
 /** Writes and syncs the tail of a log according to `--ack-after`, `--sync-every` and `--sync-timeout`. */
 export class LogWriter {
-  /** Messages below are as durable as `--ack-after` requires, or have failed ({@link failureOf}). */
+  /**
+   * Messages below this sequence number are as durable as `--ack-after` requires, or have failed
+   * ({@link failureOf}).
+   */
   ackedSequence: number
   /** A bug that prevents acknowledged messages from being written. */
   defect: Error | undefined
@@ -42,9 +45,15 @@ export class LogWriter {
   readonly #events: LogEvents
   readonly #replica: TopicReplica | undefined
   readonly #ackAfter: AckAfter
-  /** An earlier process may have acknowledged the messages below, even after {@link syncAgain}. */
+  /**
+   * The log's end when it was opened. An earlier process may have acknowledged the messages below,
+   * so they never count as refused, even if {@link syncAgain} fails.
+   */
   readonly #openedSequence: number
-  /** Only where publishers wait for nothing but the sync. */
+  /**
+   * Pads the segment ahead of the writes, which makes syncs faster. Used only with
+   * `--ack-after=fsync` and no replica, where the sync is all that publishers wait for.
+   */
   #padder: Padder | undefined
   readonly #failed = new Holes()
   /** Why the last write or sync failed. */
@@ -91,7 +100,9 @@ export class LogWriter {
     return this.#ackAfter === 'memory' && failure !== undefined && !isShortage(failure)
   }
 
-  /** The tail has moved on to `sequence`. */
+  /**
+   * Called when the tail has skipped ahead to `sequence`. The next message begins a new segment.
+   */
   jumpTo(sequence: number): void {
     if (this.#ackAfter !== 'fsync' || !this.syncs.isSyncing) this.ackedSequence = sequence
     this.#segments.seal()
@@ -148,7 +159,10 @@ export class LogWriter {
     else this.#startTimer()
   }
 
-  /** On a full disk, logs are compacted and history is deleted before a publish fails. */
+  /**
+   * Writes the pending messages. If the disk is full, makes room by compacting logs and deleting
+   * history, and tries again before failing the publishes.
+   */
   #writeRuns(): void {
     const { runs, runCount, pendingBytes } = this.#tail
     this.#context.disk.beforeWrite(pendingBytes)
@@ -157,7 +171,8 @@ export class LogWriter {
         this.#segments.write(runs, runCount)
         return
       } catch (error) {
-        // The sealed segment may hold some of these batches, so they must not be written again.
+        // A torn write has sealed its segment, which may hold some of these batches. Writing the
+        // batches again would duplicate them.
         if (error instanceof TornWriteError) throw error
         const isWorthATry =
           triesLeft > 1 && this.#context.disk.makeRoomAfter(error as Error, pendingBytes)
@@ -167,8 +182,9 @@ export class LogWriter {
   }
 
   /**
-   * Removes the unwritten messages from the tail and fails their publishes. With `--ack-after=memory` they are already
-   * acknowledged, so they stay and the write is retried.
+   * Removes the unwritten messages from the tail and fails their publishes. With
+   * `--ack-after=memory` the messages are already acknowledged, so they stay in the tail and the
+   * write is retried.
    */
   #writeFailed(error: Error): void {
     if (this.#context.disk.failed(error, this.#context.probeFolder)) {
@@ -190,8 +206,9 @@ export class LogWriter {
   }
 
   /**
-   * Records a failed sync that was not the log's own. The kernel reports an error once, so the log's
-   * next sync could succeed although the messages are not on the device.
+   * Records a failed sync that was started outside the log's sync cycle. The kernel reports an
+   * error only once, so the cycle's next sync could succeed although the messages are not on the
+   * device.
    */
   syncFailed(segment: Segment, error: Error): void {
     if (this.syncs.isClosed) return
@@ -230,8 +247,9 @@ export class LogWriter {
   }
 
   /**
-   * With `--ack-after=fsync`, syncs the messages from `sequence` on that a previous process wrote, since it may have
-   * crashed before syncing them. They count as unacknowledged until then.
+   * With `--ack-after=fsync`, syncs the messages from `sequence` on, since the process that wrote
+   * them may have crashed before its sync. The messages count as unacknowledged until the sync
+   * ends.
    */
   syncAgain(sequence: number): void {
     if (this.#ackAfter !== 'fsync' || sequence >= this.ackedSequence) return
@@ -241,9 +259,9 @@ export class LogWriter {
   }
 
   /**
-   * Syncs the messages that a previous process may have acknowledged without a sync. A sync does
-   * nothing for those of a doubtful segment, so they are written again: that process may have ended
-   * before the disk recovered.
+   * Syncs the messages that a previous process may have acknowledged without a sync. A doubtful
+   * segment has had a failed sync, and that process may have ended before repairing it. Another
+   * sync would not help, so the segment's messages are written again.
    */
   syncRecovered(): void {
     if (this.#ackAfter === 'fsync') return
@@ -268,11 +286,13 @@ export class LogWriter {
     const { syncs } = this
     const { writtenSequence } = this.#tail
     if (error !== null) this.#refuseUnsynced(error)
-    // Failed writes leave numbers that no sync will cover.
+    // Once no sync is running, advance to the end of the log. Failed writes leave sequence numbers
+    // that no sync will ever cover.
     const acked = syncs.isSyncing ? syncs.syncedSequence : writtenSequence
     assert(acked >= this.ackedSequence, 'no acknowledgement is taken back')
     this.ackedSequence = acked
-    // A sync blocks only within a commit, whose caller looks for new acknowledgements.
+    // A blocking sync runs only inside a commit, and the commit's caller checks for new
+    // acknowledgements itself.
     if (!hasBlocked) this.#events.onAcked()
   }
 
@@ -289,7 +309,10 @@ export class LogWriter {
     this.#segments.seal()
   }
 
-  /** Gives up what is unsynced. The end of a sync in progress then acknowledges nothing. */
+  /**
+   * Stops without writing or syncing anything more. A sync that is in progress acknowledges nothing
+   * when it ends.
+   */
   discard(): void {
     this.#stop()
     this.syncs.close()

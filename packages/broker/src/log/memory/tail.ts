@@ -276,8 +276,8 @@ export class Tail implements ChunkOwner {
   }
 
   /**
-   * Returns chunks that all channels have passed to the pool, except for a few. The pool reuses
-   * them while they are still in the CPU cache.
+   * Returns the chunks that all channels have passed to the pool, except for {@link KEPT_CHUNKS}.
+   * Returning them early lets the pool reuse them while they are still in the CPU cache.
    */
   dropDrained(sequence: number): void {
     const safe = Math.min(sequence, this.writtenSequence)
@@ -329,8 +329,8 @@ export class Tail implements ChunkOwner {
   }
 
   /**
-   * Frees all chunks, and makes `sequence` the next message's number. It must not be below
-   * `endSequence`.
+   * Frees all chunks, and makes `sequence`, which must not be below `endSequence`, the next
+   * message's number.
    */
   jumpTo(sequence: number): void {
     assert(this.runCount === 0 && sequence >= this.endSequence, 'sequence numbers are never reused')
@@ -347,7 +347,8 @@ export class Tail implements ChunkOwner {
   }
 
   #chunkWithRoom(frameBytes: number): Chunk {
-    // Reading index -1 would make this a slow lookup by name for every topic.
+    // Avoid reading index -1. V8 treats it as a property name, which would make this lookup slow
+    // for every topic.
     const last = this.chunks.length === 0 ? undefined : this.chunks[this.chunks.length - 1]
     if (last !== undefined && last.length + frameBytes <= FILL_BYTES) return last
     const wanted = frameBytes <= FILL_BYTES ? CHUNK_BYTES : frameBytes

@@ -23,13 +23,16 @@ import {
 
 export interface SyncEvents {
   /**
-   * A sync has ended, and the next may have begun. An error applies to everything written so far. Not called once the cycle is
-   * closed.
+   * Called when a sync has ended; the next sync may already have begun. An error applies to
+   * everything written so far. Not called once the cycle is closed.
    *
-   * @param hasBlocked whether it ended within {@link SyncCycle.due}.
+   * @param hasBlocked whether the sync ended before {@link SyncCycle.due} returned.
    */
   onSyncEnd(error: Error | null, hasBlocked: boolean): void
-  /** A sync has failed, and none of this cycle will cover the messages `from`…`to` (exclusive). */
+  /**
+   * Called when a sync has failed. No later sync of this cycle will cover the messages `from`…`to`
+   * (exclusive).
+   */
   onAbandoned?(from: number, to: number, error: Error): void
   readonly logger: Logger
 }
@@ -44,7 +47,10 @@ export class SyncCycle {
   #syncedSequence: number
   #startedSequence: number
   #waitingCount = 0
-  /** When the first message of the current sync was written, and the first one after it; Infinity without one. */
+  /**
+   * When the oldest message of the current sync was written, and when the oldest message that waits
+   * for the next sync was. Each is Infinity if there is no such message.
+   */
   #syncingSinceMs = Infinity
   #waitingSinceMs = Infinity
   /** The messages of failed syncs, end exclusive. */
@@ -65,7 +71,7 @@ export class SyncCycle {
     this.#startedSequence = this.#syncedSequence
   }
 
-  /** Messages below are synced, or their sync has failed. */
+  /** Messages below this sequence number are synced, or their sync has failed. */
   get syncedSequence(): number {
     return this.#syncedSequence
   }
@@ -87,7 +93,8 @@ export class SyncCycle {
   /**
    * When the oldest unsynced message was written; Infinity if there is none.
    *
-   * @param isPending whether a message of the range, end exclusive, is still needed. Losing the others is harmless.
+   * @param isPending whether a message of the range, end exclusive, is still needed. A failed sync
+   * is forgotten once none of its messages is needed.
    */
   unsyncedSinceMs(isPending: (from: number, to: number) => boolean): number {
     if (this.#failed && !isPending(this.#failed.from, this.#failed.to)) this.#failed = undefined
@@ -111,18 +118,21 @@ export class SyncCycle {
   /**
    * Syncs everything written so far: now, or after the sync in progress.
    *
-   * @param mayBlock whether the sync may be over on return.
+   * @param mayBlock whether the sync may run on this thread, and so end before the call returns.
    */
   due(mayBlock = false): void {
     this.#enter(TRANSITIONS[this.#state].due, mayBlock)
   }
 
-  /** Syncs what a crashed process has written. No publish waits for that, so it runs beside the cycle. */
+  /**
+   * Syncs what a crashed process has written. No publish waits for this sync, so it runs outside
+   * the cycle.
+   */
   syncRecovered(): void {
     syncRecovered(this.#context.openFiles, this.#segments.list, (error) => this.#report(error))
   }
 
-  /** Gives up what is unsynced. */
+  /** Ends the cycle without syncing the remaining messages. */
   close(): void {
     this.#enter(CLOSED)
   }
@@ -187,7 +197,10 @@ export class SyncCycle {
       this.#events.logger.error(`sync failed - ${error.message}`, { about: 'disk' })
   }
 
-  /** A retry would prove nothing, because the kernel may have dropped the pages that it could not write. */
+  /**
+   * Gives up on all unsynced messages after a failed sync. A retry would prove nothing, because the
+   * kernel may have dropped the pages that it could not write.
+   */
   #abandon(error: Error): void {
     const from = this.#syncedSequence
     const to = this.#tail.writtenSequence

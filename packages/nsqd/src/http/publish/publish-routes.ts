@@ -115,9 +115,10 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
 
 export function refusalRecorder(nsqd: HttpHost): NonNullable<Route['onError']> {
   return (request, status, message) => {
-    // `refusal` records the failures of nsqd, with their causes.
+    // A failure of nsqd itself has already been recorded, with its cause, by `refusal`.
     if (status >= 500) return
-    // The client has asked for this check, and responds by declaring its queue again.
+    // This is not a lost publish. The client asked for the check, and will declare its queue again
+    // and retry.
     if (message === 'IDS_NOT_TRACKED') return
     const reason = status === 401 || status === 403 ? 'unauthorized' : 'invalid'
     nsqd.flow.refusals.rejected(requestedTopic(request), reason, message)
@@ -139,7 +140,7 @@ function delayOf(request: HttpRequest, topic: TopicName, warnings: PublishWarnin
   return pub.defer(request)
 }
 
-/** Empty if there is none, or the query is malformed. */
+/** The topic that the request names; empty if it names none, or its query is malformed. */
 function requestedTopic(request: HttpRequest): string {
   try {
     return request.query.get('topic') ?? ''
@@ -194,7 +195,10 @@ export function orRefuse<T>(nsqd: HttpHost, topic: TopicName, publish: () => T):
   }
 }
 
-/** Uses NSQ's `EXITING` for any local failure, since clients compare the text. Only features that NSQ lacks have other codes. */
+/**
+ * Records a failed publish, and returns its HTTP error. Any local failure gets NSQ's code
+ * `EXITING`, since clients compare the text. Only features that NSQ lacks have other codes.
+ */
 function refusal(
   { broker, replication, flow }: HttpHost,
   topic: TopicName,
@@ -208,7 +212,7 @@ function refusal(
   const isPartitioned = broker.find(topic)?.settings.isPartitioned === true
   if (isHealthy && isPartitioned) return new HttpError(503, 'NOT_REPLICATED', {}, failure.message)
   const isNotReplicated = isHealthy && replication?.isReplicated(topic) === true
-  // The code alone would pass a disk's error off as a shutdown.
+  // Add the disk's error, because `EXITING` alone would look like a shutdown.
   const detail = failure.reason === 'disk' ? failure.message : undefined
   if (!isNotReplicated) return new HttpError(503, 'EXITING', {}, detail)
   return new HttpError(503, 'NOT_REPLICATED', {}, replication.error || undefined)
@@ -298,7 +302,8 @@ export function acknowledged(
           resolve((idSequence === undefined ? undefined : topic.receiptOf(idSequence)?.id) ?? 'OK')
       },
     }
-    // Nothing is pending after a duplicate.
+    // Check at once. A duplicate appends nothing, so no commit may follow that would wake the
+    // waiter.
     waiter.acked()
   })
 }

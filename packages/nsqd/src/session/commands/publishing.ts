@@ -14,7 +14,10 @@ const PUBLISH_COMMANDS = ['PUB', 'MPUB', 'DPUB', 'PUB_EXT', 'MPUB_EXT'] as const
 /** The commands that publish. */
 export type PublishCommand = (typeof PUBLISH_COMMANDS)[number]
 
-/** A client that fails at one of these never gets as far as a message. */
+/**
+ * The commands with which a client sets up its connection. An error in one of them is recorded as a
+ * client that was turned away.
+ */
 const OPENING_COMMANDS = ['IDENTIFY', 'AUTH', 'SUB', 'RDY']
 
 /** Records the error of a command, if it refuses a publish or turns a client away. */
@@ -30,12 +33,14 @@ export function recordRefusal(
     if (isPublish) refusals.rejected(input.text(1), 'other', 'internal error')
     return
   }
-  // Except for IDENTIFY, the text of an error may quote the client's bytes.
+  // Record only the code, because an error's text may quote the client's bytes. The errors of
+  // IDENTIFY do not.
   const code = client.lacksTls ? 'TLS_REQUIRED' : error.code
   if (command === 'IDENTIFY') refusals.denied(error.code, error.message, client.host)
   else if (OPENING_COMMANDS.includes(command))
     refusals.denied(code, `${code} for ${command}`, client.host)
-  // The client keeps that publish until the topic is declared.
+  // `E_UNDECLARED` does not count as a refused publish: the client keeps the publish, and sends it
+  // again once the topic is declared.
   if (!isPublish || code === 'E_UNDECLARED') return
   const topic = input.text(1)
   const isDenied = client.lacksTls || code.includes('AUTH')
