@@ -125,7 +125,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'leases, rule 8: a response is confirmed before it is written',
     file: 'broker/dist/src/channel/leases/unsaved-responses.js',
-    text: 'save <= this.#savedCount &&',
+    text: 'need.save <= this.#savedCount &&',
     replacement: '',
     caughtBy: POWER_CUTS,
   },

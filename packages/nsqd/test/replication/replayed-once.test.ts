@@ -42,7 +42,9 @@ for (const keepUnread of [false, true]) {
       back.broker.publish('t', 'four')
       await pass([back, second], 1_000)
       const admin = adminOf({ adopter: second, back })
-      const { messages, skipped } = await admin.seek('t', 'c', 'beginning', { keepUnread })
+      const seeking = admin.seek('t', 'c', 'beginning', { keepUnread })
+      await pass([back, second], 1_000) // a seek is confirmed once it is replicated
+      const { messages, skipped } = await seeking
       assert.deepEqual([messages, skipped], [4, 0])
       const readers = [back, second].map(({ broker }) => broker.subscribe('t', 'c'))
       await pass([back, second], 2_000)
