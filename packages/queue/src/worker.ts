@@ -24,7 +24,7 @@ export interface WorkerSettings<Data> {
   readonly concurrency: number
   readonly hasUnnamedSchedule: boolean
   readonly findHandler: HandlerFinder<Data>
-  /** Holds the queue back. Never rejects. */
+  /** Pauses the whole queue for `delayMs`. Never rejects. */
   hold(delayMs: number): Promise<void>
   /** Whether {@link onCompleted} has a listener. */
   wantsCompleted(): boolean
@@ -41,13 +41,16 @@ export class Worker<Data> implements QueueWorker {
     guard<QueueWorker & Pick<Worker<unknown>, 'isRunning'>, unknown>(this.prototype, WORKER_API)
   }
 
-  /** Resolves when the consumer first connects, fails or closes. Undefined until it is created. */
+  /**
+   * Resolves when the consumer first connects, fails or closes. Undefined until the consumer is
+   * created.
+   */
   started: Promise<void> | undefined
   readonly #settings: WorkerSettings<Data>
   /**
    * Whether jobs that outlast close() stay with this worker instead of being requeued. A handler
-   * cannot be stopped, so another worker would run a requeued job while it still runs here. With an
-   * embedded broker there is no worker in another process, so jobs are not kept.
+   * cannot be stopped, so a requeued job could run on another worker while it still runs here. With
+   * an embedded broker there is no worker in another process, so jobs are not kept.
    */
   readonly #keepsJobs: boolean
   readonly #host: JobHost
@@ -55,7 +58,7 @@ export class Worker<Data> implements QueueWorker {
   #isPaused = false
   #hasPassedOn = false
   #jobs = 0
-  /** How many holds of its jobs are on their way to nsqd. */
+  /** How many requests to hold the queue, made by this worker's jobs, are on their way to nsqd. */
   #holds = 0
   #consumer: Consumer<Data> | undefined
   #closing: Promise<void> | undefined
@@ -80,15 +83,16 @@ export class Worker<Data> implements QueueWorker {
         closeTimeoutMs: this.#keepsJobs ? maxRunTimeMs : options.closeTimeoutMs,
         channel: connector.channel,
         channelLimits: connector.limits,
-        // `max_run_time` limits only how far TOUCH extends a job's timeout. To enforce a shorter
-        // run time than the usual timeout, ask for it as the timeout.
+        // `max_run_time` limits only how far TOUCH extends a job's timeout. To enforce a run time
+        // below the usual timeout, request that run time as the timeout.
         msgTimeoutMs:
           maxRunTimeMs >= 1_000 && maxRunTimeMs < USUAL_MSG_TIMEOUT_MS ? maxRunTimeMs : undefined,
         concurrency: this.#concurrency,
         // Do not prefetch: a prefetched job could not be cancelled, or taken by an idle worker.
         maxInFlight: this.#concurrency,
         maxBackoffMs: 0,
-        // The delay of a retry is nsqd's. With `retry: 0` it has none, and would use the client's.
+        // nsqd chooses the delay of a retry. With `retry: 0` nsqd has no backoff and uses the
+        // client's delay, which must therefore be 0.
         maxRequeueDelayMs: 0,
         autoTouch: true,
         headers: true,
@@ -119,7 +123,7 @@ export class Worker<Data> implements QueueWorker {
       })
       this.#applyPause()
       consumer.run((message) => {
-        // nsqd may have sent it before it learned of the pause.
+        // Return a job that nsqd sent before it learned of the pause.
         if (this.#isPaused || this.#holds > 0) return message.returnUnread()
         if (message.attempts > 1) connector.attemptLimit.refresh()
         const job = new MessageJob(message, this.#host)
@@ -173,7 +177,10 @@ export class Worker<Data> implements QueueWorker {
     else this.#consumer?.resume()
   }
 
-  /** During a deploy, a newer worker may have the handler. */
+  /**
+   * Returns a job for which this worker has no handler. During a deploy, a newer worker may have
+   * the handler.
+   */
   #passOn({ message, name }: Job<Data>): void {
     const which = name === undefined ? 'without a name' : `named ${JSON.stringify(name)}`
     const reason = `this worker has no handler for a job ${which}`
@@ -192,7 +199,8 @@ export class Worker<Data> implements QueueWorker {
       if (settings.wantsCompleted())
         settings.onCompleted(new MessageJob(message as Message<Data>, this.#host))
     } else if (message.deadLetterReason !== undefined && message.isFailureReported !== true) {
-      // Without a listener a failure is printed, but the handler has chosen this one.
+      // A failure without a listener would be printed. The handler has dead-lettered this job on
+      // purpose, so report it only to a listener.
       if (!settings.wantsFailed()) return
       const reason = message.deadLetterReason || 'the handler has called deadLetter()'
       this.#onFailed(message.handlerError ?? new Error(reason), message)
@@ -235,7 +243,10 @@ export class Worker<Data> implements QueueWorker {
   }
 }
 
-/** Whether `close()` has given up the run. The job runs again, so it has neither failed nor completed. */
+/**
+ * Whether `close()` has given up the run. The job will run again, so this run has neither failed
+ * nor completed.
+ */
 function isHandedBack(message: Message): boolean {
   return message.heldLease?.handBack !== undefined
 }

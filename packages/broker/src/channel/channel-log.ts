@@ -61,12 +61,12 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   readonly name: ChannelName
   readonly isEphemeral: boolean
   /**
-   * Distinguishes this channel from earlier ones of the same name. Its dead letters record the
-   * epoch.
+   * Distinguishes this channel from earlier channels of the same name. Dead letters record the
+   * epoch of their channel.
    */
   epoch: number
   isExiting = false
-  /** The channel that delivers from this log. Only `Channel` sets it. */
+  /** The channel that delivers from this log. Only `Channel` sets this field. */
   channel: LogOwner = new NoChannel(this, false)
   readonly saves = new SaveState()
   readonly checkpoints: Checkpoints
@@ -79,9 +79,12 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   remoteConsumers: RemoteConsumers | undefined
   /** The channel's settings, as far as they apply to this kind of log. */
   settings: ChannelValues = CHANNEL_DEFAULTS
-  /** Undefined without the setting `filter`. Only {@link apply} sets it. */
+  /** Undefined without the setting `filter`. Only {@link apply} sets this field. */
   filter: ChannelFilter | undefined
-  /** The use of the channel's quota, while the log is in no channel that would count it. */
+  /**
+   * How much of the channel's quota is used. The log holds this only while it belongs to no
+   * `Channel`, whose throttle counts the usage otherwise.
+   */
   storedUsage: QuotaUsage | undefined
   #leases: Leases | undefined
   readonly #host: ChannelHost<ChannelLog>
@@ -170,9 +173,9 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   /**
    * Requeues the messages of a subscriber that has left, except for its leases.
    *
-   * @param inFlight how many messages its connection had in flight, from all sources.
-   * @param isInterrupted whether it left because an nsqd is stopping or has turned it away. Its
-   *   deliveries then do not count as failed.
+   * @param inFlight how many messages the subscriber's connection had in flight, from all sources.
+   * @param isInterrupted whether the subscriber left because an nsqd is stopping or has turned it
+   * away. The deliveries then do not count as failed.
    */
   release(
     subscriber: Subscriber,
@@ -245,8 +248,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   }
 
   /**
-   * An estimate of how many messages could be delivered now, which includes unread messages of busy
-   * keys. It is 0 if a ready subscriber would get nothing.
+   * An estimate of how many messages could be delivered now. The estimate includes unread messages
+   * whose keys may be busy, but is 0 if a ready subscriber would get nothing.
    */
   get deliverableCount(): number {
     if (this.isPaused || this.isExiting || !this.#host.gate.isOpen(this)) return 0
@@ -254,7 +257,10 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     return this.#dispatcher.countDeliverable(released, this.scheduler, this.channel.throttle?.limit)
   }
 
-  /** The exclusive end of the messages that may be delivered. A filter must have read them first. */
+  /**
+   * The exclusive end of the messages that may be delivered. With a filter, that is the cursor,
+   * because the filter must read a message first.
+   */
   #deliverableEnd(): number {
     if (this.filter !== undefined) return this.#window.cursor
     return this.deferral.limit(this.#host.releasedSequence)
@@ -285,7 +291,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#warnings.checkMissingKeys(this.settings)
     this.#retries.sendDeadLetters()
     if (this.#messages.recorder !== undefined) {
-      // Expired messages may be waiting for the room that this makes.
+      // The expiry pauses while the recorder's buffer is full. Flushing makes room, so the expiry
+      // may need another turn.
       const wasFull = this.#expiry.room === 0
       this.#messages.recorder.flush()
       if (wasFull && this.#expiry.room > 0) this.#wakeups.requestTurn()
@@ -337,7 +344,10 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#responses.takeBack(subscriber, source, offset)
   }
 
-  /** The leases of this log. They are created at the first use, so plain consumers cost nothing. */
+  /**
+   * The leases of this log. The object is created at first use, so that a channel with only plain
+   * consumers does not pay for it.
+   */
   get leases(): Leases {
     this.#leases ??= new Leases(this, this.#host, this.#shared, this.#state, {
       responses: this.#responses,
@@ -350,7 +360,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     return this.#leases
   }
 
-  /** Saves the responses that have not been confirmed yet. Call it before the log closes. */
+  /** Saves the responses that have not been confirmed yet. Call this before the log closes. */
   flushResponses(): void {
     this.#messages.unsavedResponses?.flush()
   }
@@ -374,13 +384,19 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
 
   // ---- State ----------------------------------------------------------------------------------------------------
 
-  /** Called when a commit has released `count` messages from `from` on, once the deferred ones are registered. */
+  /**
+   * Called when a commit has released `count` messages from `from` on, after the deferred messages
+   * among them have been registered.
+   */
   received(from: number, count: number): void {
     this.#messages.countReceived(count)
     this.#activeFilter()?.released(from)
   }
 
-  /** A log that has not joined its topic skips nothing, since its stored filter may be outdated. */
+  /**
+   * The filter to apply now. A log that has not joined its `Channel` yet skips nothing, since the
+   * filter stored with the log may be outdated.
+   */
   #activeFilter(): ChannelFilter | undefined {
     return this.filter === undefined || this.channel instanceof NoChannel ? undefined : this.filter
   }
@@ -391,7 +407,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   }
 
   /**
-   * Applies the channel's settings. They are cached here so that the hot path never resolves them.
+   * Applies the channel's settings. The log caches them, so that the hot path never resolves a
+   * setting.
    *
    * @param keySeed the seed with which the channel's other logs hash their keys, if any.
    */
@@ -401,7 +418,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     const settings = this.traits.dropsAtMaxDepth ? own : { ...own, maxDepth }
     const liftsCap = settings.messageRetries && !this.settings.messageRetries
     if (liftsCap && this.#retries.repeatLastAttempts()) this.checkpoints.markChanged()
-    // The first settings of a log that is being opened are no change.
+    // The first call comes while the log is being opened, and does not count as a change of
+    // settings.
     const wasNotRecording = this.#hasSettings && this.settings.keepFinished === 'off'
     if (this.#hasSettings) this.#recordFilterChange(this.settings.filter, settings.filter)
     this.#hasSettings = true
@@ -411,12 +429,12 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     if (wasNotRecording && settings.keepFinished !== 'off' && hasHadMessages)
       this.recorder?.noteGap()
     // Damaged settings may have lost a `max_attempts`. Cap the attempts that clients see, so that
-    // they do not discard a message that would have been dead-lettered.
+    // no client discards a message that would have been dead-lettered.
     const highest = settings.isDamaged ? CLIENT_MAX_ATTEMPTS : MAX_ATTEMPTS
     this.#window.maxAttempts = settings.messageRetries ? highest : settings.maxAttempts || highest
     this.#setFilter(settings)
     this.#expiry.apply(settings)
-    // The backlog may exceed the new limit.
+    // Request a turn, because the backlog may exceed the new limit.
     if (this.#backlog.apply(settings)) this.#wakeups.requestTurn()
     this.#scheduling.apply(settings, keySeed)
   }
@@ -439,7 +457,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   }
 
   #setFilter({ filter }: ChannelValues): void {
-    // After a crash, the new filter would bring back what was skipped since the last checkpoint.
+    // Save a checkpoint at once if the filter is widened. Otherwise, after a crash, the new filter
+    // would deliver the messages that the old filter has skipped since the last checkpoint.
     if (this.filter?.isWidenedBy(filter) === true) {
       this.checkpoints.onceDurable(() => {})
       this.#host.channelAwaitsSave(this)
@@ -491,7 +510,10 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#state.redelivery.beginTimedPause()
   }
 
-  /** Whether a message here has waited for a timed pause, and goes before every log's backlog. */
+  /**
+   * Whether this log has a message that waited through a timed pause. Such a message goes before
+   * the backlog of every log.
+   */
   get hasUrgent(): boolean {
     return this.#state.redelivery.isNextUrgent
   }
@@ -557,8 +579,9 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   }
 
   /**
-   * Called after each checkpoint, which is often enough and off the hot path. Frees the memory of a
-   * burst, and checks the invariants. A violation is only reported, so that saving goes on.
+   * Frees the memory left by a burst, and checks the invariants. This runs after each checkpoint,
+   * which is often enough and off the hot path. A violation is reported but not thrown, so that
+   * saving goes on.
    */
   afterSave(): void {
     this.#window.trim()
@@ -587,8 +610,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   }
 
   /**
-   * The size of the messages that `depth.waiting` counts. The result is never too high. It may
-   * be too low if it is less than `needed`.
+   * The size of the messages that `depth.waiting` counts. The result is never too high. A result
+   * below `needed` may be too low.
    */
   waitingBytes(needed = 0): number {
     return this.#backlog.bytes(needed)

@@ -31,7 +31,10 @@ export class Channel implements ConsumerChannel, LogOwner {
   /** The channel's position in the node's own log, which exists for as long as the channel does. */
   readonly own: ChannelLog
   readonly sources: Sources
-  /** The consumers on this node. Those on other nodes fetch from a single log, which lists them. */
+  /**
+   * The consumers on this node. A consumer on another node fetches from a single log, and is listed
+   * in that log's `remoteConsumers`.
+   */
   readonly subscribers: Subscriber[] = []
   readonly throttle: Throttle
   readonly isolation = new Isolation()
@@ -40,9 +43,12 @@ export class Channel implements ConsumerChannel, LogOwner {
   /** The effective settings. */
   settings: ChannelValues = CHANNEL_DEFAULTS
   isPaused = false
-  /** Whether nsqd disconnected the latest consumer to leave, because it had stopped responding. */
+  /** Whether the consumer that left last was disconnected by nsqd for not responding. */
   hasDroppedSilentConsumer = false
-  /** Whether the channel is scheduled for dispatch at the end of this turn. Only `Turn` sets it. */
+  /**
+   * Whether the channel is scheduled for dispatch at the end of this turn. Only `Turn` sets this
+   * flag.
+   */
   isDirty = false
   readonly #topic: ChannelTopic
   readonly #context: ChannelContext
@@ -106,7 +112,7 @@ export class Channel implements ConsumerChannel, LogOwner {
     log.storedUsage = log.quota?.usage
     this.sources.removeLog(log)
     log.channel = new NoChannel(log, this.isPaused)
-    // The channel's totals must never decrease.
+    // Keep the removed log's counts, because the channel's totals must never decrease.
     this.own.depth.counts.add(log.depth.counts)
     // The requeued messages no longer take up the subscribers' capacity.
     for (const subscriber of this.subscribers) this.ready(subscriber)
@@ -140,7 +146,8 @@ export class Channel implements ConsumerChannel, LogOwner {
   }
 
   ready(subscriber: Subscriber): void {
-    // One log is enough to request a turn, in which every source is offered every subscriber.
+    // Telling one log is enough. That log requests a turn, in which every source is offered every
+    // subscriber.
     this.own.ready(subscriber)
   }
 
@@ -152,11 +159,11 @@ export class Channel implements ConsumerChannel, LogOwner {
 
   /**
    * Applies a consumer's response in whichever source has the message. Responses from sessions,
-   * HTTP requests and other nodes' lease calls come through here. Two kinds go straight to a log:
-   * a run of FINs for leases in the node's own log (`Leases.finishRun`), and a response by id from
-   * a consumer on another node.
+   * HTTP requests and other nodes' lease calls come through here. Two kinds go straight to a log
+   * instead: a run of FINs for leases in the node's own log (`Leases.finishRun`), and a response by
+   * id from a consumer on another node.
    *
-   * @param by the subscriber that has sent it. A response to a lease needs none.
+   * @param by the subscriber that has sent the response. A response to a lease needs no subscriber.
    * @param source has the message's id or lease at `offset`, and is borrowed for the call.
    */
   respond(by: Subscriber, source: Buffer, offset: number, response: PlainResponse): ResponseOutcome
@@ -186,18 +193,21 @@ export class Channel implements ConsumerChannel, LogOwner {
     this.sources.linkKeys()
   }
 
-  /** The logs compare keys by their hashes, so they all use the seed of the first. */
+  /**
+   * Applies the settings to a log. The logs compare keys by their hashes, so all must use the same
+   * seed: that of the node's own log.
+   */
   #applyTo(log: ChannelLog): void {
     log.apply(this.settings, this.own.scheduler?.seed)
   }
 
-  /** Pauses or unpauses the channel. Each log stores that in its next checkpoint. */
+  /** Pauses or unpauses the channel. Each log stores the pause in its next checkpoint. */
   setPaused(isPaused: boolean): void {
     this.isPaused = isPaused
     for (const log of this.logs) log.onPauseChanged()
   }
 
-  /** The statistics of all its logs together. */
+  /** The channel's statistics, summed over its logs. */
   stats(): ChannelStats {
     return this.logs.map((log) => log.depth.stats()).reduce(addStats)
   }

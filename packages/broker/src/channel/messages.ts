@@ -53,7 +53,10 @@ export interface SizeObserver {
   clear(): void
 }
 
-/** A channel's filter, as its other components see it. While there is one, only it reads at the cursor. */
+/**
+ * A channel's filter, as the channel's other components see it. While a channel has a filter, only
+ * the filter reads at the cursor.
+ */
 export interface MessageFilter {
   /** False while the channel's pending messages may include some that do not match. */
   readonly isCaughtUp: boolean
@@ -65,13 +68,19 @@ export interface MessageFilter {
     hasHeaders: boolean,
     dueMs: number,
   ): boolean
-  /** Whether a stored message does not match, and is not running. It may block on a read, and is false if that fails. */
+  /**
+   * Whether a stored message neither matches the filter nor is running. The call may block on a
+   * disk read, and returns false if the read fails.
+   */
   excludes(sequence: number): boolean
   /** Called when the channel is given another position. */
   moved(): void
 }
 
-/** Postpones the replacements of messages that were replaced while in flight. */
+/**
+ * Postpones the replacement of a message that was replaced while in flight, so that the two do not
+ * run at once.
+ */
 export interface RunWatcher {
   add(run: number, successor: number, storedDueMs?: number): void
   postpones(sequence: number): boolean
@@ -81,31 +90,36 @@ export interface RunWatcher {
 
 /**
  * The only writer of the states of a channel's messages. Other components decide what happens to a
- * message and keep it in their queues, but they see the window as a `WindowView`.
+ * message and keep it in their queues, but they can only read the window, through a `WindowView`. A
+ * message "has cells" if the window stores a state, a deadline and an owner for it.
  *
  * Every change is checked against `transitions.ts`, and leaves these invariants intact:
  *
  * 1. {@link countOf} is the number of messages with cells in that state.
- * 2. An owner's `inFlight` is the number of messages that are `IN_FLIGHT` with its id. That of a
- *    subscriber also includes its holder's leases.
+ * 2. An owner's `inFlight` is the number of messages that are `IN_FLIGHT` with the owner's id. A
+ *    subscriber's `inFlight` also includes its holder's leases.
  * 3. A message that is `IN_FLIGHT` or `DEFERRED` has a timer.
  * 4. A message that is `HELD` is in exactly one of the sets of `HeldMessages`.
  * 5. A message is settled once, and is counted under one {@link Outcome}.
  */
 export class Messages {
   /**
-   * The key scheduler, if there is one. It is told when messages are settled or leave flight.
+   * The key scheduler, if there is one, which must be told when messages are settled or leave
+   * flight.
    */
   order: Order | undefined
   /** Undefined without the setting `filter`. */
   filter: MessageFilter | undefined
-  /** Undefined unless that setting has changed. */
+  /** The channel's earlier filters. Undefined unless the setting `filter` has changed. */
   filterHistory: FilterHistory | undefined
   /** Measures the backlog in bytes; undefined unless `max_depth` is a size. */
   sizes: SizeObserver | undefined
-  /** Undefined until the channel has had a holder. */
+  /** Undefined until a consumer has used leases on this log. */
   leases: LeaseTable | undefined
-  /** Also undefined if its responses are confirmed from memory. */
+  /**
+   * Undefined until a consumer has used leases, and also if responses are confirmed from memory,
+   * without a save.
+   */
   unsavedResponses: UnsavedResponses | undefined
   /** Undefined unless a replacement waits for a message in flight. */
   replacedRuns: RunWatcher | undefined
@@ -143,7 +157,7 @@ export class Messages {
     return this.#inState[IN_FLIGHT]!
   }
 
-  /** Returns the subscriber that has this message in flight. It must not be leased. */
+  /** Returns the subscriber that has this message in flight. The message must not be leased. */
   ownerOf(sequence: number): Subscriber {
     const owner = this.#owners.get(this.#window.ownerOf(sequence))
     assert(owner !== undefined, 'a message in flight has a subscriber')
@@ -157,7 +171,10 @@ export class Messages {
     return isGrantId(owner) ? this.leases.grantOf(owner) : undefined
   }
 
-  /** The id of the subscriber that a message in flight counts towards; 0 if it has none. */
+  /**
+   * The id of the subscriber that a message in flight counts towards; 0 for a lease whose holder
+   * has no subscriber here.
+   */
   subscriberIdOf(sequence: number): number {
     const grant = this.leaseOf(sequence)
     return grant === undefined ? this.#window.ownerOf(sequence) : (grant.holder.subscriber?.id ?? 0)
@@ -166,7 +183,7 @@ export class Messages {
   /**
    * Whether a waiting or held message may have crashed a consumer.
    *
-   * @param isFresh whether it may have no cells.
+   * @param isFresh whether the message may have no cells, because it was never delivered.
    */
   isSuspect(sequence: number, isFresh: boolean): boolean {
     if (this.interruptions?.isSuspect(sequence) === true) return true
@@ -205,7 +222,7 @@ export class Messages {
     this.foundHandler(sequence)
   }
 
-  /** Forgets that a message was passed on. */
+  /** Forgets that a message was passed on for lack of a handler. */
   foundHandler(sequence: number): void {
     this.unhandled?.forget(sequence)
     if (this.unhandled?.isEmpty === true) this.unhandled = undefined
@@ -215,7 +232,9 @@ export class Messages {
     return this.interruptions !== undefined || this.unhandled !== undefined
   }
 
-  /** Forgets a subscriber that has left. Its messages must have been requeued already. */
+  /**
+   * Forgets a subscriber that has left. The subscriber's messages must have been requeued already.
+   */
   forgetOwner(subscriber: Subscriber): void {
     assert(subscriber.inFlight === 0, 'a subscriber leaves without messages in flight')
     this.#owners.delete(subscriber.id)
@@ -224,7 +243,10 @@ export class Messages {
 
   // ---- Unread messages ------------------------------------------------------------------------------------------
 
-  /** Adds unread messages to `message_count`. A filter counts them itself, once they have matched. */
+  /**
+   * Adds unread messages to `message_count`. With a filter nothing is added here, because the
+   * filter counts only the messages that match.
+   */
   countReceived(count: number): void {
     if (this.filter === undefined) this.#counts.received += count
   }
@@ -257,14 +279,17 @@ export class Messages {
     this.countSettled(1, outcome)
   }
 
-  /** Moves the cursor past messages that are not unread: they are settled, or have cells. */
+  /**
+   * Moves the cursor past messages that need no change, because they are settled or already have
+   * cells.
+   */
   pass(count: number): void {
     this.#window.pass(count)
   }
 
   /**
-   * Moves the cursor far ahead. The caller reports the unread messages that it passes to
-   * {@link countSettled}.
+   * Moves the cursor far ahead. The caller must report the skipped unread messages to {@link
+   * countSettled}.
    */
   jumpTo(sequence: number): void {
     this.#window.jumpTo(sequence)
@@ -275,8 +300,8 @@ export class Messages {
   }
 
   /**
-   * Gives cells to a deferred publish or to a message from a checkpoint. If it is `DEFERRED`, call
-   * {@link defer} next.
+   * Gives cells to a deferred publish or to a message from a checkpoint. If `state` is `DEFERRED`,
+   * call {@link defer} next.
    */
   add(sequence: number, state: number, attempts = 0, wasDelivered = false): void {
     assert(
@@ -294,13 +319,14 @@ export class Messages {
     this.#window.setDeadline(sequence, due)
   }
 
-  /** Puts a lease from a checkpoint in flight. The caller must give it a deadline next. */
+  /** Puts a lease from a checkpoint in flight. The caller must give the lease a deadline next. */
   addLeased(sequence: number, grant: Grant, attempts: number, deliveredAt: number): void {
     const window = this.#window
     assert(isTransition(UNREAD, LEASED) && window.stateOf(sequence) === SETTLED, VALID_TRANSITION)
     window.addStraggler(sequence, WAITING, attempts - 1)
     window.redeliver(sequence, grant.id, deliveredAt, Infinity)
-    // Reading the message for its publish time is not worth one sample of the latency.
+    // Leave the publish time unknown. Reading the message from disk is not worth one sample of the
+    // latency.
     if (window.tracksPublishTime) window.setPublishedAt(sequence, Number.NaN)
     this.#inState[IN_FLIGHT]! += 1
     grant.inFlight += 1
@@ -314,10 +340,14 @@ export class Messages {
 
   // ---- Other messages -------------------------------------------------------------------------------------------
 
-  /** Puts a waiting or held message in flight. Returns its attempts, including this one. */
+  /**
+   * Puts a waiting or held message in flight. Returns its number of attempts, including this
+   * delivery.
+   */
   deliver(sequence: number, subscriber: Subscriber, now: number): number {
     const window = this.#window
-    // Most are held, and `stateOf` would search the stragglers first.
+    // Check `held` first. Most of these messages are held, and `stateOf` would search the
+    // stragglers before finding that out.
     const from = window.held.has(sequence) ? HELD : window.stateOf(sequence)
     const to = subscriber.holder === undefined ? IN_FLIGHT : LEASED
     assert(from !== IN_FLIGHT && isTransition(from, to), VALID_TRANSITION)
@@ -330,7 +360,10 @@ export class Messages {
     return attempts
   }
 
-  /** Makes a message in flight a lease of this grant. It keeps its attempts and its deadline. */
+  /**
+   * Makes a message in flight a lease of the grant `to`. The message keeps its attempts and its
+   * deadline.
+   */
   transfer(sequence: number, to: Grant): void {
     const from = this.#stateOf(sequence)
     assert((from === IN_FLIGHT || from === LEASED) && isTransition(from, LEASED), VALID_TRANSITION)
@@ -340,8 +373,8 @@ export class Messages {
   }
 
   /**
-   * Settles a message if it is in flight with the owner. This is the hottest path, so it does
-   * not go through {@link settle}.
+   * Settles a message if `owner` has it in flight. This is the hottest path, so it does not go
+   * through {@link settle}.
    */
   finish(sequence: number, owner: Owner, ending: Ending = 'completed'): ResponseOutcome {
     if (this.recorder !== undefined) this.#record(sequence, owner, ending)
@@ -364,8 +397,8 @@ export class Messages {
   }
 
   /**
-   * Like {@link finish} for the messages from `first` on, up to the first that is not in flight with
-   * the owner. Returns how many it has settled.
+   * Like {@link finish}, for up to `max` consecutive messages from `first` on. Stops at the first
+   * message that `owner` does not have in flight, and returns how many were settled.
    */
   finishRange(first: number, max: number, owner: Owner): number {
     let count = 0
@@ -403,13 +436,14 @@ export class Messages {
     this.#inState[to]! += 1
     if (to === HELD) this.#held.add(sequence)
     if (from === IN_FLIGHT) this.order?.returned(sequence)
-    // A message that is dead-lettered without being in flight has expired. No restart can bring it
-    // back, so its key need not wait until the dead letter is stored.
+    // A message that is dead-lettered without being in flight has expired. No restart can bring an
+    // expired message back, so its key need not wait until the dead letter is stored.
     else if (to === DEAD_LETTERING) this.order?.settled(sequence)
   }
 
   /**
-   * Defers a message in flight or a waiting one, or changes the due time of a `DEFERRED` one.
+   * Defers a message that is in flight or waiting, or changes the due time of a message that is
+   * already `DEFERRED`.
    *
    * @param due when the message is due, on the broker's clock.
    */
@@ -430,8 +464,8 @@ export class Messages {
   }
 
   /**
-   * Must be called before every change of a message's state. Returns whether the message has cells;
-   * one that is only listed in `Window.held` has none.
+   * Must be called before every change of a message's state. Returns whether the message has cells.
+   * A message that is only listed in `Window.held` has none.
    */
   #prepare(sequence: number, from: number): boolean {
     if (from !== HELD || !this.#window.held.has(sequence)) return true
@@ -449,12 +483,18 @@ export class Messages {
     this.sizes?.changed(sequence, to)
   }
 
-  /** The state of a message in the transition table, which tells leases from other deliveries. */
+  /**
+   * The state of a message in the transition table, which distinguishes leases from other
+   * deliveries.
+   */
   #stateOf(sequence: number): number {
     return this.leaseOf(sequence) === undefined ? this.#window.stateOf(sequence) : LEASED
   }
 
-  /** Takes a message from its owner's count, for any reason but a FIN. */
+  /**
+   * Subtracts a message from its owner's `inFlight`, when it leaves the owner for any reason but a
+   * FIN.
+   */
   #disown(sequence: number): void {
     const owner = this.#window.ownerOf(sequence)
     if (!isGrantId(owner)) {
@@ -462,12 +502,16 @@ export class Messages {
       return
     }
     const grant = this.leases!.grantOf(owner)
-    // The message may come to the same holder again, and must then have another token.
+    // Close the grant to new leases. The message may be delivered to the same holder again, and
+    // must then have a different token.
     this.leases!.close(grant)
     grant.inFlight -= 1
   }
 
-  /** Who owns the messages that are delivered to a subscriber. */
+  /**
+   * The owner of the messages that are delivered to a subscriber: its current grant if it uses
+   * leases, and otherwise the subscriber itself.
+   */
   #ownerFor(subscriber: Subscriber): Owner {
     if (subscriber.holder !== undefined) return this.leases!.grantFor(subscriber)
     if (subscriber !== this.#lastOwner) this.#owners.set(subscriber.id, subscriber)
@@ -484,7 +528,10 @@ export class Messages {
 
   // ---- All messages ---------------------------------------------------------------------------------------------
 
-  /** Checks the counts of the invariants above against each other. It reads no single message. */
+  /**
+   * Checks the counts in the class's invariants against each other. The check is cheap, because it
+   * looks at no individual message.
+   */
   checkCounts(): void {
     const withCells = this.#inState.reduce((sum, count) => sum + count)
     assert(withCells === this.#window.unsettled, 'each message with cells is counted in one state')
@@ -516,7 +563,8 @@ export class Messages {
   }
 
   /**
-   * Takes over copied cells after a {@link reset}. All are `DEFERRED`, except the `waiting` ones.
+   * Takes over copied cells after a {@link reset}. The messages in `waiting` are `WAITING`, and all
+   * others are `DEFERRED`.
    */
   takeOver(copied: Stragglers, waiting: SequenceSet): void {
     this.#window.stragglers.takeOver(copied)
@@ -533,8 +581,8 @@ export class Messages {
   }
 
   /**
-   * Reports every message with cells to {@link sizes}. It goes in log order, in which their sizes
-   * are cheapest to read.
+   * Reports every message with cells to {@link sizes}, in log order, because sizes are cheapest to
+   * read in that order.
    */
   #reportCells(): void {
     const { sizes } = this

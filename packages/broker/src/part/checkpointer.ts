@@ -26,11 +26,12 @@ interface Save {
 /** The time between two rounds. */
 const INTERVAL_MS = 1_000
 /**
- * Limits the share of time that one channel's checkpoints take. A checkpoint is written in steps of a
- * fraction of a millisecond each, and every step postpones the channel's next checkpoint by this much.
+ * Limits the share of time that one channel's checkpoints take. A checkpoint is written in steps of
+ * a fraction of a millisecond each, and every step postpones the channel's next checkpoint by this
+ * much.
  *
- * The delay depends on the number of steps and not on the time that they took. Otherwise a slow disk
- * would postpone the checkpoints of a small channel for seconds, and a crash would redeliver every
+ * The delay depends on the number of steps, not on their duration. Otherwise a slow disk would
+ * postpone the checkpoints of a small channel for seconds, and a crash would redeliver every
  * message that was finished in that time.
  */
 const DELAY_MS_PER_STEP = 4
@@ -70,7 +71,10 @@ export class Checkpointer {
     if (!this.#isInRound) this.#later(INTERVAL_MS)
   }
 
-  /** Schedules a checkpoint that an operation is waiting for. It joins the current round, or starts one. */
+  /**
+   * Schedules a checkpoint that an operation is waiting for. The checkpoint joins the current
+   * round, or starts a round.
+   */
   saveAtOnce(topic: CheckpointedPart, channel: CheckpointedChannel): void {
     const paused = this.#paused.get(channel)
     if (paused === undefined) this.#enqueue(topic, channel)
@@ -97,8 +101,9 @@ export class Checkpointer {
   }
 
   /**
-   * Deletes the messages that a channel's checkpoint or deletion has freed. Finding them means going
-   * through all channels, so a part with many does that at most once per interval.
+   * Deletes the messages that a channel's checkpoint or deletion has freed. Finding those messages
+   * means going through all channels, so a part with many channels does so at most once per
+   * interval.
    */
   cleanUp(topic: CheckpointedPart): void {
     if (topic.channels.size <= MANY_CHANNELS) {
@@ -196,7 +201,10 @@ export class Checkpointer {
     return true
   }
 
-  /** Continues a checkpoint after its pause. Starting a round for it would save all other channels early. */
+  /**
+   * Continues a checkpoint after its pause. This does not start a full round, which would save all
+   * other channels early.
+   */
   #resume(channel: CheckpointedChannel, topic: CheckpointedPart): void {
     this.#round.set(channel, topic)
     if (this.#isInRound || this.#slicer.isStopped) return

@@ -1,9 +1,9 @@
 // Saves a channel at once, because a worker waits for the confirmation of its responses.
 //
-// It is an ordinary checkpoint, usually a short frame of changes that is appended to the channel's
-// file and given to the replica. So recovery, backups and failovers need nothing new for it. It
-// differs from the `Checkpointer`'s saves in that it waits for no round, and in that its sync does not
-// block the event loop.
+// The save is an ordinary checkpoint, usually a short frame of changes that is appended to the
+// channel's file and given to the replica. Recovery, backups and failovers therefore need no
+// special handling for it. Unlike the `Checkpointer`'s saves, it waits for no round, and its sync
+// does not block the event loop.
 
 import type { Steps } from '../base/steps.ts'
 import type { CheckpointedChannel } from '../channel/interfaces.ts'
@@ -40,9 +40,11 @@ export class ResponseSave {
   }
 
   /**
-   * @param done called once the channel's present state is as durable as `--ack-after` requires and
-   *   is in the replica, or with false if that has failed. A write that fails is left to the
-   *   `Checkpointer`, which repeats it, so the call may take any time.
+   * Starts the save. A write that fails is left to the `Checkpointer`, which repeats it, so there
+   * is no limit on how long the save takes.
+   *
+   * @param done called with true once the channel's present state is as durable as `--ack-after`
+   * requires and is in the replica, or with false if that has failed.
    */
   start(done: (isSaved: boolean) => void): void {
     const channel = this.#channel
@@ -51,7 +53,8 @@ export class ResponseSave {
     channel.checkpoints.onceSaved(() => {
       channel.saves.responseWaits -= 1
       this.#isWritten = true
-      // A channel that is deleted or dropped releases its waiters without a write.
+      // A channel that is deleted or dropped releases its waiters without a write, which must not
+      // count as saved.
       if (channel.isExiting) done(false)
       else this.#awaitDurability(done)
     })
@@ -67,7 +70,8 @@ export class ResponseSave {
     if (this.#isWritten || this.#isOver) return
     const { saves } = this.#channel
     const writeSoon = (): void => this.#soon(() => this.#write())
-    // Starting over would discard the work of a long checkpoint, and might never let it end.
+    // Wait for a checkpoint in progress. Starting over would discard the work of a long checkpoint,
+    // which might then never end.
     if (saves.waiters.isWriting) saves.waiters.addToCurrent(writeSoon)
     else if (saves.replicaEncodings > 0) saves.afterReplicaEncoding.push(writeSoon)
     else this.#run(this.#part.saver.saveResponsesInSteps(this.#channel))
@@ -95,7 +99,7 @@ export class ResponseSave {
     })
   }
 
-  /** The sync and the round trip to the replica run side by side. */
+  /** Waits for both the sync and the round trip to the replica, which run concurrently. */
   #awaitDurability(done: (isSaved: boolean) => void): void {
     const { saver, replica } = this.#part
     let left = replica === undefined ? 1 : 2

@@ -12,7 +12,7 @@ import { Fifo } from '../fifo.ts'
 import { objectArray } from '../object-array.ts'
 import type { Message } from './message.ts'
 
-/** Fractions of the message timeout. */
+/** These constants are fractions of the message timeout. */
 const CHECK_INTERVAL = 1 / 8
 const TOUCH_WAITING_AFTER = 1 / 4
 export const TOUCH_AT_START_AFTER = 1 / 32
@@ -20,7 +20,10 @@ const AUTO_TOUCH_AFTER = 1 / 2
 
 export class Deliveries {
   readonly #waiting = new Fifo<Message>()
-  /** Unordered. Each message stores its index. */
+  /**
+   * The started messages, unordered. Each message stores its index, so that it can be removed in
+   * constant time.
+   */
   readonly #started = objectArray<Message>()
   readonly #autoTouch: boolean
   readonly #lost = new Set<Message>()
@@ -29,7 +32,9 @@ export class Deliveries {
   #shortestTimeoutMs = Infinity
   #timer: NodeJS.Timeout | undefined
   #checkedAtMs = 0
-  /** Until then, redeliveries that piled up during a pause of this process may still arrive. */
+  /**
+   * Until this time, redeliveries that piled up during a pause of this process may still arrive.
+   */
   #recoveringUntilMs = 0
   #hasNewRedelivery = false
   #isClosing = false
@@ -60,9 +65,9 @@ export class Deliveries {
   }
 
   /**
-   * The started messages whose connection or lease is gone, while user code may still be working on them.
-   * Each stays as long as it would have stayed in flight, so a handler that hangs blocks no longer
-   * than it does without a reconnect.
+   * The started messages whose connection or lease is gone, while user code may still be working on
+   * them. Each message stays in the set for as long as it would have stayed in flight. A handler
+   * that hangs therefore blocks the consumer no longer than it would without a reconnect.
    */
   get lost(): ReadonlySet<Message> {
     return this.#lost
@@ -101,7 +106,10 @@ export class Deliveries {
     message.startedIndex = -1
   }
 
-  /** Checks often enough for an nsqd with this message timeout. One timer serves all messages. */
+  /**
+   * Makes {@link check} run often enough for an nsqd with this message timeout. One timer serves
+   * all messages.
+   */
   watch(msgTimeoutMs: number): void {
     if (msgTimeoutMs >= this.#shortestTimeoutMs) return
     this.#shortestTimeoutMs = msgTimeoutMs
@@ -111,7 +119,7 @@ export class Deliveries {
   }
 
   /**
-   * Touches the messages that are due, and releases those that can no longer be finished or
+   * Touches the messages that need it, and releases the messages that can no longer be finished or
    * requeued.
    */
   check(): void {
@@ -125,7 +133,8 @@ export class Deliveries {
     this.checkSignals()
     for (let index = this.#started.length - 1; index >= 0; index--) {
       const message = this.#started[index]
-      // An abort listener has settled several.
+      // The array has shrunk during this loop, because an abort listener has settled several
+      // messages.
       if (message === undefined) continue
       const used = message.timeoutUsed(nowMs)
       if (message.isStale) {
@@ -133,7 +142,7 @@ export class Deliveries {
         this.#lost.add(message)
         continue
       }
-      // The holder of a lease renews it, and reports its end.
+      // Skip a leased message, because the `Holder` renews the lease and reports its end.
       if (message.heldLease !== undefined) continue
       if (used >= 1 || message.hasRunTooLong(nowMs)) this.#onTimedOut(message)
       if (this.#autoTouch && used > AUTO_TOUCH_AFTER && used < 1) message.touch()
@@ -142,21 +151,22 @@ export class Deliveries {
   }
 
   #mayBeInUse(message: Message): boolean {
-    // Code that answers by itself need not do so after an abort.
+    // A handler that responds manually need not respond after its signal aborts, so do not wait for
+    // its response.
     const isGivenUp = message.isAutoResponseDisabled && message.watcher?.signal.aborted === true
     return !isGivenUp && message.timeUntilTimeoutMs(this.#autoTouch) !== undefined
   }
 
   /** Aborts the signals of the started messages that are lost. */
   checkSignals(): void {
-    // A copy, because abort listeners may settle messages.
+    // Iterate over a copy, because abort listeners may settle messages.
     for (const message of this.#started.filter(({ watcher }) => watcher !== undefined))
       message.checkSignal()
   }
 
   /**
-   * Returns the waiting messages to nsqd, and all that arrive later. Send CLS first, or they are
-   * redelivered.
+   * Returns the waiting messages to nsqd, and all that arrive later. Send CLS first, or nsqd would
+   * deliver them to this consumer again.
    */
   returnUnread(): void {
     this.#isClosing = true
@@ -177,8 +187,8 @@ export class Deliveries {
   }
 
   /**
-   * During a pause nsqd delivers a message again at every timeout. Only the last delivery can still
-   * be answered.
+   * Drops all but the last delivery of each waiting message. While this process is paused, nsqd
+   * delivers a message again at every timeout, and only the last delivery can still be answered.
    */
   #dropSuperseded(nowMs: number): void {
     this.#hasNewRedelivery = false
@@ -196,8 +206,8 @@ export class Deliveries {
 }
 
 /**
- * Touches a waiting message that has used `touchAfter` of its timeout. Returns false if it was
- * settled instead.
+ * Touches a waiting message that has used `touchAfter` of its timeout. Returns false if the message
+ * was dropped or returned instead.
  */
 function keepWaiting(message: Message, nowMs: number, touchAfter: number): boolean {
   const used = message.timeoutUsed(nowMs)
@@ -207,7 +217,7 @@ function keepWaiting(message: Message, nowMs: number, touchAfter: number): boole
   return !message.hasResponded
 }
 
-/** Whether nsqd has taken the message back. A REQ might then hit its next delivery. */
+/** Whether nsqd has taken the message back. A REQ might then hit the message's next delivery. */
 function isLost(message: Message, nowMs: number): boolean {
   return message.isStale || message.timeoutUsed(nowMs) >= 1
 }

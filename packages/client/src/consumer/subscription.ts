@@ -56,18 +56,27 @@ const REFUSALS = new Map<string, 'lost' | 'elsewhere'>([
  * are delivered again.
  */
 const FLOOD_SLACK = 10_000
-/** Fewer are not worth a system call of their own. */
+/**
+ * The fewest FINs that are sent before the end of a turn. Fewer are not worth a system call of
+ * their own.
+ */
 const MIN_EARLY_FINS = 25
 const CLOSE_GRACE_MS = 10
-/** The delay of a message without a handler, for an nsqd that does not choose one itself. */
+/**
+ * The requeue delay of a message without a handler, for an nsqd that does not choose the delay
+ * itself.
+ */
 const PASS_ON_MS = 2_000
-/** NSQ converts a delay to nanoseconds in 64 bits. */
+/**
+ * The longest requeue delay that is sent. NSQ converts a delay to nanoseconds in 64 bits, which a
+ * longer delay would overflow.
+ */
 const MAX_DELAY_MS = 9e12
 /** The default of nsqd's --max-req-timeout. */
 const USUAL_MAX_DELAY_MS = 3_600_000
 /**
- * The fraction of --max-msg-timeout that a message may spend waiting for a handler. NSQ counts
- * every return as an attempt, so its messages are kept longer.
+ * The fraction of --max-msg-timeout that a message may spend waiting for a handler, before it is
+ * returned to nsqd. NSQ counts every return as an attempt, so messages from NSQ are kept longer.
  */
 const MAX_WAIT = 1 / 10
 const MAX_WAIT_ON_NSQ = 1 / 2
@@ -76,7 +85,7 @@ export interface SubscriptionEvents {
   onMessage(message: Message, from: Subscription): void
   /** Called before FIN or REQ is written. */
   onRespond(outcome: Outcome | 'unread' | 'dead'): void
-  /** Called afterwards, and for a message that is dropped. */
+  /** Called after FIN or REQ is written, and for a message that is dropped without a response. */
   onSettled(message: Message, from: ReadyPeer, isFinished: boolean): void
   /** nsqd has dead-lettered a message whose worker was lost. */
   onLostJob(message: Message): void
@@ -86,9 +95,9 @@ export interface SubscriptionEvents {
   /** nsqd has confirmed CLS. */
   onDrained(): void
   onClose(from: Subscription, error: NsqError | undefined): void
-  /** The delay of a message that is requeued without one. */
+  /** The delay of a message that is requeued without an explicit delay. */
   requeueDelayMs(attempts: number): number
-  /** Whether the channel's `retry` setting overrides that delay. */
+  /** Whether the channel's `retry` setting overrides {@link requeueDelayMs}. */
   readonly hasDefaultDelay: boolean
   /** Whether a failed handler's error is sent to nsqd. */
   readonly sendsErrors: boolean
@@ -113,13 +122,13 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   isClosed = false
   /** Whether nsqd has confirmed CLS, so that no more messages arrive. */
   isDrained = false
-  /** Whether it has sent CLS. */
+  /** Whether CLS has been sent. */
   isClosing = false
   /** Whether nsqd has reported that the channel exists for its whole cluster. */
   coversCluster = false
   /** Whether nsqd has reported that the channel lacks messages that `from` asks for. */
   hasMissedStart = false
-  /** Set if its messages are leases. */
+  /** Set if the messages of this connection are leases. */
   link: Link<Lease> | undefined
   /** The token of the messages that arrive next. */
   #token: Buffer | undefined
@@ -134,14 +143,17 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   #highestReady = 0
   /**
    * Once the FINs for half of RDY are buffered, they are sent without waiting for the end of the
-   * turn. nsqd then fetches the next jobs while this process ends the other half.
+   * turn. nsqd then fetches the next jobs while this process runs the other half.
    */
   #flushBytes = Infinity
   /** The messages of one read share their buffer and their time of arrival. */
   #lastRead: Buffer | undefined
   #lastReadAtMs = 0
   #onSubscribed: ((error?: Error) => void) | undefined
-  /** Before {@link activate}, a lost connection is thrown instead of reported. */
+  /**
+   * Whether {@link activate} has been called. Until then, a lost connection makes the caller's
+   * setup throw, and is not reported as an event.
+   */
   #isActive = false
   #lost: NsqError | undefined
   #graceTimer: NodeJS.Timeout | undefined
@@ -158,7 +170,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     this.msgTimeoutMs = server?.msgTimeoutMs ?? 60_000
     this.#serverLimitMs = server?.maxMsgTimeoutMs ?? 900_000
     this.maxMsgTimeoutMs = events.channelLimits?.maxRunTimeMs ?? this.#serverLimitMs
-    // An nsqd without leases does not report `max_run_time`, and no run fails on a guess.
+    // Enforce a limit only if it is known. An nsqd without leases does not report `max_run_time`,
+    // and a run must not fail on a guess.
     const isLimited = events.holder !== undefined && events.channelLimits !== undefined
     this.maxRunMs = isLimited ? Math.max(this.maxMsgTimeoutMs, this.msgTimeoutMs) : Infinity
     this.maxWaitMs = this.#maxWaitWithin(this.maxMsgTimeoutMs)
@@ -167,7 +180,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
 
   /** How long a message may wait for a handler, if it may be in flight for `limitMs` in all. */
   #maxWaitWithin(limitMs: number): number {
-    // That jobs may run for a day is no reason to keep one waiting behind a handler that hangs.
+    // Cap the limit at --max-msg-timeout. Even if jobs may run for a day, a job should not wait
+    // that long behind a handler that hangs.
     const allMs = Math.max(Math.min(limitMs, this.#serverLimitMs), this.msgTimeoutMs)
     return allMs * (this.#hasRequeueFlags ? MAX_WAIT : MAX_WAIT_ON_NSQ)
   }
@@ -201,7 +215,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
           else reject(error)
         }
         connection.attach(this)
-        // Only tsq reports its limits. Forks of NSQ give a third parameter other meanings.
+        // Send the mode only to tsq, which is recognized by the limits that it reports. Forks of
+        // NSQ give a third parameter other meanings.
         const word = connection.server?.limits === undefined ? undefined : mode
         connection.commandBuffer.bytes(encodeSub(topic, channel, from && withLocalZone(from), word))
       })
@@ -215,8 +230,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   }
 
   /**
-   * From now on a closed connection is reported. Throws if it has closed, or `signal` has aborted,
-   * since the `OK`.
+   * Ends the setup, so that a closed connection is reported as an event from now on. Throws if the
+   * connection has closed, or `signal` has aborted, since SUB's `OK`.
    */
   activate(signal: AbortSignal): void {
     if (signal.aborted) this.destroy()
@@ -224,7 +239,10 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     this.#isActive = true
   }
 
-  /** Reclaims the consumer's leases, if nsqd grants them. Returns whether it does. */
+  /**
+   * Reclaims the consumer's leases on this connection. Returns false if this nsqd does not grant
+   * leases.
+   */
   holdLeases(identity: Pick<LinkTerms, 'holderId' | 'number'>): boolean {
     const granted = this.#connection.server?.leases
     if (granted === undefined) return false
@@ -254,7 +272,10 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     this.#connection.commandBuffer.bytes(encodeRdy(count))
   }
 
-  /** Sends CLS. Closes once nsqd has confirmed it and all messages in flight are settled. */
+  /**
+   * Sends CLS. The connection closes once nsqd has confirmed CLS and all messages in flight are
+   * settled.
+   */
   drain(): void {
     if (this.isClosing || this.isClosed) return
     this.isClosing = true
@@ -319,7 +340,10 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     }
   }
 
-  /** nsqd shortens a delay to its limit, and does not respond to REQ. */
+  /**
+   * Reports a requeue delay that nsqd will shorten to its limit. The client must check this itself,
+   * because nsqd does not respond to REQ.
+   */
   #reportShortened(message: Message, delayMs: number): void {
     const limitMs =
       this.#events.channelLimits?.maxRequeueDelayMs ??
@@ -369,14 +393,18 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   }
 
   drop(message: Message): void {
-    // A lease may have survived what made its holder give up. Its token makes a late REQ harmless.
+    // Give a lease back explicitly, because nsqd may still count it as valid although the holder
+    // has given up. The lease's token makes a late REQ harmless.
     const lease = message.heldLease
     if (lease?.wasStarted === true) this.#sendReq(message, 1, false, 'interrupted')
     else if (lease !== undefined) this.#sendReq(message, 0, false, 'unread')
     this.#settle(message)
   }
 
-  /** Without a lease, nsqd has timed the message out, and a REQ might hit its next delivery. */
+  /**
+   * Fails a message that has run out of time. Only a lease is requeued. nsqd has already timed out
+   * any other message, and a REQ might hit that message's next delivery.
+   */
   fail(message: Message, error: Error): void {
     if (message.heldLease === undefined) this.#settle(message)
     else this.requeue(message, -1, true, true, error)
@@ -434,9 +462,11 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     if (buffer !== this.#lastRead) {
       this.#lastRead = buffer
       this.#lastReadAtMs = performance.now()
-      // The handler may block the event loop. nsqd allows for that by itself only with leases.
+      // Send a sign of life now, because the handler may block the event loop. Only with leases
+      // does nsqd tolerate such a silence by itself.
       if (this.link === undefined) this.#connection.keepAlive()
-      // Asking also reports a pause that no timer has detected yet.
+      // Reading `followsPause` has a side effect: it reports a pause that no timer has detected
+      // yet.
       if (this.link !== undefined && !this.#connection.followsPause) this.link.pausedMs = 0
     }
     if (this.link === undefined) {
@@ -457,7 +487,10 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     }
   }
 
-  /** Follows the header only as far as nsqd does, since nsqd decides how long the lease lasts. */
+  /**
+   * Applies a job's own `max_run_time` header, capped as nsqd caps it, since nsqd decides how long
+   * the lease lasts.
+   */
   #setOwnLimit(lease: Lease, ownMs: number): void {
     const limitMs = Math.min(ownMs, this.#connection.server!.leases!.maxOwnRunMs)
     if (limitMs > 0) lease.ownRunMs = limitMs
@@ -527,7 +560,10 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     this.destroy(new PeerError(`${this.address} sent an unexpected OK`, { address: this.address }))
   }
 
-  /** nsqd may have sent another message just before. Closing at once would leave it to time out. */
+  /**
+   * Handles nsqd's confirmation of CLS. nsqd may have sent another message at the same moment, so
+   * wait briefly. Closing at once would leave that message to time out.
+   */
   onCloseWait(): void {
     this.#graceTimer ??= setTimeout(() => {
       this.isDrained = true

@@ -1,19 +1,29 @@
 import type { Stall } from './backlog-watch.ts'
 
 const WINDOW_MS = 60_000
-/** Fewer are the ordinary retries of a message or two. */
+/**
+ * The fewest failures in a minute that are reported. Fewer may be the ordinary retries of a message
+ * or two.
+ */
 const MIN_FAILURES = 20
-/** A channel in which every message succeeds at its second attempt is working. */
+/**
+ * Failures must outnumber successes by more than this factor, because a channel in which every
+ * message succeeds at its second attempt is still working.
+ */
 const FAILURES_PER_SUCCESS = 2
-/** A consumer that stops returns all that it has prefetched. If that goes on for longer, it is no deploy. */
+/**
+ * Deploys disconnect consumers, and each returns all that it has prefetched, so disconnections are
+ * ignored at first. Once failures have stayed high for this long, disconnections count too.
+ */
 const DEPLOY_MS = 600_000
 
 /**
- * Finds a channel in which most deliveries fail. Its few successes count as progress everywhere
- * else. Each minute is judged when it ends, and the result holds for the next one.
+ * Detects a channel in which most deliveries fail. The other checks miss such a channel, because
+ * they count its few successes as progress. Each minute is judged when it ends, and the result
+ * holds for the next minute.
  */
 export class FailureShare {
-  /** Its count is that of the last minute's failures. */
+  /** Set while most deliveries fail. Its `count` is the number of failures in the last minute. */
   stall: Stall | undefined
   #startMs: number
   #failures = 0

@@ -37,7 +37,10 @@ import { type PromptedPeer, ResponsePrompter } from './response-prompter.ts'
 
 /** Client ids are arbitrary, so they are truncated for display. */
 const MAX_NAME_LENGTH = 200
-/** A worker that has sent nothing for this long after a delivery gets no more. It renews every 2 s. */
+/**
+ * A worker that has sent nothing for this long after a delivery gets no more messages. A healthy
+ * worker renews its leases every 2 s.
+ */
 const MAX_SILENCE_MS = 3_000
 const SUSPECT = encodeResponse(RESPONSE_SUSPECT)
 
@@ -82,17 +85,23 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   readonly #clock: Clock
   #channel: ConsumerChannel | undefined
   #prompter: ResponsePrompter | undefined
-  /** Undefined for a plain connection. */
+  /** Undefined unless the connection uses leases. */
   #leases: ConnectionLeases | undefined
   /** The token that was sent last. */
   #token = -1
   /** The `max_attempts` that was sent last. */
   #maxAttempts = -1
-  /** Whether it takes no messages until its peer sends something. */
+  /** Whether deliveries are stopped until the consumer sends something. */
   #isStalled = false
-  /** Whether its peer has promised to renew every 2 s, and can fall silent while nsqd runs. */
+  /**
+   * Whether {@link MAX_SILENCE_MS} applies. It does if the consumer has promised to renew every 2
+   * s, and runs in another process, so that it can fall silent while nsqd runs.
+   */
   #isWatched = false
-  /** The first delivery since a watched peer last sent something; Infinity if there is none. */
+  /**
+   * The time of the first delivery since a watched consumer last sent something; Infinity if there
+   * has been no delivery.
+   */
   #unansweredSinceMs = Infinity
 
   constructor(id: number, connection: SubscriberConnection, clock: Clock) {
@@ -157,7 +166,7 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
 
   /**
    * Unsubscribes from the channel, which redelivers this subscriber's messages in flight to other
-   * consumers. Its leases wait for its holder to come back.
+   * consumers. Leased messages stay in flight, because their holder may reconnect.
    */
   leave(): void {
     const channel = this.#channel
@@ -188,7 +197,7 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
     this.#isStalled = true
   }
 
-  /** Called whenever its peer sends something. */
+  /** Called whenever the consumer sends something. */
   heard(): void {
     this.#unansweredSinceMs = Infinity
     if (!this.#isStalled) return
@@ -246,12 +255,15 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
     this.#connection.sendHeartbeat()
   }
 
-  /** A lease that is refused is reported by {@link refused}, and not by the result. */
+  /**
+   * Handles a FIN. For a lease the result is always `done`, because a refusal is reported
+   * separately, through {@link refused}.
+   */
   finish(source: Buffer, offset: number): ResponseOutcome {
     if (this.#leases !== undefined) {
       const before = totalInFlight(this)
       this.#leases.finish(source, offset)
-      // A repeated response frees no slot.
+      // Count the FIN only if it freed a slot, so that a repeated response is not counted twice.
       if (totalInFlight(this) < before) this.finishCount += 1
       return 'done'
     }

@@ -9,23 +9,30 @@ import type { LeaseResponse } from '../responses/verbs.ts'
 import type { HoldingSender, LeaseRoute } from './lease-route.ts'
 import { UnconfirmedLeases } from './unconfirmed-leases.ts'
 
-/** How long a renewal waits for the save of earlier responses. The holder is then told to repeat them. */
+/**
+ * How long a renewal waits for earlier responses to be saved. After that, the holder is told to
+ * repeat the responses.
+ */
 const MAX_WAIT_MS = 2_000
-/** So many responses are saved even if no renewal follows them. */
+/** Once this many responses are unconfirmed, they are saved without waiting for a renewal. */
 const MAX_UNCONFIRMED = 65_536
 
 /** A point in the connection's commands, up to which the holder is about to be told every outcome. */
 interface Report {
-  /** How many of its waits are open: for this node's logs, and for other nodes. */
+  /**
+   * How many waits are still open. There is one for this node's logs, and one for other nodes if
+   * there is a route to them.
+   */
   waits: number
   /** Answers the renewal, if one has asked for the report. */
   readonly done?: () => void
 }
 
 /**
- * Handles the responses and renewals of one connection that uses leases. Each goes to the channel
- * first, and to the other nodes if no log here knows the lease. The sender is told of each lease
- * that is not accepted. Methods read a lease from the 28 bytes at `offset` of `source`.
+ * Handles the responses and renewals of one connection that uses leases. Each response or renewal
+ * goes to the channel first, and to the other nodes if no log on this node knows the lease. The
+ * sender is told of each lease that is not accepted. Methods read a lease from the 28 bytes at
+ * `offset` of `source`.
  */
 export class ConnectionLeases {
   readonly #channel: Channel
@@ -37,13 +44,17 @@ export class ConnectionLeases {
   readonly #finish: LeaseResponse = { verb: 'finish lease', confirmation: this.#confirmation }
   readonly #renewal: LeaseResponse = { verb: 'renew lease', confirmation: this.#confirmation }
   #unconfirmed = new UnconfirmedLeases()
-  /** Oldest first. Each ends within a few seconds. */
+  /**
+   * The reports that are still waiting, oldest first. The list stays short, because each wait ends
+   * within a few seconds.
+   */
   readonly #reports: Report[] = []
   #isClosed = false
 
   /**
-   * @param isShared whether other nodes may serve this node's logs, and this node theirs.
-   * @param openRoute called whenever a route is needed, until it returns one.
+   * @param isShared whether other nodes may serve this node's logs, and this node may serve other
+   * nodes' logs.
+   * @param openRoute called whenever a route to other nodes is needed, until it returns a route.
    */
   constructor(
     channel: Channel,
@@ -57,7 +68,9 @@ export class ConnectionLeases {
     this.#isShared = isShared
   }
 
-  /** How long a handler may run. Even a short `max_run_time` leaves a lease its first period. */
+  /**
+   * How long a handler may run. A short `max_run_time` does not cut a lease's first period short.
+   */
   get longestMs(): number {
     const { own, settings } = this.#channel
     return own.leases.longestMs(settings.maxRunTimeMs > 0 ? 0 : this.#sender.msgTimeoutMs)
@@ -70,7 +83,10 @@ export class ConnectionLeases {
     this.#routeFor(lease, outcome)?.finish(lease)
   }
 
-  /** Whether the leases are probably those of the node's own log, which alone takes runs. */
+  /**
+   * Whether {@link finishRun} is worth trying. Only the node's own log takes runs of FINs, so that
+   * log must be the likely source of the leases.
+   */
   get takesRuns(): boolean {
     return this.#channel.sources.isSingle && this.#route === undefined
   }
@@ -95,10 +111,11 @@ export class ConnectionLeases {
   }
 
   /**
-   * Renews the listed leases, and ends the others of the holder's earlier connections.
+   * Renews the listed leases, and ends the unlisted leases of the holder's earlier connections.
    *
    * @param listed all leases that the holder has, one after another; borrowed for the call.
-   * @param done called once this and all earlier calls are refused, or are applied and durable.
+   * @param done called once this renewal and every earlier command is either refused, or applied
+   * and durable.
    */
   renew(listed: Buffer, done: () => void): void {
     const passed: string[] = []
@@ -117,9 +134,11 @@ export class ConnectionLeases {
 
   close(): void {
     this.#isClosed = true
-    // Otherwise the logs would keep a note of these responses until another holder asks for a save.
+    // Save the remaining responses. Otherwise the logs would track them as unsaved until another
+    // holder asks for a save.
     this.#save({ waits: 1 })
-    // The route also counts the leases that other nodes deliver, so it may exist without a command.
+    // Open the route in order to close it. The route also counts the leases that other nodes have
+    // delivered, so it may exist although no command has used it.
     this.#openRoute()?.close()
   }
 
@@ -131,19 +150,27 @@ export class ConnectionLeases {
     this.#saveIfDue()
   }
 
-  /** Usually a renewal asks for the save. But the holder must learn of a lost lease without one. */
+  /**
+   * Starts a save without a renewal, which usually asks for it. That is needed if too many
+   * responses are unconfirmed, or if a lease has ended, since the holder is told of a lost lease
+   * only after the save.
+   */
   #saveIfDue(): void {
     const { count, ended } = this.#unconfirmed
     const isDue = count >= MAX_UNCONFIRMED || (ended.length > 0 && this.#reports.length === 0)
     if (isDue) this.#save({ waits: 1 })
   }
 
-  /** Has the responses so far saved, and then names those that the holder must repeat or give up. */
+  /**
+   * Saves the responses so far, and then tells the holder which responses to repeat and which
+   * leases are lost.
+   */
   #save(report: Report): Report {
     const leases = this.#unconfirmed
     this.#unconfirmed = new UnconfirmedLeases()
     this.#reports.push(report)
-    // The holder sends no other renewal while it waits, so its leases must outlast the wait.
+    // Limit the wait to a part of the lease period. The holder sends no other renewal while it
+    // waits, so its leases would expire during a longer wait.
     const limitMs = Math.min(MAX_WAIT_MS, this.#sender.msgTimeoutMs / 4)
     this.#confirmation.wait({ limitMs, delayMs: 0 }, (isSaved) => {
       if (this.#isClosed) return
@@ -154,7 +181,10 @@ export class ConnectionLeases {
     return report
   }
 
-  /** Answers the renewals in their order, each after the refusals of everything before it. */
+  /**
+   * Ends one wait of a report. Renewals are answered in order, each after the refusals of all
+   * commands before it.
+   */
   #waitEnded(report: Report): void {
     report.waits -= 1
     while (this.#reports[0]?.waits === 0) this.#reports.shift()!.done?.()
@@ -162,8 +192,9 @@ export class ConnectionLeases {
   }
 
   /**
-   * Returns the route to other nodes for a lease that no log here has accepted. If the lease cannot
-   * be valid elsewhere or there is no route, it tells the sender instead.
+   * Returns the route to other nodes for a lease that no log on this node has accepted. If the
+   * lease cannot be valid elsewhere, or there is no route, refuses the lease to the sender and
+   * returns undefined.
    */
   #routeFor(lease: string, outcome: Exclude<LeaseOutcome, 'done'>): LeaseRoute | undefined {
     if (outcome === 'unsaved') {

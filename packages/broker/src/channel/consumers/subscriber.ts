@@ -1,28 +1,32 @@
 import type { Lender } from '../../log/memory/chunk.ts'
 import type { Locality } from '../delivery/locality.ts'
 
-/** Who holds a subscriber's messages as leases, which outlast the subscriber. */
+/**
+ * The consumer that holds a subscriber's messages as leases. A holder outlasts its connections, and
+ * so do its leases.
+ */
 export interface LeaseHolder {
   /** 16 random hex digits. */
   readonly id: string
-  /** Rises each time that the holder connects. */
+  /** The number of the holder's current connection. It rises each time that the holder connects. */
   readonly connection: number
   /**
-   * How long its leases last at most once the connection has closed. Infinity or
-   * {@link POLLING_WORKER} if it has no connection. 0 if it stands for a plain connection, whose
-   * messages are then requeued as such.
+   * The longest time for which the holder's leases last after its connection has closed. Infinity
+   * or {@link POLLING_WORKER} if the holder has no connection. 0 if the holder stands for a plain
+   * connection, whose messages are requeued as soon as it closes.
    */
   readonly graceMs: number
   /**
-   * Whether it runs one suspect at a time by itself, and renews a suspect's lease before it starts
-   * it. Its connection is then not reserved for a suspect. Absent for no.
+   * Whether the holder itself runs only one suspect at a time, and renews a suspect's lease before
+   * starting the handler. nsqd then need not reserve the connection for a suspect. Absent means no.
    */
   readonly separatesSuspects?: boolean | undefined
 }
 
 /**
- * The `graceMs` of one worker that polls over HTTP, and renews its leases for as long as it runs. It is
- * finite so that 0.6.0, as a partition's leader or from a checkpoint, also takes the holder for a worker.
+ * The `graceMs` of a single worker that polls over HTTP, and renews its leases for as long as it
+ * runs. The value is finite so that release 0.6.0 also treats the holder as a worker, when it leads
+ * the partition or reads the checkpoint.
  */
 export const POLLING_WORKER = 2 ** 40
 
@@ -30,7 +34,7 @@ export function hasConnection({ graceMs }: LeaseHolder): boolean {
   return graceMs < POLLING_WORKER
 }
 
-/** Has messages in flight: a subscriber, or the grant of some leases. */
+/** Whatever has messages in flight: a subscriber, or the grant of some leases. */
 export type Owner = Pick<Subscriber, 'id' | 'name' | 'msgTimeoutMs' | 'inFlight'>
 
 /** Receives the messages of a channel: a TCP session, or a fake in tests. */
@@ -41,71 +45,96 @@ export interface Subscriber {
   readonly name?: string | undefined
   /** How long a message may stay in flight, in ms. */
   readonly msgTimeoutMs: number
-  /** Percentage of messages it wants, 1…99; 0 for all. */
+  /** The percentage of messages that the consumer wants, 1…99; 0 for all. */
   readonly sampleRate: number
-  /** Whether it asked for messages with their headers; absent for no. */
+  /** Whether the consumer asked for messages with their headers. Absent means no. */
   readonly takesHeaders?: boolean
-  /** Whether its library may finish a message unhandled after five attempts; absent for no. */
+  /**
+   * Whether the consumer's library may finish a message without handling it, after five attempts.
+   * Absent means no.
+   */
   readonly mayDiscard?: boolean
-  /** Whether its program is known to hold messages until it has a batch; absent for no. */
+  /**
+   * Whether the consumer is a program that is known to hold messages until it has a batch. Absent
+   * means no.
+   */
   readonly finishesInBatches?: boolean
-  /** Absent unless topology-aware consumption applies. */
+  /** How near the consumer is to this node. Absent unless topology-aware consumption applies. */
   readonly locality?: Locality
-  /** Set if its messages are leases. Their period is {@link msgTimeoutMs}. */
+  /** Set if the subscriber's messages are leases. The period of a lease is {@link msgTimeoutMs}. */
   readonly holder?: LeaseHolder | undefined
-  /** Whether it is being disconnected because its peer has stopped sending; absent for no. */
+  /** Whether nsqd is disconnecting the consumer because it has stopped sending. Absent means no. */
   readonly isSilent?: boolean
-  /** Whether its peer has announced with CLS that it is stopping; absent for no. */
+  /** Whether the consumer has announced with CLS that it is stopping. Absent means no. */
   readonly isClosing?: boolean
-  /** Set when its node closes it so that it uses another. Its deliveries then do not count as failed. */
+  /**
+   * Set when this node disconnects the consumer to make it use another node. The consumer's
+   * deliveries then do not count as failed.
+   */
   isTurnedAway?: boolean
-  /** Whether it wants to be disconnected when its ephemeral channel may have missed a partition's messages. */
+  /**
+   * Whether the consumer wants to be disconnected when its ephemeral channel may have missed a
+   * partition's messages.
+   */
   readonly isGapless?: boolean
-  /** Set while another node fetches regular messages for it. */
+  /**
+   * Set while another node is fetching regular messages for the consumer. A suspect must not be
+   * delivered together with those messages.
+   */
   readonly refusesSuspects?: boolean
-  /** Whether it has messages in flight. Set only if the counts below may lack some. */
+  /**
+   * Whether the consumer has messages in flight. Set only if {@link inFlight} and {@link
+   * inFlightElsewhere} may not count them all.
+   */
   readonly isWorking?: boolean
-  /** The number of its messages in flight from one log, which maintains it. See `LogSource`. */
+  /**
+   * The number of the subscriber's messages in flight from one log. That log maintains the count;
+   * see `LogSource`.
+   */
   inFlight: number
-  /** The number of its messages in flight from the channel's other sources. */
+  /** The number of the subscriber's messages in flight from the channel's other sources. */
   inFlightElsewhere: number
-  /** Its RDY count. Absent unless it is a connection to this node. */
+  /** The consumer's RDY count. Absent unless the consumer is connected to this node. */
   readonly readyCount?: number
   /** Capacity that is set aside for messages on their way from other nodes. */
   reserved?: number
   /**
    * For a consumer on another node: messages delivered at or after this time may not have reached
-   * it.
+   * the consumer.
    */
   readonly unconfirmedSinceMs?: number
-  /** Whether it is in the channel's list of ready subscribers. Set by the channel. */
+  /** Whether the subscriber is in the channel's list of ready subscribers. Set by the channel. */
   isListed: boolean
   /**
-   * Its remaining capacity: the ready count minus all messages in flight or reserved, or 0 while
-   * its socket is full.
+   * The subscriber's remaining capacity: the ready count minus all messages in flight or reserved,
+   * or 0 while the socket is full.
    */
   room(): number
-  /** Receives the token of the leases that are delivered next. It is often the same as before. */
+  /**
+   * Receives the token of the leases that are delivered next. The token is often the same as in the
+   * previous call.
+   */
   leased?(token: number): void
   /** Called before a suspect is delivered. */
   announceSuspect?(): void
   /**
-   * Called when a lease has expired because its peer is silent. It should take no messages until the
-   * peer speaks again, or one blocked event loop would use up all their attempts.
+   * Called when a lease has expired because the consumer is silent. The subscriber should take no
+   * messages until the consumer sends something again. Otherwise one blocked event loop would use
+   * up all the attempts of those messages.
    */
   stalled?(): void
   /**
-   * Receives a run of whole message frames. The bytes are borrowed until `lender.release()`; without a lender the
-   * subscriber owns them.
+   * Receives a run of whole message frames. The bytes are borrowed until `lender.release()`.
+   * Without a lender, the subscriber owns the bytes.
    */
   deliver(frames: Uint8Array, count: number, lender: Lender | undefined): void
   /**
-   * Receives one frame in two parts, so that a large body need not be copied. It owns `head`, and
-   * borrows `body`.
+   * Receives one frame in two parts, so that a large body need not be copied. The subscriber owns
+   * `head`, and borrows `body`.
    */
   readonly deliverParts?: ((head: Uint8Array, body: Uint8Array, lender: Lender) => void) | undefined
   /**
-   * Tells a holder of a message that was dead-lettered because its worker was lost. The frame is
+   * Tells a holder that a message was dead-lettered because its worker was lost. The frame is
    * borrowed for the call.
    */
   readonly reportDead?: ((frame: Buffer) => void) | undefined
@@ -114,9 +143,9 @@ export interface Subscriber {
 }
 
 /**
- * Whether the subscriber has nothing in flight that a suspect must be kept from. One without a
- * connection stands for any number of workers, and cannot be seen to crash. Draining it would only
- * stop them all.
+ * Whether the subscriber may be given a suspect, because a crash would harm no other message. A
+ * holder without a connection always counts as idle: it stands for any number of workers and cannot
+ * be seen to crash, so draining it would only stop all those workers.
  */
 export function isIdle(subscriber: Subscriber): boolean {
   if (subscriber.holder?.separatesSuspects === true) return subscriber.refusesSuspects !== true

@@ -95,7 +95,8 @@ export class Delivery {
     const end = this.#screening.seek(released)
     if (end === 0) return false
     const turn = this.#redelivery.nextTurn()
-    // The seek moved the cursor to where a requeued message goes first.
+    // The seek has moved the cursor up to the turn of a requeued message, which must be delivered
+    // first.
     if (turn <= this.#window.cursor) return false
     const limit = Math.min(end, turn)
     const chunk = fresh.chunk!
@@ -117,7 +118,7 @@ export class Delivery {
 
   /**
    * Delivers from the cursor of a channel with `order_by`, up to the end of one run of frames. A
-   * message whose key is free is sent, and any other is held.
+   * message is sent if its key is free, and held otherwise.
    */
   deliverInOrder(
     subscriber: Subscriber,
@@ -135,7 +136,8 @@ export class Delivery {
     const { log } = this.#host
     let left = wanted
     let deliverableEnd = 0
-    // Indexing may start a disk read, for which the pool may evict this chunk.
+    // Check the chunk's generation in every round. Indexing may start a disk read, for which the
+    // pool may evict this chunk.
     while (
       left > 0 &&
       window.cursor < end &&
@@ -201,8 +203,8 @@ export class Delivery {
   }
 
   /**
-   * Delivers those of the next `count` messages that are in the subscriber's sample. The others are
-   * dropped, as in NSQ.
+   * Delivers those of the next `count` messages that are in the subscriber's sample. The other
+   * messages are dropped, as in NSQ.
    */
   #deliverSample(subscriber: Subscriber, chunk: Chunk, start: number, count: number): void {
     let runStart = start
@@ -269,13 +271,14 @@ export class Delivery {
   }
 
   /**
-   * Sends the oldest held messages of a channel without a key scheduler as one run. Returns false if
-   * it must not be called again in this turn.
+   * Sends the oldest held messages of a channel without a key scheduler as one run. Returns false
+   * if this method must not be called again in this turn.
    */
   deliverHeld(subscriber: Subscriber, wanted: number): boolean {
     const now = this.#clock.now()
     const run = this.#run
-    // A requeued message goes before those from its turn on.
+    // Stop at the turn of the next requeued message, which must be delivered before the messages
+    // from there on.
     const turn = this.#redelivery.nextTurn()
     const end = turn > this.#window.cursor ? Infinity : turn
     run.clear()
@@ -295,7 +298,7 @@ export class Delivery {
     return false
   }
 
-  /** Like `#addChosen`, without a key scheduler. */
+  /** Like `#addChosen`, for a channel without a key scheduler. */
   #addHeld(sequence: number, subscriber: Subscriber, wanted: number, now: number): boolean {
     if (this.#messages.isSuspect(sequence, this.#window.held.has(sequence))) {
       this.#redelivery.pushSuspect(sequence)
@@ -330,8 +333,8 @@ export class Delivery {
   }
 
   /**
-   * Sends the scheduler's next choices as one run. Returns false if it must not be called again in
-   * this turn.
+   * Sends the scheduler's next choices as one run. Returns false if this method must not be called
+   * again in this turn.
    */
   deliverByKey(subscriber: Subscriber, wanted: number, scheduler: KeyScheduler): boolean {
     const now = this.#clock.now()
@@ -396,7 +399,10 @@ export class Delivery {
     return true
   }
 
-  /** Returns whether a message is to be copied for the subscriber, and removes it otherwise. */
+  /**
+   * Returns whether a message is to be delivered to the subscriber. Otherwise the message is
+   * skipped, expired or filtered out here.
+   */
   #admit(sequence: number, subscriber: Subscriber, verdict: Verdict): boolean {
     // As in NSQ, a message that sampling skips counts as handed out.
     if (verdict === 'deliver' || verdict === 'skip') this.#counts.handedOut.add(subscriber, 1)
@@ -404,7 +410,10 @@ export class Delivery {
     return verdict === 'deliver'
   }
 
-  /** The limit is noted from the original, since the copy may lack the headers. */
+  /**
+   * Copies a frame into the run. The message's own limit on run time is read from the original
+   * frame, since the copy may lack the headers.
+   */
   #copy(
     sequence: number,
     subscriber: Subscriber,
@@ -432,7 +441,7 @@ export class Delivery {
       this.#recordPublishTimes(run.bytes, run.last, sequence, 1, now)
   }
 
-  /** Delivers the next suspect, unless it must be read from disk first. */
+  /** Delivers the next suspect, unless that message must be read from disk first. */
   deliverSuspect(subscriber: Subscriber): void {
     this.#redelivery.takesSuspects = true
     try {
@@ -456,7 +465,7 @@ export class Delivery {
 
   /**
    * Puts a message in flight again, and returns its attempts. If that throws, the message is queued
-   * behind the others, so that it cannot block them.
+   * behind the backlog, so that one faulty message cannot block the channel.
    */
   #markRedelivered(sequence: number, subscriber: Subscriber, now: number): number {
     try {

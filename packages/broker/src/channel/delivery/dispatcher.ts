@@ -17,8 +17,8 @@ export class Dispatcher {
   readonly #onChanged: () => void
   readonly #ready: Subscriber[] = []
   /**
-   * Whether the next share consists of redeliveries. They alternate with new messages while there
-   * are both.
+   * Whether the next share consists of redeliveries. Redeliveries alternate with new messages while
+   * there are both.
    */
   #redeliversNext = false
   /** Whether the last call of {@link run} left messages undelivered. */
@@ -92,7 +92,7 @@ export class Dispatcher {
     if (redelivery.suspectCount !== suspects) wakeups.requestTurn()
   }
 
-  /** About how many messages {@link run} could deliver to idle subscribers. */
+  /** An estimate of how many messages {@link run} could deliver to idle subscribers. */
   countDeliverable(
     released: number,
     keys: KeyScheduler | undefined,
@@ -109,8 +109,8 @@ export class Dispatcher {
   }
 
   /**
-   * Gives each idle subscriber one suspect, and drains a busy one if suspects are left. Returns
-   * whether a reservation changed.
+   * Gives each idle subscriber one suspect, and drains a busy subscriber if suspects are left.
+   * Returns whether a reservation changed.
    */
   #isolate(
     keys: KeyScheduler | undefined,
@@ -155,7 +155,8 @@ export class Dispatcher {
     const prefersNear = this.#prefersNear && !this.#hasBacklog
     let mayDeliverHeld = true
     while (this.#ready.length > 0) {
-      // Without a key scheduler, held messages go in log order, and so before all unread ones.
+      // Without a key scheduler, held messages are delivered in log order, and so before all unread
+      // messages.
       const heldCount = keys === undefined ? held.count : 0
       const position = heldCount > 0 ? held.position() : window.cursor
       const canRedeliver = keys === undefined && redelivery.isDue(position)

@@ -10,13 +10,14 @@ import { FOR_CURSOR, type Wakeups } from '../wakeups.ts'
 import type { WindowView } from '../../window/window.ts'
 
 /**
- * A slice ends once it has reached this size. A larger one would only delay the other subscribers.
+ * A slice ends once it has reached this size. A larger slice would only delay the other
+ * subscribers.
  */
 export const MAX_SLICE_BYTES = 128 * 1024
 
 /**
- * How many deferred messages are skipped in one turn. Skipping a million takes as long as a hundred
- * thousand deliveries.
+ * How many deferred messages are skipped in one turn. Without a limit, skipping a million would
+ * block the event loop for as long as a hundred thousand deliveries.
  */
 const MAX_PASSES = 8_192
 
@@ -59,9 +60,9 @@ export class FreshFrames {
    * `offset` accordingly.
    *
    * @param released messages below this sequence number may be delivered.
-   * @returns the end of the run of frames that begins there, or 0 if none is available now: there
-   *   is none, it is being read from disk, a due message goes first, or there are too many deferred
-   *   messages to skip in one turn.
+   * @returns the end of the run of frames that begins at the cursor, or 0 if no run is available
+   * now. That is the case if there is no message, if the message is being read from disk, if a due
+   * message goes first, or if there are too many deferred messages to skip in one turn.
    */
   seek(released: number): number {
     const log = this.#log
@@ -82,7 +83,7 @@ export class FreshFrames {
         window.droppedAhead.dropBelow(window.cursor)
         continue
       }
-      // A message that is known to be deferred need not be read back.
+      // Skip a message that is already known to be deferred, without reading it from disk.
       if (this.#deferral.isAtCursor()) {
         if (this.#deferral.pass()) hasDue = true
         passes += 1

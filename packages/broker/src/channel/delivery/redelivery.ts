@@ -4,20 +4,23 @@ import { NumberQueue } from '../queues.ts'
 import type { SequenceSet } from '../../window/sequence-set.ts'
 import type { WindowView } from '../../window/window.ts'
 
-/** More than any queue holds. Unlike Infinity it is a small integer, which needs no allocation. */
+/**
+ * More messages than any queue holds. Unlike Infinity, this is a small integer, which V8 stores
+ * without an allocation.
+ */
 const ALL = 2 ** 30 - 1
 
 /**
- * The maximum number of new messages that go before a requeued one: as many as nsqd 1.3.0 keeps in
- * memory.
+ * The maximum number of new messages that go before a requeued message. It equals the number that
+ * nsqd 1.3.0 keeps in memory.
  */
 export const MAX_AHEAD = 10_000
 
 /**
  * The queue of messages awaiting redelivery. Messages from a closed connection and delayed
  * publishes go first. Requeued and timed-out messages go behind the current backlog, so that a
- * message that always fails does not block the others. That distance is capped, or the message
- * would be stuck for hours in a deep backlog.
+ * message that always fails does not block the others. They go behind at most {@link MAX_AHEAD}
+ * messages, or a deep backlog would delay them for hours.
  */
 export class Redelivery {
   readonly #wakeups: Wakeups
@@ -33,12 +36,15 @@ export class Redelivery {
   /** While set, messages are taken from the suspects only. */
   takesSuspects = false
   /**
-   * How many queued messages have been dropped. They stay in the queues, and the caller must
-   * {@link skip} them.
+   * How many queued messages have been dropped. Dropped messages stay in the queues, and the caller
+   * must {@link skip} them.
    */
   droppedCount = 0
 
-  /** How many messages of `#first` still go without alternating with new ones. */
+  /**
+   * How many messages of `#first` are urgent, which means that they do not alternate with new
+   * messages.
+   */
   #urgentCount = 0
 
   constructor(wakeups: Wakeups) {
@@ -66,19 +72,23 @@ export class Redelivery {
   }
 
   /**
-   * Called when a timed pause begins. The messages that are ahead of the backlog when it ends, such as the
-   * one that asked for it, then all go before any new one.
+   * Called when a timed pause begins. Every message that is queued ahead of the backlog when the
+   * pause ends becomes urgent, and goes before any new message. The message whose handler asked for
+   * the pause is one of these.
    */
   beginTimedPause(): void {
     this.#urgentCount = ALL
   }
 
-  /** As {@link hasUrgent}, but changes nothing, so it may be read during the pause. */
+  /** Like {@link hasUrgent}, but without side effects, so it may be read during the pause. */
   get isNextUrgent(): boolean {
     return this.#urgentCount > 0 && this.#first.length > 0
   }
 
-  /** Whether an urgent message is left. Must not be called during the pause. */
+  /**
+   * Whether an urgent message is left. Must not be called during the pause, because the first call
+   * fixes which messages are urgent.
+   */
   hasUrgent(): boolean {
     if (this.#urgentCount === 0) return false
     this.#urgentCount = Math.min(this.#urgentCount, this.#first.length)
@@ -112,14 +122,15 @@ export class Redelivery {
   }
 
   /**
-   * Puts a message behind the new ones from `cursor` to `end`, but behind 10,000 of them at most.
+   * Queues a message behind the new messages from `cursor` to `end`, but behind at most {@link
+   * MAX_AHEAD} of them.
    */
   pushBehind(sequence: number, cursor: number, end: number): void {
     this.#behind.push(sequence)
     this.#turns.push(Math.min(Math.max(end, cursor), cursor + MAX_AHEAD))
   }
 
-  /** Whether there is a message to deliver before the new one at `cursor`. */
+  /** Whether a queued message must be delivered before the new message at `cursor`. */
   isDue(cursor: number): boolean {
     if (this.#wakeups.isWaitingForDisk(FOR_REDELIVERY)) return false
     if (this.takesSuspects) return this.#suspects.length > 0
@@ -136,7 +147,6 @@ export class Redelivery {
       : this.#turns.peek()
   }
 
-  /** The message that comes next. */
   peek(): number {
     return this.#nextQueue().peek()
   }
@@ -171,7 +181,10 @@ export class Redelivery {
     if (this.length === 0) this.clear()
   }
 
-  /** The next message to deliver; 0 if there is none. Discards dropped messages before it. */
+  /**
+   * The next message to deliver; 0 if there is none. Dropped messages at the front of the queue are
+   * discarded.
+   */
   next(window: WindowView): number {
     while (this.length > 0) {
       const sequence = this.peek()

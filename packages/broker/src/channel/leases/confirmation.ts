@@ -4,9 +4,9 @@ import type { LeaseOutcome } from '../../window/outcomes.ts'
 import type { Need, UnsavedResponses, WaitTimes } from './unsaved-responses.ts'
 
 /**
- * Collects what the responses of one connection or request have changed, so that their sender is
- * told only once that is durable. It keeps the logs that took the responses, since a log may have left
- * its channel by the time of the confirmation.
+ * Collects what the responses of one connection or request have changed, so that the sender is
+ * answered only once those changes are durable. The logs that took the responses are remembered
+ * here, since a log may have left its channel by the time of the confirmation.
  */
 export class Confirmation {
   #needs = new Map<UnsavedResponses, Need>()
@@ -26,8 +26,8 @@ export class Confirmation {
   }
 
   /**
-   * Has the responses since the last call saved. Calls back once, perhaps before it returns, with
-   * whether all of them are as durable as a publish.
+   * Saves the responses since the last call. Calls `done` once, possibly before returning, with
+   * whether all the responses are as durable as a publish.
    */
   wait(times: WaitTimes, done: (isSaved: boolean) => void): void {
     const needs = this.#needs

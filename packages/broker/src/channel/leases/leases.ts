@@ -30,7 +30,10 @@ const LOST = -1
 const ELSEWHERE = -2
 const UNSAVED = -3
 
-/** A worker that keeps a job for longer has a handler for it. */
+/**
+ * A worker passes a job on within this time if it has no handler. A worker that keeps the job for
+ * longer must have one.
+ */
 const PASSED_ON_WITHIN_MS = 10_000
 
 interface LeasingChannel {
@@ -57,15 +60,17 @@ interface LeaseHost {
 interface LeaseParts {
   readonly responses: Responses
   readonly retries: LeaseFailures
-  /** Undefined if responses are confirmed from memory, as publishes then are. */
+  /**
+   * Undefined if responses need no save, because this log also acknowledges publishes from memory.
+   */
   readonly save: SavingLog['save'] | undefined
 }
 
 type LeaseRequeue = Extract<LeaseResponse, { verb: 'requeue lease' }>
 
 /**
- * The leases of one log's channel. A lease is a message in flight that belongs to a holder and not
- * to a connection. Methods read it from the 28 bytes at `offset` of `source`.
+ * The leases of one channel in one log. A lease is a message in flight that belongs to a holder and
+ * not to a connection. Methods read a lease from the 28 bytes at `offset` of `source`.
  */
 export class Leases {
   readonly #channel: LeasingChannel
@@ -111,7 +116,10 @@ export class Leases {
     return this.#table.plainCount
   }
 
-  /** Whether responses and renewals are applied. A response after the last checkpoint would be lost. */
+  /**
+   * Whether responses and renewals are applied now. A log that is closing refuses them, because a
+   * response after its last checkpoint would be lost.
+   */
   get isServed(): boolean {
     return this.#host.gate.servesLeases && !this.#channel.isExiting
   }
@@ -121,7 +129,9 @@ export class Leases {
     return Math.max(maxInFlightMs(this.#limits, this.#channel.settings.maxRunTimeMs), periodMs)
   }
 
-  /** How long renewals can keep this lease after its delivery. Its first period is never cut short. */
+  /**
+   * How long after its delivery renewals can keep this lease. The first period is never cut short.
+   */
   #longestMsOf(sequence: number, { periodMs }: Holder): number {
     const { maxRunTimeMs } = this.#channel.settings
     return Math.max(this.#state.runLimits.limitOf(sequence, maxRunTimeMs), periodMs)
@@ -140,7 +150,8 @@ export class Leases {
 
   /**
    * Finishes up to `count` leases that are `stride` bytes apart, and differ only in the tails of
-   * their ids. Returns how many it has finished. It stops at the first that needs {@link finish}.
+   * their ids. Stops at the first lease that needs {@link finish}, and returns how many were
+   * finished.
    */
   finishRun(
     source: Buffer,
@@ -155,7 +166,8 @@ export class Leases {
     const base = first - readIdTail(source, offset)
     let done = 0
     for (let tail = first - base; tail !== -1;) {
-      // Short jobs end in the order of their delivery, so most of a run is one range.
+      // Short jobs end in the order of their delivery, so a run consists mostly of consecutive ids.
+      // Finish each such range in one call.
       let length = 0
       let next = tail
       while (next === tail + length) {
@@ -184,7 +196,8 @@ export class Leases {
   /**
    * Gives a lease another period, up to `max_run_time`.
    *
-   * @param by a subscriber with a holder, which takes the lease over. It must be released in the end.
+   * @param by a subscriber whose holder takes the lease over. {@link release} must be called when
+   * that subscriber leaves.
    */
   renew(
     source: Buffer,
@@ -197,7 +210,7 @@ export class Leases {
     return this.#renew(sequence, by?.holder, (named) => this.#table.link(by!, named))
   }
 
-  /** Like {@link renew}, for a connection to any node. */
+  /** Like {@link renew}, for a holder that may be connected to another node. */
   renewFor(source: Buffer, offset: number, renewal: Renewal): LeaseOutcome {
     const { renewer: by, isClosing, confirmation } = renewal
     const sequence = this.#find(source, offset, confirmation)
@@ -222,7 +235,8 @@ export class Leases {
     holderOf: (named: LeaseHolder) => Holder,
   ): LeaseOutcome {
     const { holder: former, token } = this.#grantOf(sequence)
-    // A renewal from a closed connection may arrive after one from its successor.
+    // Ignore a renewal from the holder's earlier connection. It may arrive after a renewal from the
+    // new connection, and must not move the lease back.
     const isStale = by?.id === former.id && by.connection < former.connection
     if (isStale) return 'done'
     const holder = by === undefined ? former : holderOf(by)
@@ -243,7 +257,10 @@ export class Leases {
     return 'done'
   }
 
-  /** A worker starts a suspect only once its lease is renewed, so a crash counts from then on. */
+  /**
+   * Records that a suspect has started. A worker starts a suspect only once the lease is renewed,
+   * so only a crash after the renewal counts against the message.
+   */
   #startIfSuspect(sequence: number): void {
     const { interruptions } = this.#state.messages
     if (interruptions?.awaitsStart(sequence) !== true) return
@@ -254,8 +271,9 @@ export class Leases {
   }
 
   /**
-   * Ends the leases that are left to earlier connections of a holder. They never reached it, so
-   * they cost no attempt. Call it right after renewing all that the holder has listed.
+   * Ends the leases that still belong to a holder's earlier connections. Call this right after
+   * renewing all leases that the holder has listed. The remaining leases never reached the holder,
+   * so they cost no attempt.
    */
   reclaim({ id, connection }: LeaseHolder): void {
     if (!this.isServed) return
@@ -266,10 +284,12 @@ export class Leases {
   }
 
   /**
-   * The sequence number of the message, if the lease is valid. Otherwise why it is not.
+   * Returns the message's sequence number if the lease is valid, and otherwise a negative code that
+   * says why not.
    *
-   * A worker that repeats a response takes "lost" to mean that the first one was applied, and forgets
-   * it. So that answer waits for `confirmation` as well, while the message has an unsaved response.
+   * A worker that repeats a response takes "lost" to mean that its first response was applied, and
+   * then forgets the response. So while the first response is unsaved, the answer is `UNSAVED`, and
+   * `confirmation` waits for the save.
    */
   #find(source: Buffer, offset: number, confirmation?: Confirmation): number {
     const { window } = this.#state
@@ -297,7 +317,10 @@ export class Leases {
 
   // ---- Subscribers ----------------------------------------------------------------------------------------------
 
-  /** Counts a holder's leases towards its new subscriber. Returns those of its earlier connections. */
+  /**
+   * Counts a holder's leases towards its new subscriber. Returns the subscribers of the holder's
+   * earlier connections.
+   */
   subscribe(subscriber: Subscriber, named: LeaseHolder): Subscriber[] {
     this.#table.link(subscriber, named)
     return this.#table
@@ -306,10 +329,11 @@ export class Leases {
   }
 
   /**
-   * Separates a subscriber that has left from its leases, which stay.
+   * Separates a subscriber that has left from its leases, which stay in flight.
    *
-   * @param inFlight how many messages its connection had in flight, from all sources.
-   * @param isInterrupted whether it left because of an nsqd. Its leases then keep their ends.
+   * @param inFlight how many messages the subscriber's connection had in flight, from all sources.
+   * @param isInterrupted whether an nsqd caused the subscriber to leave. The leases then keep their
+   * deadlines, and no grace period starts.
    */
   release(subscriber: Subscriber, inFlight: number, isInterrupted: boolean): void {
     const holder = this.#table.linkedTo(subscriber)
@@ -319,11 +343,11 @@ export class Leases {
   }
 
   /**
-   * Starts the grace of a holder whose connection, to any node, has closed.
+   * Starts the grace period of a holder whose connection, to any node, has closed.
    *
    * @param inFlight how many messages the connection had in flight, from all logs.
-   * @param isInterrupted whether it closed because an nsqd is stopping. That ends only the leases
-   *   of a plain connection, and they do not count as failed.
+   * @param isInterrupted whether the connection closed because an nsqd is stopping. Only the leases
+   * of a plain connection end in that case, and they do not count as failed.
    */
   disconnect(
     { id, connection }: LeaseHolder,
@@ -361,8 +385,8 @@ export class Leases {
   }
 
   /**
-   * Turns a plain subscriber's messages in flight into leases, so that they outlast a handover.
-   * The subscriber can still respond to them here by their ids.
+   * Turns a plain subscriber's messages in flight into leases, so that they outlast a handover. The
+   * subscriber can still respond to the messages by id on this node.
    */
   convert(subscriber: Subscriber, named: LeaseHolder): { token: number; sequences: number[] } {
     const { window, messages } = this.#state
@@ -388,15 +412,19 @@ export class Leases {
 
   // ---- Time -----------------------------------------------------------------------------------------------------
 
-  /** Called when a lease has reached its end. */
+  /** Called when a lease has reached its deadline. */
   expired(sequence: number): void {
     const grant = this.#grantOf(sequence)
-    // No holder can be blamed for a renewal that this node would not have taken.
+    // Start another period instead. The holder is not at fault if this node would not have accepted
+    // a renewal.
     if (!this.isServed || this.#host.isStopping) this.#startPeriod(sequence)
     else this.#endings.expired(sequence, grant, this.#longestMsOf(sequence, grant.holder))
   }
 
-  /** Gives every lease a whole period, because its holder can reach the channel from now on. */
+  /**
+   * Gives every lease a whole period. Called when holders can reach the channel again, since they
+   * could not renew before.
+   */
   resume(): void {
     for (const sequence of this.#state.window.inFlightOf(isGrantId, this.count)) {
       this.#startPeriod(sequence)
@@ -421,7 +449,7 @@ export class Leases {
   /**
    * Puts the leases of a checkpoint back in flight.
    *
-   * @param takes whether a message is still unsettled. It must have no cells yet.
+   * @param takes whether a message is still unsettled. Such a message must have no cells yet.
    */
   restore(saved: SavedLeases, takes: (sequence: number) => boolean): void {
     const now = this.#clock.now()
@@ -435,7 +463,8 @@ export class Leases {
   failRestored({ isExact }: SavedLeases): void {
     const { window } = this.#state
     const sequences = window.inFlightOf(isGrantId, this.count)
-    // A checkpoint that is not exact may list a job that had finished. It proves nothing.
+    // Blame a job for the crash only if the checkpoint is exact. Otherwise the checkpoint may list
+    // a job that had already finished.
     const isAlone = sequences.map((one) => isExact && this.#grantOf(one).holder.count === 1)
     for (const [i, sequence] of sequences.entries()) {
       const departure = {
@@ -449,8 +478,9 @@ export class Leases {
   }
 
   /**
-   * Ends a restored lease whose message was replaced after the checkpoint was taken, by the message
-   * `successor`. The lease had probably ended by then, and the replacement must survive a crash.
+   * Ends a restored lease if the message `successor` replaced the leased message after the
+   * checkpoint was taken. The lease had probably ended by then, and the replacement must survive
+   * the crash.
    */
   superseded(sequence: number, successor: number): void {
     if (successor < this.#savedEnd) return

@@ -7,8 +7,9 @@ import { SequenceSet } from '../../window/sequence-set.ts'
 import type { WindowView } from '../../window/window.ts'
 
 /**
- * Every save lists all leases of the channel. So the next one waits for a millisecond for each so
- * many leases, which limits the saves to a few percent of a core and 5 MB a second.
+ * Every save lists all leases of the channel, so its cost grows with their number. The next save
+ * therefore waits one millisecond for every this many leases, which limits the saves to a few
+ * percent of a core and 5 MB a second.
  */
 const LEASES_PER_MS = 200
 
@@ -21,16 +22,18 @@ export interface SavingLog {
 
 /** What some responses to one log need before they may be confirmed. */
 export interface Need {
-  /** The number of the save that has the latest of them. */
+  /** The number of the save that contains the latest of these responses. */
   save: number
-  /** Their messages whose dead letters were not stored yet. */
+  /**
+   * The messages that these responses dead-lettered, and whose dead letters were not stored yet.
+   */
   readonly deadLetters: number[]
 }
 
 export interface WaitTimes {
   /** After this long, the responses count as unsaved. */
   readonly limitMs: number
-  /** How long the save may be put off, so that later responses share it. */
+  /** How long the save may be put off, so that later responses can share the same save. */
   readonly delayMs: number
 }
 
@@ -42,7 +45,7 @@ interface Save {
 
 interface Waiter {
   readonly need: Need
-  /** When its save should start at the latest. */
+  /** The latest time at which this waiter's save should start. */
   readonly dueMs: number
   readonly end: (isSaved: boolean) => void
 }
@@ -50,9 +53,9 @@ interface Waiter {
 /**
  * The responses to one log's leases that are applied, but that a crash or a failover would undo.
  *
- * A response costs only a bit here. The channel is saved when a holder asks for a confirmation, and
- * that save has all responses so far. One save runs at a time, so the responses that arrive during a
- * sync or a round trip to NATS share the next one.
+ * Each response is tracked with a single bit. The channel is saved when a holder asks for a
+ * confirmation, and that save contains all responses so far. One save runs at a time, so the
+ * responses that arrive during a sync or a round trip to NATS share the next save.
  */
 export class UnsavedResponses implements Dispatchable {
   isDirty = false
@@ -61,9 +64,12 @@ export class UnsavedResponses implements Dispatchable {
   readonly #turn: Turn
   /** The messages that have had a response since the latest save began. */
   #open = new SequenceSet()
-  /** The saves in progress, oldest first. Only {@link flush} starts a second one. */
+  /**
+   * The saves in progress, oldest first. Only {@link flush} starts a second save while one is
+   * running.
+   */
   #saving: Save[] = []
-  /** The messages that a response has sent to the dead-letter topic, until they are stored there. */
+  /** The messages that a response has dead-lettered, until their dead letters are stored. */
   readonly #deadLetters = new Set<number>()
   readonly #waiters = new Set<Waiter>()
   #startedCount = 0
@@ -102,20 +108,27 @@ export class UnsavedResponses implements Dispatchable {
     if (this.#awaitsDeadLetter(sequence)) need.deadLetters.push(sequence)
   }
 
-  /** The number of the unfinished save that has the latest response to a message; 0 if none has. */
+  /**
+   * The number of the unfinished save that contains the latest response to a message; 0 if there is
+   * no such save.
+   */
   #saveWith(sequence: number): number {
     if (this.#open.has(sequence)) return this.#startedCount + 1
     return this.#saving.findLast(({ sequences }) => sequences.has(sequence))?.number ?? 0
   }
 
-  /** A checkpoint lists a message as pending until its dead letter is stored. */
+  /**
+   * Whether the message's dead letter is not stored yet. Until it is, a checkpoint lists the
+   * message as pending, so a save does not make the response durable.
+   */
   #awaitsDeadLetter(sequence: number): boolean {
     return this.#deadLetters.has(sequence) && this.#log.window.stateOf(sequence) === DEAD_LETTERING
   }
 
   /**
-   * Called when a message is settled because its dead letter is stored. That takes another save. A
-   * restart would settle the message again (`dead/recovery.ts`), but a node that adopts the log does not.
+   * Called when a message is settled because its dead letter is stored. The settlement needs
+   * another save. A restart would settle the message again without one (`dead/recovery.ts`), but a
+   * node that adopts the log would not.
    */
   deadLetterStored(sequence: number): void {
     if (!this.#deadLetters.delete(sequence)) return
@@ -124,8 +137,9 @@ export class UnsavedResponses implements Dispatchable {
   }
 
   /**
-   * Has the responses saved, and calls back once. The limit counts from the start of the save in
-   * progress, if there is one, so that nobody waits again and again for a disk or a stream that is down.
+   * Saves the responses, and calls `done` once. The time limit counts from the start of the save in
+   * progress, if there is one. So while a disk or a stream is down, new callers fail at once
+   * instead of each waiting for the whole limit.
    */
   wait(need: Need, { limitMs, delayMs }: WaitTimes, done: (isSaved: boolean) => void): void {
     if (this.#isMet(need)) return done(true)
@@ -143,7 +157,10 @@ export class UnsavedResponses implements Dispatchable {
     this.#requestTurn()
   }
 
-  /** Also raises `need` to the save that has the settlement of its dead letters. */
+  /**
+   * Whether the responses may be confirmed. As a side effect, raises `need` to the save that
+   * settles its dead letters.
+   */
   #isMet(need: Need): boolean {
     const { deadLetters } = need
     for (const one of deadLetters) need.save = Math.max(need.save, this.#saveWith(one))
@@ -154,7 +171,10 @@ export class UnsavedResponses implements Dispatchable {
     if (!this.isDirty) this.#turn.addChannel(this)
   }
 
-  /** Runs at the end of a turn, so that all of its responses share one save. */
+  /**
+   * Starts a save if one is due. Runs at the end of a turn, so that all responses of the turn share
+   * one save.
+   */
   dispatch(): void {
     this.#release()
     if (this.#saving.length > 0) return
@@ -177,7 +197,10 @@ export class UnsavedResponses implements Dispatchable {
     this.#timer = { atMs, cancel }
   }
 
-  /** Saves the responses now, because the log is about to close. They can then be confirmed afterwards. */
+  /**
+   * Saves the responses now, because the log is about to close. The responses can then still be
+   * confirmed after the close.
+   */
   flush(): void {
     if (this.#open.count > 0) this.#start()
   }
@@ -190,7 +213,8 @@ export class UnsavedResponses implements Dispatchable {
     this.#restEndMs = startMs + Math.floor(this.#log.leases.count / LEASES_PER_MS)
     this.#timer?.cancel()
     this.#timer = undefined
-    // These messages were emptied out of the channel, or returned to it.
+    // Stop tracking messages that will get no dead letter, because the channel was emptied or they
+    // were returned to it.
     for (const sequence of this.#deadLetters)
       if (!this.#awaitsDeadLetter(sequence)) this.#deadLetters.delete(sequence)
     this.#log.save((isSaved) => this.#ended(save, isSaved))
@@ -200,7 +224,8 @@ export class UnsavedResponses implements Dispatchable {
     this.#saving = this.#saving.filter((other) => other !== save)
     if (isSaved) this.#savedCount = Math.max(this.#savedCount, save.number)
     else for (const [from, to] of save.sequences.ranges()) this.#open.addRange(from, to)
-    // The failure comes first, since `#release` would move these waiters on to the next save, without end.
+    // Fail this save's waiters first. Otherwise `#release` would move them on to the next save,
+    // again and again.
     if (!isSaved)
       for (const { need, end } of this.#waiters) if (need.save <= save.number) end(false)
     this.#release()

@@ -81,14 +81,17 @@ export class Responses {
     return 'done'
   }
 
-  /** Finishes a message that has become a lease since its delivery, or tells why it cannot. */
+  /**
+   * Finishes a message that a handover has converted to a lease since its delivery. Otherwise
+   * returns why the subscriber cannot finish the message.
+   */
   #finishConverted(subscriber: Subscriber, sequence: number): ResponseOutcome {
     const outcome = this.#checkOwner(subscriber, sequence)
     if (outcome === 'done') this.finishLease(sequence, this.#messages.leaseOf(sequence)!)
     return outcome
   }
 
-  /** Returns false unless the message is in flight under this grant. */
+  /** Finishes a leased message. Returns false unless the message is in flight under this grant. */
   finishLease(sequence: number, grant: Grant): boolean {
     const { latency } = this.#channelLog.channel
     const publishedAt = latency === undefined ? Number.NaN : this.#window.publishedAtOf(sequence)
@@ -119,9 +122,9 @@ export class Responses {
   }
 
   /**
-   * Whether a FIN means that the client has probably discarded the message. NSQ's clients by
-   * default finish a message on its sixth attempt without handling it. A later attempt shows that
-   * the client has another limit.
+   * Whether a FIN probably means that the client has discarded the message. By default, NSQ's
+   * clients finish a message on its sixth attempt without handling it. A FIN at a later attempt
+   * does not count, since that client evidently has another limit.
    */
   #isGivenUp(subscriber: Subscriber, sequence: number): boolean {
     if (subscriber.mayDiscard !== true || this.#checkOwner(subscriber, sequence) !== 'done')
@@ -172,7 +175,8 @@ export class Responses {
     const sequence = this.#sequenceAt(source, offset)
     const outcome = this.#checkOwner(subscriber, sequence)
     if (outcome !== 'done') return outcome
-    // --msg-timeout may exceed --max-msg-timeout, and a TOUCH must not shorten it.
+    // --msg-timeout may exceed --max-msg-timeout, and a TOUCH must never shorten a message's
+    // timeout.
     const limitMs = this.#runLimits.limitOf(sequence, this.#channelLog.settings.maxRunTimeMs)
     const longestMs = Math.max(limitMs, subscriber.msgTimeoutMs)
     const cap = this.#window.deliveredAtOf(sequence) + longestMs

@@ -69,7 +69,7 @@ export class Retries<C extends RetryingLog> {
   #nextSuspectWarningMs = 0
   /** Created for the first dead letter. */
   #dead: DeadLetters<C> | undefined
-  /** The dead letters of crashed workers that no other worker has been told of yet. */
+  /** The dead letters of crashed workers, until another worker has been told of them. */
   #lost: LostJobs | undefined
 
   constructor(channelLog: C, host: RetryingHost<C>, shared: ChannelContext, state: ChannelState) {
@@ -88,10 +88,11 @@ export class Retries<C extends RetryingLog> {
   }
 
   /**
-   * A message was requeued or has timed out.
+   * Handles a message that was requeued or has timed out.
    *
-   * @param consumer the subscriber that had it, if known.
-   * @param delayMs the requested delay; 0 means the `retry` backoff, or no delay without one.
+   * @param consumer the subscriber that had the message, if known.
+   * @param delayMs the requested delay; 0 means the `retry` backoff, or no delay if there is no
+   * backoff.
    * @param counts whether the failure counts as an attempt.
    * @param forcesBackoff whether the message's backoff, if it has one, replaces `delayMs`.
    */
@@ -126,10 +127,12 @@ export class Retries<C extends RetryingLog> {
   }
 
   /**
-   * The connection closed while the message was in flight. After its first attempt it is redelivered at once. After
-   * later ones it waits for its timeout, as in NSQ, so that a crash loop cannot use up its attempts in seconds.
+   * Handles a message that was in flight when its connection closed. After its first attempt, the
+   * message is redelivered without waiting for its timeout. After a later attempt it waits for its
+   * timeout, as in NSQ, so that a crash loop cannot use up the attempts in seconds.
    *
-   * @param wasAlone whether the connection had no other message in flight. Otherwise any of them may have caused a crash.
+   * @param wasAlone whether the connection had no other message in flight. Only then is this
+   * message the likely cause of a crash.
    */
   connectionLost(sequence: number, consumer: Owner, wasAlone: boolean): void {
     const attempts = this.#window.attemptsOf(sequence)
@@ -151,13 +154,14 @@ export class Retries<C extends RetryingLog> {
     }
     if (due <= this.#clock.now()) this.deliverSoon(sequence)
     else this.#messages.defer(sequence, due)
-    // Mark the message last, because the mark overwrites its owner.
+    // Mark the message last, because the mark is stored in the cell that holds the message's owner.
     if (isSuspect) this.#window.markSuspect(sequence)
   }
 
   /**
-   * A worker has fallen silent, or has disconnected and has not come back. That uses no attempt. The
-   * message needs no backoff either, since waiting for the worker has spaced out a crash loop.
+   * Handles a leased message whose worker has fallen silent, or has disconnected and not come back.
+   * With `max_attempts`, the run uses no attempt. The message needs no backoff either, since the
+   * wait for the worker has already slowed down any crash loop.
    */
   workerLost(sequence: number, consumer: Owner, { crash, sinceMs, silence }: LostWorker): void {
     const policy = this.#policyOf(sequence)
@@ -166,14 +170,18 @@ export class Retries<C extends RetryingLog> {
       return
     }
     this.#keepRun(sequence, consumer)
-    // Without a limit the count rises as in NSQ, and the backoff slows down an endless crash loop.
+    // Without `max_attempts` the attempt count rises as in NSQ, and the backoff slows down a crash
+    // loop that nothing else would end.
     const dueAt = sinceMs + this.#backoffMs(this.#window.attemptsOf(sequence), policy)
     this.#keepError(sequence, silence)
     if (dueAt > this.#clock.now()) this.#messages.defer(sequence, dueAt)
     else this.deliverSoon(sequence)
   }
 
-  /** A worker has requeued a message whose handler has not failed. */
+  /**
+   * Handles a message that a worker has requeued without a failure: the run was interrupted, or the
+   * worker has no handler for the job.
+   */
   excused(sequence: number, consumer: Owner, report: ReportedFailure): void {
     const policy = this.#policyOf(sequence)
     if (report.excuse === 'unhandled') this.#passOn(sequence, consumer, policy, report)
@@ -212,7 +220,8 @@ export class Retries<C extends RetryingLog> {
   }
 
   #warnOfSuspect(sequence: number): void {
-    // One crash can make suspects of all the jobs of a worker.
+    // Limit the rate of this warning, because one crash can make suspects of all of a worker's
+    // jobs.
     if (this.#clock.now() < this.#nextSuspectWarningMs) return
     this.#nextSuspectWarningMs = this.#clock.now() + SUSPECT_WARNING_MS
     this.#host.logger.warn(
@@ -261,7 +270,7 @@ export class Retries<C extends RetryingLog> {
     this.#messages.lastErrors.add(sequence, this.#window.attemptsOf(sequence), error)
   }
 
-  /** nsqd stops serving the log while the message is in flight. */
+  /** Requeues a message that is in flight when nsqd stops serving its log. */
   interrupted(sequence: number): void {
     if (!countsInterruptions(this.#channelLog.settings)) this.#window.uncount(sequence)
     this.deliverSoon(sequence)
@@ -285,8 +294,8 @@ export class Retries<C extends RetryingLog> {
   }
 
   /**
-   * Keeps the attempt count of a suspect at its limit. The window does that by itself, unless each
-   * message may have a limit of its own.
+   * Keeps the attempt count of a suspect at its limit. The window normally caps the count itself,
+   * but cannot with `message_retries`, where each message may have a limit of its own.
    */
   #repeatLastAttempt(sequence: number): void {
     if (this.#channelLog.settings.messageRetries) this.#window.uncount(sequence)
@@ -294,8 +303,8 @@ export class Retries<C extends RetryingLog> {
 
   /**
    * Takes one attempt back from each waiting message that has reached the window's limit, so that
-   * its next delivery repeats the last attempt. Call it before `message_retries` lifts that limit.
-   * Returns whether there were any.
+   * its next delivery repeats the last attempt. Call this before `message_retries` lifts that
+   * limit. Returns whether there were any such messages.
    */
   repeatLastAttempts(): boolean {
     const window = this.#window
@@ -314,25 +323,34 @@ export class Retries<C extends RetryingLog> {
     return waitAfter(attempts, policy) * share
   }
 
-  /** How long a lost message waits beyond its timeout, in message timeouts. */
+  /**
+   * How long a message whose connection was lost waits beyond its timeout, as a multiple of the
+   * message timeout.
+   */
   #extraTimeouts(attempts: number, wasAlone: boolean, { maxAttempts }: RetryPolicy): number {
-    // Makes up for the immediate redelivery: the last attempt that clients accept comes no sooner than in NSQ.
+    // Wait one more timeout, to make up for the immediate first redelivery. The last attempt that
+    // clients accept then comes no sooner than in NSQ.
     const mayBeDiscarded = maxAttempts === 0 || maxAttempts > CLIENT_MAX_ATTEMPTS
     if (mayBeDiscarded && attempts === CLIENT_MAX_ATTEMPTS - 1) return 1
-    // One crash closes a worker's connections to every nsqd. Their suspects must not all return at the same moment.
+    // Add jitter. One crash closes a worker's connections to every nsqd, and the suspects of all
+    // those nodes must not return at the same moment.
     return maxAttempts > 0 && wasAlone ? this.#random() * SUSPECT_JITTER : 0
   }
 
   /**
-   * A delay has ended. A retry queues behind the backlog, as in NSQ. Otherwise a consumer that backs off during an
-   * outage would probe with the same few messages until it discards them.
+   * Queues a message whose delay has ended. A retry goes behind the backlog, as in NSQ. Otherwise a
+   * consumer that backs off during an outage would keep testing with the same few messages, until
+   * it discarded them.
    */
   cameDue(sequence: number): void {
     if (this.#window.attemptsOf(sequence) > 0) this.#deliverLater(sequence)
     else this.deliverSoon(sequence)
   }
 
-  /** Queues a message ahead of the backlog. For messages that no consumer rejected. */
+  /**
+   * Queues a message ahead of the backlog. Use this only for messages that no consumer has
+   * rejected.
+   */
   deliverSoon(sequence: number): void {
     // Queue first, so that a message in state WAITING is in the queue even if something throws.
     this.#redelivery.pushFirst(sequence)
@@ -409,8 +427,8 @@ export class Retries<C extends RetryingLog> {
   }
 
   /**
-   * Delivers messages again, with their attempts reset, unless their dead letters are written.
-   * Returns how many.
+   * Queues messages for delivery again, with their attempts reset, unless their dead letters have
+   * already been written. Returns how many were queued.
    */
   returnUnstored(sequences: ReadonlySet<number>): number {
     const withdrawn = this.#dead?.withdraw(sequences) ?? []
@@ -418,12 +436,12 @@ export class Retries<C extends RetryingLog> {
       this.#window.resetAttempts(sequence)
       this.deliverSoon(sequence)
     }
-    // They may have released their keys.
+    // Restart the key scheduler, because these messages may already have released their keys.
     if (withdrawn.length > 0) this.#messages.order?.restart()
     return withdrawn.length
   }
 
-  /** Forgets the pending dead letters. */
+  /** Forgets the dead letters that have not been stored yet. */
   clear(): void {
     this.#dead?.clear()
   }

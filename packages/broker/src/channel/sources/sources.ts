@@ -12,17 +12,23 @@ type Source = LogSource | RemoteSource
 
 /**
  * Where a channel's messages come from: its logs on this node, and the partitions that other nodes
- * lead. This class lets them take turns, and finds the one that a response is for.
+ * lead. This class lets the sources take turns, and finds the source that a response is for.
  */
 export class Sources {
-  /** The logs on this node, starting with the node's own. The array is replaced when they change. */
+  /**
+   * The logs on this node, starting with the node's own. The array is replaced when a log is added
+   * or removed.
+   */
   logs: readonly ChannelLog[]
   /** Whether the node's own log is the only source. */
   isSingle = true
   readonly #subscribers: readonly Subscriber[]
   /** One for each of {@link logs}, in the same order. */
   #local: readonly LogSource[]
-  /** Oldest first, which is the order of the responses to a message that two leaders delivered. */
+  /**
+   * The remote sources, oldest first. If two successive leaders delivered the same message, the
+   * consumer's responses are matched to them in this order.
+   */
   readonly #remotes: RemoteSource[] = []
   /**
    * The order of turns. A source that has delivered moves to the end, so that a long backlog cannot
@@ -89,8 +95,8 @@ export class Sources {
   }
 
   /**
-   * Connects the logs' key schedulers, so that `order_by` and `max_per_key` apply across them. Call
-   * it after a change of settings, which may have replaced the schedulers.
+   * Connects the logs' key schedulers, so that `order_by` and `max_per_key` apply across all logs.
+   * Call this after a change of settings, which may have replaced the schedulers.
    */
   linkKeys(): void {
     if (this.#adoptedFirst === undefined) return
@@ -99,7 +105,8 @@ export class Sources {
     const lanes = fair.map(({ log }) => log.scheduler!.index.lanes)
     for (const [i, source] of fair.entries()) {
       lanes[i]!.setPeers(lanes)
-      // Otherwise one log could take every slot that a key at its limit frees.
+      // Let the other logs go first when this log frees a slot. Otherwise one log could take every
+      // slot of a key that is at its limit.
       lanes[i]!.onPeerFreed = () => this.#moveToEnd(source)
     }
   }
@@ -116,12 +123,15 @@ export class Sources {
     for (const source of this.#remotes) source.unsubscribe(subscriber, inFlight)
   }
 
-  /** The object by which one of the {@link logs} knows a subscriber, if it does. */
+  /**
+   * The object that represents a subscriber in one of the {@link logs}; undefined if the log does
+   * not know the subscriber.
+   */
   proxyOf(log: ChannelLog, subscriber: Subscriber): Subscriber | undefined {
     return this.#local[this.logs.indexOf(log)]?.proxyOf(subscriber)
   }
 
-  /** The number of messages that the subscribers have from other nodes. */
+  /** The number of messages from other nodes that the subscribers have in flight. */
   get remoteInFlightCount(): number {
     return this.#remotes.reduce((sum, source) => sum + source.inFlightCount, 0)
   }
@@ -136,7 +146,8 @@ export class Sources {
       try {
         hasDelivered = source.dispatch()
       } finally {
-        // A source that threw also moves to the end.
+        // A source that threw also moves to the end, so that it cannot block the others in every
+        // turn.
         if (hasDelivered) this.#moveToEnd(source)
       }
     }
@@ -152,8 +163,10 @@ export class Sources {
   }
 
   /**
-   * Lets this node's logs swap places by their next priority. The swap must last: an empty log would
-   * otherwise stay at the front and lend its place again and again, and no other node would get a turn.
+   * Sorts this node's logs by the priority of their next message, within the places that they hold
+   * in the order of turns. The new order must persist. Otherwise an empty log would stay at the
+   * front and lend its place to another local log in every turn, and no other node would get a
+   * turn.
    */
   #sortByPriority(): void {
     const local = this.#order
@@ -171,12 +184,12 @@ export class Sources {
 
   /**
    * Offers a response to each source until one accepts it. If none does, the refusal of a log that
-   * knows the message is preferred to that of one that does not.
+   * knows the message is preferred.
    *
    * An id does not identify its log. A log that was restored from a backup still accepts the id
-   * prefix of the original, which this node may serve too, but has different messages under the
-   * same sequence numbers. So no refusal is final, and the node's own log, which is the one that may
-   * have been restored, is asked last.
+   * prefix of the original log, but has different messages under the same sequence numbers. This
+   * node may serve both logs. So no refusal is final, and the node's own log is asked last, because
+   * only that log can have been restored.
    */
   respond(
     by: Subscriber | undefined,
@@ -189,8 +202,8 @@ export class Sources {
     for (let i = 1; i < local.length && !isAccepted(best); i++) {
       best = betterOf(best, local[i]!.respond(by, source, offset, response))
     }
-    // After a failover, the subscriber may have the message from both leaders. It will finish each
-    // copy in turn, but a TOUCH must extend them all.
+    // After a failover, the subscriber may have the message from both the old and the new leader.
+    // Each FIN finishes one copy, but a TOUCH must extend all copies.
     for (const remote of this.#remotes) {
       if (by === undefined || (isAccepted(best) && response.verb !== 'touch')) break
       if (respondRemotely(remote, by, source, offset, response)) best = 'done'
@@ -203,7 +216,10 @@ function isAccepted(outcome: AnyOutcome | undefined): outcome is 'done' | 'unsav
   return outcome === 'done' || outcome === 'unsaved'
 }
 
-/** Keeps an earlier refusal if the next log does not know the message. */
+/**
+ * Chooses between two outcomes. An earlier refusal is kept if the next log does not know the
+ * message.
+ */
 function betterOf(refusal: AnyOutcome | undefined, next: AnyOutcome): AnyOutcome {
   return next === 'not in flight' || next === 'elsewhere' ? (refusal ?? next) : next
 }

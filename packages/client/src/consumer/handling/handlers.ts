@@ -1,7 +1,7 @@
 // Hot: passes waiting messages to the user's handler, a limited number at a time.
 
 import { AsyncResource } from 'node:async_hooks'
-// The global `performance` is a getter, which costs as much as reading the clock.
+// Imported because the global `performance` is a getter, which costs as much as reading the clock.
 import { performance } from 'node:perf_hooks'
 
 import { asError } from '@tsq/protocol'
@@ -33,7 +33,9 @@ export type MessageHandler<Data = unknown> = (message: Message<Data>) => unknown
 export type BatchHandler<Data = unknown> = (messages: Message<Data>[]) => unknown
 
 export interface HandlersSettings {
-  /** @param batch all of its messages, with `runBatch`; the first is `message`. */
+  /**
+   * The user's handler. With `runBatch`, `batch` has all the messages, and `message` is the first.
+   */
   readonly handler: (message: Message, batch?: readonly Message[]) => unknown
   readonly batches: Batches | undefined
   /** Whether another handler may start while `running` handlers are active. */
@@ -53,20 +55,26 @@ export interface RunLimitSettings {
 /** A handler or a loop's body that has called `close()`. */
 export interface Caller {
   readonly message: Message
-  /** Whether it is awaiting the async function that calls this. */
+  /** Whether the handler or loop is awaiting the async function that calls this method. */
   isAwaiting(): boolean
   /** Set if the call may have come from the loop of another consumer. */
   readonly isInDoubt?: boolean
 }
 
-/** One running handler. Slots are reused, except that of an abandoned handler. */
+/** One running handler. Slots are reused, except for the slot of an abandoned handler. */
 interface Slot extends LimitedRun {
   /** For a batch, its first message. */
   message: Message | undefined
   batch: readonly Message[] | undefined
-  /** Resolves after its asynchronous handler has ended. Undefined once it is awaited. */
+  /**
+   * Resolves after the slot's asynchronous handler has ended. Undefined once {@link showOnStack}
+   * awaits the promise.
+   */
   ended: Promise<void> | undefined
-  /** The name of the function that awaits that, which identifies the slot in an async stack trace. */
+  /**
+   * The name of the function that awaits {@link ended}. The name identifies the slot in an async
+   * stack trace.
+   */
   readonly name: string
   readonly onResolved: (result: unknown) => void
   readonly onRejected: (reason: unknown) => void
@@ -78,15 +86,21 @@ interface Slot extends LimitedRun {
  */
 const TIME_SLICE_MS = 10
 /**
- * While handlers take less than `QUICK_MS`, reading the clock is a large part of their cost, so it
- * is read less often.
+ * While handlers take less than `QUICK_MS`, reading the clock is a large part of their cost, so the
+ * clock is read only every `QUICK_STARTS` starts.
  */
 const QUICK_MS = 0.05
 const QUICK_STARTS = 8
 const RESOURCE_TYPE = 'TsqHandler'
-/** The defaults. Node's own object for them is a dictionary, whose properties are slow to read. */
+/**
+ * The default options of an `AsyncResource`. They are passed explicitly because Node's own default
+ * object is a dictionary, whose properties are slow to read.
+ */
 const RESOURCE_OPTIONS = { requireManualDestroy: false }
-/** A program may replace the global one, and V8's async stack trace follows only native promises. */
+/**
+ * The native `Promise`. A program may replace the global `Promise`, and V8's async stack trace
+ * follows only native promises.
+ */
 const NativePromise = (async () => undefined)().constructor as PromiseConstructor
 
 let slotCount = 0
@@ -96,8 +110,9 @@ function hasCause(error: Error, cause: Error): boolean {
 }
 
 /**
- * An async stack trace lists only functions that await. Awaiting every handler would be a large
- * part of a short one's cost, so that waits until a trace is needed.
+ * Makes a slot appear in async stack traces, which list only functions that await. Awaiting every
+ * handler would be a large part of a short handler's cost, so a handler is awaited only once a
+ * trace is needed.
  */
 function showOnStack(slot: Slot): void {
   const { ended } = slot
@@ -121,7 +136,7 @@ export class Handlers {
   #isDispatching = false
   #isScheduled = false
   #yieldedAtMs = 0
-  /** See {@link #asyncEndMs}. */
+  /** The cached result of {@link #asyncEndMs}. */
   #endedByMs: number | undefined
 
   constructor(deliveries: Deliveries, settings: HandlersSettings) {
@@ -135,9 +150,10 @@ export class Handlers {
     return this.#slots.length - this.#free.length
   }
 
-  /** The handler that is calling this, directly or through other functions. */
+  /** Finds the handler that is calling this method, directly or through other functions. */
   findCaller(): Caller | undefined {
-    // Now, because `watchForHiddenAwait` would count these promises as the caller's.
+    // Create these promises now. Later, `watchForHiddenAwait` would mistake them for the caller's
+    // promises.
     for (const one of this.#slots) showOnStack(one)
     const slot = this.#current ?? (this.running === 0 ? undefined : this.#slotOnStack())
     const message = slot?.message
@@ -169,16 +185,19 @@ export class Handlers {
     this.#settings.batches?.reset()
   }
 
-  /** The consumer is closed, so no handler is abandoned any more. */
+  /** Stops abandoning handlers, because the consumer is closed. */
   stopLimit(): void {
     this.#limit?.stop()
   }
 
-  /** Abandons the handlers that have reached `max_run_time`. Call it when that may have changed. */
+  /**
+   * Abandons the handlers that have reached `max_run_time`. Call this when the limit may have
+   * changed.
+   */
   checkLimit(): void {
     const limit = this.#limit
     if (limit === undefined) return
-    // A copy, because abandoning a handler removes its slot and starts others.
+    // Iterate over a copy, because abandoning a handler removes its slot and starts other handlers.
     for (const slot of this.#slots.slice()) {
       if (slot.message === undefined || slot === this.#current) continue
       if (limit.isOver(slot, performance.now())) this.#abandon(slot)
@@ -210,8 +229,8 @@ export class Handlers {
   }
 
   /**
-   * Dispatches once all messages of the current read have arrived, so that a slow handler cannot
-   * delay their arrival.
+   * Dispatches only after all messages of the current read have been added, so that a slow handler
+   * cannot delay the parsing of the rest.
    */
   schedule(): void {
     if (this.#isScheduled) return
@@ -256,7 +275,8 @@ export class Handlers {
       const batch = batches?.take(nowMs, this.running === 0)
       const message = batches === undefined ? deliveries.take(nowMs) : batch?.[0]
       if (message === undefined) return
-      // With a scope of its own, a handler's `enterWith` cannot reach the next handler.
+      // Give each handler its own async scope, so that its `AsyncLocalStorage.enterWith` cannot
+      // leak into the next handler.
       const scope = new AsyncResource(RESOURCE_TYPE, RESOURCE_OPTIONS)
       scope.runInAsyncScope(this.#start, undefined, message, batch)
     }
@@ -305,8 +325,8 @@ export class Handlers {
   }
 
   /**
-   * A time by which the handler had ended whose promise reaction is running. Microtasks run in
-   * order, so one reading of the clock serves all reactions that were queued before it was taken.
+   * A time by which the current asynchronous handler had ended. Microtasks run in order, so one
+   * reading of the clock serves every promise reaction that was queued before the reading.
    */
   #asyncEndMs(): number {
     if (this.#endedByMs !== undefined) return this.#endedByMs
@@ -329,7 +349,8 @@ export class Handlers {
       return
     }
     this.#free.push(slot)
-    // A handler may end after its limit and before the alarm: on its signal, or after blocking.
+    // Check the limit here too. A handler may end after its limit but before the alarm fires,
+    // because it has reacted to its signal or has blocked the event loop.
     if (this.#limit !== undefined) {
       const nowMs = isAsync ? this.#asyncEndMs() : performance.now()
       if (this.#limit.isOver(slot, nowMs)) {
@@ -346,7 +367,8 @@ export class Handlers {
     }
     const error = hasFailed ? asError(reason) : undefined
     if (error !== undefined && !message.isFailureReported) {
-      // The loss of a lease is not reported again if the handler has failed with it.
+      // If the handler has failed because of its lost lease, mark the loss as reported, so that it
+      // is not reported twice.
       if (message.heldLease?.blocked !== undefined && hasCause(error, message.heldLease.blocked))
         message.isFailureReported = true
       this.#settings.onHandlerError(error, batch?.find((one) => !one.hasResponded) ?? message)

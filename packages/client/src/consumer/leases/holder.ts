@@ -1,12 +1,14 @@
-// Hot: owns the state of a consumer's leases, from a delivery until nsqd has confirmed its response.
-// `transitions.ts` has the states.
+// Hot: owns the state of a consumer's leases, from a delivery until nsqd has confirmed the
+// response. `transitions.ts` has the states.
 //
-// A response gets no reply. The reply to the next renewal on its connection confirms it, so a short
-// job costs no round trip. A response that a connection has failed to confirm is a stray, and is
-// repeated before each renewal that lists its lease.
+// nsqd does not reply to a response. Instead, the reply to the next renewal on the same connection
+// confirms all earlier responses, so a short job costs no round trip. A response that its
+// connection has failed to confirm is a stray. A stray is repeated before each renewal that lists
+// its lease.
 //
-// A lease whose connection has closed is an orphan. In a cluster every open connection lists it,
-// since any node can reach a partition's leader, and it moves to the one that confirms it.
+// A lease whose connection has closed is an orphan. In a cluster, every open connection lists an
+// orphan in its renewals, since any node can reach a partition's leader. The orphan moves to the
+// first connection that renews it.
 
 import { performance } from 'node:perf_hooks'
 
@@ -30,25 +32,29 @@ import { RunningTime } from './running-time.ts'
 
 const RENEW_MS = 2_000
 const RENEWALS_PER_PERIOD = 4
-/** The interval of renewals while a response or an orphan has yet to find its owner. */
+/** The interval of renewals while no nsqd has accepted a stray or an orphan. */
 const SEARCH_MS = 500
 /**
- * A renewal follows this many responses as soon as no lease is held, since it then lists none. It
- * follows twice as many in any case. A renewal costs as much as 50 short jobs, and a higher number
- * would leave the garbage collector more responses to copy.
+ * After this many responses, a renewal is sent as soon as no lease is held, since a renewal that
+ * lists no lease is cheapest. After twice as many, a renewal is sent in any case. The number is a
+ * compromise: a renewal costs as much as 50 short jobs, but unconfirmed responses stay in memory,
+ * where the garbage collector has to copy them.
  */
 const RESPONSES_PER_RENEWAL = 2_500
 /** With this many unconfirmed responses, the consumer takes no more messages. */
 const MAX_UNCONFIRMED = 50_000
-/** A renewal may wait for a partition's leader, so its connection gets at least this long. */
+/**
+ * The shortest timeout for the reply to a renewal, which may have to wait for a partition's leader.
+ */
 const MIN_REPLY_TIMEOUT_MS = 5_000
 /** An overdue lease or a response that no nsqd accepts is given up after this many periods. */
 const KEPT_PERIODS = 10
 
 export interface HolderEvents {
   /**
-   * How much of `maxInFlight` no connection may be given: the orphans, which no nsqd counts, or
-   * Infinity while too many responses are unconfirmed.
+   * Reports how much of `maxInFlight` must be withheld from the connections. That is the number of
+   * orphans, which no nsqd counts towards RDY, or Infinity while too many responses are
+   * unconfirmed.
    */
   onReserved(count: number): void
   /** @param mayAffectRuns whether a lease was lost, or `max_run_time` has changed. */
@@ -66,7 +72,10 @@ export class Holder implements LeaseOwner {
   readonly #ids = new WeakMap<Address, HolderId>()
   /** The open connections. */
   readonly #links = new Set<Link<Lease>>()
-  /** The held and overdue leases, unordered. Each stores its index. */
+  /**
+   * The held and overdue leases, unordered. Each lease stores its index, so that it can be removed
+   * in constant time.
+   */
   readonly #held = objectArray<Lease>()
   readonly #strays = new Set<Lease>()
   /** The suspect that waits for its first renewal, and the function that passes it to a handler. */
@@ -75,14 +84,14 @@ export class Holder implements LeaseOwner {
   #reserved = 0
   #isClosing = false
   #isStopped = false
-  /** Set between a change and its event. */
+  /** The argument of the next `onChange` event. */
   #mayAffectRuns = false
 
   constructor(events: HolderEvents) {
     this.#events = events
   }
 
-  /** The unanswered leases whose connection has closed. */
+  /** The number of unanswered leases whose connection has closed. */
   get orphanCount(): number {
     return this.#orphanCount
   }
@@ -100,17 +109,23 @@ export class Holder implements LeaseOwner {
 
   // --- connections
 
-  /** Returns the id and the number of a connection that is about to be dialled. */
+  /**
+   * Returns the holder id and the connection number for a connection that is about to be dialled.
+   */
   nextConnection(address: Address): Pick<LinkTerms, 'holderId' | 'number'> {
     const holderId = this.#ids.get(address) ?? new HolderId(address)
     this.#ids.set(address, holderId)
     return { holderId, number: ++holderId.dials }
   }
 
-  /** Reclaims the leases of earlier connections. Call it after SUB and before RDY. */
+  /**
+   * Adds a connection, and reclaims the leases of earlier connections. Call this after SUB and
+   * before RDY.
+   */
   connect(connection: LeaseConnection<Lease>, terms: LinkTerms): Link<Lease> {
     const link = new Link(connection, terms)
-    // A partition that has no leader now is reclaimed by a later renewal.
+    // Keep renewing for one period, even without leases. A partition that has no leader now can be
+    // reclaimed only by a later renewal.
     if (link.number > 1) link.reclaimsUntilMs = this.#time.nowMs + link.periodMs
     this.#links.add(link)
     this.#time.watch(link.periodMs)
@@ -125,7 +140,8 @@ export class Holder implements LeaseOwner {
     if (this.#isStopped) return
     for (const lease of [...(link.renewal?.responses ?? []), ...link.responses])
       if (lease.state === 'answered') this.#strays.add(lease)
-    // The time that it took to notice a silent connection is no part of the wait for a new one.
+    // Restart the strays' wait, so that the time spent noticing a silent connection does not count
+    // against the wait for a new connection.
     for (const lease of this.#strays) if (lease.home === link) lease.sinceMs = this.#time.nowMs
     link.renewal = undefined
     link.responses = []
@@ -135,13 +151,19 @@ export class Holder implements LeaseOwner {
     this.#update()
   }
 
-  /** Nothing listens at the address, so its nsqd is not running and cannot end a lease. */
+  /**
+   * Called when nothing listens at the address. That nsqd is not running, so it cannot end a lease
+   * meanwhile.
+   */
   onConnectionRefused(address: Address): void {
     for (const { home } of this.#held)
       if (!home.isOpen && home.holderId.address === address) home.isDown = true
   }
 
-  /** Ends the leases of an address that knows none now: an earlier release, or a closed broker. */
+  /**
+   * Ends all leases from an address that no longer supports leases, because it now runs an earlier
+   * release or its broker is closed.
+   */
   forget(address: Address): void {
     const holderId = this.#ids.get(address)
     if (holderId === undefined) return
@@ -153,7 +175,8 @@ export class Holder implements LeaseOwner {
 
   /** Whether a connection must stay open after CLS. */
   needs({ holderId }: Link<Lease>): boolean {
-    // Any node may have to take over from one that goes away.
+    // In a cluster, keep every connection until all leases have ended. Any node may have to take
+    // over the leases of a node that goes away.
     if (this.#isClosing && holderId.isShared) return !this.isEmpty
     const isWaiting = (link: Link<Lease>): boolean =>
       link.holderId === holderId && link.unconfirmedCount > 0
@@ -161,8 +184,8 @@ export class Holder implements LeaseOwner {
   }
 
   /**
-   * Whether an address that has no connection must be dialled, whatever discovery says. It is
-   * `urgent` while nsqd's grace period may be running.
+   * Whether an address without a connection must be dialled for its leases, whatever discovery
+   * says. The need is `urgent` while nsqd's grace period may be running.
    */
   needOf(address: Address): 'none' | 'patient' | 'urgent' {
     const holderId = this.#ids.get(address)
@@ -183,7 +206,7 @@ export class Holder implements LeaseOwner {
 
   // --- deliveries and responses
 
-  /** The caller assigns the lease's message. */
+  /** Creates the lease of a new delivery. The caller must assign the lease's message. */
   add(link: Link<Lease>, token: Buffer): Lease {
     const lease = new Lease(this, link, token)
     lease.index = this.#held.push(lease) - 1
@@ -194,8 +217,8 @@ export class Holder implements LeaseOwner {
   }
 
   /**
-   * Calls `start` once nsqd has renewed the lease, and so knows that the suspect runs. If the lease
-   * is lost or overdue first, `start` must settle its message without running it.
+   * Calls `start` once nsqd has renewed the lease, which tells nsqd that the suspect is running. If
+   * the lease is lost or overdue first, `start` must settle the message without running it.
    */
   renewBeforeStart(lease: Lease, start: () => void): void {
     this.#startSuspect()
@@ -216,7 +239,10 @@ export class Holder implements LeaseOwner {
     this.#search()
   }
 
-  /** No handler starts with a lease that may have ended before its message was read. */
+  /**
+   * Marks a new lease as overdue if it arrived during a long pause of this process. The lease may
+   * have ended before the message was read, so no handler may start with it.
+   */
   checkDelivery(lease: Lease): void {
     const { wokeAtMs, pausedMs, periodMs } = lease.home
     if (wokeAtMs !== undefined) this.#setOverdue(lease, overdueError(lease, false))
@@ -262,11 +288,15 @@ export class Holder implements LeaseOwner {
 
   // --- renewals
 
-  /** Starts a renewal on every connection, or right after the one that is outstanding. */
+  /**
+   * Starts a renewal on every connection. A connection with an outstanding renewal starts the next
+   * one right after the reply.
+   */
   #search(): void {
     for (const link of this.#links) {
       link.isUrgent = true
-      // After the turn, so that one renewal serves all of its responses.
+      // Renew after the current callback, so that one renewal confirms all the responses that the
+      // callback makes.
       queueMicrotask(() => this.#renewIfDue(link, performance.now()))
     }
   }
@@ -291,7 +321,8 @@ export class Holder implements LeaseOwner {
   #renew(link: Link<Lease>, nowMs: number): void {
     const repeated = [...this.#strays].filter((lease) => lease.belongsOn(link))
     for (const lease of repeated) link.connection.sendResponse(lease)
-    // A stray is listed too: if its response is refused, the reclaim must not end its lease.
+    // List the strays too. If a stray's response is refused, nsqd must not end its lease for being
+    // unlisted.
     const listed = new Map<string, Lease>()
     for (const lease of [...this.#held.filter((one) => one.belongsOn(link)), ...repeated]) {
       if (listed.size === MAX_RENEWED_LEASES) break
@@ -316,7 +347,8 @@ export class Holder implements LeaseOwner {
   /** nsqd has refused a response, or an entry of a renewal. */
   onRefused(link: Link<Lease>, key: string, why: 'lost' | 'elsewhere'): void {
     if (link.renewal === undefined && link.responses.length === 0) return
-    // A response and a renewal may each be refused. That the lease is over is the final answer.
+    // Both a response and a renewal may be refused for the same lease. `lost` is final, so
+    // `elsewhere` must not overwrite it.
     if (link.refusals.get(key) !== 'lost') link.refusals.set(key, why)
     const lease = link.renewal?.listed.get(key)
     if (why === 'elsewhere' || lease?.isUnanswered !== true) return
@@ -330,7 +362,7 @@ export class Holder implements LeaseOwner {
     this.#update()
   }
 
-  /** Returns false if no renewal was outstanding. */
+  /** Handles nsqd's reply to a renewal. Returns false if no renewal was outstanding. */
   onRenewed(link: Link<Lease>, maxRunMs: number): boolean {
     const { renewal, refusals } = link
     if (renewal === undefined) return false
@@ -346,7 +378,8 @@ export class Holder implements LeaseOwner {
     for (const lease of renewal.repeated) {
       if (refusals.get(lease.key) === 'elsewhere' || lease.state !== 'answered') continue
       this.#end(lease)
-      // A repeated response is also refused if nsqd has applied it before, so the clock decides.
+      // nsqd also refuses a repeated response that it has already applied, so a refusal proves no
+      // loss. Report a loss only if a blocked event loop made the response late.
       if (lease.blocked !== undefined) this.#reportLoss(lease)
     }
     for (const lease of renewal.listed.values())
@@ -355,7 +388,8 @@ export class Holder implements LeaseOwner {
     const isSuspectRenewed = key !== undefined && renewal.listed.has(key) && !refusals.has(key)
     refusals.clear()
     if (isSuspectRenewed) this.#startSuspect()
-    // Otherwise the next tick confirms the few responses since, so that they cost no round trip each.
+    // With only a few new responses, leave the renewal to the next tick, so that the responses do
+    // not cost a round trip each.
     const isBehind = link.responses.length >= RESPONSES_PER_RENEWAL || link.connection.isClosing
     if (link.isUrgent || isBehind || link.responses.length === 0)
       this.#renewIfDue(link, performance.now())
@@ -363,7 +397,7 @@ export class Holder implements LeaseOwner {
     return true
   }
 
-  /** For a response that was sent once. */
+  /** Handles nsqd's refusal, if any, of a response that was sent only once. */
   #applyRefusal(
     lease: Lease,
     why: 'lost' | 'elsewhere' | undefined,
@@ -375,15 +409,17 @@ export class Holder implements LeaseOwner {
       return
     }
     this.#end(lease)
-    // In a cluster a response may overtake the renewal that lists its lease, which is then refused.
+    // If the renewal listed the lease, the refusal may be the renewal's and prove no loss: in a
+    // cluster, the response can overtake the renewal and end the lease first.
     if (!renewal.listed.has(lease.key) || lease.blocked !== undefined) this.#reportLoss(lease)
   }
 
-  /** nsqd has renewed the lease on this connection. */
+  /** Called when nsqd has renewed the lease on this connection. */
   #onKept(lease: Lease, link: Link<Lease>, sentAtMs: number): void {
     const { home, message } = lease
     lease.claims?.set(link.holderId, link.number)
-    // Another connection was first. This one counts the lease towards RDY until a renewal omits it.
+    // Another connection has already taken the lease. Renew again on this connection, which counts
+    // the lease towards RDY until a renewal omits it.
     if (home.isOpen && home !== link) link.isUrgent = true
     if (!home.isOpen) {
       lease.home = link
@@ -393,7 +429,8 @@ export class Holder implements LeaseOwner {
       }
     }
     if (!lease.isUnanswered) return
-    // A reply that has waited out a blocked event loop does not show that the lease has survived it.
+    // Ignore a reply that waited unread for a whole period while the event loop was blocked. The
+    // lease may have expired since.
     if (lease.blocked !== undefined && performance.now() >= sentAtMs + link.periodMs) return
     lease.apply('renew')
     lease.loss = undefined
@@ -405,7 +442,7 @@ export class Holder implements LeaseOwner {
   // --- the holder's own clock
 
   #tick(nowMs: number): void {
-    // A copy, because abort listeners may respond.
+    // Iterate over a copy, because abort listeners may respond to messages.
     for (const lease of this.#held.slice()) if (lease.isUnanswered) this.#checkTime(lease, nowMs)
     this.#giveUpStrays()
     let isBusy = !this.isEmpty
@@ -419,9 +456,10 @@ export class Holder implements LeaseOwner {
   }
 
   /**
-   * Drops a connection that does not answer its renewal, while a new one can still save the leases.
-   * The read timeout would come too late. In a cluster another node can take the responses at once,
-   * for which their keys are waiting. So a connection that delivers nothing either gets less time.
+   * Drops a connection that does not answer its renewal, while a new connection can still save the
+   * leases. The read timeout would come too late for that. In a cluster, a connection that delivers
+   * nothing either is dropped sooner, because another node can take its responses at once, and
+   * ordered keys are waiting for those responses.
    */
   #checkReply(link: Link<Lease>): void {
     const { renewal, periodMs, graceMs, holderId, deliveredAtMs } = link
@@ -435,7 +473,7 @@ export class Holder implements LeaseOwner {
     link.connection.destroy(noReply(link, this.#time.nowMs - renewal.sentAtRunningMs))
   }
 
-  /** When a lease ends unless it is renewed, or reaches `max_run_time`. */
+  /** When a lease ends: at its expiry unless it is renewed, and at `max_run_time` at the latest. */
   #endOf(lease: Lease, nowMs: number): number {
     return Math.min(this.expiryOf(lease, nowMs), lease.message.receivedAtMs + lease.maxRunMs)
   }
@@ -444,12 +482,14 @@ export class Holder implements LeaseOwner {
     const { leaseMs, renewal } = home
     let endMs = message.touchedAtMs + leaseMs
     if (!home.isOpen && !home.isSilent) {
-      // nsqd counts from the close. If a renewal was overdue by then, it may have seen it earlier.
+      // nsqd counts the grace period from the close. If a renewal was overdue by then, nsqd may
+      // have seen the connection close earlier than this process did.
       const closedAtMs = Math.min(home.closedAtMs, message.touchedAtMs + RENEW_MS)
       endMs = closedAtMs + leaseMs
       if (!home.isDown) endMs = Math.min(endMs, message.touchedAtMs + home.periodMs)
     }
-    // After a blocked event loop, the reply to a renewal that was in time may be waiting to be read.
+    // After a blocked event loop, assume that a renewal that was sent in time has succeeded. Its
+    // reply may be waiting in the socket.
     if (renewal !== undefined && renewal.sentAtMs < endMs && this.#time.blockedMs(nowMs) > 0)
       endMs = Math.max(endMs, renewal.sentAtMs + leaseMs)
     return endMs
@@ -458,9 +498,11 @@ export class Holder implements LeaseOwner {
   #checkTime(lease: Lease, nowMs: number): void {
     const { home, message } = lease
     if (lease.state === 'held') {
-      // No run fails on an estimate, so nsqd is asked at every tick until its limit has come.
+      // nsqd may already have reached `max_run_time`. A run must not fail on an estimate, so ask
+      // nsqd at every tick.
       if (lease.mayHaveReachedLimit(nowMs)) home.isUrgent = true
-      // The handler is told a tick early rather than late, except at `max_run_time`.
+      // Abort the handler a tick early rather than late, except at `max_run_time`, where the run
+      // would fail.
       const limitMs = message.receivedAtMs + lease.maxRunMs
       const endMs = this.#endOf(lease, nowMs)
       if (nowMs < (endMs === limitMs ? endMs : endMs - this.#time.tickMs)) return
@@ -470,12 +512,14 @@ export class Holder implements LeaseOwner {
     } else if (this.#time.nowMs - lease.sinceMs > KEPT_PERIODS * home.periodMs) {
       this.#lose(lease, lease.loss!)
     }
-    // Code that answers by itself need not do so after an abort. A loop's body is known to be
-    // running, and `close()` waits for it only while its message is unsettled.
+    // A handler that responds manually need not respond after its signal aborts, so drop the
+    // message for it. A loop's body is the exception: the body is known to be running, and
+    // `close()` waits for it only while its message is unsettled.
     const isGivenUp = message.isAutoResponseDisabled && message.watcher?.signal.aborted === true
     if (isGivenUp && !this.#events.isInLoopBody(message)) {
       message.drop()
-      // That response is not the handler's, for which the message stays stale.
+      // Dropping sent a response, which cleared the loss. Restore it, so that the message stays
+      // stale for the handler.
       lease.loss = message.watcher!.signal.reason as Error
     }
   }
@@ -484,11 +528,12 @@ export class Holder implements LeaseOwner {
     let count = 0
     for (const lease of this.#strays) {
       const { periodMs, graceMs, leaseMs, renewal } = lease.home
-      // A closing consumer's limit may be shorter than a reply's timeout, which leads to a new
-      // connection. `closeTimeoutMs` bounds this wait.
+      // While closing, wait for an outstanding renewal. The limit below may be shorter than the
+      // renewal's timeout, after which a new connection could still confirm the response.
+      // `closeTimeoutMs` bounds this wait.
       if (this.#isClosing && renewal !== undefined) continue
-      // A closing consumer waits for a restart of nsqd, but not for the end of an outage. It waits
-      // less for a response that has been sent, which has probably arrived.
+      // A closing consumer waits for a restart of nsqd, but not for the end of an outage. The wait
+      // is shorter for a response that has been sent, since that response has probably arrived.
       const closingMs = lease.wasSent ? Math.min(graceMs, leaseMs) : leaseMs
       const limitMs = this.#isClosing ? closingMs : KEPT_PERIODS * periodMs
       if (this.#time.nowMs - lease.sinceMs <= limitMs) continue
@@ -500,7 +545,7 @@ export class Holder implements LeaseOwner {
 
   // --- closing
 
-  /** The consumer has sent CLS. */
+  /** Called when the consumer has sent CLS. */
   drain(): void {
     this.#isClosing = true
     for (const link of this.#links)
@@ -508,8 +553,9 @@ export class Holder implements LeaseOwner {
   }
 
   /**
-   * Tells the remaining handlers that the consumer waits no longer. One that has read its signal may
-   * still postpone its message, until {@link abandon}. The other messages are given back now.
+   * Tells the remaining handlers that the consumer waits no longer. A handler that has read its
+   * signal may still postpone its message, until {@link abandon}. The other messages are given back
+   * now.
    */
   abort(): void {
     for (const lease of this.#held.slice()) {
@@ -518,7 +564,8 @@ export class Holder implements LeaseOwner {
       lease.message.checkSignal()
       lease.message.sendLateRequeue()
       if (!lease.isUnanswered) continue
-      // An nsqd that does not know the flag would take a delay of 0 for the channel's backoff.
+      // Use a delay of 1 ms. An nsqd that does not know the flag `interrupted` would replace a
+      // delay of 0 with the channel's backoff.
       lease.handBack = encodeReq(lease.key, 1, false, 'interrupted')
       if (lease.message.watcher === undefined) this.#handBack(lease)
     }
@@ -541,7 +588,7 @@ export class Holder implements LeaseOwner {
     lease.loss = loss
   }
 
-  /** The connections are about to be destroyed. Call {@link abandon} first. */
+  /** Called just before the connections are destroyed. Call {@link abandon} first. */
   stop(): void {
     this.#isStopped = true
     this.#time.stop()
@@ -550,7 +597,7 @@ export class Holder implements LeaseOwner {
 
   // --- changes of state
 
-  /** Takes a lease out of the held and overdue ones. */
+  /** Removes a lease from the list of held and overdue leases. */
   #release(lease: Lease, event: 'respond' | 'lose'): void {
     const last = this.#held.pop()!
     if (last !== lease) {
@@ -582,11 +629,14 @@ export class Holder implements LeaseOwner {
     this.#strays.delete(lease)
   }
 
-  /** A run that has failed with its cause, or will at `max_run_time`, needs no second report. */
+  /**
+   * Reports a lost lease, unless the run has already failed because of the loss, or will fail at
+   * `max_run_time`.
+   */
   #reportLoss(lease: Lease): void {
     const { message, blocked } = lease
     const isOverLimit = this.#isOverLimit(lease)
-    // After the turn, since listeners may call back into the holder.
+    // Report after the current callback, since listeners may call back into the holder.
     queueMicrotask(() => {
       if (!lease.wasStarted || message.isFailureReported) return
       if (blocked !== undefined) this.#events.onBlocked(blocked, message)
@@ -594,7 +644,10 @@ export class Holder implements LeaseOwner {
     })
   }
 
-  /** nsqd counts from the delivery, so its limit comes a little earlier. */
+  /**
+   * Whether the lease has reached `max_run_time`. One tick is allowed for, because nsqd counts from
+   * the delivery and so reaches the limit a little earlier.
+   */
   #isOverLimit({ message, maxRunMs, hasReachedLimit }: Lease): boolean {
     if (hasReachedLimit === true) return true
     return performance.now() - message.receivedAtMs >= maxRunMs - this.#time.tickMs

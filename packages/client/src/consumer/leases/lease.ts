@@ -1,4 +1,5 @@
-// Hot: one object per leased message. Only `Holder` changes its state, as `transitions.ts` allows.
+// Hot: one object per leased message. Only `Holder` changes a lease's state, as `transitions.ts`
+// allows.
 
 import type { Clock } from '../clock.ts'
 import type { HeldLease, Message } from '../message.ts'
@@ -18,39 +19,53 @@ export interface LeaseOwner {
 }
 
 export class Lease implements HeldLease {
-  /** The connection through which nsqd last granted or renewed it. */
+  /** The connection through which nsqd last granted or renewed the lease. */
   home: Link<Lease>
   /** Assigned right after construction. */
   message!: Message
-  /** Its index among the held and overdue leases. */
+  /** The lease's index in the holder's list of held and overdue leases. */
   index = -1
-  /** Whether its message has been passed to user code. */
+  /** Whether the message has been passed to user code. */
   wasStarted = false
-  /** Why its handler should stop. Undefined while it is held, and after its handler's response. */
+  /**
+   * Why the handler should stop. Undefined while the lease is held, and after the handler's
+   * response.
+   */
   loss: Error | undefined = undefined
-  /** Set if the event loop was blocked until after its end. Reported if nsqd confirms the loss. */
+  /**
+   * Set if the event loop was blocked until after the lease's end. The error is reported if nsqd
+   * confirms the loss.
+   */
   blocked: Error | undefined = undefined
   /** The REQ of an answered lease; undefined for FIN. */
   command: Buffer | undefined = undefined
-  /** Whether the time of its response has been checked, which saves reading the clock again. */
+  /**
+   * Whether the time of the response has been checked already, which saves reading the clock again.
+   */
   isTimeChecked = false
-  /** Whether its home was open when it was answered. */
+  /** Whether {@link home} was open when the lease was answered, so that the response was sent. */
   wasSent = false
-  /** When it was answered or became overdue, in the holder's running time. */
+  /** When the lease was answered or became overdue, in the holder's running time. */
   sinceMs = 0
   /**
    * For each holder id under which nsqd may have this lease, the number of the earliest connection
-   * that may have it. Undefined while only `home` has ever had it.
+   * that may have the lease. Undefined while the lease has only ever belonged to {@link home}.
    */
   claims: Map<HolderId, number> | undefined = undefined
-  // The next fields are added only when they are used.
-  /** For how long its message may have waited in the socket, if it was read after a pause. */
+  // The next fields are added only when they are used, which keeps the usual lease small.
+  /**
+   * How long the message may have waited in the socket, if it was read after a pause of this
+   * process.
+   */
   declare unreadMs?: number
-  /** Its message's own limit on run time, which replaces the channel's. */
+  /** The message's own limit on run time, which replaces the channel's limit. */
   declare ownRunMs?: number
-  /** Set if nsqd has ended it at `max_run_time` before the holder's own clock got there. */
+  /**
+   * Set if nsqd has ended the lease at `max_run_time` before the holder's own clock reached that
+   * limit.
+   */
   declare hasReachedLimit?: true
-  /** Set once `close()` has aborted its handler: the REQ that replaces the handler's result. */
+  /** Set once `close()` has aborted the handler: the REQ that replaces the handler's result. */
   declare handBack?: Buffer
   readonly owner: LeaseOwner
   readonly token: Buffer
@@ -81,8 +96,9 @@ export class Lease implements HeldLease {
   }
 
   /**
-   * Whether nsqd may have reached `max_run_time` first. It counts from the delivery, so its time
-   * includes the wait in the socket, of which the holder knows only an upper bound.
+   * Whether nsqd may have reached `max_run_time` before the holder has. nsqd counts from the
+   * delivery, which includes the message's wait in the socket, and the holder knows only an upper
+   * bound for that wait.
    */
   mayHaveReachedLimit(nowMs: number): boolean {
     const { unreadMs, message, maxRunMs } = this
@@ -90,19 +106,22 @@ export class Lease implements HeldLease {
   }
 
   /**
-   * Whether a renewal on this connection must list it. nsqd ends the leases of a holder's earlier
-   * connections that a renewal omits.
+   * Whether a renewal on this connection must list the lease. nsqd ends every lease of a holder's
+   * earlier connections that a renewal omits.
    */
   belongsOn(link: Link<Lease>): boolean {
     const { home } = this
     const { holderId } = link
     if (holderId === home.holderId) return true
-    // Independent nsqd can have equal message ids, so one of them must not see another's lease.
+    // Two independent nsqd can have equal message ids, so never list one node's lease to the other.
     if (!holderId.isShared || !home.holderId.isShared) return false
     return !home.isOpen || (this.claims?.get(holderId) ?? Infinity) < link.number
   }
 
-  /** Records that a renewal on this connection lists it, which may move it there. */
+  /**
+   * Records that a renewal on this connection lists the lease, which may move the lease to this
+   * connection.
+   */
   onListed(link: Link<Lease>): void {
     if (link === this.home) return
     this.claims ??= new Map([[this.home.holderId, this.home.number]])

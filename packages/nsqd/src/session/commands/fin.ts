@@ -12,14 +12,20 @@ const TAIL_AT = LEASE_AT + MESSAGE_ID_BYTES - ID_TAIL_BYTES
 const TOKEN_AT = TAIL_AT + ID_TAIL_BYTES
 const LF_AT = LEASE_AT + LEASE_BYTES
 const LINE_BYTES = LF_AT + 1
-/** A shorter run costs more to find than it saves. */
+/**
+ * The shortest run of FINs that is handled in one call. A shorter run costs more to find than it
+ * saves.
+ */
 const MIN_RUN = 4
-/** A run counts as one command towards the connection's share of the event loop. */
+/**
+ * The longest run. A limit is needed because a run counts as only one command towards the
+ * connection's share of the event loop.
+ */
 const MAX_RUN = 256
 
 /**
- * FIN id LF: finishes the message. There is no response unless this fails. A holder sends the lease
- * instead of the id, as in REQ.
+ * FIN id LF: finishes the message. nsqd responds only if that fails. A holder sends the lease
+ * instead of the id, as it does in REQ.
  */
 export function fin(session: CommandContext, input: Input): number {
   checkMessageCommand(session, input, 'FIN', 1)
@@ -35,18 +41,19 @@ export function fin(session: CommandContext, input: Input): number {
 }
 
 /**
- * Counts this line and those after it that differ from it only in the tails of their ids. A worker
- * with short jobs sends such runs, and comparing a line by words is much cheaper than parsing it.
+ * Counts this line and the following lines that differ from it only in the tails of their ids. A
+ * worker with short jobs sends such runs, and comparing a line eight bytes at a time is much
+ * cheaper than parsing it.
  */
 function runLength({ bytes, start, next, end }: Input): number {
   const max = Math.min(Math.floor((end - start) / LINE_BYTES), MAX_RUN)
   if (max < MIN_RUN || next - start !== LINE_BYTES) return 0
-  // Most lines that begin no run are found without the cost of a view.
+  // One byte rules out most lines that begin no run, which saves creating a `DataView`.
   if (bytes[next + LF_AT] !== bytes[start + LF_AT]) return 0
   const view = new DataView(bytes.buffer, bytes.byteOffset + start, max * LINE_BYTES)
-  // Four overlapping words cover all but the tail. They are read as doubles, the only words of eight
-  // bytes that need no allocation. Equal doubles have equal bytes, except for 0 and -0, which no
-  // valid line contains.
+  // Four overlapping words of eight bytes cover all of the line but the id's tail. The words are
+  // read as doubles, because a BigInt would need an allocation. Equal doubles have equal bytes,
+  // except for 0 and -0, which no valid line contains.
   const head = view.getFloat64(0, true)
   const prefix = view.getFloat64(TAIL_AT - 8, true)
   const token = view.getFloat64(TOKEN_AT, true)
