@@ -20,7 +20,10 @@ import { failureOf, ignoreDeparted, type QueueConnector, Unsettled } from './con
 import type { AddResult, CancelResult, FoundJob } from './types.ts'
 
 type StoredJob = FoundJob & { readonly state: Exclude<FoundJob['state'], 'outbox'> }
-/** A job with the id of its message, or of the message that its dead letter was made of. */
+/**
+ * A job with the id of its message. For a dead job, that is the id of the original message, not of
+ * the dead letter.
+ */
 type Located = {
   readonly job: StoredJob
   readonly messageId: string
@@ -71,10 +74,11 @@ export async function locate(
   })
   if (found === undefined) return undefined
   const [own] = found.channels
-  // A job that is stored but in no channel waits in its topic, which may be paused.
+  // A job that is stored but in no channel is waiting in its topic, as when the topic is paused.
   const state = own ? STATES[own.state] : found.stored ? 'waiting' : undefined
   if (state === undefined) return undefined
-  // Several nodes may have had a job with this id, and without a record all must agree.
+  // Several nodes may have had a job with this id. Without a finished record, the job counts as
+  // completed only if all of them say so.
   const isCompleted = found.channels.every(({ completed }) => completed)
   const job = {
     id,
@@ -93,7 +97,7 @@ export async function locate(
   return { job, messageId: found.id ?? id, node: found.nodes[0]!.node, message: found }
 }
 
-/** A job's interruptions, and its times if it is pending or dead. */
+/** A job's number of interruptions, and its times if the job is pending or dead. */
 export function runsOf(
   {
     state,
@@ -122,7 +126,7 @@ function dateOf(time: unknown): Date | undefined {
   return typeof time === 'string' || typeof time === 'number' ? new Date(time) : undefined
 }
 
-/** What a job's record says, if it has one. */
+/** The fields that come from a job's finished record; empty if the job has no record. */
 export function recordedOf({
   record,
   client,
@@ -139,7 +143,7 @@ export function recordedOf({
   }
 }
 
-/** The name, the key and the priority in a job's headers, if it has them. */
+/** The name, the key and the priority in a job's headers, as far as they are present. */
 export function labelsOf(
   headers: Readonly<Record<string, unknown>> = {},
 ): Pick<FoundJob, 'name' | 'key' | 'priority'> {
@@ -157,8 +161,9 @@ export function isMessageId(id: string): boolean {
 }
 
 /**
- * Sends a request for a job, and resolves to undefined if nsqd does not know it. A job from a
- * schedule or another client may have no id of its own, and then goes by nsqd's.
+ * Sends a request for a job, first by publish id and then by message id. Resolves to undefined if
+ * nsqd does not know the job. A job from a schedule or another client may have no publish id, and
+ * is then known by the message id that nsqd gave it.
  */
 export async function byEitherId<T>(
   id: string,
@@ -169,7 +174,8 @@ export async function byEitherId<T>(
     try {
       return await send(target)
     } catch (error) {
-      // A stopped node does not matter if a running one has the job under its other id.
+      // Try the other id before reporting a stopped node. That node does not matter if a running
+      // node has the job under the other id.
       if (lacksOnlyDeparted(error)) unknown ??= error
       else if (!(error instanceof AdminError) || error.code !== 'MESSAGE_NOT_FOUND') throw error
     }
@@ -178,7 +184,12 @@ export async function byEitherId<T>(
   return undefined
 }
 
-/** @param isInOutbox whether the outbox has the cancellation too, so that the relay brings it to a stopped node. */
+/**
+ * Cancels a job that has not started, and otherwise reports the job's state.
+ *
+ * @param isInOutbox whether the outbox has the cancellation too. A stopped node is then no error,
+ * because the relay will bring the cancellation to that node.
+ */
 export async function cancelJob(
   connector: QueueConnector,
   topic: string,
@@ -193,8 +204,9 @@ export async function cancelJob(
   }
   const attempt = async (admin: Admin): Promise<CancelResult> => {
     const result = await byEitherId(id, async (target) => {
-      // Up to nsqd 0.6.0, cancelling by nsqd's id needs the permission `manage`, which a queue usually
-      // lacks. So that is tried only for a message that exists.
+      // Up to nsqd 0.6.0, cancelling by message id needs the permission `manage`, which a queue
+      // usually lacks. Check first that the message exists, so that an unknown id gives "not found"
+      // and not a permission error.
       if (typeof target === 'string') await admin.findMessage(topic, target, { channel })
       return admin.cancel(topic, target).catch((error: unknown) => {
         if (error instanceof AdminError) note(error.result)
@@ -205,18 +217,21 @@ export async function cancelJob(
     note(result)
     if (result?.ok === false) throw failureOf(result)
     const state = (await find(admin, topic, connector, id))?.state ?? 'not_found'
-    // As without records, only the call that has cancelled a job resolves to `cancelled`.
+    // Only the call that has cancelled a job resolves to `cancelled`. A later call gets
+    // `not_found`, as it would without finished records.
     if (state === 'cancelled' || state === 'replaced' || state === 'expired' || state === 'dropped')
       return 'not_found'
     if (state !== 'waiting' && state !== 'delayed') return state
-    // The job became cancellable between the two requests: its run failed, or it was just added.
+    // The job became cancellable between the two requests, because its run failed or it was just
+    // added. Repeat the attempt.
     throw new Unsettled(`job ${id} is ${state}, but nsqd did not cancel it`)
   }
   const outcome = await connector.request(async (admin) =>
     isInOutbox ? ((await attempt(admin).catch(ignoreDeparted)) ?? 'outbox') : attempt(admin),
   )
   const last = doubtful.at(-1)
-  // A cancelled job is unknown to nsqd, or counts as finished while another channel runs it.
+  // A failed attempt may have cancelled the job. nsqd would then not know the job, or report it as
+  // finished while another channel runs it, so neither outcome can be trusted.
   if (last === undefined || (outcome !== 'not_found' && outcome !== 'finished')) return outcome
   throw new AdminError(
     'INCOMPLETE',
@@ -242,14 +257,15 @@ export async function replaceJob(
     token: randomUUID(),
     afterRun: headers?.['##after'] !== undefined,
   }
-  // A replacement that meets no job adds one, so it cannot be repeated until a node returns.
+  // A replacement that finds no job adds one, so it cannot simply be repeated until a stopped node
+  // returns. Wait for that node first.
   if (await connector.hasStoppedNode()) await waitForHolder(connector, topic, id)
   const { result, departed } = await connector.request(
     (admin) => admin.replace(topic, id, body!, options),
     delayMs,
   )
   // `duplicate` means that nsqd has seen the token, so an earlier attempt of this call succeeded.
-  // `changed` needs the option `ifId`.
+  // `changed` cannot occur without the option `ifId`.
   const status = result === 'added' || result === 'running' ? result : 'replaced'
   if (departed === undefined) return { id, status }
   connector.warn(
@@ -259,8 +275,9 @@ export async function replaceJob(
 }
 
 /**
- * Waits until it is known which node has the job, or a stopped one has stayed away for `timeoutMs`.
- * Unlike `find`, this needs no permission to subscribe.
+ * Waits until it is known which node has the job, or a stopped node has stayed away for
+ * `timeoutMs`. This uses a dry run of `cancel`, which unlike `find` needs no permission to
+ * subscribe.
  */
 async function waitForHolder(
   connector: QueueConnector,
@@ -277,7 +294,10 @@ async function waitForHolder(
   }
 }
 
-/** Parses a job's body. Returns undefined if it is not JSON, as another client's may not be. */
+/**
+ * Parses a job's body. Returns undefined if the body is not JSON, which another client may have
+ * published.
+ */
 export function dataOf(text: string | undefined): unknown {
   try {
     return text === undefined ? undefined : JSON.parse(text)

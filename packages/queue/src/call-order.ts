@@ -2,9 +2,10 @@
 // made. A call lists what it concerns as names, such as `id 17` or `key ann`.
 
 /**
- * Which earlier calls a call must wait for. A `publish` waits only for requests, because publishes
- * share a connection that keeps their order. A `request` changes a job in any other way, such as
- * over HTTP, and waits for both. A `read` also waits for both, but no call waits for a read.
+ * Decides which earlier calls a call must wait for. A `request` changes a job other than by a
+ * publish, such as over HTTP, and waits for publishes and requests. A `publish` waits only for
+ * requests, because publishes share a connection that keeps their order. A `read` waits for
+ * publishes and requests, but no call waits for a read.
  */
 export type CallKind = 'publish' | 'request' | 'read'
 
@@ -20,7 +21,10 @@ export class CallOrder {
   readonly #ends = new Map<string, Ends>()
   readonly #limit: (wait: Promise<unknown>) => Promise<unknown>
 
-  /** @param limit rejects if a call waits too long for earlier ones. That call is never started. */
+  /**
+   * @param limit rejects if a call waits too long for earlier calls. The waiting call is then never
+   * started.
+   */
   constructor(limit: (wait: Promise<unknown>) => Promise<unknown>) {
     this.#limit = limit
   }
@@ -30,7 +34,10 @@ export class CallOrder {
     return this.#ends.has(name)
   }
 
-  /** Starts a call once it cannot overtake any earlier call with one of its names. */
+  /**
+   * Starts a call once every earlier call that shares a name with it, and that it could overtake,
+   * has ended.
+   */
   run<R>(kind: CallKind, names: readonly string[], start: () => Promise<R>): Promise<R> {
     const earlier = new Set(
       names.map((name) => this.#ends.get(name)).filter((one) => one !== undefined),
@@ -53,8 +60,8 @@ export class CallOrder {
 }
 
 /**
- * Resolves when the calls have ended. Their results are dropped: otherwise each call of a busy name
- * would keep all earlier ones in memory.
+ * Resolves when the calls have ended. Their results are dropped, or each call of a busy name would
+ * keep the results of all earlier calls in memory.
  */
 async function ended(calls: readonly Promise<unknown>[]): Promise<void> {
   await Promise.allSettled(calls)

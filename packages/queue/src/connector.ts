@@ -45,8 +45,9 @@ const DEFAULT_TIMEOUT_MS = 30_000
 const DEFAULT_MAX_MESSAGE_BYTES = 1_048_576
 const BACKOFF = { firstMs: 100, maxMs: 2_000 }
 /**
- * The pause after nsqd has refused the declaration for good. It is long because someone must act
- * first, and because nsqd limits the rate of logins with a wrong secret.
+ * The pause before the next attempt, after nsqd has refused the declaration with an error that a
+ * retry cannot fix. The pause is long because an operator must act first, and because nsqd limits
+ * the rate of logins with a wrong secret.
  */
 const REFUSED_PAUSE_MS = 10_000
 /** How long `Queue.close()` waits for calls in progress, and then again for their publishes. */
@@ -57,10 +58,12 @@ const UNDECLARED: ReadonlySet<string> = new Set<HttpErrorCode>([
   'INVALID_ARG_PUBLISH_ID',
   'INVALID_DEFER',
 ])
-/** The client's event for a failure to connect that `error` has reported already. */
+/**
+ * The event that a client emits instead of `error` when a connection keeps failing in the same way.
+ */
 const STILL_FAILING = Symbol.for('tsq.stillFailing')
 
-/** A setting that is turned on by the first job that needs it, since it has a cost. */
+/** A setting that has a cost, and so is turned on only by the first job that needs it. */
 export type OnDemandSetting = 'priorities' | 'message_retries'
 
 /** The clients that a queue's calls and workers share. */
@@ -94,8 +97,9 @@ export class Unsettled extends Error {
 }
 
 /**
- * Connects a queue to its servers, and keeps its declaration (the channel, settings and schedules)
- * in effect there. Calls and workers get their clients from here, once the queue is declared.
+ * Connects a queue to its servers, and keeps the queue's declaration (the channel, settings and
+ * schedules) in effect on those servers. Calls and workers get their clients from this class, once
+ * the queue is declared.
  */
 export class QueueConnector {
   readonly channel: string
@@ -118,11 +122,14 @@ export class QueueConnector {
   readonly #waiters = new Set<Waiter>()
   /**
    * For each node that has accepted the whole declaration, the incarnation of its topic, which
-   * changes when the topic is deleted. A repeated declaration sends these back, so that it does not
-   * overwrite what a newer instance of the application has declared there since.
+   * changes when the topic is deleted. A repeated declaration sends these incarnations back, so
+   * that nsqd does not overwrite what a newer instance of the application has declared since.
    */
   readonly #appliedOn = new Map<string, string>()
-  /** The settings that jobs have needed, each with the request that turns it on unless that has failed. */
+  /**
+   * Maps each setting that a job has needed to the request that turns the setting on. A failed
+   * request leaves `undefined`, so the next job tries again.
+   */
   readonly #enabled = new Map<OnDemandSetting, Promise<void> | undefined>()
   #state: DeclarationState = 'missing'
   /** nsqd's response to the last declaration that it accepted. */
@@ -130,7 +137,10 @@ export class QueueConnector {
   #clients: Clients | undefined
   /** Undefined for the consumer of an `EventBus`. */
   #producer: Producer | ProducerPool | undefined
-  /** Undefined without discovery, where a stopped node makes a request fail. */
+  /**
+   * Tracks the nodes that have left discovery. Undefined without discovery, where a stopped node
+   * simply makes a request fail.
+   */
   #nodes: TopicNodes | undefined
   /** Set if the queue began on one nsqd without replication. */
   #single: { readonly admin: Admin; readonly options: AdminOptions } | undefined
@@ -163,7 +173,8 @@ export class QueueConnector {
   }
 
   /**
-   * Resolves once an nsqd has the declaration. Rejects if nsqd refuses it, or after `timeoutMs`.
+   * Resolves once an nsqd has the declaration. Rejects if nsqd refuses the declaration, or after
+   * `timeoutMs`.
    */
   ready(): Promise<Clients> {
     if (this.isDeclared) return Promise.resolve(this.#clients!)
@@ -193,7 +204,10 @@ export class QueueConnector {
     return new QueueTimeoutError(this.#timeoutMs, { cause })
   }
 
-  /** The queue's `order_by`: the option, or else what nsqd reported that another instance set. */
+  /**
+   * The queue's `order_by`: this instance's option, or else the value that another instance has
+   * set, as nsqd reported it.
+   */
   get orderBy(): string | undefined {
     if (this.#options.orderBy) return this.#options.orderBy
     const orderBy = this.#declared?.settings['order_by']
@@ -206,21 +220,22 @@ export class QueueConnector {
     return fairBy === 'off' ? undefined : fairBy
   }
 
-  /** Whether the queue's channel orders or shares out its jobs by some value. */
+  /** Whether the queue's channel groups its jobs by a key, with `order_by` or `fair_by`. */
   get groupsJobs(): boolean {
     return this.orderBy !== undefined || this.fairBy !== undefined
   }
 
   /**
-   * Refuses a call that does not name its job's key, if nsqd is known to need that. While a node runs
-   * 0.6.0 or earlier, an ordered queue looks for an id only in the partition of the given key.
+   * Refuses a call that does not name its job's key, if nsqd is known to need the key. While a node
+   * runs 0.6.0 or earlier, an ordered queue looks for an id only in the partition of the given key.
    */
   checkWithoutKey(refusal: string): void {
     const needsKey = this.#declared?.nodes.some(
       ({ settings, idsAcrossKeys }) => Number(settings['partitions']) > 0 && !idsAcrossKeys,
     )
     if (needsKey !== true) return
-    // The last such node may have been upgraded since, which the next declaration tells.
+    // Declare the queue again. The last old node may have been upgraded since, and only a new
+    // declaration shows that.
     this.#on('doubt')
     refuse(`${refusal} while a node runs 0.6.0 or earlier`)
   }
@@ -230,12 +245,18 @@ export class QueueConnector {
     return Number(this.#declared?.settings['partitions']) > 0
   }
 
-  /** Whether every nsqd reads the header `##reuse`, which came with the setting `max_dead`. */
+  /**
+   * Whether every nsqd understands the header `##reuse`. The header came in the same release as the
+   * setting `max_dead`, so the setting shows support.
+   */
   get knowsReuse(): boolean {
     return this.#declared?.nodes.every(({ settings }) => 'max_dead' in settings) !== false
   }
 
-  /** The time in Unix ms. It is the embedded broker's if there is one, since tests advance that. */
+  /**
+   * The time in Unix ms. With an embedded broker this is the broker's time, since tests advance
+   * that clock.
+   */
   get nowMs(): number {
     return this.broker?.clock?.wallMs?.() ?? Date.now()
   }
@@ -269,18 +290,22 @@ export class QueueConnector {
     }
   }
 
-  /** Whether a node without replication is known to have left discovery with this queue. */
+  /** Whether an unreplicated node that has this queue's jobs is known to have left discovery. */
   async hasStoppedNode(): Promise<boolean> {
     await this.ready()
     if (this.#nodes === undefined || this.isPartitioned) return false
-    // The request that follows reports a failure of discovery, if it depends on that.
+    // Ignore a failure of discovery here. The caller's next request reports the failure, if that
+    // request depends on discovery.
     return this.#nodes.departed(this.#topic).then(
       ({ size }) => size > 0,
       () => false,
     )
   }
 
-  /** A stopped node gets `timeoutMs` from its departure, so that a lost one does not delay every call. */
+  /**
+   * Whether the request failed only at stopped nodes that have been away for `timeoutMs`. Counting
+   * from the departure keeps a node that is lost for good from delaying every call.
+   */
   #hasStayedAway(error: unknown): boolean {
     return (
       lacksOnlyDeparted(error) &&
@@ -294,10 +319,10 @@ export class QueueConnector {
 
   /**
    * Declares further values, without repeating the queue's options. A node that cannot be reached
-   * is left out, so that it stops no job.
+   * is left out, so that one absent node does not stop jobs from being added.
    *
    * @param declaration is called for each attempt.
-   * @param needsAll rejects instead of leaving a node out.
+   * @param needsAll whether to reject instead of leaving a node out.
    */
   amend(declaration: () => Declaration, needsAll = false): Promise<TotalResult<Declared>> {
     return this.request(async (admin) => {
@@ -308,7 +333,10 @@ export class QueueConnector {
     })
   }
 
-  /** Turns a setting on, once for each declaration. */
+  /**
+   * Turns a setting on. Calls share one request, until that request fails or the queue is declared
+   * again.
+   */
   enable(setting: OnDemandSetting): Promise<void> {
     const request = this.#enabled.get(setting) ?? this.#turnOn(setting)
     this.#enabled.set(setting, request)
@@ -327,9 +355,10 @@ export class QueueConnector {
   }
 
   /**
-   * Repeats the requests that have failed.
+   * Repeats the failed requests that turn settings on.
    *
-   * @param isRepeat repeats all, since the topic may have been deleted or a node may be new.
+   * @param isRepeat whether the queue has been declared again. All requests are then repeated,
+   * since the topic may have been deleted or a node may be new.
    */
   #enableAgain(isRepeat: boolean): void {
     for (const [setting, request] of this.#enabled) {
@@ -342,11 +371,11 @@ export class QueueConnector {
   }
 
   /**
-   * Sends a request. If nsqd refuses it for lack of the declaration, as after the topic was
-   * deleted, declares the queue again and repeats the request once.
+   * Sends a request. If nsqd refuses the request because the declaration is missing, as after the
+   * topic was deleted, declares the queue again and repeats the request once.
    *
-   * @param delayMs the delay of the request's job. One above the declared limit is refused with the
-   * same code, but is the caller's mistake.
+   * @param delayMs the delay of the request's job. A delay above the declared limit is refused with
+   * the same code, but is the caller's mistake, so the request is not repeated.
    */
   async #whileDeclared<T>(send: () => Promise<T>, delayMs = 0): Promise<T> {
     try {
@@ -362,11 +391,12 @@ export class QueueConnector {
 
   /**
    * Reports a client's errors, and declares the queue again whenever a node may lack the
-   * declaration: when the node says so, when it is new, and after a reconnection, since it may have
-   * lost its data.
+   * declaration: when the node says so, when the node is new, and after a reconnection, since the
+   * node may have lost its data.
    *
-   * @param subscribes whether the client is a consumer. Unlike a publish, its SUB is never refused:
-   * it creates a deleted topic again, without the settings. So its first connection counts too.
+   * @param subscribes whether the client is a consumer. Unlike a publish, a SUB is never refused:
+   * it creates a deleted topic again, without the settings. So a consumer's first connection also
+   * leads to a new declaration.
    */
   watch(client: Producer | ProducerPool | Consumer, subscribes = false): void {
     const seen = new Set<string>()
@@ -389,7 +419,7 @@ export class QueueConnector {
     })
   }
 
-  /** The queue's one node has restarted on another TCP port. */
+  /** Called when the queue's only node has restarted on another TCP port. */
   #moveTo(nsqd: string): void {
     if (this.#state === 'closed') return
     const clients = this.#clients!
@@ -397,16 +427,21 @@ export class QueueConnector {
     ;(this.#producer as ProducerPool | undefined)?.moveTo(nsqd)
   }
 
-  /** Moves a consumer that has failed at a former TCP port of the queue's one node. */
+  /**
+   * Moves a consumer to the current TCP port of the queue's only node, if the consumer has failed
+   * at a former port.
+   */
   #followNode(consumer: Consumer, failedAt: string | undefined): void {
     const nsqd = this.#clients?.consumerOptions.nsqd
     if (this.#recheck === undefined || failedAt === undefined || failedAt === nsqd) return
-    // This rejects if the consumer has moved already. It reports a failure to connect itself, and keeps trying.
+    // The rejection can be ignored. Either the consumer has moved already, or it has failed to
+    // connect, which it reports itself while it keeps trying.
     consumer.addNsqd(nsqd as string).catch(() => {})
     try {
       consumer.removeNsqd(failedAt)
     } catch (error) {
-      // A removed node may still fail, as long as a job has a lease from it.
+      // The address may have been removed already. A removed node is still dialled, and can still
+      // fail, as long as a job has a lease from it.
       if (!(error instanceof ArgumentError)) throw error
     }
   }
@@ -448,7 +483,8 @@ export class QueueConnector {
         if (this.#state === 'closed') return
         const error = (this.#problem = withOptionNames(asError(thrown), this.#options))
         this.#on(isTemporary(error) ? 'fail' : 'refuse')
-        // An absent node fails every attempt alike.
+        // Report a temporary error only when it changes, because an absent node fails every attempt
+        // in the same way.
         if (!isTemporary(error) || error.message !== reported) this.#events.onError(error)
         reported = error.message
         if (this.#state === 'refused') for (const waiter of this.#waiters) waiter.reject(error)
@@ -501,12 +537,16 @@ export class QueueConnector {
       this.#onDeclared.clear()
       this.#enableAgain(isRepeat)
     }
-    // An unreachable node gets the declaration when a client connects to it.
+    // An unreachable node is no failure, because it gets the declaration when a client connects to
+    // it.
     if (!hasReachedAll(result)) throw failureOf(result)
     return result.nodes
   }
 
-  /** Once the node replicates, the queue's jobs may be on any node. Calls in progress keep the former `Admin`. */
+  /**
+   * Switches to an `Admin` for the whole cluster once the single node replicates, since the queue's
+   * jobs may then be on any node. Calls in progress keep the former `Admin`.
+   */
   #followIntoCluster(clients: Clients, { nodes }: AdminResult<Declared>): void {
     const isReplicated = nodes.some(({ incarnation }) => incarnation?.startsWith('catalog.'))
     if (isReplicated && clients.admin === this.#single?.admin)
@@ -554,7 +594,7 @@ export class QueueConnector {
     }
   }
 
-  /** Waits for `ms`. Returns false, at once, if the queue is closed before then. */
+  /** Waits for `ms`. Resolves to false as soon as the queue is closed. */
   #pause(ms: number): Promise<boolean> {
     const { signal } = this.#closing
     if (signal.aborted) return Promise.resolve(false)
@@ -588,7 +628,9 @@ export function ignoreDeparted(error: unknown): undefined {
   throw error
 }
 
-/** Whether it has succeeded on some node, and on every one that could be reached. */
+/**
+ * Whether a request has succeeded on at least one node, and on every node that could be reached.
+ */
 function hasReachedAll({ nodes, failed }: AdminResult): boolean {
   return nodes.length > 0 && failed.every(({ code }) => code === 'UNREACHABLE')
 }

@@ -1,8 +1,9 @@
-// The calls that must reach whichever node has a message. `params` are those of their route.
+// The calls that must reach whichever node has a message. `params` are the parameters of the call's
+// HTTP route.
 //
 // A message id names one message for ever. A publish id is free again once its message has ended,
-// and the next message with it may be on another node. So an ended message decides nothing while a
-// part of the topic has not been searched.
+// and the next message with that id may be on another node. So finding an ended message decides
+// nothing while a part of the topic has not been searched.
 
 import { homeOf } from '@tsq/protocol'
 
@@ -14,7 +15,7 @@ import { judge, type Verdict } from './verdict.ts'
 /** The parameters that name a message. */
 const TARGET = ['topic', 'channel', 'publish_id']
 
-/** A verdict, with its replies merged into the response that a single node would give. */
+/** A search's result, with its replies merged into the response that a single node would give. */
 type Merged<B> = Verdict<B> & { readonly total: B }
 
 export async function find(members: Members, params: Params): Promise<Merged<Status>> {
@@ -47,8 +48,9 @@ export async function promote(members: Members, params: Params): Promise<Merged<
 }
 
 /**
- * A node that has changed nothing does not say whether its message is running or has ended. If that
- * decides the call, it is asked.
+ * Decides the result of a call that changes a message. A node that has changed nothing does not say
+ * whether its message is running or has ended. If part of the topic was not searched, that
+ * difference decides the call, so those nodes are asked for the message's state.
  */
 async function judgeChange<B>(
   members: Members,
@@ -67,8 +69,9 @@ async function judgeChange<B>(
 }
 
 /**
- * Finds the node to which a replacement must go: that of the first reply, or {@link homeAmong} if the
- * id is absent. Unlike {@link find}, this needs only the permission to publish.
+ * Finds the node to which a replacement must go. That is the node of the first reply, or the one
+ * that {@link homeAmong} chooses if the id is absent. Unlike {@link find}, this needs only the
+ * permission to publish.
  */
 export function locate(
   members: Members,
@@ -79,8 +82,9 @@ export function locate(
 }
 
 /**
- * The node that a `ProducerPool` would choose, so that concurrent requests for an id meet there. If
- * every node is draining, one is chosen all the same, and reports the refusal.
+ * The node that a `ProducerPool` would choose for the key, so that concurrent requests for one id
+ * go to the same node. If every node is draining, one is still chosen, so that the caller gets its
+ * refusal.
  *
  * @param nodes at least one, each with its TCP address.
  */
@@ -92,7 +96,10 @@ export function homeAmong<N extends { readonly address: string; readonly isDrain
   return homeOf(key, open.length > 0 ? open : nodes)!
 }
 
-/** Adds up the answers to `GET /channel/counts`. No node's share decides a count. */
+/**
+ * Adds up the answers to `GET /channel/counts`. A count needs every part of the topic, so no single
+ * reply is decisive.
+ */
 export async function count(answers: Answers<Counts>): Promise<Merged<Counts>> {
   const verdict = await judge(answers, () => false)
   const bodies = verdict.replies.map(({ body }) => body)

@@ -22,11 +22,14 @@ export interface Reply<B> {
 }
 
 export interface Answers<B> {
-  /** A node that says "not found" has no reply, and leaves no gap either. */
+  /**
+   * The replies of the nodes that have the message. A node that says "not found" has no reply here,
+   * but does not count as a gap.
+   */
   readonly replies: readonly Reply<B>[]
   /**
-   * A sentence for each part of the topic that the answers do not cover. Finding that out may take
-   * further requests, so it is asked only if the replies do not decide the call.
+   * A sentence for each part of the topic that the answers do not cover. Finding the gaps may take
+   * further requests, so call this only if the replies do not decide the call.
    */
   gaps(): Promise<readonly string[]>
 }
@@ -35,7 +38,7 @@ export interface Answers<B> {
 export interface Members {
   /** Whether replies with one message id are copies of one message. Nodes without replication may give out the same ids. */
   readonly hasUniqueIds: boolean
-  /** @param nodes those of earlier replies, if only they are to be asked. */
+  /** @param nodes restricts the request to these nodes, which must come from earlier replies. */
   ask<R extends keyof Bodies>(
     route: R,
     params: Params,

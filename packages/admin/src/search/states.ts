@@ -2,7 +2,10 @@
 
 import type { Cancelled, Reply, Status } from './members.ts'
 
-/** A message that no channel has yet waits in its topic. */
+/**
+ * Whether the message can still run. A stored message that no channel has yet is pending, because
+ * it waits in its topic.
+ */
 export function isPending({
   stored,
   channels,
@@ -14,28 +17,32 @@ export function isPending({
   return channels.some(({ state }) => state !== 'finished' && state !== 'dead')
 }
 
-/** A message that no channel has yet, as in a paused topic, is in neither list. */
+/**
+ * Whether a cancellation found the message waiting. A message that no channel has yet, as in a
+ * paused topic, is in neither list.
+ */
 export function wasWaiting({ cancelled, late }: Cancelled): boolean {
   return cancelled.length > 0 || late.length === 0
 }
 
 /**
- * Chooses among the messages that nodes know by one publish id: the pending ones, or else all, the
- * latest first. The result must not depend on the order of the nodes, which differs among clients.
- * The Python and Go libraries have the same rule.
+ * Chooses among the messages that nodes know by one publish id. Returns the pending messages if
+ * there are any, and otherwise all messages, the latest first. The result must not depend on the
+ * order of the nodes, which differs among clients. The Python and Go libraries have the same rule.
  */
 export function currentOf(all: readonly Reply<Status>[]): readonly Reply<Status>[] {
   const pending = all.filter(({ body }) => isPending(body))
   if (pending.length > 0) return pending
-  // In a tie a dead message counts as earlier, so that no retry runs it after its successor.
+  // In a tie a dead message counts as the earlier one, so that a retry cannot run it after its
+  // successor.
   return all.toSorted(
     ({ body: a }, { body: b }) => timeOf(b) - timeOf(a) || Number(isDead(a)) - Number(isDead(b)),
   )
 }
 
 /**
- * When a message ended, or else when it was published. Messages with one id follow each other, so
- * either time orders them. One without any known time may be the latest.
+ * When a message ended, or else when it was published. Messages with one id never overlap, so
+ * either time orders them. A message without any known time sorts as the latest, since it may be.
  */
 function timeOf(status: Status): number {
   const { channels, headers, published = Number.MAX_SAFE_INTEGER } = status

@@ -7,9 +7,12 @@ export interface Verdict<B> {
    * - `unknown`: a part that was not searched may change the answer.
    */
   readonly kind: 'found' | 'absent' | 'unknown'
-  /** The one that decides the call comes first. If the kind is `unknown`, they may be outdated. */
+  /**
+   * The reply that decides the call comes first. If `kind` is `unknown`, the replies may be
+   * outdated.
+   */
   readonly replies: readonly Reply<B>[]
-  /** Why the kind is `unknown`. Otherwise it is empty. */
+  /** The parts of the topic that were not searched. Empty unless `kind` is `unknown`. */
   readonly gaps: readonly string[]
 }
 

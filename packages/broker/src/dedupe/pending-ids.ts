@@ -52,20 +52,29 @@ export interface TrackedPart extends PartState {
   readonly isExiting: boolean
   readonly pins: Set<Pin>
   readonly reusedIds: { usedElsewhere(id: JsonValue): void } | undefined
-  /** While it has members, the channels deliver nothing. */
+  /** Stops the channels' deliveries while a replacement from another log is pending. */
   readonly gate: DeliveryGate
 }
 
-/** The ids of a log's pending messages. Nothing is stored for it: it follows from the log and the checkpoints. */
+/**
+ * The ids of a log's pending messages. The table is never stored, because it can be rebuilt from
+ * the log and the checkpoints.
+ */
 export class PendingIds {
   readonly table: IdTable
   /** Set in a partition whose ids count within a key. */
   readonly pairs: PendingPairs | undefined
   readonly replacedRuns = new RunningIds((sequence) => this.isRunning(sequence))
   readonly part: TrackedPart
-  /** Messages that are delivered although they may not be durable. A publish must not count as their duplicate. */
+  /**
+   * Messages that are delivered although they may not be durable. A publish must not be discarded
+   * as a duplicate of such a message.
+   */
   readonly doubtful = new Holes()
-  /** Why some ids may be missing. Publishes with an id are then refused. */
+  /**
+   * Set if the log could not be read, so that some ids may be missing. Publishes with an id are
+   * then refused.
+   */
   error: Error | undefined
   readonly #dedupeBy: string
   readonly #id: ValueFinder
@@ -73,11 +82,15 @@ export class PendingIds {
   /** The returned dead letters that have an id. */
   readonly #returned = new SequenceSet()
   /**
-   * While the log is being read: the replacements that a paused topic has dropped, each with the
-   * pending message that it had superseded. The hole may have been saved before that removal.
+   * Used while the log is being read. Maps each replacement that a paused topic has dropped to the
+   * pending message that it had superseded. The replacement's hole may have been saved before the
+   * earlier message's removal was.
    */
   readonly #dropped = new Map<number, number>()
-  /** While a step of the log is being read: its replacements that were stored to wait for runs. */
+  /**
+   * Used while a step of the log is being read: the replacements in that step that must wait for
+   * running messages.
+   */
   readonly #waiting = new Map<number, { runs: readonly number[]; dueMs: number }>()
 
   constructor(part: TrackedPart, dedupeBy: string, seed: number, dedupeWithin?: string) {
@@ -95,17 +108,23 @@ export class PendingIds {
     )
   }
 
-  /** The pending message with an id in canonical form, or 0. `table.set` may follow. */
+  /**
+   * The pending message with an id in canonical form, or 0. The table remembers the id as its last
+   * lookup, so `table.set` may follow.
+   */
   find(bytes: Uint8Array, start: number, end: number): number {
     const sequence = this.table.find(bytes, start, end)
     if (sequence > 0) this.#scanBelow(sequence + 1)
     const holder = this.#holderAfter(sequence)
     if (holder > 0) return holder
-    // A running message has its id back once its replacement is cancelled.
+    // A running message gets its id back if its replacement is cancelled.
     return this.replacedRuns.find(this.table.hash).at(-1) ?? 0
   }
 
-  /** Like {@link find}, with a message for each key that has the id. Those that are running come last. */
+  /**
+   * Like {@link find}, but returns a message for each key that has the id. Running messages come
+   * last.
+   */
   findAll(bytes: Uint8Array, start: number, end: number): number[] {
     const { pairs } = this
     const holder = this.find(bytes, start, end)
@@ -119,12 +138,21 @@ export class PendingIds {
     )
   }
 
-  /** The pending message with the id of the last lookup, or 0. @param latest the result of that lookup. */
+  /**
+   * The pending message with the id of the last lookup, or 0.
+   *
+   * @param latest the result of that lookup.
+   */
   #holderAfter(latest: number): number {
     return latest > 0 && this.#isPending(latest) ? latest : this.#shared.find(this.table.hash)
   }
 
-  /** Gives a pending message the id of the last lookup, or lets it wait for it. @param latest the result of that lookup. */
+  /**
+   * Registers a pending message under the id of the last lookup. If another pending message has the
+   * id too, the one with the higher rank holds the id, and the other gets it later.
+   *
+   * @param latest the result of that lookup.
+   */
   offer(sequence: number, isReturned: boolean, latest: number): void {
     const { table } = this
     if (isReturned) this.#returned.add(sequence)
@@ -139,7 +167,11 @@ export class PendingIds {
     return this.#returned.has(sequence) ? -sequence : sequence
   }
 
-  /** Takes the id of the last lookup from a message that is superseded. @param latest the table's entry for the id. */
+  /**
+   * Takes the id of the last lookup away from a message that is superseded.
+   *
+   * @param latest the table's entry for the id.
+   */
   withdraw(sequence: number, latest = sequence): void {
     this.#shared.delete(this.table.hash, this.#rankOf(sequence))
     if (latest === sequence) this.table.set(0)
@@ -161,7 +193,10 @@ export class PendingIds {
     for (const { admin } of this.part.channels.values()) admin.scanBelow(end)
   }
 
-  /** An ephemeral channel of a durable topic only watches, so it neither keeps an id nor prevents a replacement. */
+  /**
+   * Whether the message can still be delivered. An ephemeral channel of a durable topic only
+   * watches the topic, so such a channel neither keeps an id taken nor prevents a replacement.
+   */
   #isPending(sequence: number): boolean {
     const { log, channels, releasedSequence, isEphemeral } = this.part
     if (sequence < log.firstSequence || !log.exists(sequence)) return false
@@ -180,7 +215,10 @@ export class PendingIds {
     return false
   }
 
-  /** Whether a pending message will run in no channel again. `find` calls it dead, so its id must be free. */
+  /**
+   * Whether a pending message is being dead-lettered, and will run in no channel again. A search
+   * reports such a message as dead, so its id must be free.
+   */
   isDying(sequence: number): boolean {
     const { channels, isEphemeral } = this.part
     let isDying = false
@@ -192,7 +230,10 @@ export class PendingIds {
     return isDying
   }
 
-  /** Whether another message with this one's id may still run in a channel. Its headers end where its body begins. */
+  /**
+   * Whether another message with the given message's id may still run in a channel. In `source`,
+   * the message's headers span `headers`…`body`, and its body follows.
+   */
   isTakenIn(name: ChannelName, source: Buffer, headers: number, body: number): boolean {
     const admin = this.part.channels.get(name)?.admin
     if (admin === undefined || !this.#id.find(source, headers, body, source.length)) return false
@@ -217,7 +258,10 @@ export class PendingIds {
     return false
   }
 
-  /** Whether the table and the largest backlog have both reached `limit`. The table alone also counts settled messages. */
+  /**
+   * Whether the table and the largest backlog have both reached `limit`. The table's size alone
+   * would be too high, because the table also holds settled messages until they are swept.
+   */
   isFull(limit: number): boolean {
     if (this.table.count < limit) return false
     const { log, channels, releasedSequence } = this.part
@@ -226,7 +270,10 @@ export class PendingIds {
     return largest + log.countBetween(releasedSequence, log.endSequence) >= limit
   }
 
-  /** Adds a message that was stored unchecked, such as a returned dead letter. It takes its id from no other. */
+  /**
+   * Adds a message that was stored without a check of its id, such as a returned dead letter. The
+   * message does not take the id away from another message.
+   */
   remember(sequence: number, source: Buffer, headers: number, body: number, end: number): void {
     if (!this.#id.find(source, headers, body, end)) return
     const { value } = this.#id
@@ -239,11 +286,12 @@ export class PendingIds {
   /**
    * Removes superseded messages from all channels.
    *
-   * @param range includes their successors, which are in `successors`.
+   * @param successors the log that has the messages that supersede them.
+   * @param range includes those messages.
    */
   drop(sequences: readonly number[], successors: SuccessorLog, range: Range, how: Removal): void {
     const { log, channels, releasedSequence, saver, moves, pins, removals } = this.part
-    // Until the removal is saved, the successors in this log are its only record.
+    // Pin the successors in this log. Until the removal is saved, they are its only record.
     const from = successors === log ? range[0] : Infinity
     const all = sequences
       .filter((one) => one >= log.firstSequence && log.exists(one))
@@ -275,10 +323,11 @@ export class PendingIds {
   // ---- Opening --------------------------------------------------------------------------------------------------
 
   /**
-   * Reads the log, and completes the replacements and cancellations that the checkpoints lack. Must end before any delivery.
+   * Reads the log, and completes the replacements and cancellations that the checkpoints lack. This
+   * must end before any delivery.
    *
    * @param retriedMs publishes from this Unix ms on may still be retried.
-   * @throws file system errors. The table is then incomplete for good.
+   * @throws file system errors. The table is then incomplete, and must be replaced.
    */
   *restore(retriedMs: number): Steps<void> {
     const { log, channels } = this.part
@@ -292,7 +341,8 @@ export class PendingIds {
       const isHistory =
         endSequence <= this.part.releasedSequence &&
         ![...channels.values()].some(({ usage }) => usage.needs(firstSequence, endSequence))
-      // Later history may supersede a pending message.
+      // Skip a segment of history only while no message is pending. Once one is, a message in later
+      // history may supersede it.
       if (isHistory && this.table.count === 0 && segment.newestMs() < unsavedMs) continue
       try {
         for (let from = firstSequence; from < endSequence;) {
@@ -304,7 +354,7 @@ export class PendingIds {
         throw this.error
       }
     }
-    // These are in memory only.
+    // The remaining messages are not in a segment yet, only in memory.
     for (
       next = log.holes.skip(next);
       next < log.committedSequence;
@@ -320,8 +370,9 @@ export class PendingIds {
   }
 
   /**
-   * Takes the place of {@link restore} in the exact copy of an open log, where reading would take
-   * seconds for each million ids. Returns false if the original's ids are of another kind.
+   * Copies the ids from an open log of which this log is an exact copy, instead of {@link restore},
+   * which takes seconds for each million ids. Returns false if the original's ids are of another
+   * kind.
    */
   copyFrom(original: PendingIds): boolean {
     if (this.pairs !== undefined || original.#dedupeBy !== this.#dedupeBy) return false
@@ -331,13 +382,19 @@ export class PendingIds {
     return true
   }
 
-  /** Whether {@link copyFrom} would miss nothing. Only the log says which replacements wait for a run. */
+  /**
+   * Whether {@link copyFrom} would miss nothing. It cannot copy replacements that wait for a run,
+   * which only reading the log restores.
+   */
   get canBeCopied(): boolean {
     if (this.error !== undefined || this.part.gate.hasPendingReplacements) return false
     return [...this.part.channels.values()].every((one) => !one.admin.hasReplacedRuns)
   }
 
-  /** Returns where to continue. */
+  /**
+   * Reads about {@link STEP_BYTES} of a segment, and returns the sequence number at which to
+   * continue.
+   */
   #restoreStep(segment: SegmentView, from: number, retriedMs: number): number {
     const { log, replica } = this.part
     const superseded: number[] = []
@@ -371,7 +428,7 @@ export class PendingIds {
       next = Math.max(next, firstSequence + count)
       bytes += frames.length
     }
-    // Only now, since it reads the log too.
+    // Scan only after the loop, because the scan reads the log too.
     this.#scanBelow(next)
     for (const [successor, { runs, dueMs }] of this.#waiting) {
       this.deliverAfter(runs, successor, dueMs)
@@ -386,7 +443,10 @@ export class PendingIds {
     return next
   }
 
-  /** What it had superseded is removed only if a later message supersedes it in turn. */
+  /**
+   * Notes a replacement that has been dropped from the log. The message that it had superseded is
+   * removed only if a later message supersedes the dropped replacement in turn.
+   */
   #restoreDropped(sequence: number, frames: Buffer, at: number): void {
     const begin = at + MESSAGE_BODY_OFFSET
     const [headers, body] = [begin + HEADERS_AT, begin + extensionBytesAt(frames, begin)]
@@ -403,13 +463,18 @@ export class PendingIds {
     }
   }
 
-  /** Adds a message of a replay. Returns the released message that it supersedes, if that is still pending, or 0. */
+  /**
+   * Registers the id of a replayed message. Returns the message that it supersedes, if that message
+   * is released and still pending, and otherwise 0.
+   */
   readReplayed(sequence: number, { bytes, start, hasHeaders, dueMs }: FoundFrame): number {
     const earlier = this.#restoreFrame(sequence, bytes, start, hasHeaders, dueMs, true)
     return earlier < this.part.releasedSequence && this.#isPending(earlier) ? earlier : 0
   }
 
-  /** Returns the message that it removes, or 0. */
+  /**
+   * Registers the id of a stored message. Returns the message that it replaces or cancels, or 0.
+   */
   #restoreFrame(
     sequence: number,
     frames: Buffer,
@@ -428,7 +493,8 @@ export class PendingIds {
     if (cancelled > 0) {
       const kind = recordKindOf(frames, body, end)
       if (kind !== undefined) return kind === 'cancelled' ? this.#omit(cancelled) : 0
-      // An older record may stand for an emptied message, which a replay must not lose.
+      // A record from an earlier release has no kind, and may stand for a message that was only
+      // emptied out of a channel. A replay must not lose such a message.
       return isReplay || this.#isReplayed(cancelled) ? 0 : cancelled
     }
     if (!this.#id.find(frames, headers, body, end)) return 0
@@ -456,8 +522,9 @@ export class PendingIds {
       this.#waiting.set(sequence, { runs, dueMs })
     }
     if (superseded === undefined && this.#isReplayed(holder)) return 0
-    // Release 0.4.0 did not record it. The latest message with the id is then taken for it, unless
-    // that is a returned dead letter, whose id another message may have held.
+    // Release 0.4.0 did not record which message was superseded. Assume the latest message with the
+    // id, unless that is a returned dead letter, whose id another message may have held at the
+    // time.
     return superseded ?? (this.#returned.has(holder) ? 0 : holder)
   }
 

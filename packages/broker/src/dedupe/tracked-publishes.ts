@@ -23,17 +23,22 @@ import { NO_MESSAGE, withSupersededId } from './superseded-id.ts'
 
 // The flags of a publish.
 export const HAS_HEADERS = 1
-/** Earlier messages of its batch were published. */
+/** Earlier messages of the same batch were published. */
 export const IS_CONTINUED = 2
-/** The publisher learns the result, so a replacement of a running message is left out instead of added. */
+/**
+ * The publisher will be told the result. A replacement of a running message is then not stored, and
+ * reports `running`.
+ */
 export const WANTS_RESULT = 4
-/** It belongs to another partition, unless this one has its id. */
+/**
+ * The message belongs to another partition, and is stored here only if this partition has its id.
+ */
 export const IS_PROBE = 8
 
-/** For a probe that found nothing. */
+/** What `publish` returns for a probe whose id is not in this log. */
 export const NOT_HERE = -1
 
-/** What it needs of `Intake`. */
+/** What this class needs from `Intake`. */
 interface Appender {
   refusedCount: number
   readonly adopted: readonly { readonly tracked: TrackedPublishes | undefined }[]
@@ -52,7 +57,7 @@ interface Successor {
   readonly how: Removal
   readonly owner: PendingIds
   readonly hash: Uint32Array
-  /** The running messages that it waits for. */
+  /** The running messages that must end before this message is delivered. */
   readonly runs: readonly number[]
 }
 
@@ -68,9 +73,16 @@ export class TrackedPublishes {
   readonly #intake: Appender
   /** Replacements and cancellations that are not committed yet. */
   #uncommitted: Successor[] = []
-  /** Those whose earlier message is in an adopted log. That has a stream of its own, so the removal waits for this one. */
+  /**
+   * The replacements and cancellations whose earlier message is in an adopted log. An adopted log
+   * has its own replica stream, so the earlier message is removed only once its successor is
+   * acknowledged. A failover could otherwise lose both.
+   */
   #unreplicated: Successor[] = []
-  /** The cancellations with `##unsent` that are not committed yet, and get a record. */
+  /**
+   * The uncommitted cancellations with `##unsent`, whose job never reached nsqd. Each gets a
+   * finished record at the commit.
+   */
   #unsent: number[] = []
 
   constructor(pending: PendingIds, duplicates: Duplicates, intake: Appender) {
@@ -79,7 +91,7 @@ export class TrackedPublishes {
     this.#intake = intake
   }
 
-  /** As `Intake.publish`, and sets {@link result}. */
+  /** Like `Intake.publish`, and also sets {@link result}. */
   publish(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
     const { pending } = this
     const { log, isExiting } = pending.part
@@ -107,7 +119,8 @@ export class TrackedPublishes {
 
     let owner = pending
     let earlier = pending.find(id.bytes, id.start, id.end)
-    // Where ids count within a key, an add meets only its own key's message, and a directive those of all keys.
+    // Where ids count within a key, a plain publish is compared only with the message of its own
+    // key. A replacement or cancellation applies to the messages of all keys.
     const { pairs } = pending
     const supersedes = directive === REPLACE || directive === CANCEL
     let others: number[] | undefined
@@ -133,10 +146,11 @@ export class TrackedPublishes {
       if (earlier > 0 && pending.doubtful.skip(earlier) === earlier) return this.#repeated(earlier)
     }
     if (earlier === 0 && (flags & IS_PROBE) !== 0) {
-      // An update adds nothing if its message has ended.
+      // An update (`##expects`) stores nothing if its message has ended, so the id must not be
+      // freed below.
       if (headers < body && EXPECTS.find(source, headers, body)) return NOT_HERE
-      // The id passes to a message in another partition. If that is cancelled or discarded, neither
-      // the id nor the record of one that has ended here may come back.
+      // The id passes to a message in another partition, so release it here. If the new message is
+      // later cancelled or discarded, the old message's id and finished record must not reappear.
       if (directive !== CANCEL) pending.part.reusedIds?.usedElsewhere(id)
       if (recent > 0) this.#intake.appendRecordOf(recent, 'freed')
       return NOT_HERE
@@ -149,20 +163,23 @@ export class TrackedPublishes {
       }
     }
     const isRunning = earlier > 0 && owner.isRunning(earlier)
-    // A channel can postpone a message only for a run in its own log.
+    // A replacement can wait only for a run in the same log, because a channel postpones messages
+    // per log.
     const mayWait = directive === REPLACE && earlier > 0 && owner === pending
     const waits = mayWait && isRunning && isSet(AFTER, source, headers, body)
     if (isRunning && !waits && (flags & WANTS_RESULT) !== 0) {
       this.result = 'running'
       return log.endSequence
     }
-    // The replacement of a replacement waits for the same runs.
+    // If the earlier message is itself a waiting replacement, the new message inherits the runs
+    // that it waits for.
     let runs = mayWait ? pending.replacedRuns.find(pending.table.hash) : NO_RUNS
     if (waits && !runs.includes(earlier)) runs = [...runs, earlier]
     const cancels = directive === CANCEL
     if (earlier === 0 && !cancels) this.#checkRoom()
 
-    // A directive that comes too late removes nothing, so a restart must not find it named in the log.
+    // A replacement or cancellation that comes too late removes nothing. Its stored form must then
+    // not name the earlier message, or a restart would remove that message.
     const isLate = isRunning && supersedes && runs.length === 0 && !owner.isWaiting(earlier)
     const removes = earlier > 0 && !isLate
     let sequence: number
@@ -170,7 +187,7 @@ export class TrackedPublishes {
       const superseded = removes && owner === pending ? this.#intake.idOf(earlier) : NO_MESSAGE
       const ids = [superseded, ...runs.map((run) => this.#intake.idOf(run))]
       const message = withSupersededId(source, start, end, ids.join())
-      // Only a deferred message can be held back.
+      // Give the message a delay, because a channel can postpone only deferred messages.
       const waitMs = runs.length > 0 ? Math.max(delayMs, 1) : delayMs
       sequence = cancels
         ? this.#intake.storeCancellation(message, 0, message.length, flags)
@@ -179,7 +196,8 @@ export class TrackedPublishes {
       sequence = this.#intake.store(source, start, end, delayMs, flags)
     }
     if (cancels && earlier === 0 && isSet(UNSENT, source, headers, body)) {
-      // A duplicate would not have become a job, and its record would hide that of the original.
+      // Record the unsent job only if it would have been added. A duplicate would not have become a
+      // job, and its record would hide the original's record.
       if (recent === 0 || isSet(REUSE, source, headers, body)) this.#unsent.push(sequence)
     }
     if (cancels) pending.part.removals.omit(sequence)
@@ -215,8 +233,9 @@ export class TrackedPublishes {
   }
 
   /**
-   * Removes the messages that have the id of the last publish under further keys. That names only one
-   * message, so each of these gets a record in the same write, which no limit may refuse any more.
+   * Removes the messages that have the last publish's id under other keys. The publish can name
+   * only one message that it supersedes, so each of the others gets a cancellation record in the
+   * same write. No limit applies to those records, since the publish is already accepted.
    */
   #removeOthers(others: readonly number[], how: Removal): void {
     const { pending } = this
@@ -259,7 +278,8 @@ export class TrackedPublishes {
     const first = all[0]!.sequence
     this.#uncommitted = []
     pending.pairs?.withdrawn.clear()
-    // One write has all messages of a turn.
+    // One write contains all messages of a turn. If the first is missing, that write has failed, so
+    // the earlier messages get their ids back.
     if (!pending.part.log.exists(first)) {
       for (const { earlier, owner, hash } of all.toReversed()) {
         owner.table.set(earlier, hash)
@@ -292,7 +312,12 @@ export class TrackedPublishes {
     }
   }
 
-  /** Call when more messages are acknowledged. @param end Infinity if no more calls follow. */
+  /**
+   * Removes the superseded messages of adopted logs whose successors are acknowledged. Call this
+   * whenever more messages are acknowledged.
+   *
+   * @param end Infinity if no more calls follow.
+   */
   acked(end = this.pending.part.log.ackedSequence): void {
     while (this.#unreplicated.length > 0 && this.#unreplicated[0]!.sequence < end) {
       const one = this.#unreplicated.shift()!

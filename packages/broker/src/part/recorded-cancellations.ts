@@ -25,18 +25,24 @@ interface Cancellation {
   readonly channels: readonly ChannelLog[]
 }
 
-/** The cancellations of one log that rely on their records, until the checkpoints have them. */
+/**
+ * The cancellations of one log that rely on their records, until the channels' checkpoints contain
+ * the cancellations.
+ */
 export class RecordedCancellations {
   readonly #part: RecordingPart
   #unwritten: Cancellation[] = []
-  /** By channel. `next` is the first record that the awaited checkpoint may not cover. */
+  /**
+   * For each channel, the pin that keeps records in the log until the channel's next checkpoint.
+   * `next` is the first record that this checkpoint may not cover, and is pinned afterwards.
+   */
   readonly #pins = new Map<ChannelLog, Pin & { next?: number }>()
 
   constructor(part: RecordingPart) {
     this.#part = part
   }
 
-  /** How many of the log's uncommitted messages are records of this kind. */
+  /** How many of the log's uncommitted messages are records of these cancellations. */
   get unwrittenCount(): number {
     return this.#unwritten.length
   }
@@ -46,7 +52,10 @@ export class RecordedCancellations {
     this.#unwritten.push(cancellation)
   }
 
-  /** Must be called after each commit, and before each checkpoint is written. */
+  /**
+   * Applies the two rules at the top of this file to the new cancellations. Must be called after
+   * each commit, and before each checkpoint is written.
+   */
   flush(): void {
     if (this.#unwritten.length === 0) return
     const { log, moves, removals, intake } = this.#part

@@ -16,9 +16,15 @@ import {
 } from '../storage/stored-removals.ts'
 import type { Clock } from '../time/clock.ts'
 
-/** A removal that has a record in the log is saved within this time, together with any others. */
+/**
+ * A removal that has a record in the log is saved to `topic.json` within this time, so that many
+ * removals share one write.
+ */
 export const SAVE_WITHIN_MS = 5_000
-/** Each list keeps its latest ranges, which take about five bytes each in `topic.json`. */
+/**
+ * How many ranges each list keeps; older ranges are dropped. A range takes about five bytes in
+ * `topic.json`.
+ */
 export const MAX_RANGES = 100_000
 /** How many messages are removed from a channel in one call. */
 const PIECE = 4_096
@@ -39,12 +45,15 @@ export class Removals {
   readonly omitted = new Holes()
   /** The messages that have given up their id in the deduplication window. */
   readonly freed = new Holes()
-  /** Whether `topic.json` must be written before the next checkpoint, as it lacks a removal that the log does not record. */
+  /**
+   * Whether `topic.json` must be written before the next checkpoint, because the file lacks a
+   * removal that the log does not record either.
+   */
   isUrgent = false
   readonly #part: RemovalsPart
   readonly #clock: Clock
   readonly #unsaved = new Set<UnsavedCancellation>()
-  /** Set while `topic.json` lacks something. */
+  /** Cancels the timer of the next save. Set while `topic.json` is out of date. */
   #cancelTimer: (() => void) | undefined
 
   constructor(part: RemovalsPart, clock: Clock) {
@@ -60,17 +69,23 @@ export class Removals {
   omit(sequence: number): void {
     if (this.isOmitted(sequence) || sequence < this.omitted.startOfLast(MAX_RANGES)) return
     this.omitted.add(sequence, sequence + 1)
-    // Opening a log may find any number of them before the next save.
+    // Trim here as well as at a save, because opening a log may find any number of removals before
+    // the next save.
     if (this.omitted.rangeCount > 2 * MAX_RANGES) this.#trim()
     this.#saveLater()
   }
 
-  /** Lets the ids of these messages be published again. @param ranges ascending. */
+  /**
+   * Lets the ids of these messages be published again.
+   *
+   * @param ranges ascending.
+   */
   free(ranges: readonly Range[]): void {
     if (ranges.length === 0) return
     const { log, intake } = this.#part
     this.freed.addSorted(ranges)
-    // The limit does not apply within the deduplication window.
+    // Keep every range within the deduplication window, even beyond `MAX_RANGES`. A restart would
+    // otherwise treat those ids as taken.
     const oldest = Math.max(log.firstSequence, this.freed.startOfLast(MAX_RANGES))
     this.freed.dropBelow(Math.min(oldest, intake.oldestRecentSequence))
     this.isUrgent = true
@@ -78,8 +93,9 @@ export class Removals {
   }
 
   /**
-   * Notes a cancellation that the checkpoints of these channels lack. `topic.json` is written before
-   * any of them, so that a crash leaves the message in all of the channels or in none.
+   * Notes a cancellation that the checkpoints of these channels lack. `topic.json` is written
+   * before any of those checkpoints, so that a crash leaves the message either in all of the
+   * channels or in none.
    */
   cancelledIn(channels: readonly ChannelLog[], sequence: number): void {
     this.omit(sequence)
@@ -100,7 +116,8 @@ export class Removals {
 
   /** How many existing messages of the range, end exclusive, a replay leaves out. */
   countOmitted(from: number, to: number): number {
-    // `max_depth` asks in every turn, and usually about no message.
+    // Return early, because `max_depth` calls this in every turn, and the range usually has no
+    // omitted message.
     if (this.omitted.nextFrom(from) >= to) return 0
     let count = 0
     for (const range of this.omitted.inside(from, to))
@@ -108,7 +125,10 @@ export class Removals {
     return count
   }
 
-  /** How many of a channel's pending messages below `end` a replay leaves out. They were running when they were cancelled or replaced. */
+  /**
+   * How many of a channel's pending messages below `end` a replay leaves out. Such messages are
+   * still pending because they were running when they were cancelled or replaced.
+   */
   countPendingIn(channel: ChannelLog, end = Infinity): number {
     let count = 0
     for (const sequences of this.#pendingIn(channel, end)) count += sequences.length
@@ -127,7 +147,8 @@ export class Removals {
     for (const range of this.omitted.inside(log.firstSequence, Math.min(end, releasedSequence))) {
       const [from, to] = range
       if (to <= window.cursor && !window.hasUnsettledIn(from, to)) continue
-      // No later message can have been finished yet, so other clients need not wait for the whole scan.
+      // Scan only up to `absorbedSequence`. No later deferred message can have been finished yet,
+      // and a whole scan would block other clients.
       channel.admin.scanBelow(Math.min(to, channel.absorbedSequence))
       for (let at = log.holes.skip(from); at < to; at = log.holes.skip(at + 1)) {
         if (channel.admin.isPending(at)) piece.push(at)
@@ -141,9 +162,13 @@ export class Removals {
 
   // ---- Saving and restoring -------------------------------------------------------------------------------------
 
-  /** Must be called before the log skips any sequence numbers. Sets {@link isUrgent} if it corrects the lists. */
+  /**
+   * Restores the lists from `topic.json`, and sets {@link isUrgent} if they had to be corrected.
+   * Must be called before the log skips any sequence numbers.
+   */
   restore({ omitted, freed }: StoredRemovals): void {
-    // A crash or a backup may have cut the log short, and new messages may then get the same numbers.
+    // Cut the ranges off at the log's end. A crash or a backup may have cut the log short, and new
+    // messages may then get the same numbers.
     const end = this.#part.log.endSequence
     const withinLog = (ranges: readonly Range[]): Range[] => {
       this.isUrgent ||= ranges.some(([, to]) => to > end)
@@ -161,7 +186,10 @@ export class Removals {
     }
   }
 
-  /** Completes a cancellation whose record is in the log, unless `topic.json` knows of it. */
+  /**
+   * Completes a cancellation whose record is in the log, unless `topic.json` already lists the
+   * cancellation.
+   */
   completeRecorded(sequence: number, record: number): void {
     const { log, channels, releasedSequence, saver } = this.#part
     this.omit(record)
@@ -176,7 +204,8 @@ export class Removals {
     const { log, releasedSequence } = this.#part
     if (sequence < log.firstSequence || sequence >= releasedSequence || !log.exists(sequence))
       return
-    // The message was waiting, so a lease in the checkpoint had ended.
+    // The message was waiting when it was cancelled, so any lease on it in the checkpoint had
+    // already ended.
     for (const channel of channels)
       if (channel.leasedCount > 0) channel.leases.superseded(sequence, Infinity)
     const changed = channels.filter(({ admin }) => admin.cancel([sequence]))
@@ -194,7 +223,8 @@ export class Removals {
     unsynced.addSorted(this.#part.moves.kept().toSorted(([a], [b]) => a - b))
     const omitted = this.omitted.without(unsynced)
     for (const { sequence } of unsaved) omitted.add(sequence, sequence + 1)
-    // A range stays whole until all of it is deleted, since it may span a million gaps of compaction.
+    // Keep a range whole until all its messages are deleted. Subtracting the gaps of compaction
+    // could split one range into a million.
     const freed = this.freed.ranges().filter(([from, to]) => deleted.skip(from) < to)
     if (omitted.isEmpty && freed.length === 0) return undefined
     return {
@@ -213,17 +243,21 @@ export class Removals {
     if (kept.some(([from, to]) => this.omitted.nextFrom(from) < to)) this.#saveLater()
   }
 
-  /** The log is closed or deleted. */
+  /** Called when the log is closed or deleted. */
   stop(): void {
     this.#cancelTimer?.()
     this.#cancelTimer = undefined
   }
 
-  /** A failed write is retried by the saver, so the timer counts as set until {@link saved}. */
+  /**
+   * Schedules a write of `topic.json`. The saver retries a failed write itself, so the timer counts
+   * as set until {@link saved} is called.
+   */
   #saveLater(): void {
     if (this.#part.isExiting) return
     this.#cancelTimer ??= this.#clock.after(SAVE_WITHIN_MS, () => {
-      // An ephemeral topic never asks for the state.
+      // Trim here for an ephemeral topic, which never calls `state()`, where the lists are usually
+      // trimmed.
       if (this.#part.log.isEphemeral) this.#trim()
       this.#part.saver.saveState()
     })

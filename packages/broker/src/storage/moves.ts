@@ -26,7 +26,11 @@ export interface SuccessorLog {
   /** False if no sync would make its messages safer. */
   readonly needsSyncs: boolean
   isSynced(range: Range): boolean
-  /** @throws file system errors. */
+  /**
+   * Blocks until the range is durable.
+   *
+   * @throws file system errors.
+   */
   syncRange(range: Range): void
   syncRangeLater(range: Range, done: Done): void
 }
@@ -34,10 +38,12 @@ export interface SuccessorLog {
 /** Moves whose successors are synced together. */
 class Group {
   readonly removed = new SequenceSet()
-  /** For each log, a range that includes its successors. */
+  /** For each log, a range that includes all of this group's successors in that log. */
   readonly successors = new Map<SuccessorLog, [from: number, to: number]>()
   readonly waiters: (() => void)[] = []
-  /** Whether a client waits for it, so that its syncs do not queue up with those in the background. */
+  /**
+   * Whether a client waits for this group. Its syncs then do not queue behind the background syncs.
+   */
   isUrgent = false
 }
 
@@ -46,13 +52,16 @@ export class Moves {
   readonly #context: Pick<LogContext, 'clock' | 'disk' | 'successorSyncs'>
   readonly #logger: Logger
   readonly #onReleased: () => void
-  /** The group that is being synced, and the one that takes new moves. */
+  /** The group that is being synced, and the group that takes new moves. */
   #syncing: Group | undefined
   #next: Group | undefined
   #isStopped = false
   #cancelTimer: (() => void) | undefined
 
-  /** @param onReleased called when moved messages are no longer kept, unless a waiter is told. */
+  /**
+   * @param onReleased called when a group of moved messages no longer has to be kept, if nobody is
+   * waiting for that group.
+   */
   constructor(
     context: Pick<LogContext, 'clock' | 'disk' | 'successorSyncs'>,
     logger: Logger,
@@ -87,9 +96,10 @@ export class Moves {
   }
 
   /**
-   * Syncs the successors of something that its caller removes elsewhere, such as a schedule's run.
+   * Syncs the successors of something that the caller is about to remove elsewhere, such as a
+   * schedule's run.
    *
-   * @throws file system errors. The caller must then keep what it was about to remove.
+   * @throws file system errors. The caller must then not remove it.
    */
   syncSuccessors(log: SuccessorLog, range: Range): Promise<void> {
     if (log.isSynced(range)) return Promise.resolve()
@@ -136,7 +146,10 @@ export class Moves {
     for (const { waiters } of groups) for (const synced of waiters) synced()
   }
 
-  /** The log is closed or deleted. Calls the waiters, whose writes still leave the moves out. */
+  /**
+   * Called when the log is closed or deleted. The waiters are called first, so that what they write
+   * still leaves out the unsynced moves.
+   */
   stop(): void {
     this.#isStopped = true
     for (const { waiters } of this.#groups()) for (const waiter of waiters.splice(0)) waiter()
@@ -213,7 +226,7 @@ export class Moves {
   }
 }
 
-/** The log's own sync may have come first while the task was waiting for its turn. */
+/** Syncs a range unless the log's own sync has covered the range while this task was queued. */
 function syncUnlessSynced(
   log: SuccessorLog,
   range: Range,

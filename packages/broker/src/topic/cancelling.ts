@@ -14,15 +14,19 @@ import type { ChannelLog } from '../channel/channel-log.ts'
 import { recordUnreleased } from '../part/unreleased-records.ts'
 
 export interface Cancelled {
-  /** The channels that will not deliver or redeliver it. */
+  /** The channels that will not deliver or redeliver the message. */
   readonly cancelled: readonly ChannelName[]
-  /** The channels that have already settled it, or have it in flight. */
+  /**
+   * The channels for which the cancellation came too late, because they have settled the message or
+   * have it in flight.
+   */
   readonly late: readonly ChannelName[]
 }
 
 /**
- * Removes a message from every channel in which it is waiting. Resolves once the removal is durable, or to
- * undefined if there is no such message, or every channel's filter has skipped it.
+ * Removes a message from every channel in which it is waiting, and resolves once the removal is
+ * durable. Resolves to undefined if there is no such message, or if every channel's filter has
+ * skipped the message.
  *
  * @throws {NotDurable}
  */
@@ -36,7 +40,8 @@ export async function cancelMessage(
     if (sequence === undefined) continue
     const { log, intake, cancellations } = owner
     if (!isDryRun) owner.durability.check()
-    // This turn's publishes precede the record in the log, and may replace or release the message.
+    // Commit this turn's publishes first. They precede the cancellation's record in the log, and
+    // may replace the message or release it to the channels.
     const hasPublishes = log.endSequence - log.committedSequence > cancellations.unwrittenCount
     if (hasPublishes && intake.deduplicates) owner.commit()
     return sequence >= log.firstSequence && log.exists(sequence)
@@ -69,17 +74,20 @@ async function cancel(
     const isGone = late.every((one) => one.isEphemeral || !one.admin.isPending(sequence))
     await remove(owner, sequence, cancelled, isGone)
   } else if (!isDryRun) {
-    // An earlier cancellation that is not durable yet may be why this one is late.
+    // This cancellation may be late only because of an earlier cancellation that is not durable
+    // yet. Wait for that one, or a crash could undo what this response reports.
     await owner.durability.confirm()
   }
-  // Two empty lists would say that the message was still waiting in its topic.
+  // Report "no such message" here, because two empty lists would mean that the message was still
+  // waiting in its topic.
   if (isReleased && excluded.length > 0 && excluded.length === channels.length) return undefined
   return { cancelled: namesOf(cancelled), late: namesOf(late) }
 }
 
 /**
- * The first write of a cancellation is its record in the log, or else `topic.json`. After a crash,
- * either one is enough to remove the message from all its channels and to free its id.
+ * Removes a message from `channels`, and resolves once that is durable. The first write is the
+ * cancellation's record in the log, or else `topic.json`. After a crash, either write is enough to
+ * remove the message from all its channels and to free its id.
  *
  * @param isGone whether no other channel has the message pending, so that its id becomes free.
  */
@@ -90,14 +98,18 @@ function remove(
   isGone: boolean,
 ): Promise<void> {
   const record = isGone ? appendRecord(owner, sequence, 'cancelled') : undefined
-  // The record must be released too, because a paused topic drops the records that it withholds.
+  // Rely on the record alone only if the topic is releasing messages. A paused topic withholds the
+  // record, and may drop what it withholds.
   const isReleased = sequence < owner.releasedSequence && !owner.isWithholding
   if (record !== undefined && owner.intake.tracked !== undefined && isReleased)
     return removeByRecord(owner, sequence, channels, record)
   return removeBySaving(owner, sequence, channels, isGone, committed(owner, record))
 }
 
-/** The usual case of a job. It costs what a publish does: see `RecordedCancellations`. */
+/**
+ * Cancels a message with only a record in the log, which costs as much as a publish. This is the
+ * usual case for a job; see `RecordedCancellations`.
+ */
 async function removeByRecord(
   owner: TopicPart,
   sequence: number,
@@ -110,13 +122,18 @@ async function removeByRecord(
     () => true,
     () => false,
   )
-  // If the topic has been paused meanwhile, emptying it would drop the record.
+  // The record is enough if it is stored and released. If the topic has been paused meanwhile,
+  // emptying the topic would drop the record, so the checkpoints must be saved too.
   if (isStored && record < owner.releasedSequence && owner.log.exists(record)) return
   if (!isStored) freeWithoutRecord(owner, sequence)
   await confirmChannels(owner, channels)
 }
 
-/** @param record has been written, if there is one. */
+/**
+ * Cancels a message by saving `topic.json` and the channels' checkpoints.
+ *
+ * @param record the cancellation's record in the log, if there is one. It has been written already.
+ */
 async function removeBySaving(
   owner: TopicPart,
   sequence: number,
@@ -128,7 +145,8 @@ async function removeBySaving(
   const isReleased = sequence < owner.releasedSequence
   const isTracked = intake.tracked !== undefined
   const waits: Promise<unknown>[] = []
-  // With `track_ids`, opening the log finds the record. That spares a write.
+  // With `track_ids`, a restart finds the record and frees the id, which saves a write of
+  // `topic.json`.
   const freesByRecord = isTracked && record !== undefined
   if (freesByRecord && intake.syncsAcks) moves.add(sequence, log, record)
   if (isGone && !freesByRecord) removals.free([[sequence, sequence + 1]])
@@ -141,8 +159,9 @@ async function removeBySaving(
       durability.confirm(new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve))),
     )
   }
-  // An unreleased message may be the only record of a replacement, until the channels are saved.
-  // An application cancels its jobs while a user waits, so their checkpoints are urgent.
+  // With `track_ids`, save the channels even for an unreleased message: until they are saved, that
+  // message may be the only record that it replaced another. Those checkpoints are urgent, because
+  // an application cancels jobs while a user waits.
   if (isReleased || isTracked) waits.push(confirmChannels(owner, channels, isTracked))
   if (record !== undefined) waits.push(confirmFreed(owner, sequence, record))
   await Promise.all(waits)
@@ -150,7 +169,8 @@ async function removeBySaving(
 
 /**
  * With `track_ids`, frees the id of a message whose dead letter was dropped, as a cancellation
- * would. The id stays taken if it is pending, or if a later message has used it.
+ * would. The id stays taken if a message with the id is pending, or if a later message has used the
+ * id.
  *
  * @param publishId in canonical form.
  * @throws {NotDurable}
@@ -165,11 +185,13 @@ export async function releaseDeadId(
     const sequence = sequenceOf(owner, messageId)
     const pending = intake.tracked?.pending
     if (sequence === undefined || pending === undefined || pending.error !== undefined) continue
-    // The messages of other keys do not keep the id taken under the key of this one.
+    // Where ids count within a key, a pending message under another key does not keep this
+    // message's id taken.
     const all = intake.findAllRecent(publishId)
     const isOneOfSeveral = all.length > 1 && all.includes(sequence)
     if (!isOneOfSeveral && pending.find(publishId, 0, publishId.length) > 0) return
-    // A returned dead letter is a later message than the one in the deduplication window.
+    // `recent` may be lower than `sequence`, because a returned dead letter is a later message than
+    // its original in the deduplication window.
     const recent = isOneOfSeveral ? sequence : intake.findRecent(publishId)
     if (recent === 0 || recent > sequence) continue
     owner.durability.check()
@@ -179,7 +201,8 @@ export async function releaseDeadId(
 
 /**
  * Frees a message's id, and appends a record of that to the log. Returns the record's sequence
- * number, or undefined if there is none. A full disk must not prevent a cancellation.
+ * number, or undefined if no record was appended. A refused append is no error, because a full disk
+ * must not prevent a cancellation.
  */
 function appendRecord(owner: TopicPart, sequence: number, kind: RecordKind): number | undefined {
   try {
@@ -190,7 +213,10 @@ function appendRecord(owner: TopicPart, sequence: number, kind: RecordKind): num
   }
 }
 
-/** Writes a record at once. Returns undefined if there is none, or the write has failed. */
+/**
+ * Writes a record at once, and returns its sequence number. Returns undefined if there is no
+ * record, or the write has failed.
+ */
 function committed(owner: TopicPart, record: number | undefined): number | undefined {
   if (record === undefined) return undefined
   owner.commit()

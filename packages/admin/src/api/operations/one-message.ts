@@ -78,7 +78,11 @@ export async function cancel(
   }
 }
 
-/** The one node that has a message id, and those that are too old for the dry run that would tell. */
+/**
+ * The nodes to which a cancellation by message id goes. A dry run finds the one node that has the
+ * message. Nodes that are too old for a dry run are included too, since any of them may have the
+ * message.
+ */
 async function membersToCancel(
   operation: Operation,
   topic: string,
@@ -139,8 +143,9 @@ export async function membersForId(
 }
 
 /**
- * Throws the error for a verdict. The result says so instead if a node has failed, or if one is away
- * and the others know an ended message.
+ * Throws unless the search has found the message. There are two exceptions, in which the caller's
+ * result reports the problem instead: a node has failed, or a node is away and the others know only
+ * an ended message.
  *
  * @param absence the error's text if no node has this message id.
  */
@@ -177,7 +182,10 @@ function absenceOf(operation: Operation, { publishId }: PublishId): string {
   return `no nsqd knows message ${publishId}: ${reason}`
 }
 
-/** For the end of an error: how far back the records go, on the nodes that did not find a message. */
+/**
+ * A suffix for an error message, which says how far back the finished records go on the nodes that
+ * did not find the message.
+ */
 function recordsHint({ absent }: Operation): string {
   return absent
     .map(({ node, message }) => {
@@ -187,7 +195,10 @@ function recordsHint({ absent }: Operation): string {
     .join('')
 }
 
-/** Nodes with the same `--node-id`, the default on one host, give the same ids to different messages. */
+/**
+ * Throws if several nodes know a message id. Nodes with the same `--node-id`, which is the default
+ * on one host, give the same ids to different messages.
+ */
 export function refuseAmbiguous(id: string, found: readonly { readonly node: string }[]): void {
   if (found.length < 2) return
   const nodes = found.map(({ node }) => node).join(', ')
@@ -207,7 +218,10 @@ export function onlyOne(
   return nodes
 }
 
-/** Only one node has the message, so the result does not list the others as absent. */
+/**
+ * Builds the result of a search. The other nodes are not listed as absent, since only one node is
+ * expected to have the message.
+ */
 function resultOf<B, T>(
   operation: Operation,
   { kind, replies }: search.Verdict<B>,

@@ -13,11 +13,13 @@ import type { WindowView } from '../../window/window.ts'
 import type { Ending } from '../finished/format.ts'
 
 /**
- * Removes waiting messages from a channel. Messages that are in flight or being dead-lettered are not affected.
+ * Removes waiting messages from a channel. Messages that are in flight or being dead-lettered are
+ * not affected.
  *
- * @param sequences of existing messages, ascending. The scan for deferred messages must have covered them,
- * except for those that are not absorbed yet and that the caller knows to be pending.
- * @param ending what their records say; undefined if they get none.
+ * @param sequences of existing messages, ascending. The scan for deferred messages must have
+ * covered each message, unless the message is not absorbed yet and the caller knows it to be
+ * pending.
+ * @param ending what the messages' finished records say; undefined if they get no records.
  * @returns the messages that were removed.
  */
 export function dropMessages(
@@ -30,14 +32,16 @@ export function dropMessages(
   const taken = sequences.filter((sequence) => {
     const state = window.stateOf(sequence)
     if (state === SETTLED) {
-      // A deferred message may be finished before the cursor reaches it.
+      // The message is finished if it is behind the cursor, or is a deferred message that was
+      // delivered before the cursor reached it.
       if (sequence < window.cursor || deferral.ahead.has(sequence)) return false
       if (window.droppedAhead.skip(sequence) !== sequence) return false
       if (ending !== undefined) messages.recorder?.add(sequence, ending)
       messages.discardAhead(sequence, outcome)
       return true
     }
-    // A lease from the last checkpoint has ended if its message has a dead letter.
+    // During recovery, a message in flight is dropped too: it has a dead letter, so its lease from
+    // the last checkpoint has ended.
     if ((state === IN_FLIGHT && outcome !== 'recovered') || state === DEAD_LETTERING) return false
     if (ending !== undefined) messages.recorder?.add(sequence, ending)
     messages.settle(sequence, outcome)
@@ -48,7 +52,10 @@ export function dropMessages(
   return taken
 }
 
-/** Moves the cursor past dropped messages now. Without a consumer it would never move, and the log would keep them. */
+/**
+ * Moves the cursor past dropped messages now. Without a consumer the cursor would never move, and
+ * the log would keep those messages.
+ */
 function passDropped({ log, window, deferral }: ChannelState): void {
   const { droppedAhead, cursor } = window
   let end = cursor

@@ -5,13 +5,16 @@ import type { KnownOwner } from '../../replication/stats.ts'
 
 /** What a node serves of a topic, and where it knows the rest to be. */
 export interface Holdings {
-  /** The shards that it leads with a mandate, each with its term. */
+  /** The shards that the node leads with a mandate, each with its term. */
   readonly shards: readonly (readonly [shard: number, term: number])[]
-  /** The replica streams that it serves: its own and the adopted ones. */
+  /** The replica streams that the node serves: its own and those it has adopted. */
   readonly streams: readonly string[]
-  /** The shards that have a part of the topic, according to its catalog. */
+  /** The shards that have a part of the topic, according to the node's catalog. */
   readonly neededShards: readonly number[]
-  /** The replica streams that may have a part. Undefined until it has listed them. */
+  /**
+   * The replica streams that may have a part of the topic. Undefined until the node has listed the
+   * streams.
+   */
   readonly neededStreams: readonly KnownOwner[] | undefined
   readonly isRestoring: boolean
 }
@@ -28,7 +31,10 @@ export function heldThroughout(before: Holdings, after: Holdings): Holdings {
   }
 }
 
-/** Says, in a sentence each, which parts these answers lack or have twice. */
+/**
+ * A sentence for each part of the topic that the answers do not cover. A shard that two nodes claim
+ * to lead counts as not covered.
+ */
 export function gapsIn(answers: readonly Holdings[]): string[] {
   const gaps = new Set<string>()
   const led = answers.flatMap(({ shards }) => shards.map(([shard]) => shard))

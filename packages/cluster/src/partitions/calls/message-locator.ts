@@ -1,5 +1,6 @@
-// Finds the message that a consumer's `from` names. Only the node that serves its log knows when it
-// was published, and that time is the position in the other partitions.
+// Finds the message that a consumer's `from` names. Only the node that serves the message's log
+// knows when the message was published, and the channel begins at that time in the other
+// partitions.
 
 import {
   type Broker,
@@ -18,9 +19,9 @@ import type { Peers, Status } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 
 const TIMEOUT_MS = 3_000
-/** How long a result waits for the commands that have asked for it to run again. */
+/** How long a result is kept, so that the waiting commands find it when they run again. */
 const KEPT_MS = 10_000
-/** Searches in progress, and their results. */
+/** The limit on searches in progress plus kept results. */
 const MAX_SEARCHES = 1_000
 
 interface Search extends NamedMessage {
@@ -106,7 +107,7 @@ export class MessageLocator {
     return { found: publishedMs === undefined ? undefined : { id: id!, publishedMs }, shards }
   }
 
-  /** @throws {PublishFailure} which says "not found" only if every partition was searched. */
+  /** @throws {PublishFailure} whose text says "not found" only if every partition was searched. */
   async #searchOthers(search: Search, own: Answer): Promise<Found> {
     const { catalog, peers } = this.#context
     const results = await Promise.allSettled(peers.others.map((node) => this.#ask(node, search)))

@@ -16,14 +16,23 @@ import type { Requests } from '../peers/requests.ts'
 import type { Holdings } from './coverage.ts'
 
 const HEADER_BYTES = 8
-/** Small, because a node remembers the last response of each slot. */
+/**
+ * The largest piece of an answer. Pieces are small, because a node keeps the last response of each
+ * request slot in memory.
+ */
 const PIECE_BYTES = 128 * 1024
-/** The size of all answers that wait to be fetched. Beyond it the oldest are dropped, and their requests fail. */
+/**
+ * The limit on the size of all answers that wait to be fetched. Beyond the limit the oldest answers
+ * are dropped, and their requests fail.
+ */
 const MAX_KEPT_BYTES = 256 * 1024 * 1024
 const KEPT_MS = 30_000
-/** Requests in flight to one node. They must leave most of its slots to forwarded publishes. */
+/**
+ * The limit on route calls in flight to one node, which leaves most of that node's request slots to
+ * forwarded publishes.
+ */
 const MAX_IN_FLIGHT = 256
-/** The routes that take the direct connection. The others may scan a log for seconds. */
+/** The routes that use the direct connection. Other routes may scan a log for seconds. */
 const QUICK = /^\/message(?:\/cancel|\/promote)?\?/
 
 const OWNER = json.object<KnownOwner>({
@@ -55,9 +64,9 @@ export interface RouteAnswer {
 /** Why a node has given no answer. */
 export interface NoAnswer {
   readonly reason: string
-  /** Whether it may have carried the request out. */
+  /** Whether the node may have carried the request out. */
   readonly mayHaveArrived: boolean
-  /** Whether it has stopped or fallen silent, so that other nodes take over from it. */
+  /** Whether the node has stopped or fallen silent, so that other nodes take over from it. */
   readonly isGone: boolean
 }
 
@@ -88,7 +97,7 @@ export class RouteCalls {
     sizeCalculation: ({ bytes }) => bytes.length,
     dispose: (kept) => kept.cancel(),
   })
-  /** By node id. */
+  /** The number of calls in flight, by node id. */
   readonly #inFlight = new Map<string, number>()
   #lastId = 0
 
@@ -98,7 +107,10 @@ export class RouteCalls {
     context.requests.handle('route_piece', async (_shard, body) => this.#servePiece(body))
   }
 
-  /** Gives up before `timeoutMs` if the node no longer announces itself. */
+  /**
+   * Runs a route on another node. Gives up before `timeoutMs` if the node no longer announces
+   * itself.
+   */
   async send(node: string, call: RouteCall, timeoutMs: number): Promise<RouteAnswer | NoAnswer> {
     const { clock, peers, requests } = this.#context
     if ((this.#inFlight.get(node) ?? 0) >= MAX_IN_FLIGHT)

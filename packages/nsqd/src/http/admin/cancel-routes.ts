@@ -12,16 +12,19 @@ type Outcome = ResponseBody<'Cancelled'> | undefined
 
 interface Unconfirmed {
   readonly work: Promise<Outcome>
-  /** Whether its request was answered with 503, so that a repeated one gets its outcome. */
+  /**
+   * Whether the request was answered with 503. A repeated request then gets this cancellation's
+   * outcome, which the client has not seen.
+   */
   isOverdue: boolean
 }
 
 /** `/message/cancel`: removes a message from the channels in which it is waiting. */
 export function cancelRoutes(nsqd: AdminHost): Route[] {
   /**
-   * The cancellations that are not durable yet. Their messages are gone from memory but would return
-   * after a failure, so a repeated request waits for the same confirmation. There is at most one for
-   * each id of a cancelled message.
+   * The cancellations that are not durable yet, at most one for each id. Their messages are gone
+   * from memory, but would return after a failure. So a repeated request must not answer at once,
+   * and waits for the same confirmation.
    */
   const unconfirmed = new Map<string, Unconfirmed>()
   return [
@@ -42,7 +45,8 @@ export function cancelRoutes(nsqd: AdminHost): Route[] {
           return earlier.isOverdue ? first : own
         })
         const pending = { work, isOverdue: false }
-        // A repeated request takes the entry over only if it has found a message of its own.
+        // A repeated request replaces the entry only if it has found a new message with the same
+        // publish id.
         if (!isDryRun && (earlier === undefined || (publishId !== undefined && ids.length > 0))) {
           const forget = (): void =>
             void (unconfirmed.get(key) === pending && unconfirmed.delete(key))

@@ -7,7 +7,10 @@ interface Host {
   readonly broker: Broker
 }
 
-/** A change is in effect on this node, and its logs are still waiting for a quorum of NATS servers. */
+/**
+ * A change is in effect on this node, but its logs have not had a confirmation from a quorum of
+ * NATS servers in time.
+ */
 export class ConfirmationOverdue extends HttpError {
   /** Waits for the same confirmation once more, and resolves to the route's response. */
   readonly waitAgain: () => Promise<unknown>
@@ -17,13 +20,16 @@ export class ConfirmationOverdue extends HttpError {
     this.waitAgain = waitAgain
   }
 
-  /** For a route whose response is not the result of its change. */
+  /** The same error, for a route whose response is `response` and not the result of its change. */
   withResponse(response: unknown): ConfirmationOverdue {
     return new ConfirmationOverdue(() => respondAfter(this.waitAgain(), response))
   }
 }
 
-/** Resolves to `response` after a change, and also after a later wait for the same confirmation. */
+/**
+ * Resolves to `response` once `change` is confirmed. If the confirmation is overdue, the error's
+ * `waitAgain` resolves to `response` too.
+ */
 export async function respondAfter<T>(change: Promise<unknown>, response: T): Promise<T> {
   try {
     await change
@@ -34,11 +40,11 @@ export async function respondAfter<T>(change: Promise<unknown>, response: T): Pr
 }
 
 /**
- * Changes this node's logs of some topics, unless one of them refuses. Resolves to the result once
- * each has confirmed the change.
+ * Changes this node's logs of some topics, unless one of the logs refuses. Resolves to the result
+ * of `change` once every log has confirmed the change.
  *
  * @param change resolves once its writes to the disk are done. It may create or delete the topics.
- * @param isAffected leaves out the logs that confirm the change in another way.
+ * @param isAffected returns false for a log that confirms the change in another way.
  * @throws {HttpError} 503
  */
 export async function changeLogs<T>(
@@ -81,7 +87,7 @@ async function withQuorumTimeout(
   throw new ConfirmationOverdue(() => withQuorumTimeout(host, logs, confirmed))
 }
 
-/** Undefined if none of the logs is replicated. */
+/** How long to wait for NATS to confirm a change. Undefined if none of the logs is replicated. */
 export function quorumTimeoutOf(logs: readonly TopicPart[]): number | undefined {
   return logs.find(({ replica }) => replica !== undefined)?.replica!.timeoutMs
 }

@@ -9,7 +9,10 @@ import { quorumTimeoutOf, responseTo } from './confirmation.ts'
 
 /** How long a response waits for a checkpoint, which is written about once a second. */
 const MAX_WAIT_MS = 30_000
-/** How long it waits for a write that fails. That leaves time to free space and to write again. */
+/**
+ * How long a response waits for a write that is failing. The wait leaves nsqd time to free space
+ * and to write again.
+ */
 const FAILING_WAIT_MS = 3_000
 const PENDING = Symbol('pending')
 
@@ -17,7 +20,7 @@ const PENDING = Symbol('pending')
  * Responds with 503 if `work` is not saved in time. The change still takes effect, and becomes
  * durable once the disk accepts writes.
  *
- * @param failure returns the error of a write that `work` waits for, if that has failed.
+ * @param failure returns the error of a failed write that `work` waits for, if there is one.
  */
 export function withSaveTimeout<T>(
   { broker }: AdminHost,
@@ -28,8 +31,9 @@ export function withSaveTimeout<T>(
 }
 
 /**
- * Like {@link withSaveTimeout}, for a change to single messages, which the broker resolves once their
- * log has confirmed it. In a replicated topic it waits as long as a publish does.
+ * Like {@link withSaveTimeout}, for a change to single messages, where `work` resolves once the
+ * messages' log has confirmed the change. In a replicated topic, the limit is the same as for a
+ * publish.
  */
 export function withConfirmationTimeout<T>(
   { broker }: Pick<AdminHost, 'broker'>,
@@ -74,8 +78,9 @@ export function saveErrorOf(
 }
 
 /**
- * Responds with 503 if a change could not be written. A full disk is the exception: creating,
- * pausing, emptying and deleting are how an operator frees space, and are saved once there is room.
+ * Responds with 503 if a change could not be written. A full disk is the exception, because an
+ * operator frees space by creating, pausing, emptying and deleting. Those changes are saved once
+ * there is room.
  *
  * @throws {HttpError}
  */

@@ -1,6 +1,7 @@
 // The nodes that a request with `cluster=true` can ask: all nodes of a replicated cluster, and
-// otherwise this one alone. A node without replication knows the others only from discovery, where
-// anyone can register, so it sends them neither requests nor the caller's secret.
+// otherwise this node alone. A node without replication knows other nodes only from discovery,
+// where anyone can register. It therefore sends those nodes neither requests nor the caller's
+// secret.
 
 import { heldThroughout, type Holdings, type NoAnswer, type RouteCall } from '@tsq/cluster'
 import { callRoute, HttpError, type HttpRequest, type Route } from '@tsq/daemon'
@@ -9,9 +10,15 @@ import type { TopicName } from '@tsq/protocol'
 import type { HttpHost } from '../host.ts'
 import { onBehalfOf } from '../middleware/require-auth.ts'
 
-/** Shorter than the request timeout of Admin, so that it learns which node did not answer. */
+/**
+ * The timeout of a read on another node. It is shorter than the request timeout of `Admin`, so that
+ * `Admin` learns which node did not answer.
+ */
 const READ_MS = 8_000
-/** A change also waits for its node's disk and for NATS. */
+/**
+ * The timeout of a change on another node. It is longer, because a change also waits for that
+ * node's disk and for NATS.
+ */
 const CHANGE_MS = 30_000
 const NO_NATS = 'this nsqd has not reached NATS yet'
 
@@ -31,18 +38,25 @@ export interface Member {
 /** Where a pending message with a publish id is, if there is one. */
 export interface Home {
   readonly shards: readonly number[]
-  /** The HTTP addresses of their leaders, as last announced. */
+  /** The HTTP addresses of the shards' leaders, as last announced. */
   readonly nodes: readonly string[]
 }
 
 export interface Members {
   readonly self: Member
   readonly isReplicated: boolean
-  /** In the same order on every node. @throws {HttpError} 503 if they cannot be asked. */
+  /**
+   * All members, in the same order on every node.
+   *
+   * @throws {HttpError} 503 if the other nodes cannot be asked.
+   */
   all(): readonly Member[]
-  /** Undefined unless the id alone tells the partition. */
+  /** Undefined unless the id alone determines the partition. */
   homeOf(publishId: string): Home | undefined
-  /** Says which nodes outside {@link all} may have the topic, or which exist if none is given. */
+  /**
+   * A sentence for each node outside {@link all} that may have the topic. Without a topic, every
+   * node outside {@link all} is named.
+   */
   outsiders(topic: string | undefined): Promise<string[]>
 }
 
@@ -57,7 +71,10 @@ export function joinMembers(
 ): (topic: string | undefined, caller: HttpRequest) => Members {
   const { replication, lookupds } = host
 
-  /** @param caller undefined for a request from another node, which hides what its caller may not see. */
+  /**
+   * @param caller undefined for a request from another node. That node itself hides what its caller
+   * may not see.
+   */
   function runHere({ method, url, body }: RouteCall, caller?: HttpRequest): Promise<Answer> {
     return callRoute(routes, method, url, body, caller && ((own) => onBehalfOf(caller, own)))
   }

@@ -1,5 +1,5 @@
-// The routes for one message, with `cluster=true`. They succeed only with an answer that holds
-// whatever a missing part has.
+// The routes for one message, with `cluster=true`. A route succeeds only if no unsearched part of
+// the topic could change its answer.
 
 import type { ResponseBody } from '@tsq/admin/responses'
 import * as calls from '@tsq/admin/search'
@@ -21,13 +21,15 @@ const replacing = paramsOf('POST /message/replace')
 export async function find(inquiry: Inquiry): Promise<HttpReply> {
   const search = new Search(inquiry)
   const verdict = await calls.find(search, search.params)
-  // A replacement that came too late for a run may be in another partition, and has the id now.
+  // Prefer a message that is not running. A replacement that came too late to stop a run may be in
+  // another partition, and the id now belongs to that replacement.
   const idle = verdict.replies.filter((one) =>
     one.body.channels.every(({ state }) => state !== 'in_flight'),
   )
   const replies = idle.length > 0 && 'publish_id' in search.params ? idle : verdict.replies
   const { node, body } = search.require({ ...verdict, replies })
-  // The other nodes have answered without knowing the caller. A handler's error may quote the message.
+  // Hide the errors of channels that the caller may not subscribe to, since a handler's error may
+  // quote the message. The other nodes could not do so, because they do not know the caller.
   const mayRead = (channel: string): boolean =>
     grantOf(inquiry.request)?.allows('subscribe', search.params['topic']!, channel) ?? true
   const channels = replies
@@ -56,7 +58,10 @@ export async function promote(inquiry: Inquiry): Promise<ResponseBody<'Promoted'
   return { ...verdict.total, node: search.require(verdict).node, ...search.marks }
 }
 
-/** Finds the record first. A node that has returned and its adopter may both have it. */
+/**
+ * Reruns a finished job on one node only. The record is located first, because a node that has
+ * returned and its adopter may both have the record.
+ */
 export async function rerun(inquiry: Inquiry): Promise<ResponseBody<'Rerun'>> {
   const params = inquiry.given('topic', 'channel', 'id')
   const answers = await inquiry.askAll<Status>({ route: 'GET /message', params })
@@ -77,7 +82,8 @@ export async function replace(inquiry: Inquiry, host: HttpHost): Promise<Respons
   })
   const topic = host.broker.find(replacing.topic(request))
   const key = replacing.key(request) ?? replacing.publish_id(request)
-  // Any node forwards the replacement to its partition, or refuses it for lack of `track_ids`.
+  // No search is needed in two cases. For a partitioned topic, any node forwards the replacement to
+  // its partition. Without `track_ids`, any node refuses the replacement.
   if (topic !== undefined && (topic.router !== undefined || topic.intake.tracked === undefined))
     return { ...(await send(members.self)), scope: 'cluster' }
   const search = new Search(inquiry)
@@ -86,7 +92,8 @@ export async function replace(inquiry: Inquiry, host: HttpHost): Promise<Respons
     replacing.topic(request),
     replacing.publish_id(request),
   )
-  // A node that does not answer is not a reason to add the message to another.
+  // Add the message to a new node only if the id is known to be absent. A node that does not answer
+  // may have the earlier message.
   const member =
     verdict.kind === 'absent' ? await homeFor(inquiry, key) : search.require(verdict).member
   return { ...(await send(member)), ...search.marks }

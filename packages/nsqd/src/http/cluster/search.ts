@@ -1,4 +1,5 @@
-// Lets the calls of `@tsq/admin/search` ask the members, and turns their verdict into a response.
+// Lets the calls of `@tsq/admin/search` ask the cluster's members, and turns a call's result into
+// an HTTP response.
 
 import * as search from '@tsq/admin/search'
 
@@ -17,13 +18,16 @@ const IS_PENDING: { readonly [R in keyof search.Bodies]: (body: search.Bodies[R]
   'GET /channel/counts': () => false,
 }
 
-/** Serves one call. */
+/** The search of one request. An instance must not be reused. */
 export class Search implements search.Members {
   readonly hasUniqueIds = true
   /** The caller's parameters. */
   readonly params: search.Params
   readonly #inquiry: Inquiry
-  /** The answers to the call's first request. Only that one may change anything. */
+  /**
+   * The answers to the call's first request. Later requests only read, so the response is built
+   * from these answers.
+   */
   #first: Answers<RawBody> | undefined
 
   constructor(inquiry: Inquiry) {
@@ -46,9 +50,9 @@ export class Search implements search.Members {
   }
 
   /**
-   * Asks the leader of a publish id's partition first. A pending message there is the only one, so no
-   * other node is needed. Anything else takes all nodes: an ended message may be in a partition of an
-   * earlier layout, which the catalog no longer knows.
+   * Asks the leader of a publish id's partition first. If that partition has the message pending,
+   * no other partition can, so no other node is asked. Any other answer needs all nodes, because an
+   * ended message may be in a partition of an earlier layout, which the catalog no longer knows.
    */
   async #gather(
     route: keyof search.Bodies,
@@ -76,7 +80,11 @@ export class Search implements search.Members {
     return this.#first!.marks
   }
 
-  /** The answer that has decided the call. @throws {HttpError} 404 if the message is absent, and 503 if that is unknown. */
+  /**
+   * The answer that has decided the call.
+   *
+   * @throws {HttpError} 404 if the message is absent, and 503 if the search could not tell.
+   */
   require({ kind, replies }: search.Verdict<unknown>): Found<RawBody> {
     const answers = this.#first!
     if (kind === 'unknown') throw answers.incomplete()
@@ -85,7 +93,10 @@ export class Search implements search.Members {
   }
 }
 
-/** The outcome of a request that concerns only these shards. Logs outside the partitions still count. */
+/**
+ * Narrows an outcome, so that only these shards must have been searched. Logs outside the
+ * partitions must still be searched.
+ */
 function within(shards: readonly number[], outcome: Outcome): Outcome {
   const { answer } = outcome
   if ('reason' in answer) return outcome
