@@ -1,9 +1,9 @@
 // Hot: chooses the nsqd for each publish of a pool.
 //
 // A key belongs to the first node in its rendezvous order that is neither down nor under a detour.
-// It waits while that node connects, and it moves only when none of its publishes is in flight, so
-// that a later one cannot overtake an earlier one. That includes its moves to and from the gateway
-// of a partitioned topic.
+// The key's publishes wait while that node connects. A key moves to another node only when none of
+// its publishes is in flight, so that a later publish cannot overtake an earlier one. The same rule
+// applies when a key moves to or from the gateway of a partitioned topic.
 
 import { homeOf } from '@tsq/protocol'
 import { publishChannel } from '../diagnostics.ts'
@@ -17,11 +17,14 @@ import type { PoolSettings } from './pool-options.ts'
 import type { Publish } from './publish.ts'
 import type { Router } from './send-queue.ts'
 
-/** While keys are routed around a node, it is rechecked at this interval. */
+/** While keys are routed around a node that is down, that node is rechecked at this interval. */
 const RECHECK_MS = 1_000
 /** The longest wait before reconnecting to a node that a key waits for. */
 const RECONNECT_MS = 250
-/** The interval of fast heartbeats. */
+/**
+ * A node counts as responsive if it was heard within this time, which is the interval of fast
+ * heartbeats.
+ */
 const RESPONSIVE_MS = 1_000
 
 /** The publishes of one key that have no response yet. */
@@ -73,8 +76,8 @@ export class PoolRouter implements Router {
 
   refusalOf(publish: Publish, link: Link | undefined): Error | undefined {
     if (link?.pipeline === undefined) return this.wrongPort
-    // What is diverted to the gateway is within one node's limits, and must not take the room of
-    // the gateway's own keys.
+    // Allow the gateway twice one node's limits. The publishes that are diverted to the gateway
+    // stay within one node's limits, and must not take the room of the gateway's own keys.
     const nodes = link === this.#gateway.link ? 2 : 1
     return overload(link.pipeline, publish, this.#options, nodes, link.address)
   }
@@ -104,8 +107,9 @@ export class PoolRouter implements Router {
   }
 
   /**
-   * A publish fails permanently when one node has failed it twice, or when it has no key and all
-   * nodes have refused it. A refusal that begins a detour does not count while another node is left.
+   * Whether to send a failed publish again. A publish fails permanently when one node has failed it
+   * twice, or when it has no key and all nodes have refused it. A refusal that begins a detour does
+   * not count while another node is left.
    */
   mayRetry(publish: Publish, link: Link, error: Error): boolean {
     if (!(error instanceof NsqError) || !error.retryable) return false
@@ -116,7 +120,10 @@ export class PoolRouter implements Router {
     return this.#nodes.links.some((other) => other !== link && !hasFailedAt(publish, other))
   }
 
-  /** Nodes that refuse slowly could otherwise pass a publish around for ever. */
+  /**
+   * Whether the publish may try another node. The number of detours is limited, or nodes that
+   * refuse slowly could pass a publish around for ever.
+   */
   #mayTakeDetour(publish: Publish): boolean {
     const links = this.#candidatesFor(publish)
     if ((publish.failures?.length ?? 0) >= 2 * links.length) return false
@@ -124,8 +131,10 @@ export class PoolRouter implements Router {
   }
 
   /**
-   * Only a partitioned topic keeps a key's order on another node. If all nodes are silent, the
-   * fault is more likely here, and sending again would only create duplicates.
+   * Whether to give up a silent node. That needs a partitioned topic, because only such a topic
+   * keeps a key's order on another node. Another node must also be responsive: if all nodes are
+   * silent, the fault is more likely in this process, and sending again would only create
+   * duplicates.
    */
   isLost(silentMs: number): boolean {
     if (silentMs < this.#options.silenceTimeoutMs || !this.#gateway.hasSeenPartitions) return false
@@ -137,8 +146,8 @@ export class PoolRouter implements Router {
   onChange(link: Link, change: LinkChange): void {
     if (link.pipeline === undefined) this.#gateway.onDisconnected(link)
     if (link.wrongPort !== undefined) this.#wake()
-    // Nodes often return together, as after a network outage. The first must not get the keys of
-    // the others.
+    // When one node returns, recheck the others. Nodes often return together, as after a network
+    // outage, and the first must not get the keys of the others.
     if (change.kind !== 'connected' || !change.wasDown) return
     for (const other of this.#nodes.links) other.recheck(0)
   }
@@ -149,8 +158,8 @@ export class PoolRouter implements Router {
   }
 
   /**
-   * Leaves out NSQ's nsqd if the publish needs headers. If no other node is left, one of those
-   * rejects it.
+   * The nodes that may take a publish. NSQ's nsqd is left out if the publish needs headers. If that
+   * leaves no node, all are returned, so that the publish fails with a clear error.
    */
   #candidatesFor(publish: Publish): readonly Link[] {
     const { links } = this.#nodes
@@ -164,7 +173,8 @@ export class PoolRouter implements Router {
     if (owner === undefined) return undefined
     const inFlight = this.#inFlight.get(key)
     let link = this.#gateway.pinOf(publish, links)
-    // The gateway is not worth waiting for.
+    // If the key has publishes in flight at its owner, stay there. Moving to the gateway would mean
+    // waiting for their responses, which is not worth it.
     if (inFlight?.link !== owner) link ??= this.#gateway.insteadOf(owner, publish, links)
     link ??= owner
     if (link.pipeline === undefined) {
@@ -176,7 +186,7 @@ export class PoolRouter implements Router {
     return link
   }
 
-  /** Undefined unless it is connected. */
+  /** The node that a key belongs to; undefined unless that node is connected. */
   #ownerOf(links: readonly Link[], key: string): Link | undefined {
     if (!this.#nodes.isDiscovered) return undefined
     let owner = homeOf(key, links)
@@ -195,7 +205,10 @@ export class PoolRouter implements Router {
     return link && (this.#gateway.insteadOf(link, publish, links) ?? link)
   }
 
-  /** Prefers a connected node that has room and has not failed this publish. */
+  /**
+   * Chooses a node for a publish without a key. Prefers a connected node that has room and has not
+   * failed this publish.
+   */
   #anyOf(links: readonly Link[], publish: Publish): Link | undefined {
     const count = links.length
     const isRandom = this.#options.strategy === 'random'

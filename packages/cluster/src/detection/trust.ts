@@ -5,25 +5,28 @@ import { DROPOUT_MS, FORGIVEN_MS, PROBATION, SAME_FAILURE_MS } from './times.ts'
 
 /** The state of a node or NATS server that has failed, and is not trusted again yet. */
 export interface Probation {
-  /** How many times it has failed since its record was last clean. */
+  /** How many times the machine has failed since its record was last clean. */
   readonly failures: number
   /** The time since the last sign of failure. */
   readonly healthyMs: number
-  /** For how much longer it must stay healthy. */
+  /** For how much longer the machine must stay healthy. */
   readonly leftMs: number
 }
 
-/** By the address of a node, or the name of a NATS server. */
+/** Probations, each with the address of its node or the name of its NATS server. */
 export type Probations = readonly (readonly [name: string, probation: Probation])[]
 
-/** Whether it has failed more than once. It is then chosen only if there is no other. */
+/**
+ * Whether a machine has failed more than once. Such a machine is chosen only if there is no other.
+ */
 export function hasRelapsed(probation: Probation | undefined): boolean {
   return probation !== undefined && probation.failures > 1
 }
 
 /**
- * Whether what it already has should move away. That takes two others that are known to be better:
- * if most machines keep failing, the cause is the load or the observer, and would move along.
+ * Whether a machine's present work should move to other machines. That needs two others that are
+ * known to be better. If most machines keep failing, the cause is the load or the observer, and
+ * moving the work would only move the problem.
  */
 export function shouldVacate(
   probation: Probation | undefined,
@@ -35,7 +38,7 @@ export function shouldVacate(
 /** A request that has waited too long. */
 export interface Delay {
   readonly sinceMs: number
-  /** False if it has timed out. */
+  /** False if the request has timed out. */
   readonly wasAnswered: boolean
 }
 
@@ -47,13 +50,19 @@ interface Failures {
   readonly trustedFromMs: number
 }
 
-/** Remembers the failures that the detectors report, by the name of what has failed. It has no timer. */
+/**
+ * Remembers the failures that the detectors report, by the name of the machine that has failed.
+ * Callers pass in the time, so this class needs no timer.
+ */
 export class Trust {
   readonly #failures = new Map<string, Failures>()
-  /** When each was heard again after a stall, oldest first. */
+  /** For each machine, the times at which it was heard again after a stall, oldest first. */
   readonly #returns = new Map<string, readonly number[]>()
 
-  /** Call for as long as a failure lasts, or at the end of a delay. */
+  /**
+   * Records a failure. Call this repeatedly for as long as a failure lasts, or once at the end of a
+   * delay.
+   */
   failed(name: string, nowMs: number, delay?: Delay): void {
     for (const [other, { trustedFromMs }] of this.#failures) {
       if (nowMs - trustedFromMs >= FORGIVEN_MS) this.forget(other)
@@ -61,7 +70,8 @@ export class Trust {
     const { sinceMs = nowMs, wasAnswered = false } = delay ?? {}
     const last = this.#failures.get(name) ?? { count: 0, lastMs: -Infinity, answeredMs: Infinity }
     const answeredMs = Math.min(last.answeredMs, wasAnswered ? nowMs : Infinity)
-    // Under packet loss one delay follows another without a break. All of them count as one relapse.
+    // Under packet loss one delay follows another without a break. Such a series counts as one
+    // relapse, however long it lasts.
     const isDelayedAgain = wasAnswered && sinceMs - answeredMs >= SAME_FAILURE_MS
     const isNew = sinceMs - last.lastMs >= SAME_FAILURE_MS || (isDelayedAgain && last.count === 1)
     const count = isNew ? last.count + 1 : last.count
@@ -69,14 +79,14 @@ export class Trust {
     this.#failures.set(name, { count, lastMs: nowMs, answeredMs, trustedFromMs: nowMs + waitMs })
   }
 
-  /** Call when it is heard again after a stall, however short. */
+  /** Records that a machine is heard again after a stall, however short. */
   returned(name: string, nowMs: number): void {
     const times = this.#recentReturns(name, nowMs)
     if (nowMs - (times.at(-1) ?? -Infinity) >= DROPOUT_MS)
       this.#returns.set(name, [...times, nowMs])
   }
 
-  /** Those within the time of a first probation. */
+  /** The times at which a machine returned from a stall, within the length of a first probation. */
   #recentReturns(name: string, nowMs: number): number[] {
     return (this.#returns.get(name) ?? []).filter((ms) => nowMs - ms < PROBATION.firstMs)
   }
@@ -85,14 +95,17 @@ export class Trust {
     return this.#recentReturns(name, nowMs).length >= 2
   }
 
-  /** Whether it keeps stalling, and at least twice as often as any other. To a node with a faulty link, all seem to stall. */
+  /**
+   * Whether a machine keeps stalling, and at least twice as often as any other. The comparison is
+   * needed because a node whose own link is faulty sees every machine stall.
+   */
   stallsMost(name: string, nowMs: number): boolean {
     if (!this.keepsStalling(name, nowMs)) return false
     const count = (one: string): number => this.#recentReturns(one, nowMs).length
     return [...this.#returns.keys()].every((one) => one === name || 2 * count(one) <= count(name))
   }
 
-  /** The one that stalls most, if it has also failed within the time of a first probation. */
+  /** The machine that stalls most, if it has also failed within the length of a first probation. */
   findUnsteady(nowMs: number): string | undefined {
     for (const [name, { lastMs }] of this.#failures) {
       if (nowMs - lastMs < PROBATION.firstMs && this.stallsMost(name, nowMs)) return name
@@ -105,7 +118,7 @@ export class Trust {
     this.#returns.delete(name)
   }
 
-  /** Undefined while it is trusted. */
+  /** Undefined while the machine is trusted. */
   probationOf(name: string, nowMs: number): Probation | undefined {
     const failures = this.#failures.get(name)
     if (failures === undefined || nowMs >= failures.trustedFromMs) return undefined
@@ -116,7 +129,7 @@ export class Trust {
     }
   }
 
-  /** All that are not trusted. */
+  /** The probations of all machines that are not trusted. */
   probations(nowMs: number): Probations {
     return [...this.#failures.keys()].flatMap((name): Probations => {
       const probation = this.probationOf(name, nowMs)

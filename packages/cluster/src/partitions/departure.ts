@@ -15,25 +15,40 @@ import {
   WAS_TOMBSTONED,
 } from './plain-delete.ts'
 
-/** Outlasts a tombstone at nsqlookupd, and leaves time to stop the node. */
+/**
+ * How long a tombstoned node takes on no shards. This outlasts a tombstone at nsqlookupd, and
+ * leaves time to stop the node.
+ */
 export const STAND_DOWN_MS = 300_000
 /** Requests to delete a topic belong together if all nodes get them within this time. */
 const ALL_NODES_MS = 5_000
-/** For this long after a start, a request may follow a tombstone that was sent while the node was down. */
+/**
+ * For this long after a start, a delete request may belong to a tombstone that was sent while the
+ * node was down.
+ */
 const RESTART_MS = 45_000
 /**
  * Replaces `RESTART_MS` if the previous process may have had a tombstone that it never learned of.
- * It is as long as a tombstone lasts with gossip.
+ * A tombstone lasts this long with gossip.
  */
 const UNKNOWN_STOP_MS = 3_600_000
 
-/** What a tombstone does to a node with partitions: it hands its shards over, and discards nothing. */
+/**
+ * Handles a tombstone on a node with partitions. The node hands its shards over, and discards
+ * nothing.
+ */
 export class Departure {
   readonly #context: OperationsContext
   readonly #earlier = new Map<TopicName, EarlierRequests>()
-  /** By topic and address: each node's request in the catalog, and when this node first saw it. */
+  /**
+   * By topic and address: each node's delete request in the catalog, and when this node first saw
+   * that request.
+   */
   readonly #seen = new Map<TopicName, Map<string, { version: number; atMs: number }>>()
-  /** The topics that were partitioned before this node started, and until when that matters. */
+  /**
+   * For each topic that was partitioned before this node started: until when a delete request may
+   * belong to a tombstone that this node missed.
+   */
   readonly #restartEndMs = new Map<TopicName, number>()
   readonly #stored: StoredTombstones
   #untilMs = 0
@@ -43,13 +58,19 @@ export class Departure {
     this.#stored = stored
   }
 
-  /** Not while no other node can lead, so that tombstoning every node stops no topic. */
+  /**
+   * Whether this node is giving up its shards. That is suspended while no other node can lead, so
+   * that tombstoning every node stops no topic.
+   */
   get isStandingDown(): boolean {
     const { clock, peers } = this.#context
     return clock.now() < this.#untilMs && peers.others.some(({ isAvailable }) => isAvailable)
   }
 
-  /** Topics share shards, so this moves the partitions of all of them. */
+  /**
+   * Hands all shards over. Topics share shards, so this moves the partitions of every topic, not
+   * only those of `topic`.
+   */
   standDown(topic: TopicName): void {
     const { clock, logger } = this.#context
     const nowMs = clock.now()
@@ -62,9 +83,10 @@ export class Departure {
   }
 
   /**
-   * Acts on a plain `/topic/delete`. Resolves to whether the caller is to delete the topic.
+   * Acts on a plain `/topic/delete`, which may be part of a tombstone. Resolves to whether the
+   * caller is to delete the topic.
    *
-   * @throws {AmbiguousDeletion}, or without a response from NATS.
+   * @throws {AmbiguousDeletion}, or another error if NATS does not respond.
    */
   async isDeletion(topic: TopicName, request: DeleteRequest): Promise<boolean> {
     const plan = planDelete({
@@ -85,7 +107,10 @@ export class Departure {
     if (this.#context.catalog.get(topic)?.layout !== undefined) this.#stored.add(topic)
   }
 
-  /** Why a request may follow a tombstone that has expired, or has ended with this node's previous process. */
+  /**
+   * Why a delete request may belong to a tombstone that has expired, or that ended with this node's
+   * previous process. Undefined if it cannot.
+   */
   formerTombstone(topic: TopicName): string | undefined {
     if (this.#stored.has(topic)) return WAS_TOMBSTONED
     if (!this.#isJustStarted(topic)) return undefined
@@ -99,9 +124,10 @@ export class Departure {
   }
 
   /**
-   * Stores the tombstones for the next process. Call right before the node disconnects from nsqlookupd.
+   * Stores the tombstones for the next process. Call this right before the node disconnects from
+   * nsqlookupd.
    *
-   * @param ask finds those that the nsqlookupds have.
+   * @param ask returns the topics for which the nsqlookupds have a tombstone of this node.
    */
   async stop(
     ask: (topics: readonly TopicName[]) => Promise<{ topics: TopicName[]; isComplete: boolean }>,
@@ -122,7 +148,11 @@ export class Departure {
     )
   }
 
-  /** Call with every entry that is read. @param isNew false for what the catalog had when this node started. */
+  /**
+   * Must be called with every catalog entry that is read.
+   *
+   * @param isNew false for the entries that the catalog had when this node started.
+   */
   entryChanged({ name, layout }: TopicEntry, isNew: boolean): void {
     if (layout === undefined) {
       this.#earlier.delete(name)
@@ -143,11 +173,13 @@ export class Departure {
   }
 
   /**
-   * Records a request that is a tombstone unless every other node gets one too.
+   * Records a delete request in the catalog. The request means a deletion if every other node gets
+   * one too, and a tombstone otherwise.
    *
    * @param mayBeAlone whether the request is a deletion if there is no other node.
-   * @returns whether all nodes have now been asked. Otherwise this node stands down, unless the rest follow.
-   * @throws {AmbiguousDeletion}, or without a response from NATS.
+   * @returns whether all nodes have now been asked. If not, this node stands down unless the
+   * remaining requests follow in time.
+   * @throws {AmbiguousDeletion}, or another error if NATS does not respond.
    */
   async requestDeletion(name: TopicName, mayBeAlone = false): Promise<boolean> {
     const { catalog, clock, peers, signal } = this.#context
@@ -172,13 +204,17 @@ export class Departure {
       const isKept = catalog.get(name)?.layout?.deleteRequests !== undefined
       if (!isKept || signal.aborted) return
       this.standDown(name)
-      // Without NATS it stays, and only a node that reads it late takes it for a recent one.
+      // If NATS is unavailable, the delete request stays in the catalog. Only a node that reads the
+      // request late will mistake it for a recent request.
       this.#withdraw(name, requests[peers.self.address]).catch(() => undefined)
     })
     return false
   }
 
-  /** Their versions come from other nodes' clocks, so their age is measured here. */
+  /**
+   * The delete requests that arrived within `ALL_NODES_MS`. Their age is measured from when this
+   * node saw them, because their versions come from other nodes' clocks.
+   */
   #recentRequests(name: TopicName): Record<string, number> {
     const sinceMs = this.#context.clock.now() - ALL_NODES_MS
     const recent = [...(this.#seen.get(name) ?? [])].filter(([, { atMs }]) => atMs > sinceMs)

@@ -21,9 +21,11 @@ interface FoundTarget {
 }
 
 /**
- * Appends a forwarded batch, and resolves to the response once the stream has its messages and the originals of its duplicates.
+ * Appends a forwarded batch. Resolves to the response once the stream has the batch's messages, and
+ * the originals of any duplicates among them.
  *
- * @param find returns undefined if the target's layout has been replaced. If it throws, nothing has been appended.
+ * @param find returns undefined if the target's layout has been replaced. If `find` throws, nothing
+ * has been appended.
  * @throws {PublishFailure} if the outcome is unknown.
  */
 export async function appendBatch(
@@ -40,7 +42,10 @@ export async function appendBatch(
   }
   const results = Buffer.allocUnsafe(count * RESULT_BYTES)
   const refusals: Refusal[] = []
-  /** After one refusal, the sender's later messages get the same. */
+  /**
+   * After one refusal, the same sender's later messages get the same refusal, so that they cannot
+   * overtake the refused message.
+   */
   const refused = new Map<number, number>()
   /** For each log, the first message to wait for. */
   const awaited = new Map<TopicPart, number>()
@@ -60,7 +65,8 @@ export async function appendBatch(
         if (full !== undefined && isPublish(reader)) part.intake.refuseIf(full.get(reader.sender))
         const next = part.endSequence
         const from = publish(part, target, batch, reader)
-        // A probe that finds no message may still append a record, which frees an id.
+        // A probe that finds no message may still append a record that frees an id, and that record
+        // must be awaited too.
         const first = from ?? (part.endSequence > next ? next : Infinity)
         if (first < (awaited.get(part) ?? Infinity)) awaited.set(part, first)
         if (from === undefined) result = NOT_FOUND
@@ -94,8 +100,9 @@ export async function appendBatch(
 }
 
 /**
- * The senders of which a full channel would refuse a message after an earlier one has been stored, with
- * the reason. Both may belong to one MPUB, whose every retry would store the earlier one again.
+ * Finds the senders for which a full channel would refuse one message after accepting an earlier
+ * one, each with the reason. All messages of such a sender are refused, because both may belong to
+ * one MPUB, and every retry would store the earlier message again.
  */
 function refusedByFilters(
   batch: Buffer,

@@ -9,16 +9,19 @@ import type { Sender } from './sender.ts'
 
 /** While more than this is queued for one shard, topics that already have a full batch waiting are refused. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
-/** Other topics may add this much. */
+/**
+ * Topics without a full batch waiting may exceed that limit by this much, so that one busy topic
+ * does not block the others.
+ */
 const SPARE_BYTES = 8 * 1024 * 1024
 
 export class Batch {
   writer: BatchWriter
-  /** One element for each message. */
+  /** `senders`, `numbers` and `offsets` have one element for each message. */
   readonly senders: Sender[] = []
   readonly numbers: number[] = []
   readonly offsets: number[] = []
-  /** Those of its senders. */
+  /** The topics of the batch's senders. */
   readonly topics: (string | undefined)[] = []
   readonly round: number
   readonly sinceMs: number
@@ -33,7 +36,10 @@ export class Batch {
     this.sinceMs = sinceMs
   }
 
-  /** Moves the messages of these topics to a new batch. It must have no probes, which refer to messages by their index. */
+  /**
+   * Moves the messages of these topics to a new batch. This batch must have no probes, because
+   * probes refer to messages by their index.
+   */
   extract(topics: ReadonlySet<string | undefined>): Batch {
     const extracted = new Batch(this.round, this.sinceMs, this.#buffers)
     const batchOf = (topic: string | undefined): Batch => (topics.has(topic) ? extracted : this)
@@ -67,11 +73,12 @@ interface QueueContext {
 }
 
 /**
- * The batches that wait for a shard's leader, served round robin so that one topic's burst does not hold up the others. A topic is in
- * at most one batch of each round, which keeps its messages in order. Topics share a batch while it has room.
+ * The batches that wait for a shard's leader. Topics are served round robin, so that one topic's
+ * burst does not hold up the others. A topic is in at most one batch of each round, which keeps its
+ * messages in order. Topics share a batch while the batch has room.
  */
 export class BatchQueue {
-  /** The caller adds what it writes to a batch. */
+  /** The size of all waiting batches. A caller that writes to a batch must add the bytes here. */
   bytes = 0
   readonly #shard: number
   readonly #batchBytes: number
@@ -122,7 +129,10 @@ export class BatchQueue {
     return batch
   }
 
-  /** Whether the queue is longer than the quorum timeout, and this batch is in its last round. */
+  /**
+   * Whether the oldest batch has waited longer than the quorum timeout, and the given batch is in
+   * the queue's last round.
+   */
   #isOverdue({ round }: Batch, nowMs: number): boolean {
     const waitedMs = nowMs - this.#batches[0]!.sinceMs
     return waitedMs > this.#context.quorumTimeoutMs && round === this.last!.round
@@ -134,10 +144,11 @@ export class BatchQueue {
   }
 
   /**
-   * Takes the oldest messages of these topics out of the first batch that has any. That batch stays in
-   * its place, even if it is empty then. Undefined if there is none, or if it has probes.
+   * Takes the oldest messages of these topics out of the first batch that has any. That batch keeps
+   * its place, even if it is then empty. Returns undefined if there is no such batch, or if the
+   * batch has probes.
    *
-   * @param current has left the queue, and precedes all that are in it.
+   * @param current the batch that has left the queue, and precedes all queued batches.
    */
   extract(topics: ReadonlySet<string | undefined>, current: Batch): Batch | undefined {
     const batch = [current, ...this.#batches].find((one) =>

@@ -17,23 +17,26 @@ import type { Sender, ShardQueue } from './sender.ts'
 const MAX_BATCH_BYTES = 256 * 1024
 /** The delay before an undelivered batch is sent again, unless a new leader announces itself sooner. */
 const RESEND_MS = 100
-/** How often a leader that is opening its shard is asked for the topics that wait, and how long it may take to respond. */
+/**
+ * While a leader is opening its shard: how often to ask whether the waiting topics are open, and
+ * the timeout of that request.
+ */
 const OPEN_POLL_MS = 20
 const OPEN_RESPONSE_MS = 2_000
 /** How much longer than the quorum timeout the leader gets for its response. */
 const RESPONSE_MARGIN_MS = 3_000
 /** Publishes count as stalled once they have waited this long for one leader. */
 const STALLED_MS = 5_000
-/** Without further publishes, a failure stops counting as a stall after this long. */
+/** If no further publishes follow, a failure stops counting as a stall after this long. */
 const FAILURE_KEPT_MS = 30_000
 
-/** A shard has a leader, and yet makes no progress. */
+/** Reported when a shard has a leader, and yet makes no progress. */
 export interface Stall {
   readonly ms: number
   readonly reason: string
 }
 
-/** The attempts to reach one leader since its last confirmation. */
+/** The attempts to reach one leader since that leader last confirmed a batch. */
 interface Unconfirmed {
   readonly term: number
   readonly sinceMs: number
@@ -51,10 +54,12 @@ export interface ForwarderContext {
 }
 
 /**
- * Sends messages to a shard's leader, one batch at a time so that they keep their order. A batch that certainly had no effect goes
- * to the next leader. One with an unknown outcome fails, since another leader could store it a second time.
+ * Sends messages to a shard's leader, one batch at a time so that the messages keep their order. A
+ * batch that certainly had no effect is sent to the next leader. A batch with an unknown outcome
+ * fails, since another leader could store it a second time.
  *
- * The next batch leaves at once, because the leader holds its next record for the nodes that it has just responded to.
+ * The next batch is sent as soon as the response arrives, because the leader delays its next record
+ * for the nodes that it has just responded to (`GroupCommit`).
  */
 export class Forwarder implements ShardQueue {
   readonly shard: number
@@ -74,7 +79,7 @@ export class Forwarder implements ShardQueue {
     this.#waiting = new BatchQueue(shard, batchBytes, context)
   }
 
-  /** Undefined while the leader confirms this node's publishes, or there are none. */
+  /** Undefined while the leader confirms this node's publishes, or no publishes are waiting. */
   get stall(): Stall | undefined {
     if (this.#current === undefined && this.#isFailureOver()) return undefined
     const { clock, peers } = this.#context
@@ -84,7 +89,10 @@ export class Forwarder implements ShardQueue {
     return { ms, reason: failure?.reason ?? 'its leader does not confirm publishes' }
   }
 
-  /** A failure while this node was cut off says nothing about the leader. */
+  /**
+   * Whether the last failure no longer counts as a stall. That is so if the failure is old, or if
+   * this node was cut off at the time, which says nothing about the leader.
+   */
   #isFailureOver(): boolean {
     const { clock, peers } = this.#context
     const atMs = this.#unconfirmed?.failure?.atMs ?? Infinity
@@ -119,9 +127,11 @@ export class Forwarder implements ShardQueue {
   }
 
   /**
-   * Holds back the message that was just added until another partition has checked it for a duplicate.
+   * Holds back the message that was just added, until another partition has been checked for a
+   * message with the same id.
    *
-   * @param prober forwards probes only. Two forwarders could otherwise wait for each other.
+   * @param prober a forwarder that carries only probes. If it carried messages too, two forwarders
+   * could wait for each other.
    */
   probeLast(
     prober: Forwarder,
@@ -150,7 +160,8 @@ export class Forwarder implements ShardQueue {
 
   async #sendAll(): Promise<void> {
     while (this.#waiting.first !== undefined) {
-      // It stays in the queue meanwhile, so that other topics can join it.
+      // The batch stays in the queue while it waits for a slot, so that other topics can still add
+      // messages to it.
       const release = this.#needsSlot(this.#waiting.first)
         ? await this.#context.window.acquire()
         : undefined
@@ -167,12 +178,13 @@ export class Forwarder implements ShardQueue {
     this.#isSending = false
   }
 
-  /** Delivers a batch, and tells its senders the outcome. */
+  /** Delivers a batch, and tells the batch's senders the outcome. */
   async #complete(batch: Batch): Promise<void> {
     try {
       report(batch, await this.#deliver(batch))
       this.#unconfirmed = undefined
-      // A failed batch keeps its buffer, since a request that is no longer awaited may still read it.
+      // Release the buffer only on success. After a failure, a request that is no longer awaited
+      // may still read the buffer.
       batch.writer.release()
     } catch (cause) {
       const failure = new PublishFailure('replication', (cause as Error).message, { cause })
@@ -183,7 +195,10 @@ export class Forwarder implements ShardQueue {
     }
   }
 
-  /** A batch must not hold a slot while it waits for a leader, or for probes that need one too. */
+  /**
+   * Whether a batch needs a slot in the send window. A batch must not hold a slot while it waits
+   * for a leader, or for its probes, which need a slot too.
+   */
   #needsSlot({ writer, probes }: Batch): boolean {
     if (writer.length < LARGE_BATCH_BYTES || probes !== undefined) return false
     return this.#context.peers.leaderOf(this.shard)?.isServing === true
@@ -209,7 +224,8 @@ export class Forwarder implements ShardQueue {
           if (!(error instanceof NotDelivered)) break
         }
       }
-      // Probes do not name their topics.
+      // Only a batch without probes can wait for its topics to open, because probes do not name
+      // their topics.
       const mayAsk =
         leader?.isOpening === true && batch === this.#current && !batch.topics.includes(undefined)
       await this.#pause(leader, mayAsk ? OPEN_POLL_MS : RESEND_MS)
@@ -219,8 +235,9 @@ export class Forwarder implements ShardQueue {
   }
 
   /**
-   * Waits while a leader has yet to open a topic of the current batch. Meanwhile it sends the messages
-   * of the topics that are open, which must not wait for one with a large backlog.
+   * Waits until the leader has opened every topic of the current batch. Meanwhile, sends the
+   * messages of the topics that are already open, which must not wait for a topic with a large
+   * backlog.
    */
   async #waitUntilOpen(batch: Batch, leader: Leader): Promise<void> {
     const { clock, peers, quorumTimeoutMs } = this.#context
@@ -239,7 +256,7 @@ export class Forwarder implements ShardQueue {
     }
   }
 
-  /** Returns the topics that are known to be open. */
+  /** Asks the leader to open these topics next. Returns those that are known to be open already. */
   async #askToOpen(
     { node }: Leader,
     topics: readonly (string | undefined)[],
@@ -262,7 +279,10 @@ export class Forwarder implements ShardQueue {
     }
   }
 
-  /** Stops waiting once another node has taken over from a leader that is silent or stalled. */
+  /**
+   * Sends a batch to the leader. Stops waiting for the response once another node has taken over
+   * from a leader that is silent or stalled.
+   */
   #send({ node, term }: Leader, body: Buffer): Promise<Buffer> {
     const { peers, requests, quorumTimeoutMs } = this.#context
     return new Promise((resolve, reject) => {
@@ -280,7 +300,10 @@ export class Forwarder implements ShardQueue {
     })
   }
 
-  /** After a handover a former leader's response may be in flight. A stalled one has none to give. */
+  /**
+   * Whether a former leader may still respond. After a handover, its response may be in flight. A
+   * stalled leader has no response to give.
+   */
   #mayRespond(formerId: string): boolean {
     const former = this.#context.peers.all.find(({ id }) => id === formerId)
     const led = former?.shards.find(({ shard }) => shard === this.shard)
@@ -307,7 +330,10 @@ export class Forwarder implements ShardQueue {
   }
 }
 
-/** Any other problem of the leader, such as its disk, is for this node a problem of replication. */
+/**
+ * Turns a leader's refusal into this node's failure. Any problem but a full topic or maintenance,
+ * such as the leader's disk, counts as a failure of replication on this node.
+ */
 function failureOf({ reason, isFull, isMaintenance = false }: Refusal): PublishFailure {
   if (isFull) return new TopicFull(reason)
   return new PublishFailure(isMaintenance ? 'maintenance' : 'replication', reason)

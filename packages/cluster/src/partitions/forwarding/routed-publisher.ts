@@ -29,31 +29,40 @@ const PROBES: Partial<Record<MessageKind, MessageKind>> = {
   [KIND.withHeaders]: KIND.probeWithHeaders,
   [KIND.replacement]: KIND.replacementProbe,
 }
-/** Results that were reported are dropped once there are this many. */
+/** Results that have been reported are dropped once this many have accumulated. */
 const MAX_REPORTED_RESULTS = 1_024
 
-/** What a publisher needs of its topic's router. */
+/** What a publisher needs from its topic's router. */
 export interface Routes {
   readonly name: TopicName
   readonly generation: number
   readonly isClosed: boolean
   readonly refusal: PublishFailure | undefined
   readonly target: Buffer
-  /** Set while every partition is asked about the id of a replacement or a cancellation. */
+  /** Set if every partition must be asked about the id of a replacement or a cancellation. */
   readonly sharedIds: SharedIds | undefined
   forwarderOf(shard: number): Forwarder
   targetFor(channel: ChannelName, isReturn?: boolean): Buffer
-  /** Undefined for a message with neither a key nor an id. */
+  /**
+   * The forwarder to the message's partition; undefined for a message with neither a key nor an id.
+   */
   forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder | undefined
   anyForwarder(): Forwarder
-  /** For the partitions that may know the message's id from before the count changed. Valid until the next call. */
+  /**
+   * The probers of the partitions that may know the message's id from before the partition count
+   * changed. The array is valid until the next call.
+   */
   probersFor(source: Buffer, headers: number, body: number, end: number): readonly Forwarder[]
   onDefect(error: unknown): void
 }
 
 let lastId = 0
 
-/** One connection's publishes to a partitioned topic. It numbers them itself, and has the methods of a log's `Intake`. */
+/**
+ * One connection's publishes to a partitioned topic. This class has the methods of a log's
+ * `Intake`, but numbers the messages itself, since their sequence numbers are known only once a
+ * leader has stored them.
+ */
 export class RoutedPublisher implements Publisher, QueueOwner {
   readonly id = (lastId = (lastId + 1) >>> 0)
   readonly name: TopicName
@@ -61,11 +70,14 @@ export class RoutedPublisher implements Publisher, QueueOwner {
   failedNumber = Infinity
   partitionTag: number | undefined
   readonly #routes: Routes
-  /** For each message from `#firstNumber` on: its result, and the id prefix of its partition. */
+  /**
+   * For each message from `#firstNumber` on: the leader's result, and the id prefix of the
+   * message's partition.
+   */
   readonly #results: number[] = []
   readonly #idPrefixes: number[] = []
   #firstNumber = 1
-  /** Messages below are stored. */
+  /** The messages below this number are stored. */
   #storedNumber = 1
   #failure: PublishFailure | undefined
   #waiter: AckWaiter | undefined
@@ -78,7 +90,10 @@ export class RoutedPublisher implements Publisher, QueueOwner {
     this.#routes = routes
   }
 
-  /** Not while a message may still be refused: a successor's messages would overtake its retry. */
+  /**
+   * A publisher is replaced only once all its messages are stored. If one were refused later, the
+   * new publisher's messages would overtake its retry.
+   */
   get isStale(): boolean {
     return this.#routes.isClosed && this.#storedNumber === this.endSequence
   }
@@ -145,7 +160,8 @@ export class RoutedPublisher implements Publisher, QueueOwner {
     const body = kind === KIND.plain ? start : headers + source.readUInt16BE(start)
     let forwarder = this.#routes.forwarderFor(source, headers, body, end)
     if (forwarder === undefined) {
-      // It stays in a partition of this node, so a client that sent all such messages here would leave the others idle.
+      // Drop the tag. A message without a key stays in a partition of this node, so a client that
+      // followed the tag and sent all such messages here would leave the other nodes idle.
       this.partitionTag = undefined
       forwarder = this.#routes.anyForwarder()
     }
@@ -189,7 +205,10 @@ export class RoutedPublisher implements Publisher, QueueOwner {
       this.#probeFormer(forwarder, target, kind, delayMs, message, 0, message.length)
   }
 
-  /** Looks for the forwarder's last message in the partitions that had its key under earlier counts. */
+  /**
+   * Looks for the id of the forwarder's last message in the partitions that had its key under
+   * earlier partition counts.
+   */
   #probeFormer(
     forwarder: Forwarder,
     target: Buffer,
@@ -207,7 +226,10 @@ export class RoutedPublisher implements Publisher, QueueOwner {
     }
   }
 
-  /** Must be called in ascending order. The receipts of messages before `from` are forgotten. */
+  /**
+   * Must be called with ascending ranges, because the receipts of messages before `from` are
+   * forgotten.
+   */
   outcomeOf(from: number, to: number): PublishOutcome {
     const reported = Math.min(from, this.#storedNumber) - this.#firstNumber
     if (reported >= MAX_REPORTED_RESULTS && 2 * reported >= this.#results.length) {

@@ -29,7 +29,7 @@ const MIXED_NUMBERS =
   'gets both numbers, such as 7, and strings or headers such as "7". This topic was partitioned while a node ran 0.7.0 or earlier, so those go to different partitions, ' +
   'with no order or deduplication between them. Write the value in one form, in the body only, or create the topic again'
 
-/** How the topic was routed under an earlier count. */
+/** How the topic was routed under an earlier partition count. */
 interface FormerRouting {
   readonly partitioner: Partitioner
   readonly count: string
@@ -67,7 +67,10 @@ export class Router implements TopicRouter, Routes {
   readonly #former: readonly FormerRouting[]
   /** The former routings whose ids may still be within `dedupe_for`. */
   #probed: readonly FormerRouting[]
-  /** The shards with a former log of a node, whose ids may still count. */
+  /**
+   * The shards into which a node's own log was moved, and whose ids may still be within
+   * `dedupe_for`.
+   */
   #moved: readonly number[]
   readonly #probers: Forwarder[] = []
   /** Set if messages with one id can belong to different partitions, because they are routed by key. */
@@ -115,7 +118,10 @@ export class Router implements TopicRouter, Routes {
     }
   }
 
-  /** Whether it routes by this layout. A conversion can add retired partitions within a generation. */
+  /**
+   * Whether this router routes by the given layout. The generation alone does not tell, because a
+   * conversion can add retired partitions within a generation.
+   */
   isFor(layout: Layout | undefined): boolean {
     return (
       layout?.generation === this.generation && allPartitions(layout).length === this.#shards.length
@@ -143,7 +149,10 @@ export class Router implements TopicRouter, Routes {
     return this.#host.refusal()
   }
 
-  /** Stops probing for the other former counts, and in the other moved logs. */
+  /**
+   * Stops probing for all former partition counts but `counts`, and in all moved logs but those in
+   * `shards`.
+   */
   probeOnly(counts: readonly string[], shards: readonly number[]): void {
     this.#moved = this.#moved.filter((shard) => shards.includes(shard))
     this.#probed = this.#former.filter(({ count }) => counts.includes(count))
@@ -167,8 +176,9 @@ export class Router implements TopicRouter, Routes {
   }
 
   /**
-   * The shards to which a message with this publish id is sent: two if the id may also be a number.
-   * Undefined if others may have a pending one too, because of its key or an earlier layout.
+   * The shards to which a message with this publish id is sent. There are two if the id may also be
+   * a number. Undefined if other shards may have a pending message with the id too, because of its
+   * key or an earlier layout.
    */
   shardsOfId(publishId: string): number[] | undefined {
     if (!this.#isRoutedById || this.#probed.length > 0 || this.#moved.length > 0) return undefined
@@ -186,7 +196,10 @@ export class Router implements TopicRouter, Routes {
     return partition === -1 ? undefined : this.#routes[partition]!.forwarder
   }
 
-  /** Round robin over the partitions that this node leads, or over all if it leads none. */
+  /**
+   * Chooses round robin among the partitions that this node leads, or among all partitions if the
+   * node leads none.
+   */
   anyForwarder(): Forwarder {
     const routes = this.#routes
     for (let tried = 0; tried <= routes.length; tried++) {

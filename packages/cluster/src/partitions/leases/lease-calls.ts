@@ -13,21 +13,26 @@ import type { QueueOf } from '../exchange/record-queue.ts'
 import { type LeaseCall, OUTCOMES } from '../exchange/lease-formats.ts'
 import { serveCall } from './serve-call.ts'
 
-/** A call counts as lost after this many times the limit of a fetch, which suits the link. */
+/**
+ * A call times out after this many times the timeout of a fetch, which is adapted to the speed of
+ * the link.
+ */
 const ANSWER_FETCHES = 2
-/** The waits between attempts. A handover usually takes less than the first three together. */
+/**
+ * The waits between attempts. A handover usually takes less than the first three waits together.
+ */
 const BACKOFF = { firstMs: 25, maxMs: 400 }
 const PREFIX_DIGITS = 6
 
 type Verdict = Exclude<LeaseOutcome, 'elsewhere'>
 
-/** By lease. It lacks those whose fate is unknown. */
+/** The outcome of each lease. A lease whose outcome is unknown has no entry. */
 export type Verdicts = ReadonlyMap<string, Verdict>
 
 export class LeaseCalls {
   readonly #context: RemoteContext
   readonly #queueOf: QueueOf
-  /** By the number of the call. */
+  /** The callbacks of the calls that await an answer, by the number of the call. */
   readonly #unanswered = new Map<number, (answer: Buffer | undefined) => void>()
   readonly #open = new Set<Promise<Verdicts>>()
   #lastNumber = 0
@@ -38,9 +43,9 @@ export class LeaseCalls {
   }
 
   /**
-   * Makes the first attempt at once. Never rejects.
+   * Sends a call, with the first attempt at once. Never rejects.
    *
-   * @param isWanted is checked before each further attempt, and must become false in the end.
+   * @param isWanted is checked before each further attempt, and must eventually return false.
    */
   send(call: LeaseCall, leases: readonly string[], isWanted: () => boolean): Promise<Verdicts> {
     const verdicts = new Map<string, Verdict>()
@@ -79,7 +84,8 @@ export class LeaseCalls {
   ): Promise<void> {
     const { broker, signal } = this.#context
     const { renew } = first.action
-    // Only the first attempt lists all leases. A reclaim with fewer would end the others.
+    // Only the first attempt lists all leases, so only that attempt may reclaim. A reclaim with a
+    // shorter list would end the leases that it leaves out.
     const later = renew && { ...first, action: { renew: { ...renew, reclaims: false } } }
     let left = leases
     for (let retries = 0; ; retries++) {
@@ -110,7 +116,8 @@ export class LeaseCalls {
             const isAccepted = outcome === 'done' || outcome === 'unsaved'
             if (isAccepted && open.delete(lease)) verdicts.set(lease, outcome)
           }
-          // Another node may still accept a lease that one has refused. See `serveCall`.
+          // Wait for every node, because one node may still accept a lease that another has
+          // refused. See `serveCall`.
           if (--asking > 0 && open.size > 0) return
           for (const lease of lost) if (open.delete(lease)) verdicts.set(lease, 'lost')
           resolve()
@@ -127,8 +134,9 @@ export class LeaseCalls {
   ): Map<string, readonly string[]> {
     const { catalog, peers } = this.#context
     const nodes = peers.all.filter(knowsLeases).map(({ id }) => id)
-    // These also act on leases that are not listed. Each node gets the whole list, since it may have
-    // taken over a shard without this node knowing.
+    // A reclaim or a disconnect also acts on leases that are not listed, so it goes to every node.
+    // Each node gets the whole list, since any node may have taken over a shard without this node
+    // knowing.
     if (action.renew?.reclaims === true || action.disconnect !== undefined) {
       return new Map(nodes.map((node) => [node, leases]))
     }
@@ -138,7 +146,8 @@ export class LeaseCalls {
     for (const lease of leases) {
       const prefix = prefixOf(lease)
       if (!nodesByPrefix.has(prefix)) {
-        // The catalog lacks the prefixes of restored logs, and of those that are no partitions.
+        // The catalog lacks the prefixes of restored logs, and of logs that are not partitions.
+        // Such leases go to every node.
         const shard = partitions.find(({ idPrefix }) => idPrefix === prefix)?.shard
         const leader = shard === undefined ? undefined : peers.leaderOf(shard)
         const mayServe = (node: string): boolean =>

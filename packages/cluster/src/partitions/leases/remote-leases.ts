@@ -15,12 +15,18 @@ import type { HolderContext } from './context.ts'
 import type { LeaseAction } from '../exchange/lease-formats.ts'
 import { prefixOf, type Verdicts } from './lease-calls.ts'
 
-/** How long a call is repeated. It is then left to the holder, which may reach another node. */
+/**
+ * For how long a call is repeated. After that, the holder must repeat the call, and may reach
+ * another node.
+ */
 const TRY_MS = 2_000
-/** With this many leases in one connection's open calls, further ones are refused for now. */
+/**
+ * Once one connection's open calls list this many leases, further calls are refused until some have
+ * ended.
+ */
 const MAX_OPEN = 2 * MAX_RENEWED_LEASES
 
-/** Takes the responses to messages from a leader that knows no leases. */
+/** Takes the responses to messages from a leader whose release does not support leases. */
 export interface PlainSource {
   finish(source: Buffer, offset: number): boolean
   sendFinished(): void
@@ -30,15 +36,22 @@ export interface PlainSource {
 
 interface Held {
   readonly deadline: number
-  /** Whether the holder is known to have it. It then has it no more once a renewal omits it. */
+  /**
+   * Whether the holder is known to have the lease. If a later renewal omits such a lease, the
+   * holder no longer has it.
+   */
   readonly isListed: boolean
-  /** Set if the leader runs 0.4.0 and has no leases. That source counts it towards RDY. */
+  /**
+   * Set if the leader runs 0.4.0, which has no leases. This source then counts the message towards
+   * RDY.
+   */
   readonly plain?: PlainSource | undefined
 }
 
 /**
- * One holder's leases in logs that other nodes serve. It counts them towards the connection's RDY,
- * and passes responses and renewals on. It decides nothing about them.
+ * One holder's leases in logs that other nodes serve. This class counts the leases towards the
+ * connection's RDY, and passes responses and renewals on. Only the serving node decides whether a
+ * lease is valid.
  */
 export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
   alarmAt = Infinity
@@ -67,7 +80,7 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
 
   // ---- RDY ------------------------------------------------------------------------------------------------------
 
-  /** Counts a lease that another node has delivered through this one. */
+  /** Counts a lease that another node has delivered through this node. */
   received(lease: string, plain?: PlainSource): void {
     this.#hold(lease, false, plain)
   }
@@ -78,8 +91,9 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
   }
 
   /**
-   * Forgets the leases of the logs that this node serves by now, whose channels count them. A lease
-   * of an earlier connection counts there only once its renewal has arrived.
+   * Forgets the leases of logs that this node now serves itself, since those logs' channels count
+   * them. A lease from an earlier connection is counted there only once its renewal has arrived, so
+   * it is kept while a renewal is open.
    */
   forgetLocal(): void {
     if (this.#held.size === 0) return
@@ -99,7 +113,8 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
   }
 
   #hold(lease: string, isListed: boolean, plain?: PlainSource): void {
-    // A holder without a connection has no RDY, and its responses may go through any node.
+    // Count nothing for a holder without a connection. Such a holder has no RDY, and its responses
+    // may go through any node.
     if (!hasConnection(this.#sender.holder)) return
     const { alarms, clock } = this.#context.broker
     const deadline = clock.now() + this.#sender.msgTimeoutMs
@@ -109,7 +124,10 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     alarms.set(this, deadline)
   }
 
-  /** Returns its source if it only looks like a lease. */
+  /**
+   * Stops counting a lease. Returns the message's source if the leader has no leases, so that the
+   * message only looks like a lease.
+   */
   #release(lease: string): PlainSource | undefined {
     const held = this.#held.get(lease)
     this.#held.delete(lease)
@@ -132,7 +150,7 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
       return
     }
     this.#finished.push(lease)
-    // The FINs of a turn make one call, which shares a batch with the next fetch.
+    // Collect the FINs of a turn into one call, which shares a batch with the next fetch.
     if (!this.isDirty) this.#context.broker.turn.addChannel(this)
   }
 
@@ -181,7 +199,10 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     this.#reported = this.#reported.then(() => this.#isClosed || confirm())
   }
 
-  /** Returns whether the renewal must be passed on. */
+  /**
+   * Notes the renewal of a lease on this node. Returns whether the renewal must also be passed on
+   * to the serving node.
+   */
   #renewHere(lease: string): boolean {
     const plain = this.#held.get(lease)?.plain
     if (plain?.touch(bytesOf(lease), 0) === false) {
@@ -205,7 +226,8 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     this.wake(Infinity)
     broker.alarms.drop(this)
     this.#onClose()
-    // If this node has closed the connection, the holder keeps its whole period to reach another.
+    // If this node has closed the connection, report no disconnect, so that the holder keeps its
+    // whole period to reach another node.
     if (!this.#hasHeld || broker.isStopping || topic.own.isStopping) return
     const disconnect = { holder, inFlight, isInterrupted: false, isSilent, isClosing }
     const call = { topic: topic.name, channel: channel.name, action: { disconnect } }
@@ -213,11 +235,15 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     void calls.send(call, leases, () => broker.clock.now() < endMs)
   }
 
-  /** Reports each lease that no node accepts to the holder, ahead of any later confirmation. */
+  /**
+   * Sends a call, and tells the holder of each lease that no node accepts. The holder is told
+   * before any later confirmation.
+   */
   #call(action: LeaseAction, leases: readonly string[], onEnd: (verdicts: Verdicts) => void): void {
     const { broker, calls, topic, channel } = this.#context
     const endMs = broker.clock.now() + TRY_MS
-    // A late renewal would undo the disconnect.
+    // Stop repeating a renewal once the connection has closed, because a late renewal would undo
+    // the disconnect.
     const isWanted = (): boolean =>
       broker.clock.now() < endMs && !(this.#isClosed && action.renew !== undefined)
     const end = (verdicts: Verdicts): void => {

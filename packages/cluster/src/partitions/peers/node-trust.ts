@@ -9,19 +9,23 @@ import { MISSED_LIMIT, POLL_MS, PROBATION, SILENT_MS } from '../../detection/tim
 import { type Delay, type Probation, Trust } from '../../detection/trust.ts'
 import type { Peers, Status } from './peers.ts'
 
-/** A node has failed once its announcement has expired, and it stays silent until its shards are due. */
+/**
+ * A node counts as failed this many ticks after its announcement has expired, which is when its
+ * shards are due to be claimed.
+ */
 const SILENT_TICKS = SILENT_MS.connected / POLL_MS - MISSED_LIMIT
-/** A node that stays away for this long has been removed. */
+/** A node that stays away for this many ticks is assumed to have been removed. */
 const REMOVED_TICKS = PROBATION.maxMs / POLL_MS
 
-/** What one node announces about another. */
+/** The probation that `judge` announces for another node. */
 export function recordOf({ address }: Status, judge: Status): Probation | undefined {
   return judge.probations?.find(([name]) => name === address)?.[1]
 }
 
 /**
- * The mildest record of a node, if all the others have one. A faulty link or a faulty observer thus
- * puts nobody on probation. A node that has started since the last failure has no say.
+ * A node's probation, which is the mildest of the other nodes' records of it. Every other node must
+ * have a record, so a faulty link or a faulty observer puts nobody on probation. A node that has
+ * started since the last failure cannot have seen it, and is not asked.
  */
 export function probationOf(node: Status, all: readonly Status[]): Probation | undefined {
   const judges = all.filter(({ address }) => address !== node.address)
@@ -35,7 +39,7 @@ export function probationOf(node: Status, all: readonly Status[]): Probation | u
 }
 
 interface Process {
-  /** Its last announcement. */
+  /** The process's last announcement. */
   readonly status: Status
   silentTicks: number
 }
@@ -47,7 +51,10 @@ export class NodeTrust {
   readonly #clock: Pick<Clock, 'now'>
   readonly #peers: HeardPeers
   readonly #trust = new Trust()
-  /** By id. Those that an operator stops or drains are left out, since their silence is no failure. */
+  /**
+   * The watched processes, by id. A process that an operator stops or drains is left out, since its
+   * silence is no failure.
+   */
   readonly #processes = new Map<string, Process>()
 
   constructor(clock: Pick<Clock, 'now'>, peers: HeardPeers) {
@@ -55,7 +62,7 @@ export class NodeTrust {
     this.#peers = peers
   }
 
-  /** For this node's announcement. */
+  /** The probations for this node's announcement. */
   get probations(): Status['probations'] {
     const probations = this.#trust.probations(this.#clock.now())
     return probations.length === 0 ? undefined : probations
@@ -70,7 +77,9 @@ export class NodeTrust {
     if (isFailing) this.failed(id)
   }
 
-  /** A replacement does not inherit the record of its address. */
+  /**
+   * Forgets an address, so that a replacement machine does not inherit its predecessor's failures.
+   */
   #forget(address: string): void {
     this.#trust.forget(address)
     for (const [id, { status }] of this.#processes) {
@@ -87,11 +96,12 @@ export class NodeTrust {
   /** Call once a second. */
   tick(): void {
     const { others, hearsItself } = this.#peers
-    // If several nodes fall silent and none is left, the fault is more likely this node's or NATS's.
+    // If several nodes fall silent and none is left, the fault more likely lies with this node or
+    // with NATS, so nobody is blamed.
     const canJudge = hearsItself && (others.length > 0 || this.#processes.size === 1)
     for (const [id, process] of this.#processes) {
       if (others.some((other) => other.id === id)) continue
-      // After an outage the whole wait begins anew, since the nodes return seconds apart.
+      // After an outage the whole wait starts again, since the nodes return seconds apart.
       if (canJudge) process.silentTicks += 1
       else if (process.silentTicks <= SILENT_TICKS) process.silentTicks = -MISSED_LIMIT
       const hasCrashed = others.some(({ address }) => address === process.status.address)

@@ -7,41 +7,54 @@ import type { Bus } from '../../replication/transport.ts'
 
 export const STATUS_SUBJECT = 'status'
 
-/** What a node announces. It steers requests and balancing, and decides nothing that safety depends on. */
+/**
+ * What a node announces about itself. Announcements steer requests and balancing, but decide
+ * nothing that safety depends on.
+ */
 export interface Status {
   /** Random for each process. */
   readonly id: string
-  /** Its HTTP address. */
+  /** The node's HTTP address. */
   readonly address: string
   readonly upMs: number
-  /** The time until its next announcement. */
+  /** The time until the node's next announcement. */
   readonly intervalMs: number
-  /** How far it has read the catalog. */
+  /** The catalog revision up to which the node has read. */
   readonly catalog: number
-  /** Whether it takes on shards. It does not while it drains or stops, or with a failing disk. */
+  /**
+   * Whether the node takes on shards. False while the node drains or stops, or has a failing disk.
+   */
   readonly isAvailable: boolean
-  /** Whether it is handing a shard over. */
+  /** Whether the node is handing a shard over. */
   readonly isMoving: boolean
   readonly shards: readonly ShardStatus[]
-  /** Unix milliseconds. Older versions omit this and the following. */
+  /** When the process started, in Unix ms. Older versions omit this field and all that follow. */
   readonly startedAt?: number
-  /** Its wall clock when it sent this, in Unix milliseconds. Only for a warning. */
+  /**
+   * The node's wall clock when it sent this announcement, in Unix ms. Used only to warn of clock
+   * differences.
+   */
   readonly wallMs?: number
-  /** Its {@link FEATURES}, which may include some that this version does not know. */
+  /** The node's {@link FEATURES}, which may include features that this version does not know. */
   readonly features?: readonly string[]
-  /** Set if it uses direct connections. */
+  /** Set if the node uses direct connections. */
   readonly direct?: DirectEndpoint | undefined
-  /** The shards that it follows. Undefined without `--replicate-standby`. */
+  /** The shards that the node follows as a standby. Undefined without `--replicate-standby`. */
   readonly standbys?: readonly StandbyStatus[] | undefined
-  /** Its own and adopted logs that have messages of partitioned topics. See `EarlierLogs`. */
+  /**
+   * The node's own and adopted logs that have messages of partitioned topics. See `EarlierLogs`.
+   */
   readonly earlierLogs?: readonly number[] | undefined
-  /** The ids of the nodes that answer its pings late. Undefined unless it takes pings. See `Pace`. */
+  /**
+   * The ids of the nodes that answer this node's pings late. Undefined if this node does not take
+   * part in pings. See `Pace`.
+   */
   readonly slowNodes?: readonly string[] | undefined
-  /** Set if it takes on no shards because of a fault, and not at an operator's request. */
+  /** Set if the node takes on no shards because of a fault, and not at an operator's request. */
   readonly isFailing?: boolean | undefined
   /** Set in the first minute of a process with a new data path, as on a replaced machine. */
   readonly isNew?: boolean | undefined
-  /** The nodes that it has seen fail, and does not trust again yet. See `NodeTrust`. */
+  /** The nodes that this node has seen fail, and does not trust again yet. See `NodeTrust`. */
   readonly probations?: Probations | undefined
 }
 
@@ -53,9 +66,9 @@ const PROBATION_STATUS = json.object<Probation>({
 
 export interface StandbyStatus {
   readonly shard: number
-  /** Whether it has read the backlog, and now reads only what is new. */
+  /** Whether the standby has read the backlog, and now reads only new records. */
   readonly hasCaughtUp: boolean
-  /** The time since its last completed read began. */
+  /** The time since the standby's last completed read began. */
   readonly lagMs: number
 }
 
@@ -68,7 +81,7 @@ const STANDBY_STATUS = json.object<StandbyStatus>({
 export interface DirectEndpoint {
   /** The public key of the process. */
   readonly key: string
-  /** Its TCP address, unless it has no port. */
+  /** The node's TCP address; undefined if the node has no TCP port. */
   readonly address?: string | undefined
 }
 
@@ -109,13 +122,13 @@ export function knowsLeases({ features }: Status): boolean {
 
 export interface ShardStatus {
   readonly shard: number
-  /** 0 while it is being claimed. */
+  /** 0 while the node is claiming the shard. */
   readonly term: number
-  /** Whether it serves all the shard's logs. */
+  /** Whether the node serves all the shard's logs. */
   readonly isServing: boolean
-  /** Set while it serves only those that it has opened so far. */
+  /** Set while the node serves only the logs that it has opened so far. */
   readonly isOpening?: boolean | undefined
-  /** Set while it serves without a mandate, and so delivers to no node. */
+  /** Set while the node leads the shard without a mandate, and so delivers to no consumer. */
   readonly isStalled?: boolean | undefined
 }
 
@@ -152,14 +165,17 @@ export interface Leader extends ShardStatus {
   readonly node: Status
 }
 
-/** Whether a leader takes requests about a topic. If it has yet to open that topic, it refuses them and opens it next. */
+/**
+ * Whether a leader takes requests about a topic. A leader that has not opened the topic yet refuses
+ * the request, but opens that topic next.
+ */
 export function takesRequests(leader: ShardStatus): boolean {
   return leader.isServing || leader.isOpening === true
 }
 
 /** The other nodes of the cluster, as they last announced themselves. */
 export class Peers {
-  /** A node has announced itself. That may be this one. */
+  /** Called when any node, including this one, has announced itself. */
   onStatus: (status: Status) => void = () => undefined
   /** When this node last came back after it was cut off from NATS, or paused. */
   returnedMs = -Infinity
@@ -168,7 +184,10 @@ export class Peers {
   readonly #own: () => Status
   readonly #announced = new Map<string, { readonly status: Status; readonly untilMs: number }>()
   #last: Status | undefined
-  /** When the next announcement must arrive. NATS also delivers this node's own. */
+  /**
+   * When the next announcement must arrive at the latest. There always is one, because NATS also
+   * delivers this node's own announcements.
+   */
   #dueMs = Infinity
 
   constructor(bus: Bus, clock: Clock, own: () => Status) {
@@ -197,7 +216,7 @@ export class Peers {
     this.#dueMs = now + this.self.intervalMs
   }
 
-  /** Whether announcements arrive, if only this node's own. */
+  /** Whether announcements are arriving, even if only this node's own. */
   get hearsItself(): boolean {
     return this.#clock.now() < this.#dueMs + this.self.intervalMs
   }
@@ -219,7 +238,7 @@ export class Peers {
     return Array.from(this.#announced.values(), ({ status }) => status)
   }
 
-  /** Another node, unless it has fallen silent. */
+  /** The last announcement of another node; undefined if that node has fallen silent. */
   find(id: string): Status | undefined {
     const announced = this.#announced.get(id)
     return announced !== undefined && announced.untilMs > this.#clock.now()
@@ -227,12 +246,12 @@ export class Peers {
       : undefined
   }
 
-  /** Ends the last announcement of a process early. A further one counts as usual. */
+  /** Makes the last announcement of a process expire now. A later announcement counts as usual. */
   forget(id: string): void {
     this.#announced.delete(id)
   }
 
-  /** When another node last announced itself; -Infinity if it is unknown. */
+  /** When another node last announced itself; -Infinity if the node is unknown. */
   heardMs(id: string): number {
     const announced = this.#announced.get(id)
     if (announced === undefined) return -Infinity

@@ -23,8 +23,8 @@ export interface Successor {
 }
 
 /**
- * Returns for how long the successor has read, which leaves out the time on a slow link. Undefined
- * if it refuses or does not respond.
+ * Asks the successor to read ahead. Returns for how long the successor has read, without the time
+ * that the request spent on the network. Undefined if the successor refuses or does not respond.
  */
 export function requestReadAhead(
   clock: Clock,
@@ -40,9 +40,10 @@ export function requestReadAhead(
 }
 
 /**
- * Lets the successor read ahead. Returns whether it caught up in time.
+ * Lets the successor read ahead. Returns whether the successor has caught up in time.
  *
- * @param isOver is told whether the successor has a backlog left to read, rather than merely being slow to respond.
+ * @param isOver decides whether to give up. `isBehind` says that the successor has a backlog left
+ * to read, rather than merely being slow to respond.
  */
 export async function prepareSuccessor(
   clock: Clock,
@@ -61,7 +62,10 @@ export async function prepareSuccessor(
   return false
 }
 
-/** Releases the shard and notifies the successor. If that is lost, the nodes' polls find the released shard. */
+/**
+ * Releases the shard and notifies the successor. If the notification is lost, the nodes' polls find
+ * the released shard.
+ */
 export async function handOver(
   led: ShardLeader,
   successor: Successor | undefined,

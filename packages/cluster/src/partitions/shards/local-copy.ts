@@ -11,7 +11,7 @@ import { CHECK_FILES_MS } from './times.ts'
 import type { Claim } from '../../replication/term/claim.ts'
 import { StandbyFiles } from './standby/standby-files.ts'
 
-/** Takes over the files of a former standby, complete or not. */
+/** Takes over the files of a former standby, whether or not they are complete. */
 export interface CopyKeeper {
   add(folder: string): void
   addScratch(folder: string): void
@@ -22,9 +22,12 @@ export class LocalCopy extends StreamRestore {
   readonly shard: number
   /** Distinguishes the stream from a later one with the same name. */
   readonly key: string
-  /** The records below have been read, or are being read. */
+  /** The records below this number have been read, or are being read. */
   end = 0
-  /** Whether its files are so much larger than the stream that reading it anew is better. */
+  /**
+   * Whether the copy's files are so much larger than the stream that it is better to read the
+   * stream again.
+   */
   isBloated = false
   readonly #context: ShardContext
   readonly #stopping: AbortController
@@ -33,7 +36,7 @@ export class LocalCopy extends StreamRestore {
   #purged = 0
   #checkedMs: number
 
-  /** @param followed for a standby, the random id of its leader's term. */
+  /** @param followed for a standby, the random id of the term that the standby follows. */
   constructor(shard: number, key: string, context: ShardContext, followed?: string) {
     const suffix = Math.floor(context.broker.random() * 2 ** 32).toString(16)
     const folder = path.join(context.folder, `${shard}-${key}-${suffix}`)
@@ -51,7 +54,7 @@ export class LocalCopy extends StreamRestore {
     this.onRead = (record) => standby.read(record)
   }
 
-  /** For `Position.stream`. */
+  /** The stream's name and key, as `Position.stream` stores them. */
   get stream(): string {
     return `${this.shard}-${this.key}`
   }
@@ -62,17 +65,24 @@ export class LocalCopy extends StreamRestore {
     return super.readTopics(claim)
   }
 
-  /** Removes the scratch folder, once all topics have left it. @throws what the file system reports. */
+  /**
+   * Removes the scratch folder, once all topics have been moved out of it.
+   *
+   * @throws what the file system reports.
+   */
   removeScratch(): void {
-    // A start would take a scratch folder with a standby's position for a copy.
+    // Remove the draft folder at once. After a restart, a scratch folder that still has a standby's
+    // position would be mistaken for a copy.
     this.#context.files.removeFolder(path.join(this.draft.scratch!, DRAFT_FOLDER))
     super.close()
   }
 
   /**
-   * Reads the records below `end` while another node leads the shard, and adds their ids to the deduplication windows.
+   * Reads the records below `end` while another node leads the shard, and adds their ids to the
+   * deduplication windows.
    *
-   * @param purged must come from the leader. To NATS, records that a replica has lost can look purged.
+   * @param purged the last record that the leader has purged. This must come from the leader,
+   * because in NATS's own reports, records that a replica has lost can look purged.
    */
   readAhead(end: number, purged = 0): Promise<void> {
     const { broker, clock } = this.#context
@@ -91,10 +101,14 @@ export class LocalCopy extends StreamRestore {
     })
   }
 
-  /** Like {@link readAhead}, shortly before a claim. It leaves the ids for later, since every topic would wait for them. */
+  /**
+   * Like {@link readAhead}, for use shortly before a claim. The ids are left for later, since
+   * reading them now would delay every topic.
+   */
   readForClaim(end: number): void {
     this.end = end
-    // After a failure, the new leader logs it and starts anew.
+    // A failure can be ignored here. The restore after the claim logs the failure, and reads the
+    // whole stream again.
     this.readThen(end, async () => undefined).catch(() => undefined)
   }
 
@@ -111,14 +125,19 @@ export class LocalCopy extends StreamRestore {
     this.#stopping.abort(new Error(reason))
   }
 
-  /** Stops reading. A completed folder is left to `FormerFolders`. */
+  /**
+   * Stops reading. A completed folder is not deleted, because `FormerFolders` must check it first.
+   */
   override close(mayRemove?: () => boolean): void {
     this.#stopping.abort(new Error('the term has ended'))
     this.#standby?.close()
     super.close(mayRemove)
   }
 
-  /** Like {@link close}, but first completes the folder with what a standby has read, since NATS may have lost that. */
+  /**
+   * Like {@link close}, but first completes the folder with the records that a standby has read,
+   * since NATS may have lost those records.
+   */
   retire(keeper: CopyKeeper): void {
     this.close(() => {
       try {

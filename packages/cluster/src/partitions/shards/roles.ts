@@ -11,7 +11,7 @@ import type { LocalCopy } from './local-copy.ts'
 import type { ShardLeader } from './shard-leader.ts'
 import type { StreamInstance } from './stream-instances.ts'
 
-/** For the classes that decide on roles. */
+/** The context of the classes that decide on this node's role for each shard. */
 export interface RoleContext extends ShardContext {
   readonly table: ShardTable
 }
@@ -30,19 +30,23 @@ const TRANSITIONS: Readonly<Record<Role, readonly Role[]>> = {
   successor: ['observer', 'candidate'],
   standby: ['observer', 'candidate'],
   candidate: ['leader', 'observer', 'successor', 'standby'],
-  // A leader may be asked to read ahead before it notices that it has been replaced.
+  // A leader can become a successor, because it may be asked to read ahead before it notices that
+  // it has been replaced.
   leader: ['observer', 'successor'],
 }
 
 export interface Copy {
   readonly localCopy: LocalCopy
   atMs: number
-  /** Set for a standby: its leader's latest request. */
+  /** Set for a standby: the leader's latest request. */
   follows: Follow | undefined
-  /** Set if it is read for a claim of this node: the random id of the term whose leader is gone. */
+  /**
+   * Set if the copy is being read for this node's claim: the random id of the term whose leader is
+   * gone.
+   */
   readonly succeeds?: string
   isFollowing?: boolean
-  /** When its last completed read as a standby began. */
+  /** When the standby's last completed read began. */
   currentMs?: number
   hasCaughtUp?: boolean
   /** See `MAX_FAILING_REQUESTS`. */
@@ -51,13 +55,15 @@ export interface Copy {
 
 export interface Choice {
   id: string | undefined
-  /** When a standby last had everything that it was asked to read. At first, the start of the term. */
+  /**
+   * When a standby last had everything that it was asked to read. Initially the start of the term.
+   */
   currentMs: number
-  /** By node, its last refusal. */
+  /** Each node's last refusal to be the standby, by node id. */
   readonly refusals: Map<string, { readonly atMs: number; readonly text: string }>
 }
 
-/** The owner of a stream that ends with a given record. */
+/** The last owner of a stream, as read when the stream ended where `view` shows. */
 export interface Former extends LastOwner {
   readonly view: StreamView
   isConnected: boolean
@@ -66,13 +72,16 @@ export interface Former extends LastOwner {
 export interface Watched {
   readonly watch: StreamWatch
   former?: Former | undefined
-  /** Set while its last owner is being read. */
+  /** Set while the stream's last owner is being read. */
   examiningSinceMs?: number | undefined
-  /** The same stream as its replicas show it. Set while neither the shard's leader nor the stream's is heard. */
+  /**
+   * The same stream as its NATS replicas show it. Set while neither the shard's leader nor the
+   * stream's NATS leader responds.
+   */
   replicas?: { readonly watch: StreamWatch; isReading?: boolean } | undefined
-  /** Withdraws a claim that rests on the leader's silence. */
+  /** Withdraws a claim that is based on the leader's silence, if the leader is heard again. */
   withdrawal?: AbortController | undefined
-  /** The last one that was announced. */
+  /** The leader that was announced last. */
   leader?: Leader | undefined
   standby?: { readonly id: string; readonly atMs: number } | undefined
   lastProblem?: string | undefined
@@ -84,15 +93,18 @@ export class ShardState {
   /** Undefined while the shard neither exists nor is needed. */
   watched: Watched | undefined
   instance: StreamInstance | undefined
-  /** Why this node could not restore it. */
+  /** Why this node could not restore the shard. */
   failure: string | undefined
-  /** Why this node last gave up as its standby. */
+  /** Why this node last gave up being the shard's standby. */
   resignation: string | undefined
-  /** Its failures as the standby, by the id of the term. A new attempt reads the whole shard, and may well fail in the same way. */
+  /**
+   * This node's failures as the standby, by the id of the term. Attempts are spaced out, because
+   * each reads the whole shard and may well fail in the same way.
+   */
   readonly standbyTrust = new Trust()
-  /** The standby that this node has chosen as its leader. */
+  /** The standby that this node has chosen, while this node leads the shard. */
   choice: Choice | undefined
-  /** A handover outlasts its term, until the successor has been notified. */
+  /** The handover in progress. It outlasts the term, until the successor has been notified. */
   move: { readonly led: ShardLeader; readonly done: Promise<void> } | undefined
   readonly #led: Map<number, ShardLeader>
   #role: Role = 'observer'
@@ -115,7 +127,9 @@ export class ShardState {
     return this.#led.get(this.shard)
   }
 
-  /** What has been read of another node's term. A candidate keeps it, in case its claim fails. */
+  /**
+   * What has been read of another node's term. A candidate keeps the copy, in case its claim fails.
+   */
   get copy(): Copy | undefined {
     return this.#copy
   }
@@ -127,7 +141,7 @@ export class ShardState {
     this.#copy = copy
   }
 
-  /** Returns the copy, if there is one. The caller closes it. */
+  /** Removes and returns the copy, if there is one. The caller must close the copy. */
   takeCopy(): Copy | undefined {
     const copy = this.#copy
     if (copy !== undefined && !this.claimsOrLeads) this.#enter('observer')
@@ -172,7 +186,7 @@ export class ShardTable {
   readonly #states = new Map<number, ShardState>()
   readonly #led = new Map<number, ShardLeader>()
 
-  /** The terms of this node, oldest first. */
+  /** The shards that this node leads, oldest term first. */
   get led(): ReadonlyMap<number, ShardLeader> {
     return this.#led
   }

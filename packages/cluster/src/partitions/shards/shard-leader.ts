@@ -26,7 +26,7 @@ import { ShardPublishes } from './leader/shard-publishes.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { Waiter } from './opening/opening-queue.ts'
 
-/** What it takes to copy logs into a shard. */
+/** What a conversion needs in order to copy logs into a shard. */
 export interface ShardAccess {
   readonly context: ShardContext
   readonly topics: ShardTopics
@@ -104,7 +104,10 @@ export class ShardLeader implements Leadership {
     return this.#claim.term.number
   }
 
-  /** Tells this term from another with the same number, which NATS has forgotten. */
+  /**
+   * The random id of this term. It distinguishes this term from another with the same number, which
+   * can exist if NATS has lost records.
+   */
   get writer(): string {
     return Buffer.from(this.#claim.term.writer).toString('hex')
   }
@@ -113,7 +116,7 @@ export class ShardLeader implements Leadership {
     return this.#term.writer.last
   }
 
-  /** What the local copy holds once it is complete. */
+  /** The position in the stream that the local copy has reached, once the copy is complete. */
   get position(): Position {
     const {
       term,
@@ -141,22 +144,22 @@ export class ShardLeader implements Leadership {
     return this.#term.bytes
   }
 
-  /** Whether it serves the logs that are open, and has more to open. */
+  /** Whether the leader serves the logs that are open, and has more to open. */
   get isOpening(): boolean {
     return this.#logs.isOpening
   }
 
-  /** Whether all its logs are open. */
+  /** Whether all the shard's logs are open. */
   get isOpen(): boolean {
     return this.#logs.isOpen
   }
 
-  /** Whether it takes publishes to the logs that are open. */
+  /** Whether the leader takes publishes to the logs that are open. */
   get takesPublishes(): boolean {
     return this.#logs.takesPublishes
   }
 
-  /** Whether all its logs are open, and have nothing that failed to reach the stream. */
+  /** Whether all the shard's logs are open, and no write has failed to reach the stream. */
   get isServing(): boolean {
     return this.isOpen && !this.#mandate.isRevoked
   }
@@ -166,17 +169,22 @@ export class ShardLeader implements Leadership {
     return this.#logs.serves(topic)
   }
 
-  /** Opens a topic before those that nobody waits for. */
+  /** Moves a topic ahead of the topics that nobody is waiting for, in the order of opening. */
   prioritize(topic: string, waiter: Waiter): void {
     this.#logs.prioritize(topic, waiter)
   }
 
-  /** For at least this long, no node that takes the shard from this one delivers. */
+  /**
+   * The rest of the mandate. For at least this long, a node that takes the shard over does not
+   * deliver.
+   */
   get mandateLeftMs(): number {
     return MANDATE_MS - this.#mandate.ageMs
   }
 
-  /** Set while it serves without a mandate, and so neither delivers nor takes publishes. */
+  /**
+   * Set while the leader has logs open but no mandate, and so neither delivers nor takes publishes.
+   */
   get stall(): Stall | undefined {
     const ms = this.#mandate.ageMs
     if (!this.takesPublishes || ms < MANDATE_MS) return undefined
@@ -207,7 +215,7 @@ export class ShardLeader implements Leadership {
     this.#context.clock.soon(() => this.end(reason))
   }
 
-  /** A log that it serves. */
+  /** A topic's log, if this leader serves it. */
   find(topic: string): TopicPart | undefined {
     return this.#logs.find(topic)
   }
@@ -217,7 +225,10 @@ export class ShardLeader implements Leadership {
     return this.#term.incomingCopies > 0
   }
 
-  /** Call only while {@link isServing}. */
+  /**
+   * Keeps the shard on this node while logs are copied into it. Call this only while {@link
+   * isServing}.
+   */
   reserve(): ShardAccess {
     assert(this.isServing, `shard ${this.shard} is not served`)
     this.#term.incomingCopies += 1
@@ -235,7 +246,10 @@ export class ShardLeader implements Leadership {
 
   // ---- Start ----------------------------------------------------------------------------------------------------
 
-  /** Rebuilds the logs from the stream and serves them. Returns why that failed, if it did, which ends the term. */
+  /**
+   * Rebuilds the logs from the stream and serves them. If that fails, ends the term and returns the
+   * reason.
+   */
   async restore(): Promise<string | undefined> {
     const { clock, logger } = this.#context
     const startMs = clock.now()
@@ -250,7 +264,7 @@ export class ShardLeader implements Leadership {
       await this.#logs.restore(this.#claim, onBegun)
       return undefined
     } catch (error) {
-      // Only `onBegun` can have thrown in a term that serves.
+      // If the logs are open, the restore has succeeded and `onBegun` has thrown, which is a bug.
       if (this.isOpen) throw error
       if (this.state !== 'restoring') return undefined
       const failure = `cannot restore shard ${this.shard} - ${(error as Error).message}`
@@ -299,7 +313,7 @@ export class ShardLeader implements Leadership {
 
   // ---- End ------------------------------------------------------------------------------------------------------
 
-  /** Durable channels deliver nothing more. Publishes and responses are still taken. */
+  /** Stops the deliveries of durable channels. Publishes and responses are still accepted. */
   stopDeliveries(): void {
     if (this.#term.setFinishing(true)) this.onChange()
     this.#logs.setHandingOver(true)
@@ -310,13 +324,16 @@ export class ShardLeader implements Leadership {
     this.#logs.setHandingOver(false)
   }
 
-  /** Holds back deliveries and waits for those in flight. Returns how many are left at `endMs`. */
+  /**
+   * Holds back new deliveries, and waits for the messages in flight. Returns how many are left at
+   * `endMs`.
+   */
   finishHandlers(endMs: number, awaited: AwaitedLeases): Promise<number> {
     this.stopDeliveries()
     return finishHandlers(this.#context.clock, () => this.servedParts, endMs, awaited)
   }
 
-  /** Whether it delivers to a connection of this node that has not asked for leases. */
+  /** Whether the shard delivers to a connection of this node that has not asked for leases. */
   get hasPlainSubscribers(): boolean {
     const channels = this.servedParts.flatMap((part) => [...part.channels.values()])
     return channels.some(
@@ -334,13 +351,14 @@ export class ShardLeader implements Leadership {
   }
 
   /**
-   * Ends the term with a last checkpoint and a record that lets any node claim the shard at once.
+   * Ends the term with a last checkpoint, and a record that lets any node claim the shard at once.
    * Messages in flight are redelivered, unless they are leased.
    *
-   * @param beforeCheckpoint called in the tick of that checkpoint.
+   * @param beforeCheckpoint called in the same tick as that checkpoint.
    */
   async release(beforeCheckpoint?: (parts: readonly TopicPart[]) => void): Promise<void> {
-    // The next leader delivers at once.
+    // Wait for the former leader's mandate to end, because the leader after a release delivers
+    // without waiting.
     if (!this.#mandate.hasFormerEnded) await this.#mandate.whenFormerEnded()
     if (!this.#term.beginClosing()) return
     this.onChange()
@@ -348,7 +366,7 @@ export class ShardLeader implements Leadership {
     if (this.#hasEnded) return
     beforeCheckpoint?.(this.#logs.topics?.parts ?? [])
     this.#logs.close()
-    // The next record lets another node deliver at once, and no later one may change a log.
+    // The next record lets another node deliver at once, and no log may change after that record.
     assert(this.#mandate.hasFormerEnded, `shard ${this.shard} is released during a former mandate`)
     assert(this.#logs.isClosed, `shard ${this.shard} is released with open logs`)
     await this.#term.stop(0)
@@ -359,7 +377,10 @@ export class ShardLeader implements Leadership {
     return this.state === 'ended'
   }
 
-  /** Ends the term at once. No later term uses its local copy. */
+  /**
+   * Ends the term at once. No later term uses this term's local copy, which may have changes that
+   * the stream lacks.
+   */
   end(reason: string): void {
     if (!this.#hasEnded) this.#abandon(reason)
   }

@@ -34,14 +34,20 @@ import { historyAfter } from '../../replication/record/history.ts'
 import { within } from '../deadline.ts'
 import { StrandedCopies } from './stranded/stranded-copies.ts'
 
-/** The shards that this node leads. It claims those without a leader and hands its own over. */
+/**
+ * The shards that this node leads. This class claims shards that have no leader, and hands this
+ * node's shards over to other nodes.
+ */
 export class Shards implements VacanciesHost {
   readonly #table = new ShardTable()
   readonly led = this.#table.led
   readonly stranded: StrandedCopies
   /** Whether to hand all shards over and take on none, as in a drain. */
   standsDown: () => boolean = () => false
-  /** Likewise, because the other nodes find this one slow. */
+  /**
+   * Whether the other nodes find this node slow. The effect is the same as that of {@link
+   * standsDown}.
+   */
   isSlow: () => boolean = () => false
   isOverdue: VacanciesHost['isOverdue'] = () => false
   /** Turns the messages that plain consumers have in flight from a shard's logs into leases. */
@@ -55,7 +61,7 @@ export class Shards implements VacanciesHost {
   readonly #moves: Moves
   readonly #stopping = new AbortController()
   #stopped: Promise<void> | undefined
-  /** Those that {@link reserve} could not provide yet. */
+  /** The shards that {@link reserve} could not provide yet. */
   readonly #wanted = new Set<number>()
   #closedPolls = 0
   #claimsAfterMs = 0
@@ -80,7 +86,7 @@ export class Shards implements VacanciesHost {
     this.#formerFolders = new FormerFolders(context, this.#stopping.signal)
     this.#readAhead = new ReadAhead(context, this.#formerFolders)
     this.stranded = new StrandedCopies(context, this.#stopping.signal)
-    // Standbys give way before any history is deleted, or a publish refused.
+    // On a full disk, delete standby copies before deleting any history or refusing a publish.
     const health = given.broker.logContext.disk
     const makeRoom = health.onFull
     health.onFull = () => this.#readAhead.giveWay(0) || makeRoom()
@@ -136,7 +142,9 @@ export class Shards implements VacanciesHost {
     })
   }
 
-  /** Opens a topic's partitions before those that nobody waits for. */
+  /**
+   * Moves a topic's partitions ahead of those that nobody is waiting for, in the order of opening.
+   */
   prioritize(topic: string, waiter: Waiter): void {
     for (const led of this.led.values()) led.prioritize(topic, waiter)
   }
@@ -155,7 +163,7 @@ export class Shards implements VacanciesHost {
     return this.#isAskedToLeave || this.isSlow()
   }
 
-  /** Whether it takes on no shards because of a fault. */
+  /** Whether this node takes on no shards because of a fault. */
   get isFailing(): boolean {
     return !this.isAvailable && !this.#isAskedToLeave
   }
@@ -169,14 +177,17 @@ export class Shards implements VacanciesHost {
     return this.#mayClaim && this.#context.broker.failure() === undefined
   }
 
-  /** With a full disk it takes only shards that would otherwise have no leader. */
+  /**
+   * Whether this node may claim shards at all. With a full disk it still may, but only shards that
+   * would otherwise have no leader.
+   */
   get #mayClaim(): boolean {
     const { disk, clock } = this.#context
     if (this.isLeaving || disk.isBroken || this.#closedPolls >= CLOSED_POLLS) return false
     return clock.now() >= this.#claimsAfterMs
   }
 
-  /** Why a shard has no leader, if this node has failed to restore it. */
+  /** Why a shard has no leader, if this node has failed to restore that shard. */
   get failure(): string | undefined {
     return this.#table.all.find(({ failure }) => failure !== undefined)?.failure
   }
@@ -185,7 +196,7 @@ export class Shards implements VacanciesHost {
     return this.#moves.isMoving
   }
 
-  /** Undefined unless this node follows shards. */
+  /** The shards that this node follows. Undefined without `--replicate-standby`. */
   get standbys(): StandbyStatus[] | undefined {
     return this.#context.isStandby ? this.#readAhead.standbys : undefined
   }
@@ -233,7 +244,12 @@ export class Shards implements VacanciesHost {
       }))
   }
 
-  /** Deletes the local copies of an earlier process, whose space the node may need in order to start. @throws what NATS reports. */
+  /**
+   * Deletes the local copies that an earlier process has left, because the node may need their
+   * space in order to start.
+   *
+   * @throws what NATS reports.
+   */
   async removeFormerFolders(): Promise<void> {
     const former = this.#formerFolders.names
     if (former.length === 0) return
@@ -244,7 +260,11 @@ export class Shards implements VacanciesHost {
 
   // ---- Claiming -------------------------------------------------------------------------------------------------
 
-  /** Runs once a second, and when a topic is partitioned. @param used the shards that have partitions. */
+  /**
+   * Runs once a second, and when a topic is partitioned.
+   *
+   * @param used the shards that have partitions.
+   */
   async poll(used: readonly number[]): Promise<void> {
     const closedBecause = this.#context.broker.replicator?.closedBecause
     this.#closedPolls = closedBecause === undefined ? 0 : this.#closedPolls + 1
@@ -288,7 +308,10 @@ export class Shards implements VacanciesHost {
     }
   }
 
-  /** A stream that was deleted and created again has other records under the same numbers. */
+  /**
+   * Ends a term whose stream was deleted and created again, since the new stream has other records
+   * under the same numbers.
+   */
   #checkStream(view: StreamView): void {
     const led = this.led.get(Number(view.streamName))
     if (view.hasLeader && led !== undefined && led.localCopy.key !== view.key) {
@@ -296,7 +319,10 @@ export class Shards implements VacanciesHost {
     }
   }
 
-  /** A leader cannot append to a stream that was rolled back. If the view only lags, this costs a failover. */
+  /**
+   * Ends a stalled term whose stream was rolled back, since the leader can never append to that
+   * stream again. If the view merely lags, this costs only a failover.
+   */
   #checkEnd(led: ShardLeader, stalledAt: number, views: readonly StreamView[]): void {
     const view = views.find(({ streamName }) => streamName === String(led.shard))
     if (view?.hasLeader === true && led.lastRecord === stalledAt && view.last < stalledAt) {
@@ -304,7 +330,10 @@ export class Shards implements VacanciesHost {
     }
   }
 
-  /** Every shard that may have messages, with the term in which this node serves it, or 0. */
+  /**
+   * Every shard that may have messages, with the term in which this node serves the shard, or 0 if
+   * it does not.
+   */
   get servedTerms(): { shard: number; term: number }[] {
     const all = new Set([...usedShards(this.#context.catalog.entries), ...this.#listed])
     return Array.from(all, (shard) => {
@@ -313,7 +342,10 @@ export class Shards implements VacanciesHost {
     })
   }
 
-  /** Keeps a shard on this node, so that logs can be copied into it. Undefined unless it is here to stay. */
+  /**
+   * Keeps a shard on this node, so that logs can be copied into the shard. Undefined unless this
+   * node serves the shard and is not handing it over.
+   */
   reserve(shard: number): ShardAccess | undefined {
     const { leader, move } = this.#table.of(shard)
     if (leader?.isServing !== true || move !== undefined) {
@@ -333,7 +365,7 @@ export class Shards implements VacanciesHost {
   }
 
   onLeaderless(shard: number, view: StreamView): void {
-    // A claim may follow before the next listing.
+    // Note the stream's instance now, because a claim may follow before the next listing.
     this.#observeInstances([view])
     this.#readAhead.readRest(shard, view)
   }
@@ -356,7 +388,8 @@ export class Shards implements VacanciesHost {
   /** Must be called when another node has announced itself. */
   statusChanged(): void {
     this.#vacancies.statusChanged()
-    // A process that is blocked between its polls has heard of no successor at any of them.
+    // Hand over now rather than at the next poll. A process that is blocked between polls finds
+    // every announcement expired at each poll, and so would never see a successor.
     if (this.isSlow()) this.#moves.balance()
   }
 
@@ -386,7 +419,8 @@ export class Shards implements VacanciesHost {
     const vacancy = await find()
     const { last, term, mandateEndMs } = vacancy
     // A claim waits for NATS no longer than a leader does. A node with a faulty link may never get
-    // the response, and while it announces its claim the others wait longer before they make theirs.
+    // the response, and for as long as that node announces its claim, the other nodes delay their
+    // own claims.
     const endMs = context.clock.now() + context.quorumTimeoutMs
     const ended = {
       get aborted(): boolean {
@@ -397,7 +431,7 @@ export class Shards implements VacanciesHost {
     const history = historyAfter(vacancy)
     const ownerRecord = { ...context.ownerRecord(), history }
     const claim = await claimStream(context, request, ownerRecord, this.#stopping.signal)
-    // Its leader is alive, or another node was faster.
+    // The claim has failed, because the leader is alive or another node was faster.
     if (claim === undefined) return
     const localCopy = this.#readAhead.take(shard, vacancy)
     const led = new ShardLeader(context, localCopy, claim, history, mandateEndMs)
@@ -422,7 +456,11 @@ export class Shards implements VacanciesHost {
 
   // ---- Handing over ---------------------------------------------------------------------------------------------
 
-  /** Begins to hand all shards over, and takes on no more. @param graceEndMs until when handlers may run. */
+  /**
+   * Begins to hand all shards over, and takes on no more.
+   *
+   * @param graceEndMs until when handlers may run.
+   */
   beginStop(graceEndMs: number): void {
     if (this.#stopped !== undefined) return
     this.#stopping.abort(new Error('nsqd is shutting down'))

@@ -22,12 +22,18 @@ import { lastOwnerOf } from '../term/owners.ts'
 import { StreamRestore } from '../term/stream-restore.ts'
 import { type AdoptedStream as AdoptedView, messagesLeft } from '../stats.ts'
 
-/** Holds the previous owner's record. It is written last, so a folder without it is incomplete. */
+/**
+ * Holds the previous owner's record. This file is written last, so a folder without the file is
+ * incomplete.
+ */
 const OWNER_FILE = 'owner.json'
 /** How many topics one log line names. */
 const MAX_NAMED = 20
 
-/** Why a node stops serving a stream. `taken empty` is a claim by another node after everything was delivered. */
+/**
+ * Why a node stops serving a stream. `taken empty` means that another node claimed the stream after
+ * everything was delivered.
+ */
 type Ending = 'settled' | 'lost' | 'taken empty' | 'unreadable'
 
 /** A stream that is about to be restored and served. */
@@ -37,7 +43,10 @@ export interface TakenStream {
   readonly bytes: number
   /** The previous owner. */
   readonly owner: OwnerRecord
-  /** Undefined if the stream has been deleted from NATS. Its messages then exist only in the local folder. */
+  /**
+   * Undefined if the stream has been deleted from NATS. The stream's messages then exist only in
+   * the local folder.
+   */
   readonly claim: Claim | undefined
 }
 
@@ -47,7 +56,10 @@ export function ownerIn(files: LogFiles, folder: string): OwnerRecord | undefine
   return content && decodeOwnerRecord(content)
 }
 
-/** The stream of a dead node, which this node has claimed in order to deliver its backlog. */
+/**
+ * The stream of a dead node, which this node has claimed in order to deliver the dead node's
+ * backlog.
+ */
 export class AdoptedStream implements AdoptedView {
   readonly streamName: string
   readonly bytes: number
@@ -79,7 +91,7 @@ export class AdoptedStream implements AdoptedView {
   #isOffered = false
 
   /**
-   * @param folder the data path for its topics.
+   * @param folder the data path for the stream's topics.
    * @param signal aborted on shutdown, which must happen before the broker is closed.
    */
   constructor(
@@ -139,7 +151,8 @@ export class AdoptedStream implements AdoptedView {
   /** Call with each listing of all streams. */
   listed(views: readonly StreamView[]): void {
     this.#views = views
-    // A write to a deleted stream would wait for ever.
+    // End the term if the emptied stream has been deleted, because a write to a deleted stream
+    // would wait for ever.
     if (this.#isEmptied && !views.some(({ streamName }) => streamName === this.streamName))
       this.#term!.close()
   }
@@ -170,7 +183,10 @@ export class AdoptedStream implements AdoptedView {
     this.#logLeftBehind()
   }
 
-  /** A replica stream keeps only pending messages, so the finished ones are not adopted. */
+  /**
+   * Logs what stays on the dead node's disk. A replica stream keeps only pending messages, so
+   * history and the ids of finished messages are not adopted.
+   */
   #logLeftBehind(): void {
     const topics = [...this.#topics!.topics, ...this.#broker.list()].filter(
       ({ isReplicated, settings }) => isReplicated && !settings.isPartitioned,
@@ -216,7 +232,8 @@ export class AdoptedStream implements AdoptedView {
     adopted.onSettled = () => void this.#settled()
     this.#topics = adopted
     await adopted.opened
-    // All topics must be open first, or the initial sync would record the others as deleted.
+    // Begin the term only once all topics are open. The initial sync would record any closed topic
+    // as deleted.
     this.#signal.throwIfAborted()
     if (streamIndex !== undefined)
       this.#term?.begin(streamIndex, new BrokerSource(() => this.#parts))
@@ -254,10 +271,13 @@ export class AdoptedStream implements AdoptedView {
   }
 
   /**
-   * A deletion is not fenced. While this node was cut off, another may have adopted the stream and handed it back to its node,
-   * which now publishes to it. No node takes back a stream that is recorded as settled, so a check after that record is final.
+   * Checks that this node still owns the stream before deleting it, because a deletion is not
+   * fenced. While this node was cut off, another node may have adopted the stream and handed it
+   * back to its original node, which now publishes to it. No node takes back a stream that is
+   * recorded as settled, so a check after that record is final.
    *
-   * @throws the abort reason if the stream must not be deleted, or another error if that is unknown.
+   * @throws the abort reason if the stream must not be deleted, or another error if that is
+   * unknown.
    */
   async #checkStillOwned(): Promise<void> {
     if (this.#termNumber === undefined) return
@@ -265,8 +285,9 @@ export class AdoptedStream implements AdoptedView {
     const owner = await lastOwnerOf(this.#context.replicaStreams, this.streamName)
     if (owner === 'none') return
     if (owner === 'damaged') {
-      // A write is fenced, so the next check finds this node's record only if the stream is still its own.
-      // While writes are overdue, each attempt would only queue another record.
+      // Write a new owner record. The write is fenced, so the next check finds that record only if
+      // this node still owns the stream. Skip this while writes are overdue, when each attempt
+      // would only queue another record.
       const { writer } = this.#term!
       if (!writer.isWaitingLong) writer.writeOwnerRecord()
       throw new Error('its latest owner record is unreadable')
@@ -276,14 +297,20 @@ export class AdoptedStream implements AdoptedView {
     signal.throwIfAborted()
   }
 
-  /** A stream that takes no writes can free its space only by being deleted. */
+  /**
+   * Whether the emptied stream may be kept for its node. A stream that takes no writes may not,
+   * because only deleting such a stream frees its space.
+   */
   get #mayOffer(): boolean {
     const term = this.#term
     if (term === undefined || term.isPreserved || term.writer.isWaitingLong) return false
     return this.#context.replicaStreams.fullBecause?.(this.streamName) === undefined
   }
 
-  /** Whether the node may return and get no other stream. While a NATS server is down, a restart of the others is enough for that. */
+  /**
+   * Whether the stream's node may need this stream when it returns, because it could get no other.
+   * NATS may be unable to create a stream while one of its servers is down.
+   */
   get #isNeededByItsNode(): boolean {
     const { replicaStreams } = this.#context
     if (this.#isDrained || replicaStreams.replicasOf === undefined) return false
@@ -303,7 +330,8 @@ export class AdoptedStream implements AdoptedView {
     const signal = this.#signal
     const written = async (): Promise<void> => {
       await writer.settled().catch((error: unknown) => {
-        // Unless the signal is aborted, the stream has been deleted.
+        // Ignore a lost stream here. If another node has claimed the stream, the signal is aborted
+        // and throws below. Otherwise the stream has been deleted.
         if (!(error instanceof StreamLost)) throw error
       })
       signal.throwIfAborted()
@@ -340,7 +368,10 @@ export class AdoptedStream implements AdoptedView {
     await this.#leave('lost')
   }
 
-  /** Another node may succeed, for example if only this disk is full. */
+  /**
+   * Gives up a stream that this node cannot restore. Another node may succeed, for example if only
+   * this node's disk is full.
+   */
   async #leaveToOthers({ message }: Error): Promise<void> {
     const { streamName } = this
     this.#context.logger.error(
@@ -354,7 +385,8 @@ export class AdoptedStream implements AdoptedView {
     this.#stopping.abort()
     this.#term?.close()
     await this.#topics?.close()
-    // The next poll checks that the new owner has found everything.
+    // Keep the folder of a lost stream. The next poll first checks that the new owner has found
+    // everything in it.
     if (why !== 'lost' && !this.#isEmptied) this.#context.files.removeFolderLater(this.#folder)
     this.onGone?.(why)
   }

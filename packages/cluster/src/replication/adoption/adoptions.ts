@@ -27,21 +27,30 @@ import { isAheadOfStream, strand } from './rolled-back.ts'
 
 /** The shortest pause between polls. A poll takes 4 s while any stream has no leader, which includes every new stream. */
 const MIN_PAUSE_MS = 1_000
-/** Each adopted stream delays a node's next claim by this much, which spreads streams over the nodes. */
+/**
+ * Each stream that a node has already adopted delays its next claim by this much, which spreads
+ * streams over the nodes.
+ */
 const WAIT_PER_STREAM_MS = 500
 
-/** After a failed restore, other nodes get this long to claim the stream before this one retries. */
+/**
+ * After this node has failed to restore a stream, the other nodes get this long to claim the stream
+ * before this node retries.
+ */
 const OTHERS_FIRST_MS = 10_000
 
 /** A stream whose owner has written nothing lately. */
 interface QuietStream {
   readonly view: StreamView
-  /** How much longer it must stay quiet before its owner counts as dead; 0 if it does already. */
+  /**
+   * How much longer the stream must stay quiet before its owner counts as dead; 0 if the owner
+   * already does.
+   */
   readonly leftMs: number
 }
 
 interface Silent extends SilentStream {
-  /** When it was first seen to be quiet, on the broker's clock. */
+  /** When the stream was first seen to be quiet, on the broker's clock. */
   readonly sinceMs: number
   readonly owner: LastOwner
 }
@@ -51,9 +60,9 @@ export interface AdoptionOptions {
   readonly folder: string
   /** 0 disables adoption. */
   readonly adoptAfterMs: number
-  /** The disk space available to adoptions. Undefined if the system does not report it. */
+  /** The disk space available to adoptions. Undefined if the system does not report free space. */
   freeBytes(): number | undefined
-  /** Called at each poll at which an adoption is due and lacks this much of it. */
+  /** Called at each poll at which an adoption is due, but the disk lacks `missingBytes` for it. */
   onNoRoom?(missingBytes: number): void
 }
 
@@ -81,9 +90,15 @@ export class Adoptions implements UnlistedStreamsHost {
   #views: readonly StreamView[] = []
   /** When the last poll that the detector saw was sent. */
   #polledMs = -Infinity
-  /** The streams from the first poll whose owner has not been checked yet. An earlier process may have adopted them. */
+  /**
+   * The streams from the first poll whose owner has not been checked yet. An earlier process of
+   * this node may have adopted those streams.
+   */
   #unchecked: Set<string> | undefined
-  /** The folders of streams that an earlier process adopted, by ascending term, preceded by those that this one has lost. */
+  /**
+   * The folders of streams that are no longer served here. The folders that this process has lost
+   * come first, followed by those of an earlier process, by ascending term.
+   */
   readonly #formerFolders: {
     readonly name: string
     readonly streamName: string
@@ -130,7 +145,7 @@ export class Adoptions implements UnlistedStreamsHost {
         await pause(clock, Math.max(leftMs, MIN_PAUSE_MS), this.#signal)
       }
     } catch {
-      // Stopped.
+      // `pause` rejects when nsqd stops, which ends the loop.
     }
   }
 
@@ -141,7 +156,7 @@ export class Adoptions implements UnlistedStreamsHost {
         this.#unlisted.tick()
       }
     } catch {
-      // Stopped.
+      // `pause` rejects when nsqd stops, which ends the loop.
     }
   }
 
@@ -179,14 +194,16 @@ export class Adoptions implements UnlistedStreamsHost {
       this.#detector.reset()
       return
     }
-    // A stream that was taken back keeps its name, and an older listing would make its purge look like damage.
+    // Skip the check if the term has changed during the poll. A stream that was taken back keeps
+    // its name, and in an older listing its purge would look like damage.
     if (this.#own.term === term) this.#own.poll(views, last)
     for (const stream of this.adopted.values()) stream.listed(views)
     this.#unlisted.listed(views)
     void this.owners.update(views.filter(({ streamName }) => !this.isOurs(streamName)))
     void this.#vanished.check(views)
     if (this.#options.adoptAfterMs === 0) return
-    // A draining node must not take on more messages, and would not create topics for them.
+    // A draining node adopts nothing. It must not take on more messages, and would not create their
+    // topics.
     if (this.#broker.isDraining) {
       this.#silent.clear()
       return
@@ -202,7 +219,7 @@ export class Adoptions implements UnlistedStreamsHost {
     }
   }
 
-  /** @param polledMs when the poll was sent. Its response may have been slow. */
+  /** @param polledMs when the poll was sent, since the response may have been slow. */
   #findQuiet(views: readonly StreamView[], polledMs: number): QuietStream[] {
     const others = views.filter(({ streamName }) => !this.isOurs(streamName))
     this.#detector.reset(polledMs - this.#polledMs > MAX_ADOPTION_GAP_MS ? [] : others)
@@ -216,7 +233,10 @@ export class Adoptions implements UnlistedStreamsHost {
     })
   }
 
-  /** A shutdown waits for the poll, which must not wait for NATS. */
+  /**
+   * Awaits a request, but rejects at a shutdown. A shutdown waits for the poll, so the poll must
+   * not keep waiting for NATS.
+   */
   #response<T>(request: Promise<T>): Promise<T> {
     return untilAborted(request, this.#signal)
   }
@@ -225,9 +245,13 @@ export class Adoptions implements UnlistedStreamsHost {
     return streamName === this.#own.term?.name || this.adopted.has(streamName)
   }
 
-  /** Deletes an earlier process's folders, since their streams are restored again. Serves a folder whose stream was deleted. */
+  /**
+   * Deletes the folders that an earlier process has left, since their streams are restored from
+   * NATS again. If NATS has lost a folder's stream, the folder is served instead.
+   */
   async #clearFormerFolders(views: readonly StreamView[]): Promise<void> {
-    // Any stream's owner record may list a folder's stream as settled.
+    // Wait until every stream can be read, because any stream's owner record may list a folder's
+    // stream as settled.
     if (!views.every(({ hasLeader }) => hasLeader)) return
     const { files, logger } = this.#context
     for (; this.#formerFolders.length > 0; this.#formerFolders.pop()) {
@@ -259,7 +283,8 @@ export class Adoptions implements UnlistedStreamsHost {
     const unchecked = (this.#unchecked ??= new Set(views.map(({ streamName }) => streamName)))
     for (const view of unchecked.size === 0 ? [] : views) {
       const { streamName, hasLeader } = view
-      // The owner of a leaderless stream cannot be read. It is checked in a later poll.
+      // The owner of a stream without a NATS leader cannot be read, so that stream is checked in a
+      // later poll.
       if (!hasLeader || !unchecked.has(streamName)) continue
       const isKnown = this.isOurs(streamName) || this.#taking.has(streamName)
       const owner = isKnown
@@ -276,7 +301,10 @@ export class Adoptions implements UnlistedStreamsHost {
     }
   }
 
-  /** Polling continues meanwhile, because NATS may respond slowly or never for one stream. */
+  /**
+   * Runs an adoption in the background. Polling continues meanwhile, because NATS may respond
+   * slowly or never for one stream.
+   */
   async #whileTaking({ streamName }: StreamView, taking: () => Promise<void>): Promise<void> {
     this.#taking.add(streamName)
     try {
@@ -292,7 +320,7 @@ export class Adoptions implements UnlistedStreamsHost {
     }
   }
 
-  /** Adopts a quiet stream if it is due and this node can serve it. */
+  /** Adopts a quiet stream if the adoption is due and this node can serve the stream. */
   async #consider(quiet: QuietStream): Promise<void> {
     const { view } = quiet
     const { streamName, bytes } = view
@@ -314,7 +342,10 @@ export class Adoptions implements UnlistedStreamsHost {
     if (why === 'due') await this.#takeInTurn(view, owner)
   }
 
-  /** Without that record, neither the stream's term nor its format is known, so it cannot be claimed. */
+  /**
+   * Logs a damaged owner record once. Without that record neither the stream's term nor its format
+   * is known, so the stream cannot be claimed.
+   */
   #reportDamagedOwner(streamName: string): void {
     if (this.#reportedOwners.has(streamName)) return
     this.#reportedOwners.add(streamName)
@@ -333,7 +364,10 @@ export class Adoptions implements UnlistedStreamsHost {
     await this.#take(view, owner)
   }
 
-  /** Deletes a stream whose node died before its first record. If that node is alive, its claim fails and it creates another. */
+  /**
+   * Deletes a stream whose node died before writing its first record. If that node is in fact
+   * alive, its own claim fails and it creates another stream.
+   */
   async #removeEmpty(streamName: string): Promise<void> {
     const ownerRecord = this.#own.ownerRecord(NO_INHERITED_STATE)
     const request = { streamName, last: 0, term: 1 }
@@ -341,7 +375,11 @@ export class Adoptions implements UnlistedStreamsHost {
     if (claim !== undefined) await this.#context.replicaStreams.delete(streamName)
   }
 
-  /** @param quietMs how long it has been known to be quiet. */
+  /**
+   * Decides whether and when a quiet stream is adopted.
+   *
+   * @param quietMs how long the stream has been known to be quiet.
+   */
   #plan(
     { view, leftMs }: QuietStream,
     { ownerRecord }: LastOwner,
@@ -400,11 +438,12 @@ export class Adoptions implements UnlistedStreamsHost {
     const ownerRecord = { ...this.#own.ownerRecord(previous), from }
     const request = { streamName, last, term: owner.term + 1 }
     const claim = await claimStream(this.#context, request, ownerRecord, this.#signal)
-    // The owner is alive, or another node was faster.
+    // The claim has failed, because the owner is alive or another node was faster.
     if (claim === undefined) return
     this.#silent.delete(streamName)
     this.#context.metrics.adoptions += 1
-    // Each term gets its own folder, because that of an earlier term may still be being deleted.
+    // Each term gets its own folder, because the deletion of an earlier term's folder may still be
+    // in progress.
     const folder = path.join(this.#options.folder, `${streamName}-${claim.term.number}`)
     const { nodeId, bytes } = view
     this.#serve(folder, { streamName, nodeId, bytes, owner: previous, claim })

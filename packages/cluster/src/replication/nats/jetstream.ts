@@ -48,7 +48,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   readonly health = new ReplicaHealth()
   readonly #maxBytes: number
   readonly #logger: Logger
-  /** For this node's replica stream, or for the shards that it has led. */
+  /** The size limits of this node's replica stream, or of the shards that this node has led. */
   readonly #limits = new Map<string, StreamLimit>()
   readonly #comparedLimits = new Set<string>()
   #isOfShards = false
@@ -98,7 +98,7 @@ export class JetStreamReplicas implements ReplicaStreams {
     return shards
   }
 
-  /** The records of the NATS servers. */
+  /** The failures of the NATS servers, which decide how far each server is trusted. */
   get trust(): Trust {
     return this.#slowLeaders.trust
   }
@@ -126,7 +126,7 @@ export class JetStreamReplicas implements ReplicaStreams {
     return this.health.of(streamName)
   }
 
-  /** Known only for the streams that this node writes to. */
+  /** The stream's last known NATS leader. Known only for the streams that this node writes to. */
   lastLeaderOf(streamName: string): string | undefined {
     return this.#slowLeaders.leaderOf(this.#names.stream(streamName))
   }
@@ -176,7 +176,8 @@ export class JetStreamReplicas implements ReplicaStreams {
     const wanted = this.#maxBytes === 0 ? Infinity : this.#maxBytes
     const actual = config.max_bytes > 0 ? config.max_bytes : Infinity
     if (wanted > actual) void this.#raiseLimit(config)
-    // NATS would enforce a lower limit by deleting the oldest records.
+    // Never lower the limit, because NATS would enforce a lower limit by deleting the oldest
+    // records.
     else if (wanted < actual)
       this.#logger.warn(
         `--replicate-max-bytes is not applied to ${config.name}, since lowering a limit can delete messages; it applies to new streams`,
@@ -239,7 +240,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   }
 
   async purge(streamName: string, number: number): Promise<void> {
-    // NATS treats 0 as "purge everything".
+    // Never send 0, which NATS treats as "purge everything".
     if (number > 0) await this.#nats.streams.purge(this.#names.stream(streamName), { seq: number })
   }
 
@@ -333,7 +334,10 @@ function stepDownRequest(stream: string, preferred?: string): [subject: string, 
   return [`$JS.API.STREAM.LEADER.STEPDOWN.${stream}`, body]
 }
 
-/** False if NATS found no other server of the requested name, which means that this one leads already. */
+/**
+ * Whether the NATS leader has stepped down. False if NATS found no other server of the requested
+ * name, which means that the requested server already leads.
+ */
 function hasSteppedDown(response: Buffer): boolean {
   try {
     parseResponse(response)
@@ -344,7 +348,10 @@ function hasSteppedDown(response: Buffer): boolean {
   }
 }
 
-/** Whether this is an owner record. Those have their own subject, so that the latest can be looked up directly. */
+/**
+ * Whether this is an owner record. Owner records have their own subject, so that the latest can be
+ * looked up directly.
+ */
 function isOfOwner(record: Uint8Array): boolean {
   const kind = record[RECORD_HEADER_BYTES]
   return kind === ENTRY.owner || kind === ENTRY.stopped
@@ -364,7 +371,10 @@ function viewOf(streamName: string, { config, state, cluster }: StreamInfo): Str
   }
 }
 
-/** Only the name of a leaderless stream is known. It starts with the node id. */
+/**
+ * The view of a stream without a NATS leader. Only the stream's name is known, and the name starts
+ * with the node id.
+ */
 function leaderlessView(streamName: string): StreamView {
   const nodeId = Number.parseInt(streamName, 10)
   return {

@@ -1,4 +1,5 @@
-// Keeps a copy of a data path, or a second node with the same id, from starting next to the running one.
+// Keeps a copy of a data path, or a second node with the same id, from starting while the original
+// node is running.
 
 import type { Clock } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
@@ -9,10 +10,15 @@ import { lastOwnerOf } from '../term/owners.ts'
 import type { OwnerRecord } from '../record/owner-record.ts'
 import { pause } from '../retry.ts'
 
-/** A running owner writes at least every three seconds. */
+/**
+ * An owner counts as stopped after this many polls without a record. A running owner writes at
+ * least every three seconds.
+ */
 const SILENT_POLLS = 5
 const POLL_MS = 1_000
-/** One record may be the last request of a dead process, arriving late. */
+/**
+ * One record proves no life, because it may be the last request of a dead process, arriving late.
+ */
 const RECORDS_OF_A_LIVE_OWNER = 2
 
 interface Context {
@@ -20,7 +26,10 @@ interface Context {
   readonly clock: Clock
 }
 
-/** Whether the process that wrote an owner record still writes the stream. Takes up to 10 s if it may be connected. */
+/**
+ * Whether the process that wrote an owner record still writes the stream. The check takes up to 10
+ * s if that process may be connected to NATS.
+ */
 export async function isOwnerRunning(
   { replicaStreams, clock }: Context,
   streamName: string,
@@ -41,7 +50,8 @@ export async function isOwnerRunning(
     if (detector.observe(streamName, view, clock.now()).repeats === SILENT_POLLS) return false
     first ??= view.last
     if (view.last - first >= RECORDS_OF_A_LIVE_OWNER) {
-      // It may have been adopted, or shut down, in the meantime.
+      // Someone is writing. Check who, because the stream may have been adopted, or its owner shut
+      // down, in the meantime.
       const now = await lastOwnerOf(replicaStreams, streamName)
       if (now === 'damaged')
         throw new Error(`replica stream ${streamName} is in use, and its owner record is damaged`)
@@ -53,7 +63,10 @@ export async function isOwnerRunning(
   }
 }
 
-/** @throws {StartupError} if a running node has this id. Their message ids would not be unique. */
+/**
+ * @throws {StartupError} if a running node has this id. The two nodes' message ids would not be
+ * unique.
+ */
 export async function checkNodeId(
   context: Context,
   nodeId: number,
@@ -61,7 +74,8 @@ export async function checkNodeId(
 ): Promise<void> {
   const checked = new Set<string>()
   for (const { streamName, hasLeader } of await context.replicaStreams.list()) {
-    // No stream can be created until all have a leader, and this check is repeated with each attempt.
+    // A stream without a NATS leader can be skipped. No stream can be created until all streams
+    // have a leader, and each attempt repeats this check.
     const found = hasLeader ? await lastOwnerOf(context.replicaStreams, streamName) : 'none'
     // One damaged record must not keep every node from starting.
     if (found === 'none' || found === 'damaged') continue

@@ -22,13 +22,16 @@ import { Repairs } from './repairs.ts'
 import { Reports } from './reports.ts'
 import { Startup } from './startup.ts'
 
-/** Keeps the owner record small. */
+/** The most topics that an owner record lists as used, which keeps the record small. */
 const MAX_USED_TOPICS = 100
 
 const NEVER_OPENED = 'there was no quorum of NATS servers since nsqd started'
 const NOT_PLACED = 'this node cannot create a replica stream'
 
-/** This node's own replica stream, and the topics that are open on it. `Startup` finds the first stream, and `Repairs` any later one. */
+/**
+ * This node's own replica stream, and the topics that are open on that stream. `Startup` finds the
+ * first stream, and `Repairs` finds any later stream.
+ */
 export class PrimaryStream implements Replicator {
   closedBecause: string | undefined = NEVER_OPENED
   readonly isReplicated: (name: string) => boolean
@@ -45,7 +48,10 @@ export class PrimaryStream implements Replicator {
   /** The index of the resumed stream, while its topics are being opened. */
   #resumed: StreamIndex | undefined
   #isStarted = false
-  /** The last reason why the topics could not be opened at the start, or why NATS has refused a later stream. Empty once they open. */
+  /**
+   * The last reason why the topics could not be opened at the start, or why NATS has refused a
+   * later stream. Empty once the topics are open.
+   */
   openError = ''
 
   /** @param patterns as in `--replicated-topics`. */
@@ -72,7 +78,10 @@ export class PrimaryStream implements Replicator {
     return label.startsWith(this.#runLabel(''))
   }
 
-  /** The label in `.running`. It attests that every publish to the selected topics goes through this stream. */
+  /**
+   * The label in `.running`. After a crash, the label proves that every publish to the selected
+   * topics went through this stream.
+   */
   #runLabel(streamName: string): string {
     return `replicating ${listOf(this.#patterns).join(',')} to ${streamName}`
   }
@@ -89,8 +98,9 @@ export class PrimaryStream implements Replicator {
   }
 
   /**
-   * For a topic that has just been opened: the sequence number below which its messages were certainly published by a run that
-   * replicated it, and so applied the cluster's catalog.
+   * For a topic that has just been opened: the sequence number below which the messages were
+   * certainly published by a run that replicated the topic, and that therefore applied the
+   * cluster's catalog.
    */
   followedEnd(topic: string): number {
     return this.#isStarted ? Infinity : (this.#startup?.followedEnd(topic) ?? 0)
@@ -103,7 +113,8 @@ export class PrimaryStream implements Replicator {
     const { replicated } = this.#broker
     const used = replicated.usedTopics()
     await term.stop(waitMs, used && used.length <= MAX_USED_TOPICS ? used : undefined)
-    // Otherwise the next start could take the new epochs for those of a restored backup.
+    // Renew the epochs only if the stop is recorded in the stream. Otherwise the next start could
+    // mistake the new epochs for those of a restored backup.
     if (term.isStopRecorded) await replicated.renewMoved()
   }
 
@@ -122,7 +133,7 @@ export class PrimaryStream implements Replicator {
     return this.#records.of(inherited)
   }
 
-  /** For `OwnerRecord.catalog`. */
+  /** The catalog revision that this node's owner records state. See `OwnerRecord.catalog`. */
   get catalogRevision(): number | undefined {
     return this.#records.catalogRevision
   }
@@ -136,7 +147,12 @@ export class PrimaryStream implements Replicator {
     return this.#startup?.hasNewDataPath === true
   }
 
-  /** Saves the state of an adopted stream in this node's own, before the adopted one is deleted. @throws {StreamLost} */
+  /**
+   * Saves the state of an adopted stream in this node's own stream, before the adopted stream is
+   * deleted.
+   *
+   * @throws {StreamLost}
+   */
   async inherit(inherited: InheritedState): Promise<void> {
     this.#records.inherited = mergeInheritedStates(this.#records.inherited, inherited)
     await this.#writeOwnerRecord()
@@ -249,7 +265,10 @@ export class PrimaryStream implements Replicator {
     }
   }
 
-  /** A resumed stream can do without the label on a full disk: the next start then only discards less. */
+  /**
+   * Writes the label of this run. On a full disk, a resumed stream can do without the label. The
+   * only cost is that the next start discards less.
+   */
   #labelRun({ name }: StreamTerm): void {
     try {
       this.#broker.replicated.labelRun(this.#runLabel(name))

@@ -32,7 +32,12 @@ export class Startup {
     this.#primary = primary
   }
 
-  /** One attempt. @throws {StartupError}, or another error if a later attempt may succeed. */
+  /**
+   * Makes one attempt to open the stream.
+   *
+   * @throws {StartupError} if retrying cannot help, or another error if a later attempt may
+   * succeed.
+   */
   async attempt(): Promise<void> {
     const primary = this.#primary
     const { replicaStreams, files } = primary.streams
@@ -56,7 +61,9 @@ export class Startup {
             `${primary.file} is damaged; starting a new replica stream from the local log`,
           )
         }
-        // In a restored backup, the topics have the epochs of a stream that another node may deliver.
+        // Give the topics new epochs if this node id has been used before. In a restored backup,
+        // the topics have the epochs of a stream that another node may deliver, so message ids
+        // would repeat.
         const owners = await allOwners(replicaStreams)
         return beginStream(
           primary,
@@ -84,7 +91,11 @@ export class Startup {
     }
   }
 
-  /** Asks NATS only what the plan depends on. @throws {StartupError} if a running node has this node's id. */
+  /**
+   * Gathers the facts for the plan, and asks NATS only for those that the plan depends on.
+   *
+   * @throws {StartupError} if a running node has this node's id.
+   */
   async #gatherFacts(): Promise<StartupFacts> {
     const primary = this.#primary
     const context = primary.streams
@@ -114,7 +125,10 @@ export class Startup {
     return facts
   }
 
-  /** Resumes a stream that was last written from this data path or a copy of it, unless the two have diverged. */
+  /**
+   * Resumes a stream that was last written from this data path, or from a copy of the data path. If
+   * the stream and the data path have diverged, starts a new stream instead.
+   */
   async #reopen(saved: SavedState, view: StreamView, owner: LastOwner): Promise<void> {
     const primary = this.#primary
     const { streamName, key } = saved
@@ -166,13 +180,14 @@ export class Startup {
     const ownerRecord = primary.records.current()
     const request = { streamName: saved.streamName, last, term: owner.term + 1 }
     const claim = await claimStream(primary.streams, request, ownerRecord, primary.signal)
-    // The previous process may have had a record in flight.
+    // The previous process may have had a record in flight, so throw an error that leads to another
+    // attempt.
     if (claim === undefined)
       throw new Error(`replica stream ${saved.streamName} received another record before the claim`)
     primary.records.epochs.reserved()
     const term = new StreamTerm(primary.streams, claim, primary.records.current)
     try {
-      // Read a second index, because the divergence check needs the saved one unchanged.
+      // Read a second index, because the divergence check needs the saved index unchanged.
       const { streamIndex } = readStateFile(primary.streams.files, primary.file)!
       const check = new DivergenceCheck(saved, primary.isContinuous(saved.streamName))
       const watcher: ReadingWatcher = {
@@ -185,7 +200,8 @@ export class Startup {
         },
         end: (tail) => check.checkTopics(tail, primary.broker.replicated.closedTopics()),
       }
-      // On a full disk the records are compared in memory. Usually the logs have all of them.
+      // On a full disk the records are compared in memory. That usually needs little memory,
+      // because the local logs already have all the records.
       const prefix = path.join(primary.node.dataPath, 'topics', CREATING_PREFIX)
       const files = new SpillFiles(primary.streams.files, {
         clock,
@@ -206,7 +222,8 @@ export class Startup {
       if (this.#hasLostRecords) {
         primary.reports.damage(saved.streamName, 'has lost records')
         await beginStream(primary)
-        // Until the new stream has everything, the old one must remain adoptable.
+        // Retire the old stream only once the new stream has everything. Until then, the old stream
+        // must remain adoptable.
         void primary
           .term()!
           .synced()

@@ -7,17 +7,24 @@ import { type RecordStream, StreamGone, type StoredRecord } from './replica-stre
 import { isSameRecord } from '../record/record.ts'
 
 /**
- * The retry interval after a conflict that no record explains. A former NATS leader with a hung disk rejects records while the
- * present one is still storing them.
+ * The retry interval after a conflict that no record explains. A former NATS leader with a hung
+ * disk rejects records that the current NATS leader is still storing.
  */
 const UNEXPLAINED_BACKOFF = { firstMs: 20, maxMs: WRITE_RETRY_MS }
 
-/** A larger record gets more time, as if sent at this rate. On a slow link, a second copy would only delay the first. */
+/**
+ * A record above `SMALL_BYTES` gets a longer timeout, as if it were sent at `SLOW_BYTES_PER_MS`. On
+ * a slow link, sending a second copy would only delay the first.
+ */
 const SMALL_BYTES = 64 * 1024
 const SLOW_BYTES_PER_MS = 128
 const MAX_TRANSFER_MS = 2_000
 
-/** `silent` means that some server takes the requests for the stream, and does not tell in time what it has stored. */
+/**
+ * What an attempt has found out about a record. `there`: the record is stored. `silent`: a server
+ * accepts requests for the stream, but does not say in time what it has stored. `unexplained`: NATS
+ * rejected the record, but shows no other record in its place. `gone`: the stream has been deleted.
+ */
 type Outcome = 'there' | 'unknown' | 'silent' | 'unexplained' | 'gone'
 
 type Withdrawal = Pick<AbortSignal, 'aborted'>
@@ -60,18 +67,20 @@ export class FencedAppender {
     return this.#last
   }
 
-  /** Stops retrying the record in flight. It may still be stored. */
+  /** Stops retrying the record in flight. That record may still be stored. */
   close(): void {
     this.#isClosed = true
   }
 
   /**
-   * Resolves once the record is acknowledged. There is no timeout.
+   * Appends a record, and resolves once NATS has acknowledged it. There is no timeout.
    *
-   * @param record must not change until then.
-   * @param isClaim whether the record starts a term. A claim fails at once if the stream has been deleted.
-   * @param withdrawn like {@link close}, for this record alone.
-   * @throws {StreamLost} if another node has claimed the stream, which then lacks the record, or after {@link close}.
+   * @param record must not change until the promise settles.
+   * @param isClaim whether the record starts a term. A claim fails at once if the stream has been
+   * deleted.
+   * @param withdrawn aborting this acts like {@link close}, for this record alone.
+   * @throws {StreamLost} after {@link close}, or if another node has claimed the stream. In the
+   * second case the record is not stored.
    */
   async write(record: Uint8Array, isClaim = false, withdrawn?: Withdrawal): Promise<void> {
     if (this.#isLost) throw new StreamLost('the replica stream belongs to another node')
@@ -110,17 +119,22 @@ export class FencedAppender {
         const outcome = await (owner?.isConfirmed === false
           ? this.#find(record, false, false)
           : this.#try(record, timeoutMs))
-        // If the first attempt was merely slow, the next one finds its record.
+        // Retries get a short timeout. If the first attempt was merely slow, a retry finds the
+        // record that it stored.
         timeoutMs = WRITE_RETRY_MS
         if (outcome === 'there') return this.#owner?.confirm(triedMs)
-        // The stream may have been rolled back. After other failures, the check need not delay the next attempt.
+        // After an unexplained conflict the stream may have been rolled back, so the owner must be
+        // confirmed before the next attempt. After other failures, that check can run in the
+        // background.
         if (outcome === 'unexplained') owner?.doubt()
         else if (owner?.isConfirmed === true) void owner.refresh()
-        // A leader whose disk is slow still sends its heartbeats, so NATS elects no other.
+        // Ask for another NATS leader. A NATS leader whose disk is slow still sends its heartbeats,
+        // so NATS would not replace it unasked.
         if (outcome === 'silent') this.#stream.replaceLeader?.()
         if (outcome === 'gone') {
           if (isClaim) throw new StreamLost('the replica stream was deleted')
-          // Switching servers would not help.
+          // Postpone the reconnection. The server has answered, so switching servers would not
+          // help.
           cancelReconnect?.()
           cancelReconnect = this.#reconnectAfter(RECONNECT_MS)
         }
@@ -136,7 +150,10 @@ export class FencedAppender {
     throw new StreamLost('the replica stream was closed')
   }
 
-  /** Runs on its own timer, because an attempt without a response takes seconds. */
+  /**
+   * Switches to another NATS server after `ms`, and again at intervals. This needs its own timer,
+   * because an attempt without a response takes seconds.
+   */
   #reconnectAfter(ms: number): () => void {
     let cancel = this.#clock.after(Math.max(ms, 0), () => {
       this.#stream.reconnect()
@@ -166,19 +183,22 @@ export class FencedAppender {
   /** Looks for a record that was not acknowledged, and may have been stored anyway. */
   async #find(record: Uint8Array, hasResponse: boolean, hasTimedOut: boolean): Promise<Outcome> {
     const expected = this.#last + 1
-    // Without a response the check is short, since the stream may have no leader.
+    // If the append got no response, keep this check short, since the stream may have no NATS
+    // leader.
     const findMs = hasResponse ? WRITE_RESPONSE_MS : WRITE_RETRY_MS
     let found: StoredRecord | undefined
     try {
       found = await this.#withTimeout(this.#stream.firstFrom(expected), findMs)
     } catch (error) {
       if (error instanceof StreamGone) return 'gone'
-      // A leader that is still storing the first copy of a record rejects the later ones at once.
+      // A rejection also shows that there is a NATS leader: a leader that is still storing the
+      // first copy of a record rejects later copies at once.
       const hasLeader = hasResponse || hasTimedOut
       return hasLeader && error instanceof NoAnswer ? 'silent' : 'unknown'
     }
     if (found === undefined) return hasResponse ? 'unexplained' : 'unknown'
-    // A later record also means a new owner, which has purged the record at the expected position.
+    // A different record means a new owner. So does a later record, because only a new owner can
+    // have purged the record at the expected position.
     if (found.number !== expected || !isSameRecord(found.record, record)) {
       this.#isLost = true
       throw new StreamLost('another node has claimed the replica stream')

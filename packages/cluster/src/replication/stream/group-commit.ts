@@ -1,15 +1,19 @@
-// With one record in flight, producers that await their responses split into two groups that take turns, and each waits for two
-// round trips. A short wait for those that were just acknowledged puts them all into one record, which doubles their throughput.
+// With one record in flight, producers that await their responses split into two groups that take
+// turns, and each producer waits for two round trips. A short wait for the producers that were just
+// acknowledged puts both groups into one record, which doubles their throughput.
 
 import type { Clock } from '@tsq/broker'
 
-/** The wait ends after this part of the last round trip, within these limits. A timer of 1 ms may fire almost at once. */
+/**
+ * The wait lasts this share of the last round trip, within these limits. The minimum is 2 ms
+ * because a timer of 1 ms may fire almost at once.
+ */
 const ROUND_TRIP_SHARE = 0.5
 const MIN_WAIT_MS = 2
 const MAX_WAIT_MS = 10
 /** Shorter round trips are not worth a wait. */
 const MIN_ROUND_TRIP_MS = 0.5
-/** Message sizes vary, so this much of the expected amount is enough. */
+/** This share of the expected amount ends the wait, because message sizes vary. */
 const ENOUGH = 0.8
 /** After a wait has timed out, this many records are sent without waiting, by default. */
 const BACKOFF_RECORDS = 4
@@ -19,7 +23,7 @@ export class GroupCommit {
   readonly #clock: Pick<Clock, 'now' | 'after'>
   readonly #onTimeout: () => void
   readonly #backoffRecords: number
-  /** 0 while nothing is expected. */
+  /** The amount that ends the wait; 0 while nothing is expected. */
   #expected = 0
   #untilMs = 0
   #backoff = 0
@@ -35,7 +39,11 @@ export class GroupCommit {
     this.#backoffRecords = backoffRecords
   }
 
-  /** @param amount in the acknowledged record and in everything that waits: bytes, or forwarded batches. */
+  /**
+   * Called when a record is acknowledged.
+   *
+   * @param amount the bytes, or forwarded batches, in that record plus those that are waiting.
+   */
   acknowledged(amount: number, roundTripMs: number): void {
     const waitMs = Math.min(Math.max(roundTripMs * ROUND_TRIP_SHARE, MIN_WAIT_MS), MAX_WAIT_MS)
     if (this.#backoff > 0) this.#backoff -= 1
@@ -43,7 +51,10 @@ export class GroupCommit {
     this.#untilMs = this.#clock.now() + waitMs
   }
 
-  /** If true, call again when more data waits or at `onTimeout`. */
+  /**
+   * Whether to delay the next record. If so, call this again when more data is waiting, or at
+   * `onTimeout`.
+   */
   shouldWait(waiting: number): boolean {
     if (this.#expected === 0) return false
     const leftMs = this.#untilMs - this.#clock.now()

@@ -18,12 +18,13 @@ export class OwnerCheck {
   readonly #peekOwner: () => Promise<StoredRecord | undefined>
   /** When the latest request that confirmed the term was sent. */
   #confirmedMs = -Infinity
-  /** Requests that were sent earlier confirm nothing. */
+  /** A request that was sent before this time confirms nothing. */
   #doubtedMs = -Infinity
 
   /**
    * @param claim the record that starts the term.
-   * @param peekOwner must work without the stream's NATS leader, which only a write may get replaced.
+   * @param peekOwner must work without the stream's NATS leader. A hung NATS leader may be replaced
+   * only after a write, and writes wait for this check.
    */
   constructor(
     clock: Pick<Clock, 'now'>,
@@ -49,8 +50,11 @@ export class OwnerCheck {
   }
 
   /**
-   * Never rejects. Another term's record does not end this term, because it may come from a replica
-   * that lags. A stream without an owner record has no successor.
+   * Reads the stream's latest owner record. Never rejects.
+   *
+   * Another term's record only casts doubt on this term, because that record may come from a
+   * replica that lags. A stream without any owner record confirms the term, since there is no
+   * successor.
    */
   async refresh(): Promise<void> {
     const sentMs = this.#clock.now()
@@ -59,7 +63,7 @@ export class OwnerCheck {
       if (owner === undefined || hasSameWriter(owner.record, this.#claim)) this.confirm(sentMs)
       else this.doubt()
     } catch {
-      // The last confirmation runs out.
+      // Nothing is confirmed, so the last confirmation will expire.
     }
   }
 }

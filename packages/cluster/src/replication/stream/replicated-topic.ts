@@ -40,7 +40,10 @@ export class ReplicatedTopic implements TopicReplica, Acknowledged {
     writer.join(this)
   }
 
-  /** Switches to a replacement stream. Publishes that waited for the old one have failed. */
+  /**
+   * Switches to a replacement stream. The publishes that waited for the old stream have already
+   * failed.
+   */
   moveTo(writer: StreamWriter): void {
     this.#writer = writer
     writer.join(this)
@@ -76,19 +79,23 @@ export class ReplicatedTopic implements TopicReplica, Acknowledged {
       this.#takenSequence = end
       this.#writer.put(ENTRY.batch, this.#epoch, [header, frames], { replica: this, end })
     }
-    // These were accepted before the refusal began, and committed after the other waiting publishes had failed.
+    // Fail these messages too. They were accepted before the refusal began, but committed only
+    // after the other waiting publishes had been failed.
     if (this.#writer.isRefusing) this.fail(this.#writer.refusal!)
   }
 
-  /** The messages below `end` are in the stream. */
+  /** Called when the messages below `end` are in the stream. */
   acked(end: number): void {
-    // These messages have been reported as failed already.
+    // Ignore messages that have already been reported as failed.
     if (end <= this.ackedSequence) return
     this.ackedSequence = end === this.#takenSequence ? Infinity : end
     this.#events.onAcked()
   }
 
-  /** Fails the unacknowledged messages and returns their count. They may still be written later. */
+  /**
+   * Fails the unacknowledged messages and returns their count. The messages may still reach the
+   * stream later.
+   */
   fail(reason: string): number {
     if (this.ackedSequence === Infinity) return 0
     const count = this.#takenSequence - this.ackedSequence
@@ -122,7 +129,8 @@ export class ReplicatedTopic implements TopicReplica, Acknowledged {
 
   takeChannelChanges(name: string, changes: readonly Uint8Array[]): void {
     const writer = this.#writer
-    // Once the quorum is back they are sent. Otherwise a channel that changes while it is encoded would never catch up.
+    // Send changes as soon as the quorum is back, even while publishes are still refused. Otherwise
+    // a channel that changes while it is being encoded would never catch up.
     if (writer.isRefusing && writer.isWaitingLong) writer.changes.addChannel(this.#epoch, name)
     else writer.add(ENTRY.channelChanges, this.#epoch, [channelHead(name), ...changes])
   }

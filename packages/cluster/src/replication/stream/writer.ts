@@ -19,14 +19,23 @@ import { ENTRY, type EntryKind, MAX_PART_BYTES } from '../record/record.ts'
 const POLL_MS = 1_000
 /** A missing acknowledgement is logged after this long. */
 const WARN_AFTER_MS = 5_000
-/** With more than this in drafts, which are sent in order, batches are queued by topic. */
+/**
+ * Drafts are sent in order. Once they hold more than this, further batches are queued by topic, so
+ * that one topic's burst does not delay the others.
+ */
 const BURST_BYTES = 1024 * 1024
-/** After a slower record, a topic adds only one fragment to the next. */
+/** After a record that took longer than this, a topic adds only one fragment to the next record. */
 const SLOW_RECORD_MS = 250
-/** With more waiting than this, the topics that have a queue are refused. The others may add `SPARE_BYTES`. */
+/**
+ * While more than this is waiting, publishes to the topics that have a queue are refused. Other
+ * topics may exceed the limit by `SPARE_BYTES`.
+ */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024
 const SPARE_BYTES = 16 * 1024 * 1024
-/** The limit as a share of the free space of NATS, for which other streams have records waiting too. */
+/**
+ * The waiting bytes are also limited to this share of NATS's free space, because other streams have
+ * records waiting for the same space.
+ */
 const MAX_WAITING_SHARE = 1 / 4
 /** The size of the pool of reusable drafts. */
 const MAX_FREE_DRAFTS = 4
@@ -46,11 +55,14 @@ export interface WriterTopic {
 }
 
 export interface WriterEvents {
-  /** A record was acknowledged. Its buffer is valid only during the call. */
+  /** Called when NATS has acknowledged a record. `record` is valid only during the call. */
   onRecord(number: number, record: Buffer): void
-  /** Another node has claimed the stream. No further events follow. */
+  /** Called when another node has claimed the stream. No further events follow. */
   onLost(): void
-  /** {@link StreamWriter.changes} can be written. After an outage, publishes are refused until {@link StreamWriter.accept}. */
+  /**
+   * Called when {@link StreamWriter.changes} can be written. After an outage, publishes are refused
+   * until {@link StreamWriter.accept} is called.
+   */
   onChanges(): void
   readonly logger: Logger
 }
@@ -66,12 +78,18 @@ export interface WriterEvents {
  */
 export class StreamWriter implements EntrySink, Dispatchable {
   isDirty = false
-  /** The topics and channels to rewrite later: those that changed without a quorum, and those with a delayed checkpoint. */
+  /**
+   * The topics and channels to write again later, because they changed while there was no quorum,
+   * or their checkpoint was delayed.
+   */
   readonly changes = new Changes()
   readonly spacing: CheckpointSpacing
   /** When the last record was acknowledged, on the broker's clock. */
   lastAckedMs: number
-  /** When that record was first sent. No other node owned the stream then. */
+  /**
+   * When the last acknowledged record was first sent. At that time, no other node can have owned
+   * the stream.
+   */
   lastConfirmedMs = -Infinity
   readonly quorumTimeoutMs: number
   readonly #heartbeatMs: number
@@ -95,7 +113,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
   /** How many drafts have been sent. */
   #sent = 0
   #draftBytes = 0
-  /** The forwarded batches that wait for a record. Undefined unless this is a shard. */
+  /** The number of forwarded batches that wait for a record. Undefined unless this is a shard. */
   #batches: number | undefined
   #hadFragments = false
   /** When the record in flight was first sent, on the broker's clock. */
@@ -103,13 +121,15 @@ export class StreamWriter implements EntrySink, Dispatchable {
   /** Why publishes are refused, as long as there is no quorum. */
   #noQuorum: string | undefined
   #isWaitingLong = false
-  /** Set once the writer is closed. */
   #isOver = false
-  /** Set once the last record of the term is queued. Resolves to whether the stream has got it, and every change before it. */
+  /**
+   * Set once the last record of the term is queued. Resolves to whether the stream has stored that
+   * record and every change before it.
+   */
   #lastRecord: Promise<boolean> | undefined
   /** Whether no node will read the stream again. */
   #isObsolete = false
-  /** Rejects the pending {@link settled} calls if the stream is lost. */
+  /** The functions that reject the pending {@link settled} calls if the stream is lost. */
   readonly #waiting = new Set<(error: Error) => void>()
   #cancelPoll: (() => void) | undefined
 
@@ -141,7 +161,8 @@ export class StreamWriter implements EntrySink, Dispatchable {
     this.spacing = new CheckpointSpacing(context.clock)
     this.#replicaStreams = context.replicaStreams
     this.#name = owner.streamName
-    // Without a wait, the nodes of a shard would go back to taking turns.
+    // A shard never backs off from the wait. Without the wait, the nodes that forward to the shard
+    // would split into groups that take turns again.
     this.#groupCommit = new GroupCommit(context.clock, () => this.#wake(), isShard ? 0 : undefined)
     this.#turn = context.turn
     this.#metrics = context.metrics
@@ -191,7 +212,11 @@ export class StreamWriter implements EntrySink, Dispatchable {
     return this.refusalFor(false)
   }
 
-  /** @param topic its epoch; undefined for a topic that has nothing queued. */
+  /**
+   * Why a topic's publishes are refused now; undefined if they are not.
+   *
+   * @param topic the topic's epoch; undefined for a topic that has nothing queued.
+   */
   refusalFor(isDeadLetter: boolean, topic?: number): string | undefined {
     const reason = this.#replicaStreams?.fullBecause?.(this.#name, isDeadLetter) ?? this.#noQuorum
     if (reason !== undefined) return reason
@@ -226,7 +251,11 @@ export class StreamWriter implements EntrySink, Dispatchable {
     this.put(kind, topic, parts, undefined)
   }
 
-  /** Adds an entry. Its bytes are copied. @param mark is notified when the entry is acknowledged. */
+  /**
+   * Adds an entry, and copies its bytes.
+   *
+   * @param mark is notified when the entry is acknowledged.
+   */
   put(kind: EntryKind, topic: number, parts: readonly Uint8Array[], mark: Mark | undefined): void {
     if (this.#isOver) return
     let bytes = 0
@@ -263,7 +292,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
     this.#addOwnerRecord(ENTRY.owner, this.#ownerRecord())
   }
 
-  /** An owner record has its own subject, so it shares its record with no other entry. */
+  /** An owner record has its own NATS subject, so it cannot share a record with any other entry. */
   #addOwnerRecord(kind: EntryKind, ownerRecord: OwnerRecord): void {
     if (!this.#open.isEmpty) this.#seal()
     this.put(kind, 0, [encodeOwnerRecord(ownerRecord)], undefined)
@@ -294,7 +323,8 @@ export class StreamWriter implements EntrySink, Dispatchable {
   async written(): Promise<void> {
     try {
       while (this.#lastRecord === undefined) {
-        // Changes made without a quorum are queued only when it returns, so wait once more.
+        // Changes made without a quorum are queued only once the quorum returns, so wait once more
+        // for those.
         const wasRefusing = this.isRefusing
         await this.settled()
         if (!wasRefusing) return
@@ -330,7 +360,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
     for (let draft = this.#next(); draft !== undefined; draft = this.#next()) {
       this.#groupCommit.stop()
       this.#writingSinceMs = this.#clock.now()
-      // A batch may span records, and counts until the last of them.
+      // A batch may span several records, and counts as waiting until the last of those records.
       const batches = this.#sealed.length === 0 && this.#open.isEmpty ? this.#batches : undefined
       const record = draft.record.finish(this.#term.number, this.#term.writer)
       try {
@@ -348,7 +378,10 @@ export class StreamWriter implements EntrySink, Dispatchable {
     this.#writingSinceMs = undefined
   }
 
-  /** What group commit waits for. A shard gets one batch from each node per record, and their sizes vary too much to count bytes. */
+  /**
+   * The amount that group commit waits for. A shard counts batches instead of bytes, because it
+   * gets one batch from each node per record, and their sizes vary too much.
+   */
   #demand(): number {
     return this.#batches ?? this.#draftBytes
   }
@@ -370,7 +403,8 @@ export class StreamWriter implements EntrySink, Dispatchable {
     this.#hadFragments = false
     if (!hasDraft) return undefined
     if (this.#sealed.length === 0) {
-      // After a wait it would be the fragments' turn again, for as long as there are any.
+      // Do not wait while there are fragments. After a wait it would be the fragments' turn again,
+      // so the draft would never be sent.
       if (this.#fragments.isEmpty && this.#groupCommit.shouldWait(this.#demand())) return undefined
       this.#seal()
     }
@@ -412,10 +446,11 @@ export class StreamWriter implements EntrySink, Dispatchable {
       if (!this.changes.isEmpty) this.#events.onChanges()
     }
     if (this.#writingSinceMs === undefined) {
-      // A shard's mandate counts from when a record was sent, so a slow one must not delay the next.
+      // A shard's mandate counts from when a record was sent, so the next heartbeat must too.
+      // Otherwise a slow acknowledgement would delay the heartbeat.
       const hasMandate = this.#batches !== undefined && this.lastConfirmedMs > -Infinity
       const lastMs = hasMandate ? this.lastConfirmedMs : this.lastAckedMs
-      // Half a poll early, since the next one may come late.
+      // Send the heartbeat half a poll early, since the next poll may come late.
       if (now - lastMs < this.#heartbeatMs - POLL_MS / 2) return
       this.#seal()
       this.#wake()
@@ -440,7 +475,10 @@ export class StreamWriter implements EntrySink, Dispatchable {
     this.#failAll(this.#noQuorum)
   }
 
-  /** Adopted topics take no publishes. */
+  /**
+   * Whether the stream is adopted. An adopted stream takes no publishes, so its log messages must
+   * not mention any.
+   */
   #isAdopted(): boolean {
     return this.#ownerRecord().from !== undefined
   }
@@ -468,7 +506,8 @@ export class StreamWriter implements EntrySink, Dispatchable {
   /** Writes the owner record of a graceful shutdown, and waits for everything that is queued. */
   async end(ownerRecord: OwnerRecord): Promise<void> {
     this.#addOwnerRecord(ENTRY.stopped, ownerRecord)
-    // Without a quorum, the logs' last checkpoints have gone to `changes`, which nothing writes any more.
+    // Without a quorum, the logs' last checkpoints have gone to `changes`, which will never be
+    // written now.
     const hasAll = !this.isRefusing
     const settled = this.settled()
     this.#lastRecord = settled.then(
@@ -478,7 +517,10 @@ export class StreamWriter implements EntrySink, Dispatchable {
     await settled
   }
 
-  /** Call before {@link close} if the stream's backlog is delivered, and no node will adopt it again. */
+  /**
+   * Call this before {@link close} if the stream's backlog is delivered, and no node will adopt the
+   * stream again. {@link written} then resolves instead of rejecting.
+   */
   markObsolete(): void {
     this.#isObsolete = true
   }

@@ -15,11 +15,17 @@ const OWNER_RECORD_BYTES = 64 * 1024
 
 export interface ClaimRequest {
   readonly streamName: string
-  /** The stream's last record. The claim fails if another has been appended, by the owner or a faster claimant. */
+  /**
+   * The stream's last record. The claim fails if the owner or a faster claimant has appended
+   * another record since.
+   */
   readonly last: number
   /** The new term, higher than all earlier ones. */
   readonly term: number
-  /** Ends the retries, and the claim fails. An attempt in flight may still succeed, and then counts. */
+  /**
+   * Aborting this ends the retries, and the claim fails. An attempt that is in flight may still
+   * succeed, and the claim then stands.
+   */
   readonly withdrawn?: Pick<AbortSignal, 'aborted'> | undefined
 }
 

@@ -6,7 +6,10 @@ export interface Silence {
   readonly polls: number
   /** Consecutive polls that found a NATS leader and the same last record as the poll before. */
   readonly repeats: number
-  /** The time since the response to the first of {@link polls}. The last record was sent before that. */
+  /**
+   * The time since the response to the first of {@link polls}. The last record was sent before that
+   * response.
+   */
   readonly ms: number
 }
 
@@ -18,15 +21,21 @@ interface Observed {
 }
 
 /**
- * Measures the silence of streams. A live owner writes heartbeats, so each role treats a long enough silence as its death.
+ * Measures the silence of streams. A live owner writes heartbeats, so a long enough silence is
+ * treated as the owner's death.
  *
- * Thresholds must count polls, and not only time. A node that was paused, lost NATS or had its clock jump made no polls, so it
- * cannot wrongly declare an owner dead.
+ * Thresholds must count polls, and not only time. A node that was paused, lost NATS or had its
+ * clock jump made no polls meanwhile, so counting polls keeps that node from wrongly declaring an
+ * owner dead.
  */
 export class FailureDetector {
   readonly #observed = new Map<string, Observed>()
 
-  /** Takes one poll's result for a stream. @param view undefined if the stream does not exist, which counts as empty. */
+  /**
+   * Takes one poll's result for a stream.
+   *
+   * @param view undefined if the stream does not exist, which counts as empty.
+   */
   observe(
     streamName: string,
     view: Pick<StreamView, 'last' | 'hasLeader'> | undefined,
@@ -45,7 +54,7 @@ export class FailureDetector {
     return { polls, repeats, ms: nowMs - sinceMs }
   }
 
-  /** Forgets all streams except those given. Call without any after a failed poll. */
+  /** Forgets all streams except those given. After a failed poll, call this without any. */
   reset(except: readonly StreamView[] = []): void {
     const kept = new Set(except.map(({ streamName }) => streamName))
     for (const name of this.#observed.keys()) if (!kept.has(name)) this.#observed.delete(name)

@@ -8,7 +8,7 @@ export interface LastOwner {
   /** The number of the owner record. */
   readonly number: number
   readonly term: number
-  /** The random id of that term, in hexadecimal. */
+  /** The random id of the term, in hexadecimal. */
   readonly writer: string
   readonly ownerRecord: OwnerRecord
 }
@@ -18,8 +18,9 @@ export interface StreamOwner extends LastOwner {
 }
 
 /**
- * The last owner of a stream. It is `none` if the stream never had one or has been deleted. It is
- * `damaged` if there is a record that cannot be read: the stream has an owner, which may be any node.
+ * The last owner of a stream. The result is `none` if the stream never had an owner or has been
+ * deleted. The result is `damaged` if the owner record cannot be read: the stream then has an
+ * owner, which may be any node.
  */
 export async function lastOwnerOf(
   replicaStreams: ReplicaStreams,
@@ -42,10 +43,11 @@ export function ownerOf(stored: StoredRecord | undefined): LastOwner | undefined
 }
 
 /**
- * The last owner of every stream. A stream's inherited state moves to another stream before it is deleted, so the scan restarts
- * if a stream disappears meanwhile.
+ * The last owner of every stream. The scan restarts if a stream disappears meanwhile, because that
+ * stream's inherited state has moved to another stream, which may have been read already.
  *
- * It leaves out a stream whose owner record is damaged, because that would otherwise keep every node from starting.
+ * A stream whose owner record is damaged is left out. Otherwise one damaged record would keep every
+ * node from starting.
  */
 export async function allOwners(replicaStreams: ReplicaStreams): Promise<StreamOwner[]> {
   let names = await ledStreams(replicaStreams)
@@ -62,7 +64,11 @@ export async function allOwners(replicaStreams: ReplicaStreams): Promise<StreamO
   throw new Error('the list of replica streams keeps changing')
 }
 
-/** The names of all streams. @throws if one has no leader, because its owner cannot be read then. */
+/**
+ * The names of all streams.
+ *
+ * @throws if a stream has no NATS leader, because that stream's owner cannot be read.
+ */
 async function ledStreams(replicaStreams: ReplicaStreams): Promise<string[]> {
   const views = await replicaStreams.list()
   const silent = views.find(({ hasLeader }) => !hasLeader)

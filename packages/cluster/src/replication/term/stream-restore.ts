@@ -21,7 +21,7 @@ export class StreamRestore {
   readonly #signal: AbortSignal
   #reader: StreamReader
   #streamIndex: StreamIndex
-  /** Reads run one after the other. After a failure none runs. */
+  /** The chain of reads, which run one after the other. No read runs after one has failed. */
   #reading: Promise<void> = Promise.resolve()
 
   constructor(context: StreamContext, streamName: string, folder: string, signal: AbortSignal) {
@@ -83,7 +83,7 @@ export class StreamRestore {
   /**
    * Reads the records below `end` while another node still owns the stream.
    *
-   * @param tend works on the logs afterwards, before anything else is read.
+   * @param tend works on the logs after this read, and before the next read begins.
    */
   protected readThen(
     end: number,
@@ -96,7 +96,11 @@ export class StreamRestore {
     return this.#reading
   }
 
-  /** Reads the remaining records before the claim, and reports lost ones. @throws what the file system reports, or the abort reason. */
+  /**
+   * Reads the remaining records that precede the claim, and reports any that NATS has lost.
+   *
+   * @throws what the file system reports, or the abort reason.
+   */
   async complete(claim: Claim): Promise<StreamIndex> {
     await this.#readRest(claim, (number) => this.#reader.readInto(this.folder, number))
     return this.#streamIndex
@@ -122,7 +126,10 @@ export class StreamRestore {
     return result
   }
 
-  /** Starts anew if reading ahead has failed or missed records, or its files are no longer complete. */
+  /**
+   * Discards what was read ahead, so that the whole stream is read again, if reading ahead has
+   * failed or missed records, or if its files are no longer complete.
+   */
   async #checkReadAhead(): Promise<void> {
     try {
       await this.#reading
@@ -149,7 +156,7 @@ export class StreamRestore {
   /**
    * Removes what was read ahead and not used. A completed folder stays.
    *
-   * @param mayRemove runs first, once no read is running.
+   * @param mayRemove is called once no read is running, and can prevent the removal.
    */
   close(mayRemove: () => boolean = () => true): void {
     const discard = (): void => {

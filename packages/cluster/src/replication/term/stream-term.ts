@@ -30,7 +30,10 @@ import { type Position, PositionFile } from './position-file.ts'
 
 /** A recurring failure, such as a full disk, is logged at this interval. */
 const REPORT_EVERY_MS = 600_000
-/** Enough for a NATS election. A shutdown has 30 s in all, whatever `--quorum-timeout` is. */
+/**
+ * The longest that a shutdown waits for a stream's last record. This is enough for a NATS election.
+ * A shutdown has 30 s in all, whatever `--quorum-timeout` is.
+ */
 export const MAX_STOP_MS = 8_000
 
 /** What the streams of a node share. */
@@ -44,7 +47,7 @@ export interface StreamContext {
   readonly turn: Turn
   readonly files: LogFiles
   readonly recordBytes: number
-  /** Tests set smaller ones. */
+  /** Only tests set `partBytes` and `limits`, to smaller values. */
   readonly partBytes?: number
   readonly limits?: Limits
   readonly quorumTimeoutMs: number
@@ -57,16 +60,18 @@ export interface StreamContext {
 export interface StateFileOptions {
   /** The id of the data path. */
   readonly key: string
-  /** `--replicated-topics` */
+  /** The value of `--replicated-topics`. */
   readonly patterns: string
   /** The disk has everything up to this record. */
   readonly record: number
   readonly file: string
 }
 
-/** Topics that are opened one by one. Both fields grow as that proceeds. */
+/**
+ * The topics of a stream while they are being opened one by one. Both fields grow with each topic.
+ */
 export interface OpeningTopics {
-  /** It lacks the topics that are not open yet, so nothing may be concluded from a topic's absence. */
+  /** Lacks the topics that are not open yet, so nothing may be concluded from a topic's absence. */
   readonly source: ReplicationSource
   /** By epoch, where each log ended when it was opened. */
   readonly ends: ReadonlyMap<number, number>
@@ -97,15 +102,19 @@ const TRANSITIONS: Readonly<Record<TermState, readonly TermState[]>> = {
 export type TermOutcome = 'stopped' | 'retired' | 'abandoned' | 'lost'
 
 /**
- * One term as the owner of a stream, from the claim to the last record. It owns the writer, the initial sync and compaction.
- * The roles (`PrimaryStream`, `AdoptedStream` and `ShardLeader`) decide when to claim, where the topics go and what follows the end.
+ * One term as the owner of a stream, from the claim to the last record. The term owns the writer,
+ * the initial sync and compaction. The roles (`PrimaryStream`, `AdoptedStream` and `ShardLeader`)
+ * decide when to claim, where the topics go and what follows the end.
  */
 export class StreamTerm {
   readonly name: string
   readonly writer: StreamWriter
-  /** Called once if the term is lost, after it has ended. */
+  /** Called once if another node has claimed the stream, after the term has ended. */
   onLost: (() => void) | undefined
-  /** Set before {@link begin} if the stream has unreadable records. Nothing is purged from it then. */
+  /**
+   * Set this before {@link begin} if the stream has unreadable records. Nothing is then purged from
+   * the stream, so that an operator can inspect it.
+   */
   isPreserved = false
   /** How many logs are being copied into the stream. Nothing is purged meanwhile. */
   incomingCopies = 0
@@ -130,7 +139,10 @@ export class StreamTerm {
   readonly #writerId: string
   #positionFile: PositionFile | undefined
   #compactor: Compactor | undefined
-  /** The first record at the first poll. An earlier term may have purged part of the oldest purge range. */
+  /**
+   * The stream's first record at the first poll. It is taken from NATS, because an earlier term may
+   * have purged part of the oldest purge range.
+   */
   #first: number | undefined
   /** The last failure that was logged. */
   #lastLogged = { message: '', ms: 0 }
@@ -173,7 +185,10 @@ export class StreamTerm {
     return this.#outcome
   }
 
-  /** Returns false, and changes nothing, if there is no such transition. A request can race with the end of the term. */
+  /**
+   * Changes the state. Returns false, and changes nothing, if there is no such transition. That is
+   * no bug, because a request can race with the end of the term.
+   */
   #enter(state: TermState): boolean {
     if (!TRANSITIONS[this.#state].includes(state)) return false
     if (state === 'serving' || state === 'finishing')
@@ -181,7 +196,7 @@ export class StreamTerm {
         this.#compactor !== undefined,
         `stream ${this.name} is served before its term has begun`,
       )
-    // A successor may claim the stream from here on.
+    // A successor may claim the stream from here on, so the writer must be closed.
     if (state === 'ended')
       assert(this.writer.isClosed, `stream ${this.name} is written after its term`)
     this.#state = state
@@ -193,7 +208,12 @@ export class StreamTerm {
     this.#positionFile?.close()
   }
 
-  /** Notes each record in a folder from now on, before its publishes are answered. @param stream see {@link Position.stream}. */
+  /**
+   * From now on, saves the number of each record in `folder`, before the record's publishes are
+   * answered.
+   *
+   * @param stream see {@link Position.stream}.
+   */
   savePositionIn(folder: string, stream: string): void {
     const { term, last: record } = this.writer
     const { history = [] } = this.#ownerRecord()
@@ -213,7 +233,10 @@ export class StreamTerm {
     return this.#state === 'finishing' && this.#enter('serving')
   }
 
-  /** For a role that has work to complete before {@link stop}. Returns false if the term is closing or has ended. */
+  /**
+   * Enters `closing` early, for a role that has work to complete before {@link stop}. Returns false
+   * if the term is already closing or has ended.
+   */
   beginClosing(): boolean {
     return this.#enter('closing')
   }
@@ -227,7 +250,7 @@ export class StreamTerm {
     return this.#streamIndex?.bytes ?? 0
   }
 
-  /** The records up to this one are no longer needed. 0 until this term has purged any. */
+  /** The records up to this number are no longer needed. 0 until this term has purged any. */
   get purgedRecord(): number {
     return this.#compactor?.purgedRecord ?? 0
   }
@@ -257,7 +280,10 @@ export class StreamTerm {
     return !view.isContiguous || view.last < last || view.first > first
   }
 
-  /** Where an earlier term's purges may have ended. `.home` can predate them, above all on a full disk. */
+  /**
+   * The furthest point up to which an earlier term may have purged. This is computed from the
+   * records, because `.home` can be older than those purges, above all on a full disk.
+   */
   #purgeableEnd(): number {
     if (this.#streamIndex === undefined) return Infinity
     const { purgeRanges } = this.#streamIndex
@@ -280,8 +306,8 @@ export class StreamTerm {
   }
 
   /**
-   * Whether only deleting the stream can free its space: NATS is too full even for the records that precede a purge, and no
-   * message is pending.
+   * Whether only deleting the stream can free its space. That is so if no message is pending, and
+   * NATS is too full even for the records that must precede a purge.
    */
   get isStuckFull(): boolean {
     if (
@@ -312,8 +338,9 @@ export class StreamTerm {
   }
 
   /**
-   * Replicates the changes of the topics that are open, while others are not. The initial sync and
-   * compaction would take those for deleted, so they wait for {@link begin}.
+   * Starts to replicate the changes of the topics that are open, while other topics are still
+   * closed. The initial sync and compaction would treat the closed topics as deleted, so both wait
+   * for {@link begin}.
    */
   beginOpening(streamIndex: StreamIndex, topics: OpeningTopics): void {
     this.#assertRestoring()
@@ -415,14 +442,17 @@ export class StreamTerm {
     this.#logger.warn(`will try again - ${message}`, { about: 'cluster' })
   }
 
-  /** Takes over the topics of the stream that this one replaces. */
+  /** Takes over the topics of the stream that this stream replaces. */
   inherit({ writer, state, name }: StreamTerm): void {
     assert(state === 'ended', `stream ${name} gives up its topics while its term is ${state}`)
     for (const topic of writer.topics) topic.moveTo(this.writer)
     writer.topics.clear()
   }
 
-  /** Resolves to true when the initial sync is complete; to false if some messages are unreadable or the term ends first. */
+  /**
+   * Resolves to true when the initial sync is complete, and to false if some messages are
+   * unreadable or the term ends first.
+   */
   synced(): Promise<boolean> {
     return this.#synced
   }
@@ -490,7 +520,8 @@ export class StreamTerm {
 
   /** Ends the term and leaves the stream in NATS for an operator. Waits for the quorum without a timeout. */
   async retire(): Promise<void> {
-    // Older versions know only the delay.
+    // Older versions do not know `isRetired`, so an endless `waitMs` keeps them from adopting the
+    // stream.
     const ownerRecord = {
       ...this.#ownerRecord(),
       waitMs: Number.MAX_SAFE_INTEGER,

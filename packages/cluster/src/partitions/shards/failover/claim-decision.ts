@@ -1,4 +1,5 @@
-// When a node claims a shard. A wrong decision costs a failover and nothing else: see `ShardLeader`.
+// Decides when a node claims a shard. A wrong decision costs only a failover, because a claim
+// fences the former leader: see `ShardLeader`.
 
 import {
   SILENT_MS,
@@ -8,25 +9,29 @@ import {
   YIELD_POLLS,
 } from '../../../detection/times.ts'
 
-/** Where this node stands among those that could claim the shard. */
+/** Where this node stands among the nodes that could claim the shard. */
 export interface Precedence {
-  /** Whether another node says that it leads the shard, or is claiming it. */
+  /** Whether another node announces that it leads the shard, or is claiming the shard. */
   readonly isAnnounced: boolean
   readonly isSuccessor: boolean
-  /** Whether this node's disk is full while another has room. */
+  /** Whether this node's disk is full while another node has room. */
   readonly yieldsDisk: boolean
 }
 
 export interface VacancyFacts extends Precedence {
-  /** Whether the stream ends with the record that ends a term. */
+  /**
+   * Whether the last leader has released the shard, so that the stream's last record ends a term.
+   */
   readonly isReleased: boolean
-  /** Whether its leader is slow, serves it no more, and has had its time to release it. */
+  /**
+   * Whether the leader is slow, no longer serves the shard, and has had time to release the shard.
+   */
   readonly isOverdue: boolean
-  /** Whether its leader could not write, and now announces itself without the shard. */
+  /** Whether the leader could not write, and now announces itself without the shard. */
   readonly isAbandoned: boolean
   /** Whether NATS may have a connection to the last leader. */
   readonly isConnected: boolean
-  /** The time since that leader's last sign of life. */
+  /** The time since the last leader's last sign of life. */
   readonly silentMs: number
   /** For how long the stream has been writable and unchanged. */
   readonly steadyMs: number
@@ -34,20 +39,21 @@ export interface VacancyFacts extends Precedence {
   readonly reachableMs: number
 }
 
-/** For a shard that has had a leader. */
+/** Whether to claim a shard that has had a leader. */
 export function isClaimDue(facts: VacancyFacts): boolean {
-  // The last records of a slow leader would keep the stream from ever looking steady.
+  // Do not wait for a steady stream. A slow leader's occasional records would keep the stream from
+  // ever looking steady.
   if (facts.isOverdue && !facts.isReleased && facts.isSuccessor && !facts.yieldsDisk) return true
   return vacantMs(facts) >= (facts.isSuccessor ? 0 : YIELD_MS) + (facts.yieldsDisk ? YIELD_MS : 0)
 }
 
-/** For a shard whose stream has been missing or empty at this many polls. */
+/** Whether to claim a shard whose stream has been missing or empty at this many polls. */
 export function isFirstClaimDue(precedence: Precedence, polls: number): boolean {
   const isAssigned = !precedence.isAnnounced && precedence.isSuccessor
   return polls >= (isAssigned ? 1 : UNASSIGNED_POLLS) + (precedence.yieldsDisk ? YIELD_POLLS : 0)
 }
 
-/** Negative while the shard does not count as vacant yet. */
+/** For how long the shard has counted as vacant; negative if it does not yet. */
 function vacantMs(facts: VacancyFacts): number {
   if (facts.isAnnounced) return facts.steadyMs - STEADY_MS.announced
   if (facts.isReleased) return facts.steadyMs - STEADY_MS.released
@@ -55,7 +61,8 @@ function vacantMs(facts: VacancyFacts): number {
   return Math.min(
     facts.silentMs - (facts.isConnected ? SILENT_MS.connected : SILENT_MS.disconnected),
     facts.steadyMs - STEADY_MS.silent,
-    // The leader may have been cut off too. That it has no connection yet is then no sign of its death.
+    // If this node was cut off, the leader may have been too. A leader that has not reconnected yet
+    // is then not necessarily dead.
     facts.reachableMs - SILENT_MS.connected,
   )
 }

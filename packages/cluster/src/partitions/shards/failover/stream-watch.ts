@@ -5,20 +5,26 @@ import type { StreamView } from '../../../replication/stream/replica-streams.ts'
 export class StreamWatch {
   /** The latest view with a NATS leader; undefined if the stream did not exist. */
   view: StreamView | undefined
-  /** Consecutive polls that showed it. 0 while the stream has no NATS leader. */
+  /**
+   * The number of consecutive polls that showed {@link view}. 0 while the stream has no NATS
+   * leader.
+   */
   polls = 0
   /** When the latest poll with a response was sent. */
   sentMs = -Infinity
   /** When the latest poll that found a NATS leader was sent, and when its response arrived. */
   #viewSentMs: number | undefined
   #viewMs: number | undefined
-  /** When the last record was first seen. It was sent before. */
+  /**
+   * When this node first saw the stream's last record. The leader sent the record before this time.
+   */
   #seenMs = 0
   #steadySinceMs = 0
   #activeMs = -Infinity
 
   /**
-   * Takes the response to a poll, unless that to a later one has overtaken it. Returns whether it did.
+   * Takes the response to a poll. Returns false, and ignores the response, if a later poll has
+   * already been answered.
    *
    * @param view undefined if the stream does not exist.
    */
@@ -32,7 +38,8 @@ export class StreamWatch {
     const isFirst = this.#viewMs === undefined
     const hadGap = !isFirst && (this.polls === 0 || nowMs - this.#viewMs! > MAX_GAP_MS)
     if (isFirst || view?.key !== this.view?.key || view?.last !== this.view?.last) {
-      // After an election the record may be new to this node, and yet as old as the last poll before it.
+      // Date the sign of life to the previous poll. After a NATS election, a record may be new to
+      // this node, and yet be as old as the last poll before the election.
       this.noteLife(this.#viewSentMs ?? nowMs)
       this.#seenMs = this.#steadySinceMs = nowMs
       this.polls = 0
@@ -45,7 +52,10 @@ export class StreamWatch {
     return true
   }
 
-  /** A watch for other polls of the same stream. It takes over what is known of the last record and of the leader's life. */
+  /**
+   * Creates a second watch, for polls of the same stream from another source. The new watch
+   * inherits what is known of the last record and of the leader's signs of life.
+   */
   fork(): StreamWatch {
     const fork = new StreamWatch()
     fork.view = this.view
@@ -66,7 +76,10 @@ export class StreamWatch {
     return this.#viewMs !== undefined && (this.view?.last ?? 0) === 0
   }
 
-  /** The time since the leader's last sign of life. An estimate, which decides nothing that safety depends on. */
+  /**
+   * The time since the leader's last sign of life. This is an estimate, and decides nothing that
+   * safety depends on.
+   */
   get silentMs(): number {
     return this.sentMs - this.#activeMs
   }
@@ -76,7 +89,7 @@ export class StreamWatch {
     return this.sentMs - this.#steadySinceMs
   }
 
-  /** When the mandate from the last record in {@link view} has certainly ended. */
+  /** When the mandate that the last record in {@link view} gave the leader has certainly ended. */
   get mandateEndMs(): number {
     return this.#seenMs + MANDATE_MS
   }

@@ -10,28 +10,34 @@ import { standbyOf, successors } from '../placement.ts'
 import { StreamWatch } from './stream-watch.ts'
 import { isClaimDue, isFirstClaimDue, type Precedence } from './claim-decision.ts'
 
-/** Where to claim a shard. */
+/** A shard that can be claimed: where its stream ends, and when the new leader may deliver. */
 export interface Vacancy extends Take {
-  /** Until then its former leader may deliver. */
+  /** Until this time the former leader may still deliver. */
   readonly mandateEndMs: number
 }
 
 export interface VacanciesHost {
   readonly isAvailable: boolean
-  /** Whether the node with this id is slow, and has had its time to step aside. */
+  /** Whether the node with this id is slow, and has had time to hand its shards over. */
   isOverdue(id: string): boolean
-  /** Whether this node is waiting for the shard, to copy a log into it. */
+  /** Whether this node is waiting to lead the shard, in order to copy a log into it. */
   wants(shard: number): boolean
   /** Whether this node could claim the shard now. */
   mayClaim(shard: number): boolean
   startClaim(shard: number, find: () => Promise<Vacancy>, withdrawn?: AbortSignal): void
   /** Called with each view of a shard that has no leader. */
   onLeaderless(shard: number, view: StreamView): void
-  /** Likewise, once the process of its last leader has left NATS, and until a claim is due. */
+  /**
+   * Called with each view of a leaderless shard whose last leader's process has left NATS, until a
+   * claim is due.
+   */
   onLeaderGone(shard: number, end: Take & { writer: string }, isSuccessor: boolean): void
 }
 
-/** Watches the shards, and gathers the facts on which this node claims one. */
+/**
+ * Watches the shards' streams, and gathers the facts from which `claim-decision.ts` decides whether
+ * this node claims a shard.
+ */
 export class Vacancies {
   readonly #context: RoleContext
   readonly #peers: Peers
@@ -44,7 +50,11 @@ export class Vacancies {
     this.#host = host
   }
 
-  /** Takes a listing of all streams. @param used the shards that must exist. */
+  /**
+   * Takes a listing of all streams.
+   *
+   * @param used the shards that must exist.
+   */
   listed(used: readonly number[], views: readonly StreamView[], sentMs: number): void {
     const shards = new Set([...used, ...views.map(({ streamName }) => Number(streamName))])
     const { table } = this.#context
@@ -57,8 +67,9 @@ export class Vacancies {
   }
 
   /**
-   * Asks for the streams of the new shards that this node should claim. A listing waits 4 s if any stream
-   * is electing its first leader, which is likely just when shards are new.
+   * Called while a listing is overdue. Asks separately for the streams of the new shards that this
+   * node should claim. A listing waits 4 s if any stream is electing its first NATS leader, which
+   * is most likely just when shards are new.
    */
   listingIsLate(used: readonly number[]): void {
     for (const shard of used) this.#context.table.of(shard).watched ??= { watch: new StreamWatch() }
@@ -79,7 +90,11 @@ export class Vacancies {
     if (this.#cancelProbe === undefined) this.#probe()
   }
 
-  /** Call when a node has announced itself. After an outage of NATS, a leader is heard before a claim can be stored. */
+  /**
+   * Withdraws the pending claim of a shard whose leader is heard again. Call this whenever a node
+   * has announced itself. After an outage of NATS, announcements arrive before a claim can be
+   * stored, so this avoids a needless failover.
+   */
   statusChanged(): void {
     for (const { shard, watched } of this.#context.table.all) {
       if (watched?.withdrawal === undefined || this.#peers.leaderOf(shard) === undefined) continue
@@ -103,7 +118,8 @@ export class Vacancies {
     const peers = this.#peers
     const leader = peers.leaderOf(shard)
     if (leader !== undefined) {
-      // If this node abandons the shard, its turn to claim must count from the same time as the others'.
+      // Count this node's own stall as a sign of life. If this node then abandons the shard, its
+      // wait before a claim starts at the same time as the other nodes' waits.
       const isOwnStall = leader.isStalled === true && leader.node.id === peers.self.id
       watched.watch.noteLife(isOwnStall ? this.#context.clock.now() : peers.heardMs(leader.node.id))
       watched.leader = leader
@@ -113,7 +129,10 @@ export class Vacancies {
     else if (watched.standby && peers.find(watched.standby.id)) watched.standby = undefined
   }
 
-  /** Asks for the streams of vacant shards one by one, because a listing waits for the elections of all. */
+  /**
+   * Asks for the streams of vacant shards one by one, because a listing waits for the NATS
+   * elections of all streams.
+   */
   #probe(): void {
     const { clock } = this.#context
     const due = this.#watched.filter(
@@ -128,8 +147,9 @@ export class Vacancies {
   }
 
   /**
-   * Whether the listings are late for a shard whose leader may be failing. Other shards can wait: if a
-   * congested route delays the listings, further requests would delay NATS's own heartbeats and votes too.
+   * Whether to ask for a shard's stream separately, because the listings are late and the shard's
+   * leader may be failing. Other shards can wait: if a congested route delays the listings, further
+   * requests would delay NATS's own heartbeats and votes too.
    */
   #needsView(shard: number, watch: StreamWatch): boolean {
     const staleMs = this.#context.clock.now() - STALE_MS
@@ -142,14 +162,18 @@ export class Vacancies {
   #describe(shard: number): void {
     const { clock, replicaStreams } = this.#context
     const sentMs = clock.now()
-    // The watch notices missing responses, and a listing a deleted stream.
+    // Ignore a failure. The watch notices missing responses, and the next listing shows a deleted
+    // stream.
     void replicaStreams.describe(String(shard)).then(
       (view) => this.#observe(shard, view, sentMs),
       () => undefined,
     )
   }
 
-  /** Whether another node leads the shard, or is claiming it. An overdue leader does not count. */
+  /**
+   * Whether another node leads the shard, or is claiming the shard. An overdue leader does not
+   * count.
+   */
   #isAnnounced(shard: number, nodes = this.#peers.others): boolean {
     const overdue = this.#overdueLeader(shard)?.node.id
     return nodes.some(
@@ -157,7 +181,10 @@ export class Vacancies {
     )
   }
 
-  /** The shard's last leader, if that is slow, no longer serves it, and has had its time to hand it over. */
+  /**
+   * The shard's last leader, if that node is slow, no longer serves the shard, and has had time to
+   * hand the shard over.
+   */
   #overdueLeader(shard: number): Leader | undefined {
     const current = this.#peers.leaderOf(shard)
     if (current?.isServing === true && current.isStalled !== true) return undefined
@@ -225,7 +252,10 @@ export class Vacancies {
     return { ...owner, view, isConnected: true }
   }
 
-  /** Whether the shard seems vacant, while its stream's NATS leader does not answer the reads that precede a claim. */
+  /**
+   * Whether the shard seems vacant, but the NATS leader of its stream does not answer the reads
+   * that precede a claim.
+   */
   #isUnreadable(shard: number, { watch, examiningSinceMs = Infinity }: Watched): boolean {
     if (watch.view === undefined || this.#isAnnounced(shard) || !this.#host.mayClaim(shard)) {
       return false
@@ -234,7 +264,11 @@ export class Vacancies {
     return watch.polls === 0 || silentMs > STALE_MS
   }
 
-  /** The claim is then the write that makes NATS replace a leader with a hung disk. It is repeated until there is another. */
+  /**
+   * Reads the end of a stream from its NATS replicas, and claims the shard if a claim is due. The
+   * claim is the write that makes NATS replace a stream leader with a hung disk, and is repeated
+   * until the stream has a new NATS leader.
+   */
   async #readReplicas(shard: number, watched: Watched): Promise<void> {
     const { replicaStreams, clock } = this.#context
     const replicas = (watched.replicas ??= { watch: watched.watch.fork() })
@@ -272,7 +306,8 @@ export class Vacancies {
     })
     const { term, writer } = former
     if (!isDue) {
-      // A leader that is still connected may be waiting for a congested NATS, which reading would delay further.
+      // Read ahead only if the leader has left NATS. A leader that is still connected may be
+      // waiting for a congested NATS, which more reads would delay further.
       if (!former.isConnected && !precedence.isAnnounced)
         this.#host.onLeaderGone(shard, { key, last, term, writer }, precedence.isSuccessor)
       return
@@ -301,7 +336,8 @@ export class Vacancies {
     const vacant = this.#watched
       .map(([one]) => one)
       .filter((one) => one === shard || !this.#isAnnounced(one, all))
-    // A leader that could not write to the stream is now the idlest node, but the least likely to succeed.
+    // Leave out a leader that could not write to the stream. That node is now the idlest, but the
+    // least likely to succeed.
     const stalled = leader?.isStalled === true ? leader.node.id : undefined
     const others = all.filter(({ id, isAvailable }) => isAvailable && id !== stalled)
     return successors(vacant, others.length > 0 ? others : all, all).get(shard) === self.id
@@ -316,7 +352,7 @@ export class Vacancies {
   }
 }
 
-/** Undefined unless it is known for the stream's current end. */
+/** The last owner of the stream, if that was read for the stream's current end. */
 function formerOf({ former, watch: { view } }: Watched): Former | undefined {
   return former?.view.key === view?.key && former?.view.last === view?.last ? former : undefined
 }

@@ -22,7 +22,10 @@ export class CatalogUpdates {
   readonly #term: StreamTerm
   readonly #mandate: Mandate
   readonly #leader: Leader
-  /** Whether the catalog has been read since the claim. Only a missing log causes that. */
+  /**
+   * Whether the catalog has been read again since the claim. That happens only when a log is
+   * missing.
+   */
   #hasReadCatalog = false
 
   constructor(
@@ -45,7 +48,10 @@ export class CatalogUpdates {
     for (const { name } of [...this.#logs.topics!.parts, ...partitioned]) this.update(name)
   }
 
-  /** Creates, deletes or updates the topic's log in this shard, and joins it to the broker's topic. */
+  /**
+   * Creates, deletes or updates the topic's log in this shard, and joins the log to the broker's
+   * topic.
+   */
   update(name: TopicName): void {
     if (!this.#logs.serves(name)) return
     try {
@@ -60,7 +66,10 @@ export class CatalogUpdates {
     }
   }
 
-  /** Keeps or removes the frozen copy of a node's log. Returns false while the catalog does not say which. */
+  /**
+   * Keeps the frozen copy of a node's log if its conversion was committed, and removes the copy if
+   * the conversion was cancelled. Returns false while the catalog shows neither.
+   */
   #settleCopy(topics: ShardTopics, part: TopicPart | undefined): boolean {
     if (part?.conversion === undefined) return true
     const outcome = outcomeOf(this.#context.catalog.get(part.conversion.topic), part.conversion.id)
@@ -74,7 +83,8 @@ export class CatalogUpdates {
     if (!this.#settleCopy(topics, topics.find(name))) return
     const entry = this.#context.catalog.get(name)
     let part = topics.find(name)
-    // Earlier releases create a log of dead letters without a version, so it may be newer than the deletion of its topic.
+    // Earlier releases create a dead-letter log without a catalog version. Such a log may be newer
+    // than the deletion of its topic, so it is deleted only if it is empty.
     const may = isDeadLetterTopic(name) && part?.catalogVersion === undefined ? IF_EMPTY : ALWAYS
     if (part !== undefined && entry !== undefined && isDeleted(part, entry, may)) {
       topics.remove(name)
@@ -85,24 +95,28 @@ export class CatalogUpdates {
     )
     if (part === undefined && partition !== undefined) {
       if (!this.#mandate.isHeld && hasHadLog(entry!, this.#leader.shard)) {
-        // Another node may lead by now, so a log that this copy lacks need not be missing from the stream.
+        // Wait for the mandate before treating the log as lost. Another node may lead by now, so a
+        // log that this copy lacks may still be in the stream.
         void this.#mandate.whenHeld().then(() => this.update(name))
         return
       }
       const isLost = hasHadLog(entry!, this.#leader.shard)
       if (isLost && !this.#hasReadCatalog) {
-        // The former leader may have applied a deletion that this node has not read yet.
+        // Read the catalog before treating the log as lost. The former leader may have applied a
+        // deletion that this node has not read yet.
         void this.#updateAfterReadingCatalog(name)
         return
       }
       if (isLost) this.#reportMissingLog(name)
-      // A new log counts from the start, so it would issue the lost one's ids again.
+      // A log that replaces a lost log needs a new id prefix. Its sequence numbers start over, so
+      // it would otherwise issue the lost log's ids again.
       const { random } = this.#context.broker
       part = topics.create(name, isLost ? restoredIdPrefix(random(), random()) : partition.idPrefix)
       applyEntry(part, entry!, NEVER)
     }
     if (part === undefined || topics.isJoined(part)) return
-    // The previous leader knew more of the catalog. Joining now would apply older settings and channels.
+    // The former leader has applied a later catalog entry than this node has read. Joining now
+    // would apply older settings and channels.
     if (this.#isAhead(part)) return
     if (entry !== undefined) applyEntry(part, entry, may)
     topics.join(part)
@@ -127,7 +141,11 @@ export class CatalogUpdates {
     this.#context.metrics.addLoss({ what, stream: String(this.#leader.shard) })
   }
 
-  /** Gives a replicated topic a log in this shard, unless it has one. @throws {NotDelivered}, or file system errors. */
+  /**
+   * Gives a replicated topic a log in this shard, unless the topic already has one here.
+   *
+   * @throws {NotDelivered}, or file system errors.
+   */
   addLog(name: TopicName, idPrefix: number): void {
     this.#logs.checkServes(name)
     if (this.#logs.topics!.find(name) !== undefined) return
@@ -137,7 +155,10 @@ export class CatalogUpdates {
     this.update(name)
   }
 
-  /** The logs that are not served because the catalog lags behind them. */
+  /**
+   * The logs that are not served, because they have a later catalog version than this node has
+   * read.
+   */
   get aheadOfCatalog(): TopicPart[] {
     if (!this.#logs.isOpen) return []
     return this.#logs.topics!.parts.filter((part) => this.#isAhead(part))
@@ -153,14 +174,19 @@ export class CatalogUpdates {
     if ((catalog.get(topic)?.version ?? 0) < version) await catalog.refresh()
     this.#logs.checkServes(topic)
     if ((catalog.get(topic)?.version ?? 0) < version) throw new NotDelivered('its catalog lags')
-    // It could still deliver from a channel that was paused or emptied, and would take a confirmed partition that it lacks for lost.
+    // Confirm nothing while the former leader may still act. That node could deliver from a channel
+    // that was paused or emptied, and would treat a confirmed partition that it lacks as lost.
     if (!this.#mandate.hasFormerEnded) throw new NotDelivered('its former leader may still deliver')
     this.update(topic)
     await this.#term.writer.written()
     if (this.#mandate.isRevoked) throw new NotDelivered('its leader is stepping down')
   }
 
-  /** A topic's log, if it is a partition of the target's layout. @throws {NotDelivered} */
+  /**
+   * A topic's log, if that log is a partition of the target's layout.
+   *
+   * @throws {NotDelivered}
+   */
   partitionOf({ topic, generation }: Target): TopicPart | undefined {
     this.#logs.checkServes(topic)
     const { catalog } = this.#context

@@ -4,11 +4,14 @@ import { MANDATE_MS } from '../../../detection/times.ts'
 import type { StreamTerm } from '../../../replication/term/stream-term.ts'
 import { CHECK_MS } from '../times.ts'
 
-/** A leader's certainty that no other node delivers from its shard. Each record that NATS acknowledges renews it. */
+/**
+ * A leader's certainty that no other node delivers from its shard. Each record that NATS
+ * acknowledges renews the mandate, for `MANDATE_MS` from when the record was sent.
+ */
 export class Mandate {
   readonly #clock: Clock
   readonly #term: StreamTerm
-  /** Until then the former leader may still deliver. */
+  /** Until this time the former leader may still deliver. */
   readonly #formerEndMs: number
   #isRevoked = false
 
@@ -18,7 +21,10 @@ export class Mandate {
     this.#formerEndMs = formerEndMs
   }
 
-  /** Whether the leader has failed, so that its logs may have something that the stream lacks. */
+  /**
+   * Whether this leader has failed, so that its logs may contain messages or changes that the
+   * stream lacks.
+   */
   get isRevoked(): boolean {
     return this.#isRevoked
   }
@@ -40,12 +46,12 @@ export class Mandate {
     return this.#clock.now() >= this.#formerEndMs
   }
 
-  /** Also resolves when the term ends. */
+  /** Resolves once the mandate is held, or the term has ended. */
   whenHeld(): Promise<void> {
     return this.waitFor(() => this.isHeld, Infinity)
   }
 
-  /** Also resolves when the term ends. */
+  /** Resolves once the former leader's mandate has ended, or this term has. */
   whenFormerEnded(): Promise<void> {
     return this.waitFor(() => this.hasFormerEnded, Infinity)
   }

@@ -22,7 +22,10 @@ interface Leader extends Leadership {
   onChange(): void
 }
 
-/** The logs of a shard during one term: restores them from the stream, and knows which of them are served. */
+/**
+ * The logs of a shard during one term. This class restores the logs from the stream, and knows
+ * which logs are served.
+ */
 export class ShardLogs {
   readonly #context: ShardContext
   readonly #localCopy: LocalCopy
@@ -30,9 +33,9 @@ export class ShardLogs {
   readonly #mandate: Mandate
   readonly #leader: Leader
   #topics: ShardTopics | undefined
-  /** Set from the end of the reading until all logs are open. */
+  /** Set from when the stream has been read until all logs are open. */
   #opening: ShardOpening | undefined
-  /** Whether the open logs are served meanwhile. */
+  /** Whether the logs that are already open are served while the others are being opened. */
   #servesEarly = false
   #isHandingOver = false
   #unreadablePolls = 0
@@ -76,12 +79,18 @@ export class ShardLogs {
     return this.isOpen || this.isOpening
   }
 
-  /** Whether a topic is open with its dead letters and records, and has nothing that failed to reach the stream. */
+  /**
+   * Whether a topic is open, together with its dead letters and finished records, and no write of
+   * this term has failed to reach the stream.
+   */
   serves(topic: string): boolean {
     return this.#hasOpened(topic) && !this.#mandate.isRevoked
   }
 
-  /** @throws {NotDelivered}, after which the caller's sender tries again. */
+  /**
+   * @throws {NotDelivered} unless the topic is served. The node that sent the request then tries
+   * again.
+   */
   checkServes(topic: TopicName): void {
     if (this.serves(topic)) return
     this.prioritize(topic, 'request')
@@ -94,7 +103,7 @@ export class ShardLogs {
     return this.isOpen || (this.isOpening && this.#opening!.isOpen(topic))
   }
 
-  /** A log that is served. */
+  /** A topic's log; undefined unless the log is open and not frozen. */
   find(topic: string): TopicPart | undefined {
     const part = this.#hasOpened(topic) ? this.#topics?.find(topic) : undefined
     return part?.conversion === undefined ? part : undefined
@@ -104,18 +113,21 @@ export class ShardLogs {
     return this.#topics?.parts.filter(({ name }) => this.#hasOpened(name)) ?? []
   }
 
-  /** Opens a topic before those that nobody waits for. */
+  /** Moves a topic ahead of the topics that nobody is waiting for, in the order of opening. */
   prioritize(topic: string, waiter: Waiter): void {
     this.#opening?.prioritize(topic, waiter)
   }
 
-  /** Also applies to the logs that are opened later. */
+  /** Starts or ends a handover in every log, including the logs that are opened later. */
   setHandingOver(isHandingOver: boolean): void {
     this.#isHandingOver = isHandingOver
     for (const part of this.served) part.gate.setHandingOver(isHandingOver)
   }
 
-  /** Stops serving. Each log sends a last checkpoint to the stream, unless that is lost. */
+  /**
+   * Stops serving. Each log sends a last checkpoint to the stream, unless the stream already
+   * belongs to another node.
+   */
   close(): void {
     this.#opening?.stop()
     this.#localCopy.close()
@@ -130,7 +142,7 @@ export class ShardLogs {
   // ---- Restoring ------------------------------------------------------------------------------------------------
 
   /**
-   * Rebuilds the logs from the stream and begins the term, unless that ends first.
+   * Rebuilds the logs from the stream and begins the term, unless the term ends first.
    *
    * @param onBegun called in the tick in which the term enters `serving`.
    */
@@ -157,7 +169,8 @@ export class ShardLogs {
     this.#topics = topics
     this.#opening = opening
     this.#term.beginOpening(streamIndex, opening)
-    // An older node waits for the whole shard. Its workers' leases would expire, and its ephemeral channels miss messages.
+    // Serve early only if every node supports it. An older node waits for the whole shard, so its
+    // workers' leases would expire, and its ephemeral channels would miss messages.
     if (opening.leftCount > 1 && this.#context.allKnowOpening()) void this.#serveEarly()
     return opening
   }
@@ -185,7 +198,7 @@ export class ShardLogs {
 
   async #serveEarly(): Promise<void> {
     this.#servesEarly = true
-    // The first record of the term gives the mandate.
+    // Wait for the term's first record, which gives this leader its mandate.
     await this.#term.writer.settled().catch(() => undefined)
     if (this.isOpening) this.#leader.onChange()
   }
@@ -201,7 +214,10 @@ export class ShardLogs {
     if (this.isOpening) this.#context.onOpened(this.#localCopy.shard, kept)
   }
 
-  /** Runs once a second. The heartbeats of a node that cannot read would keep every other node from claiming the shard. */
+  /**
+   * Gives up a restore that cannot read from NATS. Otherwise this node's heartbeats would keep
+   * every other node from claiming the shard. Runs once a second.
+   */
   checkRestore(): void {
     if (this.#term.state !== 'restoring' || this.#opening !== undefined) return
     const { pageFailure } = this.#localCopy

@@ -8,7 +8,10 @@ import type { CatalogUpdates } from './catalog-updates.ts'
 import type { Mandate } from './mandate.ts'
 import type { ShardLogs } from './shard-logs.ts'
 
-/** Takes the publishes that nodes forward to a shard's leader, for as long as it has the mandate. */
+/**
+ * Takes the publishes that nodes forward to a shard's leader, for as long as the leader has the
+ * mandate.
+ */
 export class ShardPublishes {
   readonly #logs: ShardLogs
   readonly #updates: CatalogUpdates
@@ -40,7 +43,12 @@ export class ShardPublishes {
     }
   }
 
-  /** A topic's log under the target's layout or a later one, if no other node can have changed it. @throws {NotDelivered} */
+  /**
+   * A topic's log, under the target's layout or a later layout. The mandate ensures that no other
+   * node can have changed the log.
+   *
+   * @throws {NotDelivered}
+   */
   currentPart(target: Target): TopicPart | undefined {
     this.#checkMandate()
     return this.#updates.partitionOf(target) ?? this.#logs.find(target.topic)

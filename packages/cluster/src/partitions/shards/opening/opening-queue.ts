@@ -1,11 +1,15 @@
 import { type Clock, TimeSlicer } from '@tsq/broker'
 
 /**
- * How long all jobs together may block the event loop. Within these limits they get as much time as
- * everything else took since their last turn, so that a busy node completes its takeover too.
+ * How long all jobs together may block the event loop. Within these limits the jobs get as much
+ * time as all other work took since their last turn, so that a busy node also completes its
+ * takeover.
  */
 const TURN_MS = { min: 8, max: 100 }
-/** An awaited job that has run for this long lets the other awaited ones go first. It is enough for a small topic. */
+/**
+ * An awaited job that has run for this long lets the other awaited jobs go first. This is enough
+ * time to open a small topic.
+ */
 const ROUND_MS = 20
 
 /** Who waits for a topic. A consumer comes after a request, because most topics with consumers have nothing to deliver. */
@@ -13,7 +17,7 @@ export type Waiter = 'request' | 'consumer'
 
 export interface OpeningJob {
   waiter: Waiter | undefined
-  /** Runs alone, so it must wait for nothing but the slicer. */
+  /** Only one job runs at a time, so a job must wait for nothing but the slicer. */
   run(slicer: TimeSlicer): Promise<void>
 }
 
@@ -23,11 +27,12 @@ interface Progress {
 }
 
 /**
- * Decides which partition a node works on next, among all the shards that it is opening. It has at
- * most one job for each log.
+ * Decides which partition a node works on next, among all the shards that the node is opening. The
+ * queue has at most one job for each log.
  *
- * Jobs that someone waits for come first. Of those, the one that has had the least time runs, so a
- * small topic does not wait for a large one. The others follow in the order in which they were added.
+ * Jobs that someone waits for come first. Of those, the job that has had the least time runs, so a
+ * small topic does not wait for a large one. The other jobs follow in the order in which they were
+ * added.
  */
 export class OpeningQueue {
   readonly #clock: Pick<Clock, 'now' | 'soon'>
@@ -40,7 +45,11 @@ export class OpeningQueue {
     this.#clock = clock
   }
 
-  /** Settles as the job does. @param signal stops its slicer. */
+  /**
+   * Queues a job, and settles as the job does.
+   *
+   * @param signal stops the job's slicer.
+   */
   add(job: OpeningJob, signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const progress: Progress = {
@@ -53,7 +62,8 @@ export class OpeningQueue {
   }
 
   async #start(job: OpeningJob, progress: Progress, signal: AbortSignal): Promise<void> {
-    // The job's slicer pauses into this queue, and not into the event loop.
+    // The job's slicer yields to this queue, and not to the event loop, so that the queue chooses
+    // which job continues.
     const soon = (resume: () => void): void => {
       progress.resume = resume
       this.#endSlice()

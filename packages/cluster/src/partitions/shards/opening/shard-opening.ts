@@ -17,19 +17,25 @@ import type { OpeningJob, Waiter } from './opening-queue.ts'
 export interface OpeningParts {
   readonly read: ReadTopics
   readonly topics: ShardTopics
-  /** By the epoch of the topic. */
+  /** The ids that were read ahead for deduplication, by the epoch of their topic. */
   readonly preparedIds: ReadonlyMap<number, PreparedIds>
-  /** Called with a topic's log and those of its dead letters and records, once all are open. */
+  /**
+   * Called with a topic's log and the logs of its dead letters and finished records, once all are
+   * open.
+   */
   onOpened(parts: readonly TopicPart[]): void
 }
 
-/** Writes and opens the logs of a shard whose stream has been read, those first that someone waits for. */
+/**
+ * Writes and opens the logs of a shard whose stream has been read. Logs that someone is waiting for
+ * go first.
+ */
 export class ShardOpening implements OpeningTopics {
   readonly source: BrokerSource
   readonly ends = new Map<number, number>()
   readonly #context: ShardContext
   readonly #parts: OpeningParts
-  /** By the name of each log that is not open yet. */
+  /** The job for each log that is not open yet, by the log's name. */
   readonly #jobs = new Map<string, OpeningJob>()
   readonly #stopping = new AbortController()
 
@@ -56,7 +62,7 @@ export class ShardOpening implements OpeningTopics {
     return new Set(this.#jobs.values()).size
   }
 
-  /** False also for a log that the shard has never had in this term. */
+  /** Also false for a log that the shard has not had in this term. */
   isOpen(name: string): boolean {
     const { read, topics } = this.#parts
     if (this.#jobs.has(name)) return false
@@ -68,14 +74,21 @@ export class ShardOpening implements OpeningTopics {
     if (job !== undefined && job.waiter !== 'request') job.waiter = waiter
   }
 
-  /** Resolves once all logs are open. @throws what the file system reports, or after {@link stop}. */
+  /**
+   * Resolves once all logs are open.
+   *
+   * @throws what the file system reports, or an error after {@link stop}.
+   */
   async run(): Promise<void> {
     const { openings } = this.#context
     const jobs = new Set(this.#jobs.values())
     await Promise.all(Array.from(jobs, (job) => openings.add(job, this.#stopping.signal)))
   }
 
-  /** Completes the local copy, which is the last one if the term ends because NATS has lost the stream. */
+  /**
+   * Stops opening logs, but still writes the remaining logs to the local copy. If the term is
+   * ending because NATS has lost the stream, that copy is the only one left.
+   */
   stop(): void {
     if (this.#stopping.signal.aborted) return
     this.#stopping.abort(new Error('the term has ended'))
@@ -99,7 +112,10 @@ export class ShardOpening implements OpeningTopics {
   }
 }
 
-/** It outlives the opening, and must not keep what was read in memory. */
+/**
+ * A function of its own, because the source outlives the opening. A closure in the constructor
+ * would keep everything that was read in memory.
+ */
 function sourceOf(topics: ShardTopics): BrokerSource {
   return new BrokerSource(() => topics.parts)
 }

@@ -14,7 +14,7 @@ const NO_CANDIDATE = 'no other node with --replicate-standby can take on shards'
 export interface StandbyState {
   /** Undefined while no node follows the shard. */
   readonly address: string | undefined
-  /** Whether it has read the backlog. */
+  /** Whether the standby has read the backlog. */
   readonly hasCaughtUp: boolean
   /** For how long no node has had a current copy. */
   readonly lagMs: number
@@ -24,7 +24,10 @@ export interface StandbyState {
 
 const load = ({ shards, standbys = [] }: Status): number => shards.length + standbys.length
 
-/** The leader's side: chooses a standby for each of its shards, and tells it how far to read. */
+/**
+ * The leader's side of standbys. Chooses a standby for each shard that this node leads, and tells
+ * the standby how far to read.
+ */
 export class Standbys {
   readonly #context: RoleContext
   readonly #peers: Peers
@@ -53,7 +56,10 @@ export class Standbys {
     }
   }
 
-  /** Undefined if the shard is not meant to have a standby: neither this node nor another has the flag. */
+  /**
+   * Undefined if the shard is not meant to have a standby, because no node has
+   * `--replicate-standby`.
+   */
   stateOf(led: ShardLeader): StandbyState | undefined {
     const { clock, isStandby } = this.#context
     const { others } = this.#peers
@@ -76,7 +82,10 @@ export class Standbys {
     return { id: undefined, currentMs: this.#context.clock.now(), refusals: new Map() }
   }
 
-  /** Keeps to a steady node that has a copy. New ones are spread, so that this node's shards do not all fall to one other. */
+  /**
+   * Chooses the shard's standby. A steady node that already has a copy is kept. New standbys are
+   * spread, so that this node's shards do not all go to one node when this node fails.
+   */
   #choose(shard: number, { id, refusals }: Choice, nodes: readonly Status[]): Status | undefined {
     const now = this.#context.clock.now()
     for (const [other, { atMs }] of refusals)
@@ -100,7 +109,8 @@ export class Standbys {
       purged: led.purgedRecord,
       neededBytes: ROOM_FACTOR * led.streamBytes,
     }
-    // A lost request needs no handling: the next one follows, and a node that is gone stops announcing itself.
+    // A lost request needs no handling. The next poll sends another, and a node that is gone stops
+    // announcing itself.
     const refusal = await this.#requests
       .send(id, 'follow', led.shard, json.toBytes(FOLLOW, follow), POLL_MS)
       .then(String, () => '')
