@@ -1,4 +1,4 @@
-// What uses a job's attempts. ADR 71 numbers the rules.
+// What uses a job's attempts. docs/dev/workers.md#attempts-and-interruptions numbers the rules.
 
 import type { Mutant } from './mutant.ts'
 

@@ -8,7 +8,7 @@ const CONFIRMATIONS = 'packages/broker/test/channel/leases/confirmations.test.ts
 const POWER_CUTS = 'packages/broker/test/file-faults/power-cuts.full.test.ts'
 const LEASES = 'broker/dist/src/channel/leases/leases.js'
 
-/** Bugs in the leases of one node. ADR 53 numbers the rules. */
+/** Bugs in the leases of one node. docs/dev/workers.md#the-rules-of-a-lease numbers the rules. */
 export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'leases, rule 1: a disconnect ends a lease',

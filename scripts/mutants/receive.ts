@@ -19,7 +19,7 @@ function mutant(
   return { name: `HTTP consumers: ${name}`, file, text, replacement, caughtBy }
 }
 
-/** Bugs in consuming over HTTP. See ADR 58. */
+/** Bugs in consuming over HTTP. See docs/dev/workers.md#consuming-over-http. */
 export const RECEIVE_MUTANTS: readonly Mutant[] = [
   mutant(
     'an unsent response uses an attempt',

@@ -1,5 +1,5 @@
 // Bundles the released package `tsq`: all commands with everything they load, in a few files. They start faster
-// than from a hundred files, and little is installed beside them. docs/dev/adr/0005-bundled-releases.md says why.
+// than from a hundred files, and little is installed beside them. docs/dev/packaging.md#the-bundle says why.
 
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'

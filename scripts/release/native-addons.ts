@@ -1,4 +1,4 @@
-// How the bundle loads native addons. docs/dev/adr/0005-bundled-releases.md has the reasons.
+// How the bundle loads native addons. docs/dev/packaging.md#dependencies-and-native-addons has the reasons.
 
 import { cpSync, readFileSync } from 'node:fs'
 import path from 'node:path'

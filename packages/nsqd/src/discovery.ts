@@ -120,7 +120,8 @@ export class Discovery {
 
   /**
    * Call before {@link leave} if a drain has left no message. Otherwise discovery remembers the node as
-   * one that may return with messages, and calls that depend on it fail. See ADR 76.
+   * one that may return with messages, and calls that depend on it fail.
+   * See docs/dev/calls-across-nodes.md#stopped-nodes.
    */
   async announceDrained(): Promise<void> {
     const { options, logger, gossip, broadcastHttpPort } = this.#node

@@ -1,4 +1,5 @@
-// What an instance of a queue knows of its declaration, and how that changes. See ADR 56.
+// What an instance of a queue knows of its declaration, and how that changes.
+// See docs/dev/jobs.md#the-state-of-a-declaration.
 
 export type DeclarationState =
   /** No nsqd is known to have it, and an attempt in progress proves nothing. Calls wait. */

@@ -1,5 +1,5 @@
 // The entry point for background jobs. The client and nsqd deliver the jobs; `Queue` chooses their
-// options and keeps its calls in order. See ADR 47.
+// options and keeps its calls in order. See docs/dev/jobs.md#the-defaults-of-queue.
 
 import { EventEmitter } from 'node:events'
 

@@ -228,8 +228,8 @@ export class Worker<Data> implements QueueWorker {
     if (!this.#keepsJobs) return consumer.close()
     const deadline = withTimeout(systemTimers, DEFAULT_CLOSE_WAIT_MS, closed, () => 'overdue')
     // The consumer finds out from V8's async stack trace whether a handler awaits its close() (see
-    // ADR 33). That trace passes through `Promise.any`, but not through the `Promise.race` in
-    // `withTimeout`, so close() must not be the work that `withTimeout` is given.
+    // docs/dev/workers.md#closing-from-a-handler). That trace passes through `Promise.any`, but not
+    // through the `Promise.race` in `withTimeout`, so close() must not be the work that `withTimeout` is given.
     const outcome = await Promise.any([consumer.close(), deadline])
     if (outcome !== 'overdue') return
     this.#settings.onWarning(

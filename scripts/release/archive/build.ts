@@ -1,4 +1,4 @@
-// Lays out and packs the archive. docs/dev/adr/0005-bundled-releases.md has the reasons.
+// Lays out and packs the archive. docs/dev/packaging.md#the-archive has the reasons.
 
 import { createHash } from 'node:crypto'
 import {

@@ -1,5 +1,6 @@
 // Without replication nothing brings a change to a stopped node, and only discovery remembers it.
-// Such a node counts like one that does not respond, unless the call must go on. See ADR 76.
+// Such a node counts like one that does not respond, unless the call must go on.
+// See docs/dev/calls-across-nodes.md#stopped-nodes.
 
 import { formatDuration, isEphemeralName } from '@tsq/protocol'
 

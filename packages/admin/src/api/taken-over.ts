@@ -1,5 +1,6 @@
 // A failed machine stays in nsqlookupd's list for minutes, and its replica stream waits for adoption.
-// Neither matters to a partitioned topic once the other nodes serve all of it. See ADR 77.
+// Neither matters to a partitioned topic once the other nodes serve all of it.
+// See docs/dev/calls-across-nodes.md#any-node-answers-for-the-cluster.
 
 import { SourceError } from '../http/upstream-error.ts'
 import { readAs } from '../responses/fields.ts'

@@ -1,4 +1,5 @@
-// Tells `Queue` and the outbox relay which nodes may have a job of a topic without partitions. See ADR 76.
+// Tells `Queue` and the outbox relay which nodes may have a job of a topic without partitions.
+// See docs/dev/calls-across-nodes.md#stopped-nodes.
 
 import { SourceError } from '../http/upstream-error.ts'
 import { readAs } from '../responses/fields.ts'

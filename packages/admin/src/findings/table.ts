@@ -1,6 +1,6 @@
 // Declares every finding. docs/reference/findings.md is generated from this table, and
 // scripts/manual/findings.test.ts checks it against the troubleshooting page, the alert rules and
-// the tests that follow each piece of advice. See docs/dev/adr/0059-findings-table.md.
+// the tests that follow each piece of advice. See docs/dev/status.md#the-table-of-findings.
 
 /**
  * - `error`: messages are refused, stuck or lost.

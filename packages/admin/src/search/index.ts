@@ -1,4 +1,5 @@
-// Decides which node has a message, and whether every node that may have it has answered. See ADR 83.
+// Decides which node has a message, and whether every node that may have it has answered.
+// See docs/dev/calls-across-nodes.md#one-search.
 
 export { cancel, count, find, homeAmong, locate, promote } from './calls.ts'
 export type { Answers, Bodies, Members, Params, Reply } from './members.ts'

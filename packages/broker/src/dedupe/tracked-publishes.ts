@@ -1,4 +1,4 @@
-// Hot: every publish to a topic with `track_ids` goes through here. See ADRs 46 and 57.
+// Hot: every publish to a topic with `track_ids` goes through here. See docs/dev/jobs.md#tracked-ids.
 
 import { HEADERS_LENGTH_BYTES, readSequence } from '@tsq/protocol'
 

@@ -25,7 +25,10 @@ interface KeptPart extends PartState, Pick<CompactedPart, 'saver' | 'deleteUnnee
   readonly isExiting: boolean
 }
 
-/** What a log of dead letters or of finished records has beyond any other log. See ADR 73. */
+/**
+ * What a log of dead letters or of finished records has beyond any other log.
+ * See docs/dev/jobs.md#finding-a-record-by-its-id.
+ */
 export class KeptLog {
   /** Some records were given up until this time, in Unix ms; 0 if none was. */
   missingUntilMs: number

@@ -1,6 +1,6 @@
 // A checkpoint says that a message is settled, but not why. The log does not tell either: not every
 // cancellation has a record there, and a record may be deleted long before its message. So
-// `topic.json` lists the removals that still matter. See ADR 84.
+// `topic.json` lists the removals that still matter. See docs/dev/jobs.md#the-lists-of-removals.
 
 import type { ChannelName } from '@tsq/protocol'
 

@@ -1,5 +1,6 @@
 // `max_dead` and `keep_dead_for` are settings of the channel whose messages fail. They work as the
-// `max_depth` and `ttl` of the channel that keeps its dead letters. See ADR 57.
+// `max_depth` and `ttl` of the channel that keeps its dead letters.
+// See docs/dev/jobs.md#dead-letters-and-finished-records.
 
 import type { ChannelValues } from './table.ts'
 import { MAX_KEPT } from './values/keep-finished.ts'

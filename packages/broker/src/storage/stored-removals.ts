@@ -1,4 +1,4 @@
-// The field `removals` of `topic.json`. See ADR 84.
+// The field `removals` of `topic.json`. See docs/dev/jobs.md#the-lists-of-removals.
 
 import type { Range } from '../log/holes.ts'
 

@@ -1,5 +1,5 @@
 // Tests what a node depends on, so that `tsq status` can name the part at fault. Nothing runs until
-// somebody asks. See docs/dev/adr/0040-status-from-symptoms.md.
+// somebody asks. See docs/dev/status.md#finding-the-part-at-fault.
 
 import {
   type Diagnosis,

@@ -1,5 +1,5 @@
 // `tsq status` shows every warning and error that a daemon logs, unless the line says what it is
-// about. See docs/dev/adr/0069-status-shows-what-nodes-know.md.
+// about. See docs/dev/status.md#logged-warnings.
 
 /** The subjects that status leaves out, each with the reason. */
 export const HARMLESS_SUBJECTS = {

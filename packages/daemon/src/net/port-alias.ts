@@ -1,4 +1,4 @@
-// A port that forwards to another until a daemon of this machine claims it. See ADR 42.
+// A port that forwards to another until a daemon of this machine claims it. See docs/dev/deployment.md#port-4180.
 
 import { connect, createServer, type Socket } from 'node:net'
 

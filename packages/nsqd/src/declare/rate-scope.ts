@@ -1,6 +1,6 @@
 // Makes a queue's rate that of the whole queue. The setting `rate_scope` defaults to `node`, and a rate
 // that is stored already must keep its meaning. So a queue gets `rate_scope=cluster` as a declared
-// default at the moment at which it gets its first rate. See ADR 56.
+// default at the moment at which it gets its first rate. See docs/dev/jobs.md#a-rate-for-the-whole-cluster.
 
 import { REQUIRED } from '@tsq/admin/queue-settings'
 import { DECLARED, decodeDeclared, type Topic } from '@tsq/broker'

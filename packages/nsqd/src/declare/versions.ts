@@ -1,5 +1,5 @@
 // Records which version of an application has stated each setting, so that a version decides only
-// between values that conflict. The record is among the channel's declared values. See ADR 72.
+// between values that conflict. The record is among the channel's declared values. See docs/dev/jobs.md#versions.
 
 import { HOLD_UNTIL, SETTINGS } from '@tsq/broker'
 

@@ -1,5 +1,5 @@
 // Observes whether messages flow. It samples counters that are kept anyway, so it costs nothing per message.
-// See docs/dev/adr/0040-status-from-symptoms.md.
+// See docs/dev/status.md#symptoms.
 
 import { type Broker, type Steps, TimeSlicer, type Topic, whyFull } from '@tsq/broker'
 import type { FlowSnapshot } from '@tsq/admin/stats'

@@ -1,4 +1,4 @@
-// Consuming over HTTP. See docs/dev/adr/0058-consuming-over-http.md.
+// Consuming over HTTP. See docs/dev/workers.md#consuming-over-http.
 
 import {
   type Channel,

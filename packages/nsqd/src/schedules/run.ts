@@ -5,7 +5,7 @@
 // 3. Settle: if the log has the mark, advance the entry. Otherwise withdraw the claim, and the due time is planned again.
 //
 // After a crash, the log's next writer does step 3. A run whose id is pending leaves out step 2, and is
-// settled as skipped. See ADR 26.
+// settled as skipped. See docs/dev/jobs.md#schedules.
 
 import type { AckWaiter, Clock, Logger, TopicPart } from '@tsq/broker'
 import { advance, type Catalog, changed, type Run, type ScheduleEntry } from '@tsq/cluster/catalog'

@@ -1,5 +1,6 @@
 // Without partitions, a cancellation or a replacement acts only on the node that gets it. So the
-// relay sends it to the node that has its job, and holds it while that may be a stopped one. See ADR 76.
+// relay sends it to the node that has its job, and holds it while that may be a stopped one.
+// See docs/dev/calls-across-nodes.md#the-outbox-relay-and-stopped-nodes.
 
 import { type Addresses, type AdminOptions, TopicNodes } from '@tsq/admin/api'
 import { ProducerPool, type ProducerPoolOptions } from '@tsq/client'

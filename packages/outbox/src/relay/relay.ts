@@ -1,4 +1,4 @@
-// The relay's loop: select the oldest rows, publish them, delete them. See docs/dev/adr/0027-outbox.md.
+// The relay's loop: select the oldest rows, publish them, delete them. See docs/dev/jobs.md#the-outbox.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 

@@ -1,4 +1,5 @@
-// Keeps the order of rows without a `key`, for a topic that reads its key from the body. See ADR 27.
+// Keeps the order of rows without a `key`, for a topic that reads its key from the body.
+// See docs/dev/jobs.md#the-outbox.
 
 import { valueInBody } from '@tsq/admin/api'
 

@@ -1,4 +1,5 @@
-// One topic's nodes, and its rows that wait for a stopped one. See ADR 76.
+// One topic's nodes, and its rows that wait for a stopped one.
+// See docs/dev/calls-across-nodes.md#the-outbox-relay-and-stopped-nodes.
 //
 // A held row stays in the outbox and is left out of the batches, so other rows pass it. Rows with its
 // id are held too, and so are the later jobs with a held job's key. A cancellation is held until

@@ -1,5 +1,5 @@
 // The entry point for events. Its consumers are a queue's workers, on a channel of the caller's choice.
-// See ADR 47.
+// See docs/dev/jobs.md#the-defaults-of-queue.
 
 import { EventEmitter } from 'node:events'
 

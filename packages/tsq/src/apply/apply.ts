@@ -1,4 +1,4 @@
-// Brings a cluster to a topology, with an operator's ordinary calls. See ADR 88.
+// Brings a cluster to a topology, with an operator's ordinary calls. See docs/dev/deployment.md#the-topology-file.
 
 import { Admin, type AdminOptions } from '@tsq/admin/api'
 

@@ -1,4 +1,4 @@
-// The archive that runs without Node, once it is unpacked. docs/dev/adr/0005-bundled-releases.md has its layout.
+// The archive that runs without Node, once it is unpacked. docs/dev/packaging.md#the-archive has its layout.
 
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import path from 'node:path'

@@ -1,4 +1,5 @@
-// Decides whether a cluster can do without any one of its machines. See docs/dev/adr/0068-status-verdict.md.
+// Decides whether a cluster can do without any one of its machines.
+// See docs/dev/status.md#permission-to-stop-a-machine.
 
 import {
   catchUpOf,

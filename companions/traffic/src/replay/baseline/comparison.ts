@@ -1,4 +1,5 @@
-// `--baseline`: compares each target's response with the baseline's. ADR 62 has the rules.
+// `--baseline`: compares each target's response with the baseline's.
+// docs/dev/traffic.md#comparing-with-a-baseline has the rules.
 //
 // The baseline's exchange takes the place of the recorded one, both for the comparer and for a
 // correlator that pairs the baseline's generated values with the target's. Another run of the

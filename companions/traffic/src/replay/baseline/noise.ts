@@ -1,4 +1,4 @@
-// What differs between two runs of the unchanged version is noise. ADR 62 has the rules.
+// What differs between two runs of the unchanged version is noise. docs/dev/traffic.md#noise has the rules.
 //
 // In the differences here, `recorded` is the baseline's value. The other run is a second baseline,
 // or the recording. The recording also differs by data that has changed since the snapshot, so what

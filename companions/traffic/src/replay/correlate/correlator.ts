@@ -1,4 +1,4 @@
-// `--correlate`: follows the state of one target. ADR 35 has the rules and their reasons.
+// `--correlate`: follows the state of one target. docs/dev/traffic.md#correlation has the rules and their reasons.
 //
 // A request goes through three steps. `plan`, in recorded order, looks up the values that it carries and notes those
 // that its recorded response gives. `request` replaces the former, once the responses that give them have arrived.

@@ -1,5 +1,6 @@
 // Chooses how an operation reaches a cluster: by one node that answers for all, or node by node.
-// The latter remains for nodes that do not replicate or are older, and for partial results. See ADR 77.
+// The latter remains for nodes that do not replicate or are older, and for partial results.
+// See docs/dev/calls-across-nodes.md#any-node-answers-for-the-cluster.
 
 import { hostPort } from '@tsq/daemon'
 

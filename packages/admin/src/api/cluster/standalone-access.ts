@@ -3,7 +3,8 @@
 // Node by node, a call first asks `/stats` whether the node has the topic, and `/info` whether it has
 // peers. Here both answers are assumed from earlier calls, and the request itself proves them: nsqd
 // refuses it if the topic is missing, or, because of `if_standalone`, if it has begun to replicate.
-// The call then begins again the long way, which also renews what is remembered. See ADR 83.
+// The call then begins again the long way, which also renews what is remembered.
+// See docs/dev/calls-across-nodes.md#one-request-for-one-job.
 
 import { SourceError } from '../../http/upstream-error.ts'
 import { readAs } from '../../responses/fields.ts'

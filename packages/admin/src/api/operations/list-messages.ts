@@ -1,4 +1,4 @@
-// Lists a channel's messages in pages, by merging what each log of each node has. See ADR 57.
+// Lists a channel's messages in pages, by merging what each log of each node has. See docs/dev/jobs.md#listing-jobs.
 
 import { whereWarnings } from '@tsq/protocol/values'
 

@@ -1,5 +1,5 @@
 // Nodes share no transaction. So that a change which one refuses is not made on the others, all of
-// them are first asked with a dry run. See ADR 86.
+// them are first asked with a dry run. See docs/dev/calls-across-nodes.md#every-node-is-asked-before-any-is-changed.
 
 import { AdminError } from '../error.ts'
 import { Operation } from '../operation.ts'

@@ -55,7 +55,7 @@ export interface RecorderHost {
 }
 
 /**
- * Writes a record of each message that ends, for `keep_finished`. See ADR 73.
+ * Writes a record of each message that ends, for `keep_finished`. See docs/dev/jobs.md#finished-records.
  *
  * A message is settled at once, and is copied at the end of the turn, or before a checkpoint if that
  * comes first. It then counts as moved, so nothing on disk says that it has ended until its record

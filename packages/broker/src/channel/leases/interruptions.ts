@@ -1,5 +1,5 @@
 // A run that ends with its worker uses no attempt, but a job that keeps ending its workers must
-// still die. This file finds that job. See docs/dev/adr/0071-attempts.md.
+// still die. This file finds that job. See docs/dev/workers.md#attempts-and-interruptions.
 
 import type { SavedInterruption } from '../../checkpoint/format/leases.ts'
 

@@ -1,4 +1,4 @@
-// Hot: `finish` runs for every leased message. See docs/dev/adr/0053-leases.md.
+// Hot: `finish` runs for every leased message. See docs/dev/workers.md#leases.
 
 import { MESSAGE_ID_BYTES, readIdTail, readSequence, readToken } from '@tsq/protocol'
 

@@ -1,4 +1,4 @@
-// Hot: `add` runs for every response to a lease. See docs/dev/adr/0053-leases.md.
+// Hot: `add` runs for every response to a lease. See docs/dev/workers.md#confirming-a-response.
 
 import type { Clock } from '../../time/clock.ts'
 import type { Dispatchable, Turn } from '../../time/turn.ts'

@@ -11,7 +11,7 @@ const POSTPONE_MS = 5_000
 /**
  * The messages that were replaced while in flight, and the replacements that wait for them. When
  * such a run ends, its message gets no further attempt, and the replacement comes due. Nothing here
- * is saved: `PendingIds` rebuilds it from the log. See ADR 57.
+ * is saved: `PendingIds` rebuilds it from the log. See docs/dev/jobs.md#replacing-a-job.
  */
 export class ReplacedRuns {
   readonly #successorOf = new Map<number, number>()

@@ -1,5 +1,6 @@
 // A rate limit for all nodes together, for `rate_scope=cluster`. One node, the keeper, applies the
-// limit. Every node, including the keeper, asks it for permits before it delivers. See ADR 56.
+// limit. Every node, including the keeper, asks it for permits before it delivers.
+// See docs/dev/jobs.md#a-rate-for-the-whole-cluster.
 
 import type { QuotaUsage } from '../../storage/stored-state.ts'
 import type { Alarms, AlarmTarget } from '../../time/alarms.ts'

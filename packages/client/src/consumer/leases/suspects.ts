@@ -1,6 +1,6 @@
 // A suspect is a message that may have crashed its earlier workers. A process runs one at a time,
 // whichever consumer or nsqd it comes from, so that the next crash points to one of them. Other
-// messages run beside it. See docs/dev/adr/0071-attempts.md.
+// messages run beside it. See docs/dev/workers.md#attempts-and-interruptions.
 
 import type { Lease } from './lease.ts'
 

@@ -1,5 +1,6 @@
 // Decides whether the answers of some nodes cover every log of a topic. Announcements only say whom
-// to ask. What counts is what each node served while it worked on the request. See ADR 77.
+// to ask. What counts is what each node served while it worked on the request.
+// See docs/dev/calls-across-nodes.md#any-node-answers-for-the-cluster.
 
 import type { KnownOwner } from '../../replication/stats.ts'
 

@@ -1,4 +1,5 @@
-// Carries the requests of `rate_scope=cluster` to the node that keeps the limits. See ADR 56.
+// Carries the requests of `rate_scope=cluster` to the node that keeps the limits.
+// See docs/dev/jobs.md#a-rate-for-the-whole-cluster.
 
 import {
   type Broker,

@@ -1,4 +1,5 @@
-// Makes a node answer for the whole cluster if a request has `cluster=true`. See ADR 77.
+// Makes a node answer for the whole cluster if a request has `cluster=true`.
+// See docs/dev/calls-across-nodes.md#any-node-answers-for-the-cluster.
 
 import { HttpError, HttpReply, type HttpRequest, type Route } from '@tsq/daemon'
 import type { HttpErrorCode } from '@tsq/daemon/error-codes'

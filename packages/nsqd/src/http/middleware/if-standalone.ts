@@ -1,6 +1,6 @@
 // A client that remembers a node as one without replication sends its calls with `if_standalone=true`,
 // instead of asking first. If the node has joined a cluster since, other nodes may have the message,
-// so its own "not found" would be false. See ADR 83.
+// so its own "not found" would be false. See docs/dev/calls-across-nodes.md#one-request-for-one-job.
 
 import { HttpError, type Route } from '@tsq/daemon'
 

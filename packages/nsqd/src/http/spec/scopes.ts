@@ -1,4 +1,5 @@
-// What each route covers in a cluster. Every route must be listed here. See ADR 77.
+// What each route covers in a cluster. Every route must be listed here.
+// See docs/dev/calls-across-nodes.md#any-node-answers-for-the-cluster.
 
 export const SCOPES = {
   /** Messages, of which each node has some. With `cluster=true` the node asks the others. */

@@ -1,5 +1,5 @@
 // What becomes of imported topics when NSQ has run on the data path again; see
-// docs/dev/adr/0065-importing-again.md.
+// docs/dev/backups.md#importing-again-after-nsq-has-run.
 
 import path from 'node:path'
 

@@ -43,8 +43,8 @@ interface TopicImportContext {
 }
 
 /**
- * Turns the queues of a topic into one log and a checkpoint for each channel; see docs/dev/adr/0004-coming-over-from-nsqd.md. The folder is
- * a draft, which the caller makes a topic by renaming it.
+ * Turns the queues of a topic into one log and a checkpoint for each channel. The folder is a draft,
+ * which the caller makes a topic by renaming it. See docs/dev/backups.md#importing-nsqs-data.
  */
 export class TopicImport implements Disposable {
   readonly #folder: TopicFolder

@@ -1,5 +1,6 @@
 // One scenario: jobs with few attempts run through deploys, kills, frozen workers, workers that
-// lack a handler, and jobs that end their process. It checks the two rules of ADR 71:
+// lack a handler, and jobs that end their process. It checks the two rules of
+// docs/dev/workers.md#attempts-and-interruptions:
 //
 // 1. A job never dies for something that its handler did not do, and one that keeps killing its
 //    worker dies by the limit.
