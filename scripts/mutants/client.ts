@@ -25,7 +25,7 @@ function gateway(
   return { ...simulated(`gateway: ${name}`, `producer/${module}`, text, replacement), caughtBy }
 }
 
-/** One for each rule in ADR 37. */
+/** One for each rule in docs/dev/partitions.md#the-gateway-of-a-pool. */
 const GATEWAY_MUTANTS: readonly Mutant[] = [
   gateway(
     'moves a key that is in flight',

@@ -1,4 +1,4 @@
-// The rules of ADR 89, by which a node's log becomes a partition.
+// The rules by which a node's log becomes a partition. See docs/dev/partitions.md#turning-a-log-into-a-partition.
 
 import type { Mutant } from './mutant.ts'
 

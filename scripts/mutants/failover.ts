@@ -15,7 +15,7 @@ const failover = caughtBy('faults/failover')
 const vacancies = caughtBy('shards/vacancies')
 const standby = caughtBy('shards/standby')
 
-/** Those that make a recovery slower than the manual says, then one for each rule of ADR 34. */
+/** Those that make a recovery slower than the manual says, then one for each rule of docs/dev/failover.md#the-rules-of-a-failover. */
 export const FAILOVER_MUTANTS: readonly Mutant[] = [
   takeover(
     'adopts a stream one poll late',

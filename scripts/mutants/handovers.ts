@@ -15,7 +15,7 @@ const plain = caughtBy('leases/plain-consumers')
 const workers = caughtBy('leases/workers')
 const simulation = caughtBy('simulation/leases/leases')
 
-/** At least one for each rule of ADR 55, and for the simulation's checks of repeats and pauses. */
+/** At least one for each rule of docs/dev/failover.md#the-handover-of-a-shard, and for the simulation's checks of repeats and pauses. */
 export const HANDOVER_MUTANTS: readonly Mutant[] = [
   workers(
     'asks no node about an unknown id prefix',

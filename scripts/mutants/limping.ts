@@ -35,7 +35,7 @@ const CATALOG = 'cluster/dist/src/partitions/catalog/catalog.js'
 const VACANCIES = 'cluster/dist/src/partitions/shards/failover/vacancies.js'
 const LOOKUPS = 'daemon/dist/src/net/host-lookup.js'
 
-/** One for each rule of ADR 52. */
+/** One for each rule of docs/dev/failover.md#a-machine-that-half-works. */
 export const LIMPING_MUTANTS: readonly Mutant[] = [
   forwarder(
     'waits for a stalled leader that has been replaced',

@@ -19,7 +19,7 @@ const earlier = caughtBy('remote/earlier-logs.full')
 const earlierSimulation = caughtBy('simulation/earlier/earlier.full')
 const simulation = caughtBy('simulation/simulation.full')
 
-/** At least one for each rule of ADR 44, and one for each of the simulation's checks: order, RDY and progress. */
+/** At least one for each rule of docs/dev/partitions.md#remote-delivery, and one for each of the simulation's checks: order, RDY and progress. */
 export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   simulation(
     'releases a key while its handler runs',

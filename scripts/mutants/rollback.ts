@@ -15,7 +15,7 @@ const caughtBy =
 const simulated = caughtBy('simulation/rollback/rollback')
 const staged = caughtBy('shards/stranded')
 
-/** One for each rule of ADR 41. */
+/** One for each rule of docs/dev/replication.md#when-nats-loses-records. */
 export const ROLLBACK_MUTANTS: readonly Mutant[] = [
   simulated(
     'notes only the start of a term',

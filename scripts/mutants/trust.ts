@@ -25,7 +25,7 @@ const CHOICE = 'replication/nats/servers/server-choice'
 const LEADERS = 'replication/nats/slow-leaders'
 const ROTATION = 'replication/nats/servers/leader-rotation'
 
-/** One for each rule of ADRs 66 and 81. */
+/** One for each rule of docs/dev/failover.md#probation and docs/dev/failover.md#rotating-the-nats-leaders. */
 export const TRUST_MUTANTS: readonly Mutant[] = [
   rule('waits no longer after a relapse', TRUST, '** (count - 1)', '** 0'),
   rule('counts one failure many times', TRUST, 'sinceMs - last.lastMs', 'nowMs - last.lastMs'),

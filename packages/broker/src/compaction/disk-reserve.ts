@@ -1,4 +1,4 @@
-// Hot: `admit` runs for every publish. See docs/dev/adr/0038-disk-reserve.md.
+// Hot: `admit` runs for every publish. See docs/dev/storage.md#the-disk-reserve.
 
 import type { LogContext } from '../log/context.ts'
 import { writableBytesOf } from '../log/files.ts'

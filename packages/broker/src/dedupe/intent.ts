@@ -1,5 +1,5 @@
 // What a publish to a topic with `track_ids` asks for, in a form that other partitions can act on.
-// See ADR 85.
+// See docs/dev/partitions.md#ids-across-keys.
 
 import { headerEntries, HeaderFinder, HEADERS_LENGTH_BYTES, withHeaders } from '@tsq/protocol'
 

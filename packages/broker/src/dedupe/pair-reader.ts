@@ -1,4 +1,4 @@
-// Hot: runs for every publish with an id to an ordered partition. See ADR 85.
+// Hot: runs for every publish with an id to an ordered partition. See docs/dev/partitions.md#ids-across-keys.
 
 import { murmurHash } from '../base/murmur-hash.ts'
 import type { JsonValue } from '../json/json-value.ts'

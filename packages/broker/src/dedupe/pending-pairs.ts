@@ -1,4 +1,4 @@
-// Hot: runs for every publish with an id to an ordered partition with `track_ids`. See ADR 85.
+// Hot: runs for every publish with an id to an ordered partition with `track_ids`. See docs/dev/partitions.md#ids-across-keys.
 
 import type { JsonValue } from '../json/json-value.ts'
 import { IdTable } from './id-table.ts'

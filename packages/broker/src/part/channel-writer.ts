@@ -1,4 +1,5 @@
-// Decides how a channel is saved: as a whole checkpoint, or as the changes since the last one. See ADR 24.
+// Decides how a channel is saved: as a whole checkpoint, or as the changes since the last one.
+// See docs/dev/storage.md#checkpoints.
 
 import type { CheckpointedChannel } from '../channel/interfaces.ts'
 import type { TopicReplica } from '../log/replicator.ts'

@@ -1,4 +1,4 @@
-// A topic's overrides as they pass from one node to another. See ADR 45.
+// A topic's overrides as they pass from one node to another. See docs/dev/delivery.md#settings-without-nats.
 
 import { type ChannelName, isEphemeralName, isObject, isValidName } from '@tsq/protocol'
 

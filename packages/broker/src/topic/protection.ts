@@ -1,4 +1,4 @@
-// What the setting `protected` covers. See docs/dev/adr/0054-topic-life.md.
+// What the setting `protected` covers. See docs/dev/delivery.md#protection.
 
 import { KEPT } from '../base/dead-letter-names.ts'
 import type { Channel } from '../channel/channel.ts'

@@ -3,7 +3,7 @@
 // Any node forwards such a publish to its partition's leader. Spread over all nodes, awaited
 // publishes reach a leader in many small batches, and each replicated record costs far more than
 // the messages in it. On one connection they are answered together and come back together, so the
-// records are full. See ADR 37.
+// records are full. See docs/dev/partitions.md#the-gateway-of-a-pool.
 //
 // A publish is "diverted" when it goes to the gateway instead of the node that the pool would
 // otherwise use.

@@ -3,7 +3,7 @@
 // nsqd forwards one batch at a time to a partition. Awaiting producers therefore settle into two
 // groups that take turns: one waits in nsqd while the record of the other is written. Holding back
 // the first group until the second has its responses costs no time, since it would wait anyway, and
-// from then on one record serves both. See ADR 37.
+// from then on one record serves both. See docs/dev/partitions.md#the-gateway-of-a-pool.
 //
 // Only publishes that are made in reaction to a response are held. Any other publish is sent at
 // once, and takes them along.

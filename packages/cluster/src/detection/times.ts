@@ -1,5 +1,5 @@
 // The times by which a node decides that another node, a NATS server or itself has failed.
-// docs/dev/replication.md has the table of the detectors, and `test/detection/times.test.ts` asserts
+// docs/dev/failover.md#detectors has the table of the detectors, and `test/detection/times.test.ts` asserts
 // how their times depend on each other.
 //
 // Only the mandate matters for safety. A wrong value elsewhere costs a failover or a delay.

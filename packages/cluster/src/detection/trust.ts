@@ -1,5 +1,5 @@
 // A machine earns trust back by staying healthy, and each relapse makes that take longer.
-// See docs/dev/adr/0066-earned-trust.md.
+// See docs/dev/failover.md#probation.
 
 import { DROPOUT_MS, FORGIVEN_MS, PROBATION, SAME_FAILURE_MS } from './times.ts'
 

@@ -1,5 +1,5 @@
 // Decides whether clients of partitioned topics would be better served by another node.
-// See docs/dev/adr/0044-remote-delivery.md.
+// See docs/dev/partitions.md#a-node-that-is-cut-off.
 //
 // A node cannot tell from NATS's silence whether it is cut off or NATS is down for everybody. So
 // while it lacks a shard, it asks the other nodes which ones they lack, on a path that does not

@@ -1,4 +1,4 @@
-// Which time a node uses, given the clocks of the nodes that have answered. See ADR 67.
+// Which time a node uses, given the clocks of the nodes that have answered. See docs/dev/replication.md#choosing-the-time.
 //
 // An offset is a Unix time minus this node's monotonic time, so it stays the same while a clock runs evenly.
 

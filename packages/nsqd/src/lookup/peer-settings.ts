@@ -47,7 +47,10 @@ export interface PeerSettingsOptions {
   peersOf(topic: Topic, signal: AbortSignal): Promise<Peers>
 }
 
-/** Gives a topic that is new on this node the newest settings that other nodes have for it, and their shared pauses. See ADR 45. */
+/**
+ * Gives a topic that is new on this node the newest settings that other nodes have for it, and their shared pauses.
+ * See docs/dev/delivery.md#nodes-that-have-missed-a-change.
+ */
 export class PeerSettings {
   readonly #options: PeerSettingsOptions
   readonly #firstQueries = new WeakMap<Topic, Promise<void>>()

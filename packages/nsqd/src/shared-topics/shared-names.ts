@@ -28,7 +28,7 @@ interface Context {
 
 /**
  * The local topics and channels of this node that were created for all nodes. Other nodes copy these
- * when they start. See ADR 45.
+ * when they start. See docs/dev/delivery.md#what-a-starting-node-copies.
  *
  * It also remembers which of them were deleted here, or a restart would copy them back from a node
  * that still has them.

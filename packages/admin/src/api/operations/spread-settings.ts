@@ -1,4 +1,5 @@
-// Without the catalog: copies a topic's settings to the nodes that have had none of its messages. See ADR 45.
+// Without the catalog: copies a topic's settings to the nodes that have had none of its messages.
+// See docs/dev/delivery.md#settings-without-nats.
 
 import { isEphemeralName } from '@tsq/protocol'
 

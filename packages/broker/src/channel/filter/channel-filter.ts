@@ -1,4 +1,4 @@
-// Hot: runs for every message of a topic, in each channel with a filter. See docs/dev/adr/0087-channel-filters.md.
+// Hot: runs for every message of a topic, in each channel with a filter. See docs/dev/delivery.md#filters.
 
 import { frameBytesAt } from '@tsq/protocol'
 

@@ -1,4 +1,5 @@
-// Hot: runs for every message of a channel with `order_by`, `fair_by` or `priorities`. See docs/dev/adr/0023-key-scheduler.md.
+// Hot: runs for every message of a channel with `order_by`, `fair_by` or `priorities`.
+// See docs/dev/delivery.md#the-key-scheduler.
 
 import { frameBytesAt } from '@tsq/protocol'
 

@@ -1,4 +1,4 @@
-// What a channel knows of delivery between nodes. See docs/dev/adr/0044-remote-delivery.md.
+// What a channel knows of delivery between nodes. See docs/dev/partitions.md#remote-delivery.
 
 import type { RequeueKind } from '../../window/outcomes.ts'
 import type { Subscriber } from '../consumers/subscriber.ts'

@@ -13,7 +13,7 @@ const PAUSE_FACTOR = 100
 
 /**
  * Decides for all logs of a broker whether a sync may block the event loop instead of running on another thread. One that has
- * begun cannot be interrupted, which is why an operator has to ask for this. See ADR 36.
+ * begun cannot be interrupted, which is why an operator has to ask for this. See docs/dev/storage.md#blocking-syncs.
  */
 export class BlockingSyncs {
   readonly #turn: Pick<Turn, 'isAlone'>

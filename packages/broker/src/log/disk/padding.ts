@@ -1,5 +1,5 @@
 // Padding is bytes without meaning after the last batch of a segment, which later batches overwrite. Syncing an append must
-// also store the file's new size and blocks; syncing an overwrite stores only the data. See ADR 36.
+// also store the file's new size and blocks; syncing an overwrite stores only the data. See docs/dev/storage.md#padding.
 
 import type { LogFiles } from '../files.ts'
 

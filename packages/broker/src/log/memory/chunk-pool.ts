@@ -12,7 +12,7 @@ const MIN_LARGE_FILL = 0.5
 
 /**
  * The pool of all chunks in the process. Chunks are reused, since the first access to fresh memory is the most
- * expensive part of a publish (docs/dev/adr/0001-the-log.md). When the budget is used up, the oldest chunks are evicted
+ * expensive part of a publish (docs/dev/storage.md#the-log). When the budget is used up, the oldest chunks are evicted
  * from their owners.
  */
 export class ChunkPool {

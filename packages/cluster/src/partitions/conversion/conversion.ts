@@ -1,4 +1,4 @@
-// Turns the logs that nodes have of a topic into partitions. See docs/dev/adr/0089-logs-become-partitions.md.
+// Turns the logs that nodes have of a topic into partitions. See docs/dev/partitions.md#turning-a-log-into-a-partition.
 //
 //   join    every node agrees to take part in no other conversion of the topic
 //   copy    each node with a log takes over a shard, and copies the log into it while both serve

@@ -1,4 +1,4 @@
-// Leases across nodes. See docs/dev/adr/0055-handovers-with-leases.md.
+// Leases across nodes. See docs/dev/failover.md#the-handover-of-a-shard.
 
 import type { Channel, ChannelLog, HoldingSender, Subscriber, Topic, TopicPart } from '@tsq/broker'
 import { SEQUENCE_MODULUS } from '@tsq/protocol'

@@ -1,4 +1,4 @@
-// Which nodes are on probation. See docs/dev/adr/0066-earned-trust.md.
+// Which nodes are on probation. See docs/dev/failover.md#probation.
 //
 // A node cannot keep its own record, since it may not notice its dropouts, and forgets its crashes.
 // So each node keeps the records of the others by their addresses, and announces them.

@@ -1,4 +1,4 @@
-// Finds the node that is much slower than the others. See docs/dev/adr/0052-limping-machines.md.
+// Finds the node that is much slower than the others. See docs/dev/failover.md#a-slow-node-steps-aside.
 //
 // A slow network and a disk that blocks the process look alike from outside, while the node itself
 // finds everybody else slow. So each node pings the others on the path that messages take, and

@@ -1,4 +1,4 @@
-// Lets the consumers of any node receive a whole partitioned topic. See docs/dev/adr/0044-remote-delivery.md.
+// Lets the consumers of any node receive a whole partitioned topic. See docs/dev/partitions.md#remote-delivery.
 
 import type { TopicPart } from '@tsq/broker'
 

@@ -1,4 +1,5 @@
-// The leaders' side of a replacement or cancellation, whose id any partition may have. See ADR 85.
+// The leaders' side of a replacement or cancellation, whose id any partition may have.
+// See docs/dev/partitions.md#ids-across-keys.
 
 import { asFoundBy, type Clock, holdsId, idStateIn, type TopicPart, whenStored } from '@tsq/broker'
 

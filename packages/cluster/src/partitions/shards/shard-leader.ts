@@ -41,7 +41,8 @@ export interface ShardAccess {
  * begins and ends the term. Its parts in `leader/` restore the logs, apply the catalog and take publishes.
  *
  * The shard is `restoring` until all its logs are open, so only {@link isServing} proves that a log
- * which {@link find} does not return is absent. Before that, it {@link serves} single topics. See ADR 94.
+ * which {@link find} does not return is absent. Before that, it {@link serves} single topics.
+ * See docs/dev/failover.md#the-order-of-a-takeover.
  */
 export class ShardLeader implements Leadership {
   readonly shard: number

@@ -321,7 +321,7 @@ export class AdoptedStream implements AdoptedView {
 
   /**
    * Empties the stream, and keeps it for as long as its node may need it. Resolves once it may be deleted: the withdrawal of the offer
-   * and the node's claim are both fenced, so only one of them succeeds. See ADR 70.
+   * and the node's claim are both fenced, so only one of them succeeds. See docs/dev/failover.md#a-stream-for-a-returning-node.
    *
    * @throws the abort reason, if another node claims the stream or this one shuts down.
    */

@@ -1,4 +1,5 @@
-// While NATS creates no stream, a node takes back the one that its adopter has emptied. See ADR 70.
+// While NATS creates no stream, a node takes back the one that its adopter has emptied.
+// See docs/dev/failover.md#a-stream-for-a-returning-node.
 
 import type { OwnerRecord } from '../record/owner-record.ts'
 import type { ReplicaStreams } from '../stream/replica-streams.ts'

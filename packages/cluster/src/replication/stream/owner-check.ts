@@ -10,7 +10,8 @@ import type { StoredRecord } from './replica-streams.ts'
  * An append's condition is only a record number. After NATS has rolled a stream back, a successor
  * uses the lost numbers again, so the former owner's next record would fit once. That takes a
  * rollback and a takeover, which last longer than a mandate. So an owner that has had no
- * acknowledgement for that long reads the latest owner record before it appends. See ADR 41.
+ * acknowledgement for that long reads the latest owner record before it appends.
+ * See docs/dev/replication.md#when-nats-loses-records.
  */
 export class OwnerCheck {
   readonly #clock: Pick<Clock, 'now'>

@@ -4,7 +4,7 @@
 //
 // A request for votes is ignored unless its term is new. So meanwhile the two other servers take turns
 // in leading. Each handover takes some milliseconds and starts a term, which keeps them ahead of the
-// third. See docs/dev/adr/0081-leader-rotation.md.
+// third. See docs/dev/failover.md#rotating-the-nats-leaders.
 //
 // This file loads no NATS library, so that the simulator runs it too.
 

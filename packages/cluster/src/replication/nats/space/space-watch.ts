@@ -1,5 +1,5 @@
 // Every node writes to every NATS server, but only the node beside a server can measure its disk. So the nodes report what they
-// measure, and all refuse publishes while a server is down to its reserve. See docs/dev/adr/0043-nats-space-and-slow-links.md.
+// measure, and all refuse publishes while a server is down to its reserve. See docs/dev/replication.md#space-in-nats.
 
 import type { Clock, Logger } from '@tsq/broker'
 import { formatSize } from '@tsq/protocol'
