@@ -1,7 +1,13 @@
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { checkHistory, commandFor, describeViolations, Random, type Verdict } from '@tsq/testing'
+import {
+  checkHistory,
+  commandFor,
+  describeViolations,
+  Random,
+  type DeliveryCheck,
+} from '@tsq/testing'
 import { type Network, ReplicatedCluster } from '@tsq/testing/cluster'
 import type { Programs } from './clients/programs.ts'
 import { Load, type SlowHandlers } from './load.ts'
@@ -88,7 +94,7 @@ export class Scenario implements AsyncDisposable {
   }
 
   /** Drains the channels and checks the whole history. */
-  async verdict(): Promise<Verdict> {
+  async verdict(): Promise<DeliveryCheck> {
     await this.load.drain()
     return checkHistory(this.load.history, this.channels)
   }
@@ -111,12 +117,12 @@ export class Scenario implements AsyncDisposable {
 }
 
 /** @throws with examples if the verdict has any violation. */
-export function assertNoViolations(verdict: Verdict): void {
+export function assertNoViolations(verdict: DeliveryCheck): void {
   const examples = describeViolations(verdict)
   if (examples.length > 0) throw new Error(`${summarize(verdict)}\n${examples.join('\n')}`)
 }
 
-export function summarize(verdict: Verdict): string {
+export function summarize(verdict: DeliveryCheck): string {
   const { acknowledged, resent, failedPublishes, redelivered, violations } = verdict
   const { lost, storedTwice, outOfOrder, overlapping, unexpected } = violations
   return (

@@ -1,5 +1,5 @@
 import { withServerNames } from './faults/server-names.ts'
-import { type Verdict, verdictOf } from './faults/verdict.ts'
+import { type FaultDiagnosis, verdictOf } from './faults/verdict.ts'
 import { bySeverity, type Finding, withCommonAdvice } from './finding.ts'
 import { flowFindings } from './flow/index.ts'
 import { gossipFindings } from './gossip.ts'
@@ -52,7 +52,7 @@ export function clusterFindings(
 /** Puts the part at fault first, and withdraws the advice that would take a silent process for a failed one. */
 function explained(
   symptoms: readonly Finding[],
-  { findings, brokenNetwork, untouchedServers }: Verdict,
+  { findings, brokenNetwork, untouchedServers }: FaultDiagnosis,
   missing: readonly string[],
 ): Finding[] {
   const isExplained = ({ code }: Finding): boolean =>

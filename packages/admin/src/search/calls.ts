@@ -10,13 +10,13 @@ import { homeOf } from '@tsq/protocol'
 import { totalRecords } from '../responses/merging.ts'
 import type { Answers, Cancelled, Counts, Members, Params, Promoted, Status } from './members.ts'
 import { currentOf, isPending, wasWaiting } from './states.ts'
-import { judge, type Verdict } from './verdict.ts'
+import { judge, type SearchResult } from './verdict.ts'
 
 /** The parameters that name a message. */
 const TARGET = ['topic', 'channel', 'publish_id']
 
 /** A search's result, with its replies merged into the response that a single node would give. */
-type Merged<B> = Verdict<B> & { readonly total: B }
+type Merged<B> = SearchResult<B> & { readonly total: B }
 
 export async function find(members: Members, params: Params): Promise<Merged<Status>> {
   const answers = await members.ask('GET /message', params)
@@ -57,7 +57,7 @@ async function judgeChange<B>(
   params: Params,
   answers: Answers<B>,
   hasChanged: (body: B) => boolean,
-): Promise<Verdict<B>> {
+): Promise<SearchResult<B>> {
   const verdict = await judge(answers, (body) => hasMessageId(params) || hasChanged(body))
   if (verdict.kind !== 'unknown' || verdict.replies.length === 0) return verdict
   const names = Object.entries(params).filter(([name]) => TARGET.includes(name))
@@ -77,7 +77,7 @@ export function locate(
   members: Members,
   topic: string,
   publishId: string,
-): Promise<Verdict<Cancelled>> {
+): Promise<SearchResult<Cancelled>> {
   return cancel(members, { topic, publish_id: publishId, dry_run: 'true' })
 }
 

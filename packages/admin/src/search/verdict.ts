@@ -1,6 +1,6 @@
 import type { Answers, Reply } from './members.ts'
 
-export interface Verdict<B> {
+export interface SearchResult<B> {
   /**
    * - `found`: the replies hold, whatever any other node has.
    * - `absent`: every part of the topic was searched, and there is no reply.
@@ -20,7 +20,7 @@ export interface Verdict<B> {
 export async function judge<B>(
   answers: Answers<B>,
   isDecisive: (body: B) => boolean,
-): Promise<Verdict<B>> {
+): Promise<SearchResult<B>> {
   const decisive = answers.replies.filter(({ body }) => isDecisive(body))
   const replies = [...new Set([...decisive, ...answers.replies])]
   const gaps = decisive.length > 0 ? [] : await answers.gaps()

@@ -27,7 +27,7 @@ export interface Asked {
   outcome: Outcome
 }
 
-export interface Verdict {
+export interface FetchedSettings {
   readonly newest: SettingsCopy | undefined
   readonly pauses: SharedPauses
   /** Why the topic may have settings that were not found, if it may. */
@@ -64,7 +64,7 @@ export function mayDeliverEarly(asked: readonly Asked[], isOverdue: boolean): bo
 }
 
 /** @param isComplete whether the nodes were chosen from all that exist. */
-export function verdictOf(asked: readonly Asked[], isComplete: boolean): Verdict {
+export function verdictOf(asked: readonly Asked[], isComplete: boolean): FetchedSettings {
   const copies: SettingsCopy[] = []
   const pauses: SharedPauses[] = []
   let doubt = isComplete

@@ -6,7 +6,7 @@
 // the node returns or is forgotten, however long that takes.
 
 import type { Cancellation, TopicNodes } from '@tsq/admin/api'
-import { judge, type Reply, type Verdict, wasWaiting } from '@tsq/admin/search'
+import { judge, type Reply, type SearchResult, wasWaiting } from '@tsq/admin/search'
 import { ArgumentError, type ProducerPool, ServerError } from '@tsq/client'
 
 import type { Row } from '../sql/table.ts'
@@ -151,7 +151,7 @@ export class TopicRoute {
   }
 
   /** Finds the nodes that know the row's id. Each gap is the address of a node that could not be asked. */
-  #locate(row: Row, { cleared }: Progress): Promise<Verdict<Cancellation>> {
+  #locate(row: Row, { cleared }: Progress): Promise<SearchResult<Cancellation>> {
     return this.#context.inTurn(async () => {
       const replies: Reply<Cancellation>[] = []
       const gaps = [...this.#stoppedAt.keys()].filter((node) => !cleared.has(node))

@@ -29,7 +29,7 @@ export type ClientEvent =
 /** Histories have no due times or process exits, and their message ids come from several nodes. */
 type Kind = Exclude<keyof Violations, 'early' | 'resurrected' | 'reusedId'>
 
-export interface Verdict {
+export interface DeliveryCheck {
   readonly acknowledged: number
   /** Publishes of an id that had been sent before. */
   readonly resent: number
@@ -43,7 +43,7 @@ export interface Verdict {
 export function checkHistory(
   history: readonly ClientEvent[],
   channels: readonly string[],
-): Verdict {
+): DeliveryCheck {
   const checker = new DeliveryChecker<string>(channels)
   for (const event of history) {
     if (event.type === 'sent') checker.send(event.id, event)
@@ -61,13 +61,13 @@ export function checkHistory(
   }
 }
 
-export function countViolations({ violations }: Verdict): Record<Kind, number> {
+export function countViolations({ violations }: DeliveryCheck): Record<Kind, number> {
   const counts = Object.entries(violations).map(([kind, all]) => [kind, all.length])
   return Object.fromEntries(counts) as Record<Kind, number>
 }
 
 /** The first few violations of each kind; empty if there is none. */
-export function describeViolations({ violations }: Verdict): string[] {
+export function describeViolations({ violations }: DeliveryCheck): string[] {
   return Object.values(violations).flatMap((all) => all.slice(0, EXAMPLES))
 }
 

@@ -7,7 +7,7 @@ import {
   countViolations,
   describeViolations,
   sentSince,
-  type Verdict,
+  type DeliveryCheck,
 } from '../../src/delivery/history.ts'
 
 const NONE = { lost: 0, storedTwice: 0, outOfOrder: 0, overlapping: 0, unexpected: 0 }
@@ -31,7 +31,11 @@ function consume(ids: string[], channel = 'x'): ClientEvent[] {
   return ids.flatMap((id) => [deliver(id, channel), finish(id, channel)])
 }
 
-function assertFinds(verdict: Verdict, counts: Partial<typeof NONE>, text: string[] = []): void {
+function assertFinds(
+  verdict: DeliveryCheck,
+  counts: Partial<typeof NONE>,
+  text: string[] = [],
+): void {
   assert.deepEqual(countViolations(verdict), { ...NONE, ...counts })
   assert.deepEqual(describeViolations(verdict), text)
 }

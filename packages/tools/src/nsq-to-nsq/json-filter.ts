@@ -13,7 +13,7 @@ export interface FilterSettings {
   readonly whitelist: readonly string[]
 }
 
-type Verdict =
+type FilterResult =
   | { readonly kind: 'forward'; readonly body: Uint8Array }
   /** Not wanted: finished without publishing. */
   | { readonly kind: 'drop' }
@@ -24,8 +24,8 @@ type Verdict =
 
 type JsonObject = Readonly<Record<string, unknown>>
 
-const DROP: Verdict = { kind: 'drop' }
-const UNDECODABLE: Verdict = { kind: 'undecodable' }
+const DROP: FilterResult = { kind: 'drop' }
+const UNDECODABLE: FilterResult = { kind: 'undecodable' }
 
 /** Whether messages have to be parsed at all. */
 export function isFiltering({ requireField, whitelist }: FilterSettings): boolean {
@@ -33,7 +33,7 @@ export function isFiltering({ requireField, whitelist }: FilterSettings): boolea
 }
 
 /** @param body returned unchanged if the whole message is passed on. */
-export function applyFilter(body: Uint8Array, settings: FilterSettings): Verdict {
+export function applyFilter(body: Uint8Array, settings: FilterSettings): FilterResult {
   const object = decode(body)
   if (object === undefined) return UNDECODABLE
   const { requireField, requireValue, whitelist } = settings

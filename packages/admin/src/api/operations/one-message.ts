@@ -152,7 +152,7 @@ export async function membersForId(
 export function requireFound(
   operation: Operation,
   id: Id,
-  { kind, replies, gaps }: search.Verdict<unknown>,
+  { kind, replies, gaps }: search.SearchResult<unknown>,
   absence = `no nsqd has message ${nameOf(id)}`,
 ): void {
   if (kind === 'found' || operation.failed.length > 0) return
@@ -224,7 +224,7 @@ export function onlyOne(
  */
 function resultOf<B, T>(
   operation: Operation,
-  { kind, replies }: search.Verdict<B>,
+  { kind, replies }: search.SearchResult<B>,
   convert: (body: B) => T,
 ): AdminResult<T> {
   const nodes = replies.map(({ node, body }) => ({ node, ...convert(body) }))

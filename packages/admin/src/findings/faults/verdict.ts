@@ -18,7 +18,7 @@ import {
 import { flappingFindings } from './flapping.ts'
 import { type Diagnosed, hostOf, type Link, linksOf } from './links.ts'
 
-export interface Verdict {
+export interface FaultDiagnosis {
   readonly findings: readonly Finding[]
   /** The part of the network whose failure explains what else goes wrong, such as `the link between a and b`. */
   readonly brokenNetwork: string | undefined
@@ -39,7 +39,7 @@ const isTurnedAway = ({ result }: Link): boolean =>
   ['refused', 'silent', 'rejected'].includes(result)
 
 /** @param nodes the nodes that responded. */
-export function verdictOf(nodes: readonly Diagnosed[]): Verdict {
+export function verdictOf(nodes: readonly Diagnosed[]): FaultDiagnosis {
   const tested = linksOf(nodes)
   const slow = slowNodesOf(nodes)
   const answered = tested.filter((one) => one.to.kind === 'nsqd' && isAnswered(one))

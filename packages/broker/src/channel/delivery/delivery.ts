@@ -27,7 +27,7 @@ import type { ChannelState } from '../state.ts'
 import type { RunLimits } from '../time/run-limits.ts'
 import type { WindowView } from '../../window/window.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { Screening, Verdict } from './screening.ts'
+import type { Screening, ScreeningResult } from './screening.ts'
 
 /**
  * How many held messages may be skipped, for example as expired, before delivery
@@ -403,7 +403,7 @@ export class Delivery {
    * Returns whether a message is to be delivered to the subscriber. Otherwise the message is
    * skipped, expired or filtered out here.
    */
-  #admit(sequence: number, subscriber: Subscriber, verdict: Verdict): boolean {
+  #admit(sequence: number, subscriber: Subscriber, verdict: ScreeningResult): boolean {
     // As in NSQ, a message that sampling skips counts as handed out.
     if (verdict === 'deliver' || verdict === 'skip') this.#counts.handedOut.add(subscriber, 1)
     if (verdict !== 'deliver') this.#screening.reject(sequence, verdict)

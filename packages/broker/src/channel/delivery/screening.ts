@@ -12,8 +12,8 @@ import { MAX_SLICE_BYTES } from './fresh-frames.ts'
  * A skipped message is dropped. An expired one is dropped or dead-lettered, by `when_expired`. A
  * filtered one has turned out not to be the channel's.
  */
-export type Verdict = 'deliver' | 'skip' | 'expire' | 'filter'
-type Rejection = Exclude<Verdict, 'deliver'>
+export type ScreeningResult = 'deliver' | 'skip' | 'expire' | 'filter'
+type Rejection = Exclude<ScreeningResult, 'deliver'>
 
 /**
  * Decides whether a message whose turn has come is delivered, skipped or expired, and removes those
@@ -61,7 +61,7 @@ export class Screening {
    *
    * @param dueMs when a deferred message came due, in Unix ms. Its TTL starts then.
    */
-  #judge(bytes: Buffer, offset: number, hasHeaders: boolean, dueMs: number): Verdict {
+  #judge(bytes: Buffer, offset: number, hasHeaders: boolean, dueMs: number): ScreeningResult {
     const ttlMs = this.#expiry.ttlAt(bytes, offset, hasHeaders)
     if (ttlMs === Infinity) return 'deliver'
     this.#nowMs ||= this.#clock.wallMs()
@@ -74,7 +74,7 @@ export class Screening {
   }
 
   /** The verdict on a message that has passed the other rules. Each call draws anew, as in NSQ. */
-  sample(subscriber: Subscriber): Verdict {
+  sample(subscriber: Subscriber): ScreeningResult {
     const isTaken = this.takesAll(subscriber) || this.#random() * 100 < subscriber.sampleRate
     return isTaken ? 'deliver' : 'skip'
   }
@@ -89,7 +89,7 @@ export class Screening {
     offset: number,
     hasHeaders: boolean,
     dueMs: number,
-  ): Verdict {
+  ): ScreeningResult {
     const { filter } = this.#state.messages
     if (filter?.rejects(sequence, bytes, offset, hasHeaders, dueMs) === true) return 'filter'
     this.#nowMs = 0
@@ -167,7 +167,7 @@ export class Screening {
    * Counts the consecutive messages at the cursor that get this verdict, within one slice. Each is
    * checked, since their TTLs may differ and the clock may have been set back between them.
    */
-  #countAlike(verdict: Verdict, hasHeaders: boolean, max: number): number {
+  #countAlike(verdict: ScreeningResult, hasHeaders: boolean, max: number): number {
     const { chunk, offset } = this.#state.fresh
     const { bytes } = chunk!
     let count = 0

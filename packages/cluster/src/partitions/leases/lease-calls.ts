@@ -24,17 +24,18 @@ const ANSWER_FETCHES = 2
 const BACKOFF = { firstMs: 25, maxMs: 400 }
 const PREFIX_DIGITS = 6
 
-type Verdict = Exclude<LeaseOutcome, 'elsewhere'>
+/** The outcome of a lease, once a node that serves its log has accepted or refused the lease. */
+type FinalOutcome = Exclude<LeaseOutcome, 'elsewhere'>
 
 /** The outcome of each lease. A lease whose outcome is unknown has no entry. */
-export type Verdicts = ReadonlyMap<string, Verdict>
+export type FinalOutcomes = ReadonlyMap<string, FinalOutcome>
 
 export class LeaseCalls {
   readonly #context: RemoteContext
   readonly #queueOf: QueueOf
   /** The callbacks of the calls that await an answer, by the number of the call. */
   readonly #unanswered = new Map<number, (answer: Buffer | undefined) => void>()
-  readonly #open = new Set<Promise<Verdicts>>()
+  readonly #open = new Set<Promise<FinalOutcomes>>()
   #lastNumber = 0
 
   constructor(context: RemoteContext, queueOf: QueueOf) {
@@ -47,8 +48,12 @@ export class LeaseCalls {
    *
    * @param isWanted is checked before each further attempt, and must eventually return false.
    */
-  send(call: LeaseCall, leases: readonly string[], isWanted: () => boolean): Promise<Verdicts> {
-    const verdicts = new Map<string, Verdict>()
+  send(
+    call: LeaseCall,
+    leases: readonly string[],
+    isWanted: () => boolean,
+  ): Promise<FinalOutcomes> {
+    const verdicts = new Map<string, FinalOutcome>()
     const sent = this.#repeat(call, leases, verdicts, isWanted)
       .catch((error: unknown) => this.#context.broker.onDefect(error))
       .then(() => {
@@ -79,7 +84,7 @@ export class LeaseCalls {
   async #repeat(
     first: LeaseCall,
     leases: readonly string[],
-    verdicts: Map<string, Verdict>,
+    verdicts: Map<string, FinalOutcome>,
     isWanted: () => boolean,
   ): Promise<void> {
     const { broker, signal } = this.#context
@@ -101,7 +106,7 @@ export class LeaseCalls {
   #attempt(
     call: LeaseCall,
     leases: readonly string[],
-    verdicts: Map<string, Verdict>,
+    verdicts: Map<string, FinalOutcome>,
   ): Promise<void> {
     const shares = this.#sharesOf(call, leases)
     const open = new Set(leases)

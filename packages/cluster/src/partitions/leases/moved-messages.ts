@@ -3,7 +3,7 @@ import { readSequence } from '@tsq/protocol'
 
 import { formatLease, type HolderContext } from './context.ts'
 import type { LeaseAction, Moved } from '../exchange/lease-formats.ts'
-import type { Verdicts } from './lease-calls.ts'
+import type { FinalOutcomes } from './lease-calls.ts'
 
 /**
  * How long a call is repeated. It outlasts a failover of the successor, after which the leases get
@@ -26,7 +26,7 @@ export class MovedMessages implements RemoteSource, AlarmTarget {
   readonly #deadlines = new Map<number, number>()
   /** Those whose renewal is on its way. */
   readonly #renewing = new Set<number>()
-  readonly #calls = new Set<Promise<Verdicts>>()
+  readonly #calls = new Set<Promise<FinalOutcomes>>()
   /** Set while it is one of the sources of a subscriber of this node. */
   #onEnd: (() => void) | undefined
   #isSubscribed = false
@@ -148,7 +148,7 @@ export class MovedMessages implements RemoteSource, AlarmTarget {
     if (this.#deadlines.size === 0) broker.alarms.set(this, broker.clock.now())
   }
 
-  #send(action: LeaseAction, sequences: readonly number[]): Promise<Verdicts> {
+  #send(action: LeaseAction, sequences: readonly number[]): Promise<FinalOutcomes> {
     const { broker, calls, topic, channel } = this.#context
     const { prefixes, token } = this.moved
     const leases = sequences.map((sequence) => formatLease(prefixes[0]!, sequence, token))

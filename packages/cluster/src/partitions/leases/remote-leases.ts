@@ -13,7 +13,7 @@ import { MAX_RENEWED_LEASES } from '@tsq/protocol'
 
 import type { HolderContext } from './context.ts'
 import type { LeaseAction } from '../exchange/lease-formats.ts'
-import { prefixOf, type Verdicts } from './lease-calls.ts'
+import { prefixOf, type FinalOutcomes } from './lease-calls.ts'
 
 /**
  * For how long a call is repeated. After that, the holder must repeat the call, and may reach
@@ -239,14 +239,18 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
    * Sends a call, and tells the holder of each lease that no node accepts. The holder is told
    * before any later confirmation.
    */
-  #call(action: LeaseAction, leases: readonly string[], onEnd: (verdicts: Verdicts) => void): void {
+  #call(
+    action: LeaseAction,
+    leases: readonly string[],
+    onEnd: (verdicts: FinalOutcomes) => void,
+  ): void {
     const { broker, calls, topic, channel } = this.#context
     const endMs = broker.clock.now() + TRY_MS
     // Stop repeating a renewal once the connection has closed, because a late renewal would undo
     // the disconnect.
     const isWanted = (): boolean =>
       broker.clock.now() < endMs && !(this.#isClosed && action.renew !== undefined)
-    const end = (verdicts: Verdicts): void => {
+    const end = (verdicts: FinalOutcomes): void => {
       onEnd(verdicts)
       for (const lease of this.#isClosed ? [] : leases) {
         const verdict = verdicts.get(lease) ?? 'elsewhere'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { judge, type Verdict } from '../../../src/partitions/shards/stranded/verdict.ts'
+import { judge, type Containment } from '../../../src/partitions/shards/stranded/verdict.ts'
 import type { History } from '../../../src/replication/record/history.ts'
 
 const BEFORE: History = [
@@ -12,7 +12,12 @@ const BEFORE: History = [
 const COPY = { term: 3, writer: 'c', history: BEFORE, record: 30 }
 
 /** The stream ends with this owner record, and does not show who wrote record 30. */
-function verdictAt(number: number, term: number, writer: string, history: History = []): Verdict {
+function verdictAt(
+  number: number,
+  term: number,
+  writer: string,
+  history: History = [],
+): Containment {
   return judge(COPY, {
     last: number,
     writerAt: undefined,

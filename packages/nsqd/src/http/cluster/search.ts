@@ -85,7 +85,7 @@ export class Search implements search.Members {
    *
    * @throws {HttpError} 404 if the message is absent, and 503 if the search could not tell.
    */
-  require({ kind, replies }: search.Verdict<unknown>): Found<RawBody> {
+  require({ kind, replies }: search.SearchResult<unknown>): Found<RawBody> {
     const answers = this.#first!
     if (kind === 'unknown') throw answers.incomplete()
     if (kind === 'absent') throw answers.notFound()

@@ -11,7 +11,7 @@ import { type Position, readPosition } from '../../../replication/term/position-
 import type { ShardContext } from '../context.ts'
 import { assembleCopy } from '../standby/standby-files.ts'
 import { compareCopy, type ComparedLog, startsOf } from './comparison.ts'
-import { judge, type Verdict } from './verdict.ts'
+import { judge, type Containment } from './verdict.ts'
 
 interface Former {
   /** Undefined unless this process has led the term. The file may be older, as on a full disk. */
@@ -158,7 +158,7 @@ export class FormerFolders {
     return verdict !== 'undecided'
   }
 
-  async #judge(position: Position, { streamName, last }: StreamView): Promise<Verdict> {
+  async #judge(position: Position, { streamName, last }: StreamView): Promise<Containment> {
     const { replicaStreams } = this.#context
     const [found, owner] = await Promise.all([
       replicaStreams.stream(streamName).firstFrom(position.record),

@@ -21,12 +21,12 @@ export interface StreamFacts {
  * - `undecided`: the stream looks as it once did, so the server may lag. The next claim decides.
  * - `unknown`: the histories do not reach that far, for example because an earlier release has led the shard.
  */
-export type Verdict = 'contained' | 'lost' | 'undecided' | 'unknown'
+export type Containment = 'contained' | 'lost' | 'undecided' | 'unknown'
 
 export function judge(
   copy: Pick<Position, 'term' | 'writer' | 'history' | 'record'>,
   { last, writerAt, owner }: StreamFacts,
-): Verdict {
+): Containment {
   if (writerAt !== undefined) return writerAt === copy.writer ? 'contained' : 'lost'
   if (owner.writer === copy.writer) return last >= copy.record ? 'contained' : 'undecided'
   const ended = owner.history.find(([writer]) => writer === copy.writer)
