@@ -116,7 +116,7 @@ export class Queue<Input = unknown, Output = Input>
   readonly #ownRunTime: OwnRunTimeCheck
   readonly #missingKey = new MissingKeyCheck()
   readonly #releaseClock: (() => void) | undefined
-  /** Resolves when the latest add has reached the producer, or has failed before that. */
+  /** Resolves when the latest add has reached the producer, or has failed before reaching it. */
   #lastSent: Promise<void> = Promise.resolve()
   #closing: Promise<void> | undefined
   #acceptsCalls = true
@@ -128,7 +128,7 @@ export class Queue<Input = unknown, Output = Input>
    */
   constructor(name: string, options: CheckedQueueOptions<Input, Output> = {}) {
     super()
-    // `condition && { … }` gives false.
+    // An untyped caller may pass false, as `condition && { … }` gives.
     options ||= {}
     checkOptions(name, options)
     warnOfArguments(NEW_QUEUE, arguments)
@@ -226,7 +226,8 @@ export class Queue<Input = unknown, Output = Input>
       concurrency,
       hasUnnamedSchedule: Object.values(this.#options.schedules ?? {}).some(({ name }) => !name),
       findHandler,
-      // A job must not wait for a stopped node. A job from that node will ask for a hold itself.
+      // Do not wait for a stopped node, which would block the job. Once that node returns, a job
+      // from it will ask for a hold itself.
       hold: (delayMs) =>
         this.#hold(Math.ceil(this.#connector.nowMs) + delayMs, true, false).catch((error: Error) =>
           this.#onError(error),
@@ -273,7 +274,7 @@ export class Queue<Input = unknown, Output = Input>
     })
   }
 
-  /** The job for which a cancellation in the outbox comes too late, if there is one. */
+  /** The job in nsqd, if a cancellation in the outbox comes too late to stop that job. */
   async #despiteCancellation(id: string): Promise<FoundJob | undefined> {
     const job = await findJob(this.#connector, this.name, id)
     return hasNotStarted(job) ? undefined : job
@@ -301,8 +302,8 @@ export class Queue<Input = unknown, Output = Input>
       const isInOutbox = row?.isCancelled === false
       if (isInOutbox)
         await this.#write(undefined, [{ action: 'cancel', id, key: row.key, body: row.body }])
-      // nsqd may have an earlier job with this id. Cancel it now, or it could start before the
-      // relay applies the row. The relay also takes care of a node that is stopped.
+      // nsqd may have an earlier job with this id. Cancel that job now, or it could start before
+      // the relay applies the row. If the job's node is stopped, the relay cancels the job later.
       const result = await cancelJob(this.#connector, this.name, id, isInOutbox)
       if (result === 'not_found' && Object.hasOwn(this.#options.schedules ?? {}, id))
         warnOfScheduleName()
@@ -442,7 +443,8 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   async #hold(untilMs: number | null, isDuration: boolean, needsAll: boolean): Promise<void> {
-    // Holds may overlap, since the longest wins. Only an end must keep its place among them.
+    // Holds may overlap, since the longest hold wins. Only a call that ends the hold must keep its
+    // place in the order of calls.
     const kind = untilMs === null ? 'request' : 'publish'
     const call = this.#inOrder(kind, ['hold'], () =>
       holdUntil(this.#connector, untilMs, isDuration, needsAll),
@@ -512,7 +514,8 @@ export class Queue<Input = unknown, Output = Input>
     // A bulk is sent in rounds, and a later publish could slip in between two of them. So later
     // calls with the same id or key must wait for a bulk as they do for a request.
     const isBulk = jobs.length !== 1
-    // An add may become a row, which a second add of its id must see when it reads the outbox.
+    // With an outbox, wait for an earlier add of the same id. That add may become a row, which this
+    // add must see when it reads the outbox.
     const mustWait = isBulk || (this.#outbox !== undefined && this.#order.has(`id ${jobs[0]!.id}`))
     const kind = mustWait ? 'request' : 'publish'
     const call = this.#inOrder(kind, names, () => this.#send(jobs, before, onSent))
@@ -538,26 +541,33 @@ export class Queue<Input = unknown, Output = Input>
     const clients = direct.length > 0 && (await this.#connector.ready())
     const checking = this.#ownRunTime.check(direct)
     if (checking !== undefined) await checking
-    // The queue may not have been declared when the jobs were validated.
+    // Check the keys again, because the queue may not have been declared yet when the jobs were
+    // validated.
     this.#checkKeys(direct)
     warnOfIdleKeys(this.#connector, direct)
     this.#missingKey.check(this.#connector, direct[0])
     await turn
-    // The next add can be released early: it resumes only at this function's next await, and
-    // `addJobs` has sent its first round by then.
+    // The next add can be released before this one is sent. The next add resumes only at this
+    // function's next await, and `addJobs` has sent its first round by then.
     onSent?.()
     const sent = clients ? await addJobs(this.#connector, clients, this.name, direct) : []
     let next = 0
     return diverted.size > 0 ? jobs.map((job) => diverted.get(job) ?? sent[next++]!) : sent
   }
 
-  /** Turns on the settings that the jobs' options need. Returns undefined if they need none. */
+  /**
+   * Turns on the settings that the jobs' options need. Returns undefined if the jobs need no
+   * setting.
+   */
   #enable(jobs: readonly NewJob[]): Promise<unknown> | undefined {
     const settings = settingsFor(jobs)
     return settings && Promise.all(Array.from(settings, (one) => this.#connector.enable(one)))
   }
 
-  /** For jobs in the outbox, which must not depend on nsqd. The settings also apply to stored jobs. */
+  /**
+   * Like `#enable`, but in the background, because adding a job to the outbox must not depend on
+   * nsqd. The delay is harmless, since the settings also apply to jobs that are already stored.
+   */
   #enableLater(jobs: readonly NewJob[]): void {
     const enabling = this.#enable(jobs)
     if (enabling !== undefined) this.#keep(enabling).catch((error: Error) => this.#onError(error))
@@ -569,7 +579,10 @@ export class Queue<Input = unknown, Output = Input>
       this.#connector.checkWithoutKey(`with orderBy: 'key', a replacement needs the job's key`)
   }
 
-  /** Checks the jobs' keys, and their data against the schema. Returns undefined if they pass without an await. */
+  /**
+   * Checks the jobs' keys, and checks their data against the schema. Returns undefined if the jobs
+   * pass without an await.
+   */
   #validate(jobs: readonly NewJob[]): Promise<unknown> | undefined {
     this.#checkKeys(jobs)
     if (!hasSchema(this.#options)) return undefined

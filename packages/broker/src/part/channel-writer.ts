@@ -11,7 +11,10 @@ import { type CheckpointChain, encodeWhole, type Store } from '../checkpoint/cha
 const MAX_SMALL = 1_024
 /** At shutdown, a checkpoint that lists up to this many messages is written in format 1, which an older release can open. */
 const MAX_PLAIN_AT_CLOSE = 250_000
-/** A file is rewritten once its changes take this much more than twice the size of its whole checkpoint. */
+/**
+ * A file is rewritten once its changes take up twice the size of its whole checkpoint, plus this
+ * much.
+ */
 const SLACK_BYTES = 64 * 1024
 
 export interface WriteOptions {
@@ -20,14 +23,20 @@ export interface WriteOptions {
   /** Whether the checkpoint is a periodic one, which no operation waits for. */
   readonly isRoutine: boolean
   readonly isClosing: boolean
-  /** Whether a small channel too saves only its changes, because it is saved many times a second. */
+  /**
+   * Whether to save only the changes even for a small channel, because the channel is being saved
+   * many times a second.
+   */
   readonly isFrequent: boolean
   onFailure(error: Error): void
   /** Runs between the snapshot of the channel and its write. @throws file system errors. */
   beforeWrite(): Steps<void>
 }
 
-/** `unreplicated` means that only the file was written, and the save must be repeated before it is confirmed. */
+/**
+ * `unreplicated` means that the file was written but the replica was not, so the save must be
+ * repeated before it is confirmed.
+ */
 export type WriteOutcome = 'written' | 'unreplicated' | 'failed'
 
 export function isSmall(channel: CheckpointedChannel): boolean {
@@ -70,7 +79,8 @@ export function* writeChannel(
   if (!isAppended && !(yield* file.writeWhole(channel.checkpoints, 'compact', replace)))
     return 'failed'
   if (folder.replica === undefined) return 'written'
-  // The checkpoint that is being encoded is older, and would replace these changes in the replica.
+  // Send nothing while a whole checkpoint is being encoded for the replica. That checkpoint is
+  // older, and would replace these changes there.
   if (isRoutine && saves.replicaEncodings > 0) return 'unreplicated'
   yield* replicate(channel, folder.replica, isRoutine)
   return 'written'
@@ -99,7 +109,10 @@ function* tryWrite(
   }
 }
 
-/** An older release ignores changes, so whatever an operator or a handover waits for is sent as a whole checkpoint. */
+/**
+ * Gives a checkpoint to the replica. An older release ignores frames of changes, so a save that an
+ * operator or a handover waits for is sent as a whole checkpoint.
+ */
 function* replicate(
   channel: CheckpointedChannel,
   replica: TopicReplica,
@@ -110,7 +123,8 @@ function* replicate(
   if (isRoutine && chain.canContinue(channel.checkpoints)) {
     const add: Store = (parts) => inOneStep(() => replica.takeChannelChanges(name, parts))
     if (yield* chain.writeChanges(channel.checkpoints, add)) {
-      // A whole checkpoint limits what an older release would deliver again, and what a reader of the stream has to merge.
+      // Ask for a whole checkpoint once the changes have grown large. That limits what an older
+      // release would deliver again, and what a reader of the stream has to merge.
       if (chain.added.messages > Math.max(chain.whole.messages, MAX_SMALL)) {
         chain.added.messages = 0
         replica.rewriteChannel(name)
@@ -128,8 +142,9 @@ function* replicate(
 }
 
 /**
- * Encodes a whole checkpoint for the replica, which must store it at once: later changes will refer to it. Returns
- * undefined if the channel was deleted meanwhile, or has given the replica a newer one.
+ * Encodes a whole checkpoint for the replica. The replica must store the checkpoint at once,
+ * because later changes will refer to it. Returns undefined if the channel was deleted meanwhile,
+ * or has given the replica a newer checkpoint.
  */
 export function* encodeForReplica(
   channel: CheckpointedChannel,

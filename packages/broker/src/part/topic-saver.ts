@@ -32,7 +32,10 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   channelAwaitsSave(channel: CheckpointedChannel): void
 }
 
-/** A checkpoint that needs more steps, each a fraction of a millisecond of work, is written in the background. */
+/**
+ * A checkpoint that needs more steps than this is written in the background. Each step is a
+ * fraction of a millisecond of work.
+ */
 const STEPS_AT_ONCE = 8
 const STATE = 'topic.json'
 const SETTINGS = 'settings.json'
@@ -42,7 +45,7 @@ const SETTINGS = 'settings.json'
  * folder.
  */
 export class TopicSaver {
-  /** Whether everything could be written. */
+  /** False once any write has failed. */
   isPersisted = true
   /** Why `settings.json` is out of date, until a retry succeeds. */
   settingsError: Error | undefined
@@ -72,7 +75,8 @@ export class TopicSaver {
   }
 
   /**
-   * Schedules another write of a file whose sync has failed, since the kernel may have dropped its pages.
+   * Schedules another write of a file whose sync has failed, since the kernel may have dropped the
+   * file's pages.
    *
    * @param name the channel of a checkpoint; undefined for `topic.json`.
    */
@@ -99,7 +103,10 @@ export class TopicSaver {
     )
   }
 
-  /** Why a restart would not find a channel. Undefined once it has been saved for the first time. */
+  /**
+   * Why a restart would not find a new channel. Undefined once the channel has been saved for the
+   * first time.
+   */
   creationError(name: ChannelName): Error | undefined {
     const isUnsaved = this.#topic.channels.get(name)?.saves.count === 0
     const isNew = isUnsaved && this.#folder?.lists(name) !== true
@@ -115,8 +122,9 @@ export class TopicSaver {
   saveAll(): void {
     if (this.#folder === undefined) return
     this.#folder.skipsUnchanged = true
-    // Publishes wait for a handover, whose successor reads the replica. The files of an idle partition
-    // are as recent as a crash would leave them, which is enough for a stranded copy.
+    // Skip the files of an idle partition, because publishes wait during a handover, and the
+    // successor reads only the replica. The files are then as recent as a crash would leave them,
+    // which is enough for a stranded copy.
     this.#folder.skipsFiles = this.#folder.isRebuilt && this.#isIdle
     this.syncMoves()
     for (const name of this.#removals.keys()) {
@@ -126,7 +134,7 @@ export class TopicSaver {
     this.saveState()
     if (this.settingsError !== undefined) this.saveSettings()
     this.isClosed = true
-    // A replicated topic may be opened again with the same folder.
+    // Reset both flags, because a replicated topic may be opened again with the same folder.
     this.#folder.skipsUnchanged = this.#folder.skipsFiles = false
   }
 
@@ -137,7 +145,10 @@ export class TopicSaver {
     )
   }
 
-  /** Blocks until the successors of moved messages are durable. After a failure the messages are still kept. */
+  /**
+   * Blocks until the successors of moved messages are durable. If that fails, the moved messages
+   * stay on disk.
+   */
   syncMoves(): void {
     try {
       this.#topic.moves.syncNow()
@@ -152,7 +163,8 @@ export class TopicSaver {
   addChannel(channel: CheckpointedChannel): void {
     this.saveMoved(channel)
     if (channel.isEphemeral) return
-    // The channel is listed in `topic.json` in the next round of checkpoints: thousands of channels may be created at once.
+    // List the channel in `topic.json` only in the next round of checkpoints, because thousands of
+    // channels may be created at once.
     this.saveStateWith(channel)
   }
 
@@ -163,8 +175,8 @@ export class TopicSaver {
   }
 
   /**
-   * Saves a channel that is new or has been moved. A large copy is saved in the background (see {@link whenSaved}),
-   * unless the catalog is about to record the operation as applied.
+   * Saves a channel that is new or has been moved. A large checkpoint is saved in the background
+   * (see {@link whenSaved}), unless the catalog is about to record the operation as applied.
    */
   saveMoved(channel: CheckpointedChannel): void {
     const isCatalogued =
@@ -187,8 +199,8 @@ export class TopicSaver {
   /**
    * Saves a channel synchronously if its checkpoint is small, and otherwise in the background.
    *
-   * @param saved called once it is written or the channel is deleted. Also called if a synchronous write fails; that
-   * write is retried.
+   * @param saved called once the checkpoint is written or the channel is deleted. Also called if a
+   * synchronous write fails; that write is retried.
    */
   saveChannelSoon(channel: CheckpointedChannel, saved: () => void): void {
     if (channel.saves.awaitedCount > 0) {
@@ -205,7 +217,10 @@ export class TopicSaver {
     this.#saveInBackground(channel, saved)
   }
 
-  /** Does not restart a checkpoint in progress. Otherwise repeated requests could prevent any from completing. */
+  /**
+   * Asks the `Checkpointer` for a save. A checkpoint in progress is not restarted, or repeated
+   * requests could prevent any checkpoint from completing.
+   */
   #saveInBackground(channel: CheckpointedChannel, saved: () => void): void {
     channel.saves.awaitedCount += 1
     channel.checkpoints.onceSaved(() => {
@@ -218,7 +233,7 @@ export class TopicSaver {
   /**
    * Saves a channel in steps. Stops early if another save of the channel starts in between.
    *
-   * @param isRoutine whether the `Checkpointer` runs the steps. Only then may they pause.
+   * @param isRoutine whether the `Checkpointer` runs the steps. Only then may the steps pause.
    */
   saveChannelInSteps(
     channel: CheckpointedChannel,
@@ -229,12 +244,13 @@ export class TopicSaver {
   }
 
   /**
-   * Like {@link saveChannelInSteps}, for a `ResponseSave`. It writes nothing but the checkpoint, and
-   * leaves the rest to the periodic save that follows. The steps may pause.
+   * Like {@link saveChannelInSteps}, for a `ResponseSave`. Only the checkpoint is written, and
+   * everything else is left to the periodic save that follows. The steps may pause.
    */
   saveResponsesInSteps(channel: CheckpointedChannel): Steps<void> {
     channel.saves.hasSavedResponses = true
-    // The caller syncs without blocking, unless an operation relies on this very write.
+    // The caller syncs afterwards without blocking. Sync within the write only if an operation is
+    // waiting for this write to be durable.
     const isDurable = channel.saves.durableWaits > 0
     return this.#supersede(channel, this.#writeChannel(channel, isDurable, true, true))
   }
@@ -244,7 +260,10 @@ export class TopicSaver {
     this.#folder!.syncChannel(name, done)
   }
 
-  /** Runs a save in place of the one in progress, until another takes its own place. */
+  /**
+   * Runs a save that replaces the save in progress. The new save stops in turn if a later save
+   * replaces it.
+   */
   *#supersede(channel: CheckpointedChannel, steps: Steps<void>): Steps<void> {
     channel.saves.current = steps
     channel.saves.pause = undefined
@@ -274,7 +293,8 @@ export class TopicSaver {
     if (isRoutine) saves.hasSavedResponses = false
     const isConfirmed = this.#topic.log.firstSequence < saves.confirmedEnd
     yield* this.#writeChannel(channel, mustBeDurable || isConfirmed, isRoutine, isFrequent)
-    // All logs share the quota, and `isUnsaved` is about the node's own.
+    // All logs of a channel share its quota, and `quota.isUnsaved` covers only the node's own log.
+    // Any other log always saves the quota.
     const { quota } = channel
     const isQuotaUsed = quota !== undefined && (quota.isUnsaved || this.#topic.kind !== 'own')
     if (isQuotaUsed || (this.#isStateStale && !mustBeDurable)) this.saveState()
@@ -321,7 +341,8 @@ export class TopicSaver {
   *#beforeCheckpoint(channel: CheckpointedChannel, mayPause: boolean): Steps<void> {
     this.#topic.cancellations.flush()
     yield* this.#awaitMoves(channel, mayPause)
-    // The checkpoint follows even if this fails, since consumers must be able to empty a full disk.
+    // The checkpoint is written even if this save fails, since consumers must be able to empty a
+    // full disk.
     if (this.#topic.removals.isUrgent) this.saveState()
   }
 
@@ -355,8 +376,9 @@ export class TopicSaver {
   }
 
   /**
-   * An ephemeral channel has no checkpoint. But after a crash, a channel created later must not
-   * receive its messages again, so `topic.json` records how far they were released.
+   * Saves `topic.json` for an ephemeral channel, which has no checkpoint. The file records how far
+   * messages were released, so that after a crash a new channel does not receive those messages
+   * again.
    */
   #saveReleased(): void {
     const isMoved = this.#folder?.state.releasedSequence !== this.#topic.releasedSequence
@@ -381,7 +403,8 @@ export class TopicSaver {
 
   #removeCheckpoint(name: ChannelName): void {
     const remove = (): void => {
-      // Unlist it first: after a crash, a listed channel without a checkpoint would restart at the oldest message.
+      // Remove the channel from `topic.json` first. After a crash, a listed channel without a
+      // checkpoint would restart at the oldest message.
       if (this.#folder?.lists(name) === true) this.#writeState()
       this.#folder?.removeChannel(name)
       this.#removed(name)
@@ -405,9 +428,9 @@ export class TopicSaver {
   // ---- The topic itself -----------------------------------------------------------------------------------------
 
   /**
-   * Writes `topic.json`, retrying until it succeeds.
+   * Writes `topic.json`, and retries until the write succeeds.
    *
-   * @param saved called once it is written, or the topic is deleted.
+   * @param saved called once the file is written, or the topic is deleted.
    */
   saveState(saved?: () => void): void {
     if (saved !== undefined) this.#stateWaiters.add(saved)
@@ -417,16 +440,16 @@ export class TopicSaver {
   }
 
   /**
-   * Writes `topic.json` on a disk that is known to be full, and returns whether it fitted. A failure
-   * is retried, but does not mark the disk as failed.
+   * Writes `topic.json` on a disk that is known to be full, and returns whether the file fitted. A
+   * failure is retried, but does not mark the disk as failed.
    */
   trySaveState(): boolean {
     return this.#context.retryQueue.attempt('save state', () => this.#writeState()) === undefined
   }
 
   /**
-   * Raises the topic's format version, so that releases that do not support it refuse to open the topic. Must be called
-   * before anything is written in that format.
+   * Raises the topic's format version, so that releases that do not support the format refuse to
+   * open the topic. Must be called before anything is written in that format.
    *
    * @throws {PublishFailure} if the write fails.
    */
@@ -458,7 +481,7 @@ export class TopicSaver {
     if (error !== undefined) this.#writeFailed(SETTINGS, error)
   }
 
-  /** The topic is deleted, so nothing more will be written. */
+  /** Releases all waiters, because the topic is deleted and nothing more will be written. */
   releaseWaiters(): void {
     this.#stateWaiters.end()
     for (const name of this.#removals.keys()) this.#removed(name)
@@ -504,7 +527,8 @@ export class TopicSaver {
       const history = admin.history.ranges
       if (history.length > 0) replays.push({ channel: name, history })
     }
-    // The log has dropped these holes, but the replica may still have messages in that range.
+    // Record everything below the log's start as a hole. The log has forgotten those holes, but the
+    // replica may still have messages in that range.
     if (this.#topic.isReplicated) holes.unshift([1, log.firstSequence])
     return {
       version: this.#folder?.state.version ?? PLAIN_FORMAT,

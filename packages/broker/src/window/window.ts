@@ -30,7 +30,7 @@ const MAX_IDLE_RING = 1 << 10
 
 /**
  * A window without the methods that change a message's state or move the cursor. Only `Messages`
- * calls those.
+ * may call those methods.
  */
 export type WindowView = Omit<
   Window,
@@ -99,7 +99,7 @@ export class Window {
     this.stragglers = new Stragglers(tracksPublishTime)
   }
 
-  /** How many messages are unsettled, behind the cursor or deferred ahead of it. */
+  /** How many messages are unsettled, either behind the cursor or deferred ahead of the cursor. */
   get unsettled(): number {
     return this.#unsettled + this.stragglers.count
   }
@@ -155,7 +155,7 @@ export class Window {
     this.cursor += count
   }
 
-  /** Moves the cursor far ahead. Unsettled messages behind it become stragglers. */
+  /** Moves the cursor far ahead. The unsettled messages in the ring become stragglers. */
   jumpTo(sequence: number): void {
     if (sequence <= this.cursor) return
     this.#evictBelow(this.cursor)
@@ -210,7 +210,7 @@ export class Window {
     return this.#cellsOf(sequence).deliveredAt[this.#slotOf(sequence)] !== 0
   }
 
-  /** When a message in flight was published; 0 for any other. */
+  /** When a message in flight was published; 0 for a message that is not in flight. */
   publishedAtOf(sequence: number): number {
     if (this.stateOf(sequence) !== IN_FLIGHT) return 0
     return this.#cellsOf(sequence).publishedAt[this.#slotOf(sequence)]!
@@ -235,7 +235,10 @@ export class Window {
     this.#cellsOf(sequence).deadline[this.#slotOf(sequence)] = deadline
   }
 
-  /** Marks a waiting or held message as delivered. Returns its attempts, including this one. */
+  /**
+   * Marks a waiting or held message as delivered. Returns its number of attempts, including this
+   * delivery.
+   */
   redeliver(sequence: number, owner: number, now: number, deadline: number): number {
     this.#willChange(sequence)
     const isHeld = this.held.delete(sequence)
@@ -284,8 +287,8 @@ export class Window {
   }
 
   /**
-   * Adds a message outside the ring: a deferred one, or one from a checkpoint, which may have been
-   * delivered.
+   * Adds a message outside the ring: a deferred message, or a message from a checkpoint, which may
+   * have been delivered before.
    */
   addStraggler(sequence: number, state: number, attempts: number, wasDelivered = false): void {
     this.#willChange(sequence)
@@ -429,8 +432,8 @@ export class Window {
   }
 
   /**
-   * Tells the watchers of a message. Must be called before any change to it that a checkpoint would
-   * show.
+   * Tells the watchers that a message is about to change. Must be called before any change that a
+   * checkpoint would show.
    */
   #willChange(sequence: number): void {
     if (this.#watchers !== undefined) this.#record(this.#watchers, sequence)

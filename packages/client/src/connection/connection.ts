@@ -49,8 +49,8 @@ import { maxIdleMs, Watchdog } from './watchdog.ts'
 import { identifyHttpPort, WrongPortError } from './wrong-port.ts'
 
 /**
- * Receives what a connection reads once it is ready. Called from socket events, so it must not
- * throw.
+ * Receives what a connection reads once the connection is ready. The methods are called from socket
+ * events, so they must not throw.
  */
 export interface ConnectionHandler {
   onOk(): void
@@ -62,22 +62,26 @@ export interface ConnectionHandler {
   /** Returns true to keep reading after a fatal error, until nsqd closes the connection. */
   onServerError(error: ServerError): boolean | void
   onHeartbeat(): void
-  /** A response that only an extension defines. Returns false if it is not expected. */
+  /**
+   * Called for a response that only an extension defines. Returns false if the response is not
+   * expected.
+   */
   onExtension?(text: string, data: Buffer): boolean
   /** Called once per watch interval while the connection is open. */
   onWatch(elapsedMs: number): void
   /**
-   * This process was paused, so the peer may have closed the connection in the meantime.
+   * Called after a pause of this process, during which the peer may have closed the connection.
    *
-   * @param isStale whether it was idle for so long that nsqd or a proxy may have dropped it.
+   * @param isStale whether the connection was idle for so long that nsqd or a proxy may have
+   * dropped it.
    */
   onPause?(isStale: boolean, pausedMs: number): void
   /**
-   * Called before buffered commands are written. If it returns false, they stay in the command
+   * Called before buffered commands are written. If the result is false, the commands stay in the
    * buffer until the next flush.
    */
   mayFlush?(): boolean
-  /** @param error why it closed; undefined when this side closed it. */
+  /** @param error why the connection closed; undefined if this side closed it. */
   onClose(error: NsqError | undefined): void
 }
 
@@ -98,13 +102,13 @@ export class Connection implements TransportSink {
   server: ServerInfo | undefined
   auth: AuthInfo | undefined
   /**
-   * The shortest response time so far, which approximates one round trip. Longer ones include
-   * processing time.
+   * The shortest response time so far, which approximates one round trip. Longer response times
+   * include processing time.
    */
   roundTripMs = Infinity
   /** Local `ip:port`; empty on a unix socket. */
   localKey = ''
-  /** The tag of the response that is being handled, if it has one. */
+  /** The partition tag of the response that is being handled, if the response has one. */
   partitionTag: number | undefined
   readonly #options: ConnectionOptions & Extensions
   readonly #reader: FrameReader
@@ -166,7 +170,8 @@ export class Connection implements TransportSink {
       signal?.throwIfAborted()
       await connection.#handshake()
       if (connection.#isClosed) throw connection.#failure ?? connection.#lost()
-      // A response that waited out a long pause does not show that nsqd has kept the connection.
+      // Give up the connection after a long pause of this process. A response that waited in the
+      // socket meanwhile does not prove that nsqd has kept the connection.
       timeout.check()
       if (timeout.pausedMs >= maxIdleMs(options)) throw connection.#lost()
     } catch (error) {
@@ -217,7 +222,7 @@ export class Connection implements TransportSink {
     this.commandBuffer.flush()
   }
 
-  /** How long an nsqd that sends fast heartbeats has been silent; undefined for any other. */
+  /** How long an nsqd that sends fast heartbeats has been silent; undefined for any other nsqd. */
   get silentMs(): number | undefined {
     return this.server?.fastHeartbeats ? this.#watchdog?.silentMs : undefined
   }
@@ -228,7 +233,7 @@ export class Connection implements TransportSink {
   }
 
   /**
-   * From now on frames go to `handler`. Call it in the turn of the event loop in which `open`
+   * Passes all further frames to `handler`. Call this in the turn of the event loop in which `open`
    * resolved.
    *
    * @param timeoutMs the shortest timeout that the handler counts in `onWatch`.
@@ -245,8 +250,8 @@ export class Connection implements TransportSink {
       onPause: (isStale, pausedMs) => {
         if (this.#isClosed) return
         handler.onPause?.(isStale, pausedMs)
-        // Probe with a NOP: a peer that dropped the connection sends a reset. Deferred, because a
-        // command may be half written.
+        // Probe with a NOP, which a peer that has dropped the connection answers with a reset. The
+        // NOP is deferred, because another command may be half written.
         if (isStale) queueMicrotask(() => this.commandBuffer.bytes(NOP))
       },
     })
@@ -267,7 +272,7 @@ export class Connection implements TransportSink {
       this.destroy()
       return
     }
-    // The watchdog closes a socket that never drains.
+    // No timeout is needed here, because the watchdog closes a socket that never drains.
     this.commandBuffer.close()
     if (this.#layer === undefined) {
       this.#socket.end(() => this.destroy())
@@ -281,8 +286,8 @@ export class Connection implements TransportSink {
   }
 
   /**
-   * Also discards what the kernel has not delivered, which would otherwise reach nsqd when the
-   * network recovers.
+   * Like {@link destroy}, but also discards the bytes that the kernel has not delivered. Those
+   * would otherwise reach nsqd when the network recovers.
    */
   reset(error: NsqError): void {
     if (this.localKey !== '' && this.#dialled instanceof Socket) this.#dialled.resetAndDestroy()
@@ -380,7 +385,10 @@ export class Connection implements TransportSink {
     await this.#startLayer('deflate', (below) => deflateLayer(below, this, level))
   }
 
-  /** Bytes already read past the last response belong to the new layer. */
+  /**
+   * Starts a compression layer. Bytes that were already read past the last response belong to the
+   * new layer.
+   */
   async #startLayer(name: string, make: (below: Transport) => Layer): Promise<void> {
     if (this.#isClosed) throw this.#failure ?? this.#lost()
     const layer = make(this.#transport)
@@ -505,7 +513,7 @@ export class Connection implements TransportSink {
       this.commandBuffer.bytes(NOP)
       return
     }
-    // There is always a waiter: the reader is stopped between two steps of the handshake.
+    // There is always a waiter, because the reader is stopped between two steps of the handshake.
     const waiter = this.#waiter
     this.#waiter = undefined
     this.#reader.stop()

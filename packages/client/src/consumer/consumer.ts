@@ -49,8 +49,8 @@ import { Subscriptions } from './subscriptions.ts'
 /** The default of `maxAttempts` when `onGiveUp` is set. */
 const GIVE_UP_ATTEMPTS = 5
 /**
- * An abandoned handler cannot be stopped, and keeps its memory and sockets. With this many, or
- * `maxInFlight` if that is more, the consumer takes no messages until one ends.
+ * An abandoned handler cannot be stopped, and keeps its memory and sockets. Once this many are
+ * running, or `maxInFlight` if that is more, the consumer takes no messages until one of them ends.
  */
 const MAX_ABANDONED = 100
 
@@ -327,7 +327,8 @@ export class Consumer<Data = unknown>
       asyncStack()[0],
     )
     const push = this.#admission.guard((message) => stream.push(message))
-    // A running handler is a message that is being validated for the waiting reader.
+    // In a loop, a running handler is a message that is being validated for the waiting reader, so
+    // only one may run.
     const hasRoom = (running: number): boolean =>
       stream.hasReader && (running === 0 || !this.#hasSchema)
     this.#start(this.#spans?.untilSettled(push) ?? push, hasRoom, undefined)
@@ -480,7 +481,7 @@ export class Consumer<Data = unknown>
       (running) => running < this.#concurrency && this.#hasRoomBesideLost(),
       batches,
     )
-    // A queue starts its consumer by itself, and warns in its own words.
+    // A `Queue` starts its consumer itself, and gives this warning in its own words.
     if (this.observer === undefined) this.#closedAtOnce.onStart('consumer.run')
     this.#stopWatchingSignal = onAbort(signal, () => void this.#shutDown())
   }
@@ -519,8 +520,9 @@ export class Consumer<Data = unknown>
   }
 
   /**
-   * After a reconnect, nsqd delivers `maxInFlight` messages regardless of the handlers that are
-   * still running. This is no getter, because Node 20 reads a private one through a call into C++.
+   * Whether another handler may start. After a reconnect, nsqd delivers `maxInFlight` messages
+   * regardless of the handlers that are still running, so the client must count those handlers
+   * itself. This is a method because Node 20 reads a private getter through a slow call into C++.
    */
   #hasRoomBesideLost(): boolean {
     const { lost, started } = this.#deliveries
@@ -569,7 +571,8 @@ export class Consumer<Data = unknown>
     this.#stopWatchingSignal?.()
     this.#stream?.end()
     void this.#shutdown.run()
-    // After CLS, or what they return would be delivered here again.
+    // Run these callbacks only after CLS is sent. Otherwise the messages that they return would be
+    // delivered to this consumer again.
     for (const onClosing of this.#onClosing) onClosing()
     return this.#shutdown
   }

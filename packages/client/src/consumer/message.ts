@@ -22,7 +22,10 @@ const ATTEMPTS_AT = 8
 const ID_AT = 10
 const CALLS = MESSAGE_API.methods
 
-/** What a message and its connection need of its lease. `leases/lease.ts` explains the fields. */
+/**
+ * What a message and its connection need from the message's lease. `leases/lease.ts` explains the
+ * fields.
+ */
 export interface HeldLease extends WatchedSource {
   readonly key: string
   readonly token: Buffer
@@ -32,13 +35,19 @@ export interface HeldLease extends WatchedSource {
   readonly hasReachedLimit?: true
   readonly handBack?: Buffer
   wasStarted: boolean
-  /** Call right before the response, if the time of `performance.now()` is at hand. */
+  /**
+   * Call this right before the response if `performance.now()` has just been read, which saves
+   * reading the clock again.
+   */
   willRespond(nowMs: number): void
   /** @param command the REQ to send; undefined for FIN. */
   respond(command: Buffer | undefined): void
   /** The error for a lease that has run out of time, if a blocked event loop is the cause. */
   blockError(): Error | undefined
-  /** When it expires unless it is renewed. After a disconnection, that counts from the close. */
+  /**
+   * When the lease expires unless it is renewed. After a disconnection, the time counts from the
+   * close.
+   */
   expiryMs(nowMs: number): number
 }
 
@@ -46,9 +55,9 @@ export interface HeldLease extends WatchedSource {
 export interface MessageSource extends WatchedSource {
   /** How long a message may wait for a handler. */
   readonly maxWaitMs: number
-  /** Whether its messages use the extended format, with headers. */
+  /** Whether the connection's messages use the extended format, with headers. */
   readonly hasHeaders: boolean
-  /** The program has read headers that the connection does not carry. */
+  /** Called when the program reads headers, although the connection does not carry them. */
   onHeadersMissed?(): void
   /** @param idStart where the 16 bytes of the id begin in `buffer`. */
   finish(message: Message, buffer: Buffer, idStart: number): void
@@ -58,7 +67,7 @@ export interface MessageSource extends WatchedSource {
   passOn?(message: Message, reason: string): void
   touch(buffer: Buffer, idStart: number): void
   drop(message: Message): void
-  /** The handler has reached its run limit. */
+  /** Called when the handler has reached its limit on run time. */
   fail?(message: Message, error: Error): void
 }
 
@@ -102,16 +111,16 @@ export class Message<Data = unknown> {
    */
   state: 'waiting' | 'started' | 'settled' = 'waiting'
   /**
-   * Its index among the started messages, else -1.
+   * The message's index among the started messages; -1 if it is not started.
    *
    * @internal
    */
   startedIndex = -1
   /** @internal */
   readonly heldLease: HeldLease | undefined
-  // The next fields are added only when they are used.
+  // The next fields are added only when they are used, which keeps the usual message small.
   /**
-   * Whether `handlerError` has reported that its time ran out.
+   * Whether the run's failure has been reported already, so that it is not reported twice.
    *
    * @internal
    */
@@ -129,20 +138,21 @@ export class Message<Data = unknown> {
   /** @internal */
   declare watcher?: MessageSignal
   /**
-   * The error that its handler has thrown, or has passed to {@link deadLetter}.
+   * The error that the handler has thrown, or has passed to {@link deadLetter}.
    *
    * @internal
    */
   declare handlerError?: Error
   /**
-   * Set for a job, whose handler may call {@link requeue} and then throw. So that nsqd gets the
-   * error, a requeue that counts is sent after the current turn of the event loop. On the last
-   * attempt the job does not return anyway, and the requeue waits for the handler's end.
+   * Set for a job, whose handler may call {@link requeue} and then throw. A requeue that counts as
+   * an attempt is therefore sent only after the current turn of the event loop, so that nsqd gets
+   * the error too. On the last attempt the requeue waits for the handler's end, since the job will
+   * not run again anyway.
    *
    * @internal
    */
   declare owningJob?: { readonly isLastAttempt: boolean }
-  /** The arguments of such a requeue, until it is sent. */
+  /** The arguments of a requeue that waits for the handler's error, until the requeue is sent. */
   declare private lateRequeue?: readonly [delayMs: number, backoff: boolean] | undefined
   private readonly source: MessageSource
   private readonly buffer: Buffer
@@ -171,7 +181,7 @@ export class Message<Data = unknown> {
     this.end = end
   }
 
-  /** What decides how long nsqd waits for the message. */
+  /** The lease or the connection, whichever decides how long nsqd waits for the message. */
   private get timingSource(): WatchedSource {
     return this.heldLease ?? this.source
   }
@@ -341,7 +351,8 @@ export class Message<Data = unknown> {
     if (arguments.length > 1 || typeof delayMs !== 'number')
       warnOfArguments(CALLS.requeue.inline, arguments)
     if (this.hasResponded) return
-    // Callers without types may pass anything. Whatever throws must do so before the state changes.
+    // Convert the arguments first. An untyped caller may pass anything, and an exception must come
+    // before the state changes.
     const { counts = true, backoff = counts } = options ?? {}
     const given: unknown = delayMs
     const numericMs = Number(given)
@@ -396,13 +407,14 @@ export class Message<Data = unknown> {
   sendAutoResponse(error: Error | undefined): void {
     this.sendLateRequeue(error)
     if (this.hasResponded || this.isAutoResponseDisabled) return
-    // After an abort the work is not done, and a response might hit the message's next delivery.
+    // Send no FIN or REQ after an abort. The work is not done, and a response might hit the
+    // message's next delivery.
     if (this.watcher?.signal.aborted === true) {
       this.drop()
     } else if (error === undefined) {
       this.finish()
     } else {
-      // Through the public method, which a program may have wrapped.
+      // Requeue through the public method, because a program may have wrapped that method.
       this.handlerError = error
       this.requeue()
     }
@@ -451,7 +463,8 @@ export class Message<Data = unknown> {
   }
 
   /**
-   * The fraction of its timeout that has passed since it was received or touched.
+   * The fraction of the message's timeout that has passed since the message was received or
+   * touched.
    *
    * @internal
    */
@@ -473,8 +486,8 @@ export class Message<Data = unknown> {
   }
 
   /**
-   * Fails the message of a handler that has reached its run limit. It is settled before its signal
-   * aborts, so that the handler can no longer respond.
+   * Fails the message of a handler that has reached its limit on run time. The message is settled
+   * before its signal aborts, so that the handler can no longer respond.
    *
    * @internal
    */
@@ -518,7 +531,7 @@ export class Message<Data = unknown> {
   }
 
   /**
-   * The limit that it has exceeded, and the remedy.
+   * A text that names the limit that the message has exceeded, and the remedy.
    *
    * @internal
    */

@@ -25,15 +25,19 @@ const ABORT_GRACE_MS = 250
 /** How long the current message may stay unsettled after its `for await` loop has exited. */
 const LEAVE_GRACE_MS = 500
 /**
- * How long a loop's first message may stay unsettled after the loop has exited. It gets longer than
- * later ones, since the loop may be one that starts a task for each message.
+ * How long a loop's first message may stay unsettled after the loop has exited. The first message
+ * gets longer than later ones, because it is not known yet whether the loop starts a task for each
+ * message.
  */
 const FIRST_LEAVE_GRACE_MS = 5_000
-/** How often `close()` checks whether the handler that has called it is now awaiting it. */
+/** How often `close()` checks whether the handler that called it is now awaiting the result. */
 const CALLER_CHECK_MS = 20
-/** How long such a handler has to respond, once its call has resolved at the timeout. */
+/**
+ * How long a handler that has called `close()` has to respond, once that call has resolved at the
+ * timeout.
+ */
 const CALLER_GRACE_MS = 1_000
-/** A shorter wait is not worth a warning. */
+/** `close()` warns only after waiting this long. A shorter wait is not worth a warning. */
 const ADVICE_AFTER_MS = 1_000
 const ADVICE =
   'A handler or a loop that awaits close() waits for itself, unless it calls close({ except: message })'
@@ -60,9 +64,9 @@ export class Shutdown {
   readonly #waiters = new Set<Waiter>()
   /** The handlers that are awaiting `close()`. */
   readonly #callers = new Set<Caller>()
-  /** The handlers that have called `close()`, whether they await it or not. */
+  /** The handlers that have called `close()`, whether or not they await the call. */
   readonly #suspects = new Set<Caller>()
-  /** Whether the timeout has passed with only those left. */
+  /** Whether the timeout has passed, and only handlers that have called `close()` are left. */
   #isOverdue = false
   /** The current message of a loop that has exited without settling it. */
   #leftBehind: Message | undefined
@@ -123,11 +127,11 @@ export class Shutdown {
   }
 
   /**
-   * For a handler that closes its own consumer, and would otherwise wait for itself. Resolves when
-   * only such handlers and their messages are left.
+   * The result of `close()` for a handler that closes its own consumer, and would otherwise wait
+   * for itself. Resolves when only such handlers and their messages are left.
    *
-   * A handler may call `close()` without awaiting it, and whatever does await it must then wait for
-   * that handler too.
+   * A handler may also call `close()` without awaiting the result. Any other code that awaits the
+   * result must then wait for that handler too.
    *
    * @param mayBeHidden whether to look for a wait that the stack trace does not show.
    */
@@ -139,8 +143,8 @@ export class Shutdown {
   }
 
   /**
-   * After an `await` in this function, the stack trace has the functions that await its result,
-   * unless the wait is hidden.
+   * Checks repeatedly whether the caller awaits `close()`. After an `await` in this function, the
+   * stack trace lists the functions that await its result, unless the wait is hidden.
    */
   async #followCaller(caller: Caller, isHidden: () => boolean): Promise<void> {
     const callers = this.#callers
@@ -166,7 +170,10 @@ export class Shutdown {
     )
   }
 
-  /** False if the callers are done too, since the consumer then closes without waiting. */
+  /**
+   * Whether only the callers' own messages are left. False if the callers are done too, since the
+   * consumer then closes without waiting.
+   */
   #areOthersDone(callers: ReadonlySet<Caller>): boolean {
     const { subscriptions, deliveries, handlers, stream } = this.#parts
     const own = new Set([...callers].map(({ message }) => message))
@@ -183,7 +190,7 @@ export class Shutdown {
   }
 
   /**
-   * The program has called `close()`, which does not wait for a message that a loop may have
+   * Called when the program calls `close()`, which does not wait for a message that a loop may have
    * abandoned.
    */
   onRequested(except: Message | undefined): void {
@@ -192,12 +199,13 @@ export class Shutdown {
   }
 
   /**
-   * Called when a `for await` loop exits. A concurrent loop passes its messages to tasks, and they
-   * are all waited for.
+   * Called when a `for await` loop exits. A concurrent loop passes its messages to tasks, and the
+   * consumer waits for all those messages.
    *
-   * In another loop, the current message may be abandoned or still in use, since an iterator cannot
-   * distinguish `throw` from `break`. It gets a grace period. It is then requeued if the loop has
-   * evidently failed. Otherwise it keeps the consumer open, but no longer blocks the loop's caller.
+   * In any other loop, the current message may be abandoned or still in use, since an iterator
+   * cannot distinguish `throw` from `break`. The message gets a grace period, and is then requeued
+   * if the loop has evidently failed. Otherwise the message keeps the consumer open, but no longer
+   * blocks the loop's caller.
    */
   async leaveLoop(current: Message | undefined, style: LoopStyle): Promise<void> {
     if (current !== undefined && style !== 'concurrent') {

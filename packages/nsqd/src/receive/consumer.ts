@@ -49,29 +49,35 @@ export interface ConsumerContext {
   readonly origin: Origin
   readonly client: HttpClientInfo
   readonly leaseMs: number
-  /** Whether it stands for one worker, which renews its leases and keeps suspects apart. */
+  /**
+   * Whether the consumer stands for a single worker, which renews its leases and runs suspects one
+   * at a time.
+   */
   readonly isWorker: boolean
-  /** The ceiling of a message's own limit on run time. */
+  /** The highest limit on run time that a message may set for itself. */
   readonly maxOwnRunMs: number
-  /** Called when the number of its waiting requests has changed by `change`. */
+  /** Called when the number of the consumer's waiting requests has changed by `change`. */
   onWaiting(change: number): void
   onClosed(): void
 }
 
 interface WaitOwner {
-  /** Whether the channel may have messages that it cannot deliver within a turn. */
+  /**
+   * Whether the channel may have messages that it cannot deliver within one turn, such as those on
+   * disk or on other nodes.
+   */
   readonly mayBeInTransit: boolean
   end(wait: Wait): void
 }
 
-/** One request, until it has messages or its time is up. */
+/** One request, while it waits for messages or for its timeout. */
 export class Wait implements AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
-  /** How many more messages it takes. */
+  /** How many more messages the request takes. */
   room: number
   readonly batch: Batch
-  /** Undefined once it has ended. */
+  /** Undefined once the request has ended. */
   onEnd: ((batch: Batch) => void) | undefined
   readonly #owner: WaitOwner
   readonly #startMs: number
@@ -90,18 +96,18 @@ export class Wait implements AlarmTarget {
     return Infinity
   }
 
-  /** Ends it now, with the messages that it has. */
+  /** Ends the request now, with the messages that it has. */
   end(): void {
     this.#owner.end(this)
   }
 }
 
 /**
- * The subscriber that stands for one client's requests to one channel. Its capacity is what its
- * waiting requests ask for, and the oldest request is filled first. It stays subscribed between
- * requests, so that the client is listed, and other nodes keep offering their partitions.
+ * The subscriber that stands for one client's requests to one channel. Its capacity is what the
+ * waiting requests ask for, and the oldest request is filled first. The subscriber stays subscribed
+ * between requests, so that the client is listed, and other nodes keep offering their partitions.
  *
- * Its leases do not depend on it: responses and renewals go straight to the logs.
+ * Leases do not depend on the subscriber, because responses and renewals go straight to the logs.
  */
 export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOwner {
   readonly id: number
@@ -114,25 +120,28 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
   readonly channel: Channel
   readonly origin: Origin
   readonly client: HttpClientInfo
-  /** When its first request came, in Unix ms. */
+  /** When the client's first request came, in Unix ms. */
   readonly sinceMs: number
   inFlight = 0
   inFlightElsewhere = 0
   isListed = false
   alarmAt = Infinity
   alarmSlot = -1
-  /** How many more messages its waiting requests take. */
+  /** How many more messages the waiting requests take. */
   wanted = 0
   messageCount = 0
   finishCount = 0
   requeueCount = 0
   readonly #context: ConsumerContext
   readonly #suffix: string
-  /** The requests with room, oldest first. Only the first may have messages. */
+  /** The requests with room, oldest first. Only the first request may have messages. */
   readonly #waits = new Set<Wait>()
-  /** The requests that are full. They end with this turn. */
+  /** The requests that are full, and end with this turn. */
   readonly #full: Wait[] = []
-  /** The request that has messages, and waits only for those that are being fetched. */
+  /**
+   * The request that has messages, and waits only for further messages that are being fetched from
+   * other nodes.
+   */
   #closing: Wait | undefined
   #reserved = 0
   #digits = ''
@@ -141,7 +150,10 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
   #turnLength = 0
   #isDirty = false
   #isClosed = false
-  /** Both on the broker's clock. */
+  /**
+   * When the client was last seen, and until when it has leases elsewhere. Both are on the broker's
+   * clock.
+   */
   #seenMs: number
   #leasedUntilMs = -Infinity
 
@@ -215,7 +227,9 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
 
   // ---- Delivery -------------------------------------------------------------------------------------------------
 
-  /** 0 between requests, so that a leader offers its messages to other nodes at once. */
+  /**
+   * 0 between requests, so that a partition's leader offers its messages to other nodes at once.
+   */
   get readyCount(): number {
     return this.wanted === 0 ? 0 : this.wanted + totalInFlight(this)
   }
@@ -252,7 +266,8 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
       const lengthBefore = batch.json.length
       for (let i = 0; i < taken; i++) at = batch.add(bytes, at, this.#digits, this.#isSuspect)
       this.#turnLength += batch.json.length - lengthBefore
-      // The size is checked after the run, since `room` has promised to take all of it.
+      // Check the response's size only after the run, since `room` has promised to take the whole
+      // run.
       this.#setRoom(wait, batch.json.length < FULL_RESPONSE_LENGTH ? wait.room - taken : 0)
       if (wait.room === 0 && this.#waits.delete(wait)) this.#full.push(wait)
       left -= taken
@@ -282,8 +297,9 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
   }
 
   /**
-   * Keeps a request for the open fetches that no other request has room for. Their messages would
-   * be taken back, and a busy partition on this node would starve those on other nodes.
+   * Keeps a request open for the fetches from other nodes that no other request has room for.
+   * Otherwise the fetched messages would be taken back, and a busy partition on this node would
+   * starve the partitions on other nodes.
    */
   #endAfterFetches(wait: Wait): void {
     const { alarms, clock } = this.#context.broker
@@ -297,17 +313,20 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
     alarms.set(wait, clock.now() + TRANSIT_MS)
   }
 
-  /** It sends nothing through its route, so nothing is refused. */
+  /** An HTTP consumer sends no responses through its lease route, so nothing can be refused. */
   refused(): void {}
 
   // ---- Presence -------------------------------------------------------------------------------------------------
 
-  /** Called for a response or a renewal with one of its tokens. */
+  /** Called for a response or a renewal with one of this consumer's tokens. */
   seen(): void {
     this.#seenMs = this.#context.broker.clock.now()
   }
 
-  /** Notes leases that it cannot count, because another node or another holder has them. */
+  /**
+   * Notes that the client has leases that this subscriber cannot count, because another node or
+   * another holder has them.
+   */
   leasedFor(ms: number): void {
     this.#leasedUntilMs = Math.max(this.#leasedUntilMs, this.#context.broker.clock.now() + ms)
   }
@@ -325,7 +344,9 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
     return Infinity
   }
 
-  /** Ends its requests and unsubscribes. The client's next request makes a new consumer. */
+  /**
+   * Ends the waiting requests and unsubscribes. The client's next request creates a new consumer.
+   */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -334,7 +355,7 @@ export class HttpConsumer implements HoldingSender, Flusher, AlarmTarget, WaitOw
     broker.alarms.drop(this)
     this.#context.onClosed()
     channel.unsubscribe(this)
-    // A fetch from another node opens a route for its subscriber.
+    // Close the lease route, which a fetch from another node may have opened for this subscriber.
     broker.leaseRoute?.(topic, channel, this)?.close()
   }
 }

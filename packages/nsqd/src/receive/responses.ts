@@ -7,7 +7,10 @@ import { LEASE_BYTES, readIdPrefix } from '@tsq/protocol'
 import type { ReceiveHost } from './host.ts'
 import type { Origin } from './tokens.ts'
 
-/** How long a node looks for a log's owner, or waits for a save. The client then repeats, perhaps at another node. */
+/**
+ * How long a node looks for a log's owner, or waits for a save. After that the client must repeat
+ * its request, perhaps at another node.
+ */
 const TRY_MS = 2_000
 const SAVE_AT_ONCE = { limitMs: TRY_MS, delayMs: 0 }
 
@@ -16,7 +19,10 @@ type ReportedOutcome = (typeof OUTCOMES)[number]
 /** `unsaved` means that a response is applied, but is not durable yet. */
 export type Outcome = ReportedOutcome | 'unsaved'
 
-/** A client repeats an unsaved response like one that has not reached its log. */
+/**
+ * Reports an unsaved response as `unavailable`, so that the client repeats it like a response that
+ * has not reached its log.
+ */
 export function reportedOutcome(outcome: Outcome): ReportedOutcome {
   return outcome === 'unsaved' ? 'unavailable' : outcome
 }
@@ -36,8 +42,8 @@ export class LeaseResponses {
   }
 
   /**
-   * Resolves to the outcome of each lease, which is `ok` only for a response that is as durable as a
-   * publish. This node's logs are changed before it returns.
+   * Resolves to the outcome of each lease. The outcome is `ok` only for a response that is as
+   * durable as a publish. This node's logs are changed synchronously, before the call returns.
    */
   async apply(origin: Origin, leases: readonly string[], action: LeaseAction): Promise<Outcome[]> {
     const { replication } = this.#host
@@ -75,12 +81,14 @@ export class LeaseResponses {
     )
   }
 
-  /** For a topic whose logs no other node can serve. */
+  /** The outcome of a lease in a topic whose logs no other node can serve. */
   #outcomeAlone(origin: Origin, lease: string, outcome: LeaseOutcome): Outcome {
-    // The node is compared only now, since its address may change in a restart.
+    // Accept a valid lease before comparing the node's address, which may have changed in a
+    // restart.
     if (outcome === 'done') return 'ok'
     if (outcome === 'unsaved') return outcome
-    // Independent nodes can issue equal ids, so `lost` says nothing about another's lease.
+    // Independent nodes can issue equal ids, so this node's `lost` says nothing about a lease from
+    // another node.
     if (origin.node !== this.#host.address()) return 'wrong_node'
     return outcome === 'elsewhere' && this.#hasLog(origin, lease) ? 'unavailable' : 'lost'
   }
@@ -124,8 +132,9 @@ export class LeaseResponses {
   }
 
   /**
-   * For a lease that no node has claimed, although all shards are served. Unless its log is known
-   * to exist, that has been deleted, and a client that repeated the request would never stop.
+   * The outcome of a lease that no node has claimed, although all shards are served. Unless the
+   * lease's log is known to exist, the log has been deleted. The outcome must then be final, or the
+   * client would repeat its request for ever.
    */
   #outcomeUnclaimed(origin: Origin, lease: string): Outcome {
     if (this.#hasLog(origin, lease)) return 'unavailable'
@@ -138,7 +147,7 @@ export class LeaseResponses {
   }
 }
 
-/** For a lease whose log has answered. */
+/** The outcome of a lease whose log has answered. */
 function outcomeOf(outcome: LeaseOutcome, { renew }: LeaseAction): Outcome {
   if (outcome === 'done') return 'ok'
   return outcome === 'unsaved' && renew === undefined ? 'unsaved' : 'lost'

@@ -9,19 +9,22 @@ import { type Expiry, isOver, MAX_PASSES } from './expiry.ts'
 import { MAX_SLICE_BYTES } from './fresh-frames.ts'
 
 /**
- * A skipped message is dropped. An expired one is dropped or dead-lettered, by `when_expired`. A
- * filtered one has turned out not to be the channel's.
+ * What happens to a message whose turn has come. `skip`: sampling drops the message. `expire`: the
+ * message is dropped or dead-lettered, according to `when_expired`. `filter`: the message does not
+ * match the channel's filter.
  */
 export type ScreeningResult = 'deliver' | 'skip' | 'expire' | 'filter'
 type Rejection = Exclude<ScreeningResult, 'deliver'>
 
 /**
- * Decides whether a message whose turn has come is delivered, skipped or expired, and removes those
- * that are not delivered. First deliveries, redeliveries and the key index all ask here.
+ * Decides whether a message whose turn has come is delivered, skipped or expired, and removes the
+ * messages that are not delivered. First deliveries, redeliveries and the key index all use this
+ * class.
  *
  * A rule that depends only on the message belongs in `#judge` and `#mayReject`, and then applies on
- * every path. Sampling depends on the subscriber, so it applies only once one has been chosen.
- * `ChannelFilter` runs ahead of all this, and is asked here only about what it has not checked yet.
+ * every path. Sampling depends on the subscriber, so it applies only once a subscriber has been
+ * chosen. `ChannelFilter` runs ahead of this class, which asks the filter only about messages that
+ * it has not checked yet.
  */
 export class Screening {
   readonly #state: ChannelState
@@ -30,8 +33,8 @@ export class Screening {
   readonly #random: () => number
   readonly #onChanged: () => void
   /**
-   * The wall clock for the current run of messages, or 0 if it has not been read yet. Most messages
-   * with headers have no TTL, and then it need not be read at all.
+   * The wall clock for the current run of messages, or 0 if the clock has not been read yet. Most
+   * messages with headers have no TTL, and then the clock need not be read at all.
    */
   #nowMs = 0
 
@@ -51,15 +54,18 @@ export class Screening {
 
   // ---- The rules ------------------------------------------------------------------------------------------------
 
-  /** False if `#judge` would deliver every such message. A run is then sent without being read. */
+  /**
+   * Whether `#judge` can reject any message with, or without, headers. If not, a run is sent
+   * without being read.
+   */
   #mayReject(hasHeaders: boolean): boolean {
     return this.#expiry.mayExpire(hasHeaders)
   }
 
   /**
-   * The verdict on the frame at `offset`, for any subscriber.
+   * Applies the rules that hold for any subscriber to the frame at `offset`.
    *
-   * @param dueMs when a deferred message came due, in Unix ms. Its TTL starts then.
+   * @param dueMs when a deferred message came due, in Unix ms. The message's TTL starts then.
    */
   #judge(bytes: Buffer, offset: number, hasHeaders: boolean, dueMs: number): ScreeningResult {
     const ttlMs = this.#expiry.ttlAt(bytes, offset, hasHeaders)
@@ -73,7 +79,10 @@ export class Screening {
     return subscriber.sampleRate === 0
   }
 
-  /** The verdict on a message that has passed the other rules. Each call draws anew, as in NSQ. */
+  /**
+   * Applies sampling to a message that has passed the other rules. Each call draws a new random
+   * number, as in NSQ.
+   */
   sample(subscriber: Subscriber): ScreeningResult {
     const isTaken = this.takesAll(subscriber) || this.#random() * 100 < subscriber.sampleRate
     return isTaken ? 'deliver' : 'skip'
@@ -81,7 +90,7 @@ export class Screening {
 
   // ---- Single messages ------------------------------------------------------------------------------------------
 
-  /** The verdict on a message that is held, or waits for another delivery. */
+  /** Applies all rules to a message that is held, or waits for another delivery. */
   verdictFor(
     subscriber: Subscriber,
     sequence: number,
@@ -123,10 +132,10 @@ export class Screening {
   }
 
   /**
-   * Moves the cursor to the next message to deliver, and removes the rejected ones on its way.
+   * Moves the cursor to the next message to deliver, and removes the rejected messages on the way.
    *
-   * @returns the end of the run of frames that begins there, or 0 if none is available now. The
-   *   run's later messages must still be checked with {@link countDeliverable}.
+   * @returns the end of the run of frames that begins at the cursor, or 0 if no run is available
+   * now. The run's later messages must still be checked with {@link countDeliverable}.
    */
   seek(released: number): number {
     const { fresh, window, wakeups } = this.#state
@@ -164,8 +173,9 @@ export class Screening {
   }
 
   /**
-   * Counts the consecutive messages at the cursor that get this verdict, within one slice. Each is
-   * checked, since their TTLs may differ and the clock may have been set back between them.
+   * Counts the consecutive messages at the cursor that get this result, within one slice. Each
+   * message is checked, since their TTLs may differ and the clock may have been set back between
+   * them.
    */
   #countAlike(verdict: ScreeningResult, hasHeaders: boolean, max: number): number {
     const { chunk, offset } = this.#state.fresh

@@ -16,9 +16,9 @@ const TOO_LONG = 'the handler ran longer than max_run_time'
 export interface LostWorker {
   /** Undefined if the worker was stopping on purpose. */
   readonly crash: Crash | undefined
-  /** When it disconnected, or was found to be silent. */
+  /** When the worker disconnected, or was found to be silent. */
   readonly sinceMs: number
-  /** The error to report, if it has fallen silent. */
+  /** The error to report, if the worker has fallen silent. */
   readonly silence: string | undefined
 }
 
@@ -56,14 +56,19 @@ export class LeaseEndings {
     this.#retries = retries
   }
 
-  /** @param longestMs how long the lease could have lasted in all. */
+  /**
+   * Ends a lease that has reached its deadline.
+   *
+   * @param longestMs how long the lease could have lasted in all.
+   */
   expired(sequence: number, grant: Grant, longestMs: number): void {
     const { window } = this.#state
     const { subscriber, departure, isRestored } = grant.holder
     if (departure !== undefined) {
       this.departed(sequence, grant, departure)
     } else if (isRestored && subscriber === undefined) {
-      // The holder may have responded after the checkpoint, and then have left.
+      // Do not blame the job. The holder is known only from a checkpoint, and may have responded
+      // after that checkpoint and then left.
       this.interrupted(sequence)
     } else if (window.deliveredAtOf(sequence) >= (subscriber?.unconfirmedSinceMs ?? Infinity)) {
       window.uncount(sequence)
@@ -98,7 +103,7 @@ export class LeaseEndings {
     this.#channel.checkpoints.markChanged()
   }
 
-  /** Ends a lease as a restart of nsqd ends a plain delivery. */
+  /** Ends a lease without counting a failure, as a restart of nsqd ends a plain delivery. */
   interrupted(sequence: number): void {
     this.#retries.interrupted(sequence)
     this.#channel.checkpoints.markChanged()
@@ -117,25 +122,30 @@ export class LeaseEndings {
     this.#channel.checkpoints.markChanged()
   }
 
-  /** Why the lease of a connected holder has expired, for its dead letter. */
+  /** Why the lease of a connected holder has expired, as a text for the message's dead letter. */
   #causeOf(sequence: number, { holder }: Grant, longestMs: number): string | undefined {
     const now = this.#clock.now()
     const deliveredAtMs = this.#state.window.deliveredAtOf(sequence)
-    // A worker renews at least four times a period.
+    // A worker renews at least four times a period, so half a period without a renewal means
+    // silence.
     const isSilent = now - Math.max(holder.renewedAtMs, deliveredAtMs) > holder.periodMs / 2
-    // It does so in real time, so it cannot while a test advances the clock.
+    // A worker renews in real time, so its silence means nothing while a test advances the clock.
     const isJumping = (this.#clock.jumpLeftMs?.() ?? 0) > 0
     const isTooLong = now >= deliveredAtMs + longestMs
     if (holder.isWorker && !isJumping) {
       if (isSilent) return hasConnection(holder) ? SILENT : NOT_RENEWED
-      // It renews its other leases, so the response with this one has not reached it.
+      // The worker renews its other leases, so the HTTP response that carried this lease never
+      // reached the worker.
       if (!hasConnection(holder) && !isTooLong) return NOT_RENEWED
     }
     return isTooLong ? TOO_LONG : undefined
   }
 }
 
-/** A lost worker's leases end one by one. When the first does, the holder still counts them all. */
+/**
+ * The crash that all leases of a lost worker share. Those leases end one by one, so the number of
+ * candidates is taken when the first ends, while the holder still counts them all.
+ */
 function crashOf({ holder }: Grant): Crash {
   return (holder.crash ??= { candidates: holder.count })
 }

@@ -5,42 +5,57 @@ import type { Crash } from './interruptions.ts'
 
 /** How a holder's connection closed. */
 export interface Departure {
-  /** On the broker's clock. */
+  /** When the connection closed, on the broker's clock. */
   readonly atMs: number
-  /** Whether the connection had only one message in flight, which is then the cause of a crash. */
+  /**
+   * Whether the connection had only one message in flight. If the consumer has crashed, that
+   * message is then the likely cause.
+   */
   readonly wasAlone: boolean
-  /** Whether nsqd closed it because the peer had stopped sending. */
+  /** Whether nsqd closed the connection because the consumer had stopped sending. */
   readonly wasSilent: boolean
-  /** Whether the peer had announced that it was stopping, so that it has probably not crashed. */
+  /** Whether the consumer had announced that it was stopping, and so has probably not crashed. */
   readonly wasClosing: boolean
 }
 
-/** What one log's channel knows of one connection of a holder. It lasts as long as its leases. */
+/**
+ * What a channel in one log knows about one connection of a holder. The record lasts for as long as
+ * the connection has leases or a subscriber.
+ */
 export class Holder implements LeaseHolder {
   readonly id: string
   readonly connection: number
   readonly graceMs: number
   /** How long a lease lasts after its delivery or renewal. */
   readonly periodMs: number
-  /** The subscriber whose RDY its leases count towards, if it has one here. */
+  /**
+   * The subscriber whose RDY these leases count towards, if the holder has a subscriber on this
+   * node.
+   */
   subscriber: Subscriber | undefined
-  /** For dead letters. Checkpoints do not store it. */
+  /** The holder's name in dead letters. Checkpoints do not store the name. */
   name: string
-  /** The number of its leases. */
+  /** The number of leases. */
   count = 0
-  /** Its grants that have leases or are {@link open}, by token. */
+  /** The grants that have leases or are {@link open}, by token. */
   readonly grants = new Map<number, Grant>()
-  /** The grant that takes its next deliveries. */
+  /** The grant that takes the holder's next deliveries. */
   open: Grant | undefined
-  /** When it last renewed a lease, on the broker's clock. */
+  /** When the holder last renewed a lease, on the broker's clock. */
   renewedAtMs = -Infinity
-  /** Set once its connection has closed. */
+  /** Set once the connection has closed. */
   departure: Departure | undefined
-  /** Whether a renewal has announced that it is stopping, so that its silence is no crash. */
+  /**
+   * Whether a renewal has announced that the holder is stopping, so that its later silence is no
+   * crash.
+   */
   isClosing = false
-  /** Set once it has been given up as lost, until it gets or renews a lease. */
+  /** Set once the holder has been given up as lost, until it gets or renews a lease. */
   crash: Crash | undefined
-  /** Whether it is known only from a checkpoint, which may list leases that have ended. */
+  /**
+   * Whether the holder is known only from a checkpoint, which may list leases that have since
+   * ended.
+   */
   isRestored = false
 
   constructor({ id, connection, graceMs }: LeaseHolder, periodMs: number) {
@@ -51,7 +66,7 @@ export class Holder implements LeaseHolder {
     this.name = `holder ${id}`
   }
 
-  /** Whether it is one worker, which renews its leases for as long as it can run. */
+  /** Whether the holder is a single worker, which renews its leases for as long as it can run. */
   get isWorker(): boolean {
     return this.graceMs > 0 && this.graceMs < Infinity
   }
@@ -67,7 +82,7 @@ interface GrantCounter {
  * window, so a lease needs neither a cell nor an object of its own.
  */
 export class Grant implements Owner {
-  /** At most `FIRST_GRANT`, which tells it from the id of a subscriber. */
+  /** At most `FIRST_GRANT`, which distinguishes a grant's id from a subscriber's. */
   readonly id: number
   readonly token: number
   readonly holder: Holder

@@ -5,14 +5,23 @@ import type { SavedInterruption } from '../../checkpoint/format/leases.ts'
 
 /** A job that was in this many crashes is a suspect. */
 const CRASHES_TO_SUSPECT = 2
-/** No job dies of fewer crashes than this, or than its `max_attempts`. */
+/**
+ * Crashes make a job a dead letter only after this many, or after `max_attempts` crashes if that is
+ * more.
+ */
 const MIN_CRASHES = 5
-/** After this many further interruptions a job dies, whatever has caused them. */
+/**
+ * A job that exceeds its limit of crashes by this many interruptions becomes a dead letter,
+ * whatever has caused the interruptions.
+ */
 const EXTRA_INTERRUPTIONS = 15
 
-/** The loss of one worker, which all its jobs share. */
+/** The loss of one worker. All jobs of that worker share the object. */
 export interface Crash {
-  /** How many jobs may have caused it. A job whose handler later runs to its end no longer counts. */
+  /**
+   * How many jobs may have caused the crash. A job whose handler later runs to its end no longer
+   * counts.
+   */
   candidates: number
 }
 
@@ -20,13 +29,13 @@ interface History {
   /** How often a worker has given up a run, usually because it was closing. */
   stops: number
   readonly crashes: Crash[]
-  /** Whether the worker that has the job as a suspect may have started it. */
+  /** Whether the worker that has the job as a suspect may have started the job. */
   isStarted: boolean
 }
 
 /**
  * The interrupted runs of one log's jobs. A job is listed until its handler runs to its end, so an
- * interruption adds at most one entry for each slot of its worker.
+ * interruption adds at most one entry for each job that the worker was running.
  */
 export class Interruptions {
   readonly #histories = new Map<number, History>()
@@ -44,7 +53,7 @@ export class Interruptions {
     return (this.#histories.get(sequence)?.crashes.length ?? 0) >= CRASHES_TO_SUSPECT
   }
 
-  /** Whether the job is a suspect whose worker has not asked to start it. */
+  /** Whether the job is a suspect that its worker has not yet asked to start. */
   awaitsStart(sequence: number): boolean {
     return this.isSuspect(sequence) && !this.#histories.get(sequence)!.isStarted
   }
@@ -55,8 +64,8 @@ export class Interruptions {
   }
 
   /**
-   * Records an interrupted run. Returns the number of the job's interruptions if it must die of
-   * them, and otherwise 0.
+   * Records an interrupted run. Returns the number of the job's interruptions if the job must now
+   * become a dead letter, and otherwise 0.
    *
    * @param crash undefined if the worker has stopped on purpose.
    */
@@ -76,7 +85,10 @@ export class Interruptions {
     return isGuilty || count >= limit + EXTRA_INTERRUPTIONS ? count : 0
   }
 
-  /** Forgets a job whose handler has run to its end, so that its crashes point to the other jobs. */
+  /**
+   * Forgets a job whose handler has run to its end. The job no longer counts as a candidate for its
+   * crashes, which points to the other jobs.
+   */
   acquit(sequence: number): void {
     const history = this.#histories.get(sequence)
     if (history === undefined) return
@@ -84,7 +96,10 @@ export class Interruptions {
     this.forget(sequence)
   }
 
-  /** Forgets a job that may still have caused its crashes. */
+  /**
+   * Forgets a job, but leaves it counted as a candidate, since the job may still have caused its
+   * crashes.
+   */
   forget(sequence: number): void {
     this.#histories.delete(sequence)
   }

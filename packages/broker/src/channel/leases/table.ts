@@ -10,16 +10,16 @@ import { Grant, Holder } from './holder.ts'
 const LAST_GRANT = -(2 ** 31)
 
 /**
- * The holders and grants of one log's channel. It keeps these invariants:
+ * The holders and grants of one channel in one log. The table keeps these invariants:
  *
  * 1. A holder's `count` is the sum of its grants' leases, and is part of its subscriber's `inFlight`.
- * 2. A message is never delivered twice with one token. A grant takes no more deliveries once one
- *    of its messages can come again, and tokens count up from a random start.
+ * 2. A message is never delivered twice with one token. A grant takes no more deliveries once one of
+ *    its messages can be delivered again, and tokens count up from a random start.
  */
 export class LeaseTable {
   /** The number of leased messages. */
   count = 0
-  /** Those of them whose holders stand for plain connections. */
+  /** The number of leased messages whose holders stand for plain connections. */
   plainCount = 0
   readonly #grants = new Map<number, Grant>()
   /** The connections of each holder id. */
@@ -27,7 +27,7 @@ export class LeaseTable {
   readonly #linked = new Map<Subscriber, Holder>()
   #lastId = FIRST_GRANT
   #lastToken: number
-  /** Consecutive responses usually have the same grant. */
+  /** A cache for {@link grantOf}, since consecutive responses usually have the same grant. */
   #lastFound: Grant | undefined
 
   /**
@@ -40,7 +40,10 @@ export class LeaseTable {
 
   // ---- Holders --------------------------------------------------------------------------------------------------
 
-  /** The connections of a holder that have leases or a subscriber. The list is never changed. */
+  /**
+   * The connections of a holder that have leases or a subscriber. The array is replaced and never
+   * changed, so callers may iterate over it while connections are removed.
+   */
   holdersOf(id: string): readonly Holder[] {
     return this.#holders.get(id) ?? []
   }
@@ -74,7 +77,10 @@ export class LeaseTable {
     return holder
   }
 
-  /** Also names the holder's connections from a checkpoint, whose leases it may finish without renewing them. */
+  /**
+   * Names a holder. The holder's earlier connections from a checkpoint get the name too, since the
+   * holder may finish their leases without renewing them.
+   */
   name(holder: Holder, name: string | undefined): void {
     if (name === undefined) return
     holder.name = name
@@ -89,7 +95,7 @@ export class LeaseTable {
   #detach(holder: Holder): void {
     const { subscriber } = holder
     if (subscriber === undefined) return
-    // The next subscriber has not been told the token.
+    // Close the open grant, because the holder's next subscriber has not been told its token.
     if (holder.open !== undefined) this.close(holder.open)
     subscriber.inFlight -= holder.count
     holder.subscriber = undefined
@@ -112,7 +118,10 @@ export class LeaseTable {
     return this.#lastFound
   }
 
-  /** The grant for the next delivery to a subscriber with a holder, which is told its token. */
+  /**
+   * The grant for the next delivery to a subscriber with a holder. The subscriber is told the
+   * grant's token.
+   */
   grantFor(subscriber: Subscriber): Grant {
     const holder = this.#linked.get(subscriber) ?? this.link(subscriber, subscriber.holder!)
     holder.crash = undefined
@@ -138,7 +147,10 @@ export class LeaseTable {
     return grant
   }
 
-  /** Gives the grant no more deliveries. Must be called when one of its messages may come again. */
+  /**
+   * Gives the grant no more deliveries. Must be called when one of the grant's messages may be
+   * delivered again.
+   */
   close(grant: Grant): void {
     if (grant.holder.open !== grant) return
     grant.holder.open = undefined

@@ -31,15 +31,15 @@ interface AdministrationContext {
     returnUnstored(sequences: ReadonlySet<number>): number
   }
   /**
-   * All messages have been forgotten, including those in flight and on their way to the dead-letter
-   * topic.
+   * Called when all messages have been forgotten, including those in flight and those on their way
+   * to the dead-letter topic.
    */
   onEmptied(): void
 }
 
 /**
- * Moves a channel, or removes messages from it, without a consumer's response. The caller saves the
- * result.
+ * Moves a channel, or removes messages from the channel, without a consumer's response. The caller
+ * must save the result.
  */
 export class Administration {
   /** The end of the log at the last seek. Messages with a lower sequence number are being replayed. */
@@ -62,14 +62,17 @@ export class Administration {
     return this.#context.host.releasedSequence
   }
 
-  /** Completes the scan for deferred messages up to `end`, for an operation that must know them. */
+  /**
+   * Completes the scan for deferred messages up to `end`, for an operation that must know which
+   * messages are deferred.
+   */
   scanBelow(end: number): void {
     this.#state.deferral.scanBelow(end, this.#released)
   }
 
   /**
-   * Whether an existing message is unsettled. Without {@link scanBelow}, a settled deferred one may
-   * count too.
+   * Whether an existing message is unsettled. Call {@link scanBelow} first, or a deferred message
+   * that is already settled may count as unsettled.
    */
   isPending(sequence: number): boolean {
     const { window, deferral } = this.#state
@@ -84,7 +87,10 @@ export class Administration {
     return this.#state.messages.replacedRuns !== undefined
   }
 
-  /** Whether it is too late to remove a pending message. */
+  /**
+   * Whether a pending message is in flight or being dead-lettered, so that it is too late to remove
+   * it.
+   */
   isRunning(sequence: number): boolean {
     const state = this.#state.window.stateOf(sequence)
     return state === IN_FLIGHT || state === DEAD_LETTERING
@@ -95,7 +101,10 @@ export class Administration {
     return this.#state.window.stateOf(sequence) === DEAD_LETTERING
   }
 
-  /** Whether a message has outlived its TTL. A delay is ignored, so the answer may come too early. */
+  /**
+   * Whether a message has outlived its TTL. The message's delay is ignored, so the result may be
+   * true too early.
+   */
   mayHaveExpired({ bytes, start, hasHeaders }: FoundFrame): boolean {
     return this.#context.expiry.isExpired(bytes, start, hasHeaders, 0)
   }
@@ -106,15 +115,18 @@ export class Administration {
     return this.#context.retries.unstoredCount
   }
 
-  /** The sequence numbers of those messages, ascending. Later changes do not affect the result. */
+  /**
+   * The sequence numbers of the messages whose dead letters have no room, ascending. Later changes
+   * do not affect the result.
+   */
   unstored(): Iterable<number> {
     return this.#context.retries.unstored()
   }
 
   /**
-   * Delivers those of the messages again whose dead letters are still not stored, and returns their
-   * number. The caller need not wait for a checkpoint, since the last one lists them as pending
-   * too.
+   * Queues the given messages for delivery again, if their dead letters are still not stored, and
+   * returns how many were queued. The caller need not wait for a checkpoint, since the last
+   * checkpoint lists these messages as pending too.
    */
   returnUnstored(sequences: ReadonlySet<number>): number {
     this.#channel.checkpoints.markChanged()
@@ -135,10 +147,11 @@ export class Administration {
   }
 
   /**
-   * Removes waiting messages, whether or not they were delivered before. Messages in flight are not affected.
+   * Removes waiting messages, whether or not they were delivered before. Messages in flight are not
+   * affected.
    *
    * @param sequences of existing messages, ascending.
-   * @param isDone whether they count as finished. Otherwise they count as dropped.
+   * @param isDone whether the messages count as finished. Otherwise they count as dropped.
    * @returns the messages that were removed.
    */
   take(sequences: readonly number[], isDone: boolean): readonly number[] {
@@ -150,10 +163,14 @@ export class Administration {
     return taken
   }
 
-  /** As {@link take}, for messages that are cancelled or replaced. Returns whether any was removed. */
+  /**
+   * Like {@link take}, for messages that are cancelled or replaced. Returns whether any message was
+   * removed.
+   */
   cancel(sequences: readonly number[], ending: Ending = 'cancelled'): boolean {
     const { filter } = this.#state.messages
-    // A message that the filter has yet to skip gets no record.
+    // First drop the messages that the filter would have skipped, so that they get no finished
+    // record.
     if (filter?.isCaughtUp === false) {
       const excluded = sequences.filter((one) => this.isPending(one) && filter.excludes(one))
       this.#drop(excluded, 'filtered')
@@ -165,18 +182,23 @@ export class Administration {
   }
 
   /**
-   * Removes messages from a replay that began in this turn, as if it had never included them.
+   * Removes messages from a replay that began in this turn, as if the replay had never included
+   * them.
    *
-   * @param sequences ascending. The scan need only have covered those that are already absorbed.
+   * @param sequences ascending. The scan for deferred messages need only have covered those that
+   * are already absorbed.
    */
   omit(sequences: readonly number[]): void {
-    // They must have been counted before they are subtracted, or the counter would fall.
+    // Count the replayed messages before subtracting these, or `message_count` would fall.
     this.#state.deferral.countUnscanned()
     const { length } = dropMessages(this.#state, sequences, 'recovered')
     this.#state.messages.countReceived(-length)
   }
 
-  /** As {@link cancel}, for replayed messages. They got their records when they first ended. */
+  /**
+   * Like {@link cancel}, for replayed messages. These get no finished records, since they got
+   * theirs when they first ended.
+   */
   cancelAgain(sequences: readonly number[]): void {
     const { length } = this.#drop(sequences, 'dropped')
     if (length > 0) this.#channel.checkpoints.markChanged()
@@ -184,8 +206,8 @@ export class Administration {
   }
 
   /**
-   * If `run` is in flight, postpones its deferred replacement until it no longer is, and then
-   * cancels `run` unless that has finished.
+   * If the message `run` is in flight, postpones its deferred replacement until `run` leaves
+   * flight. Unless `run` was finished, it is then cancelled.
    */
   deliverAfter(run: number, successor: number, storedDueMs?: number): void {
     const { window, messages } = this.#state
@@ -209,7 +231,7 @@ export class Administration {
     return dropMessages(this.#state, sequences, outcome, ending)
   }
 
-  /** Drops the new messages below `sequence`, but not deferred ones. */
+  /** Drops the new messages below `sequence`, except for deferred messages. */
   dropBelow(sequence: number): void {
     this.scanBelow(sequence)
     if (this.#context.backlog.dropBelow(sequence)) this.#channel.checkpoints.markChanged()
@@ -242,7 +264,8 @@ export class Administration {
   }
 
   /**
-   * Restarts at the exact position of a channel of the topic, including its pending messages, with their attempts and delays.
+   * Restarts at the exact position of one of the topic's channels, including that channel's pending
+   * messages with their attempts and delays.
    *
    * @param source may be this channel.
    * @param end messages from here on are all delivered again, as after a seek.

@@ -14,12 +14,15 @@ import { DEFERRED, WAITING } from '../../window/cells.ts'
 import { SequenceSet } from '../../window/sequence-set.ts'
 
 /**
- * How many turns are saved at once after a crash of a process that runs its own jobs. A job that
- * caused the crash is among the first to run again.
+ * After the crash of a process that runs its own jobs, the deliveries of this many turns are saved
+ * before they are sent. A job that caused the crash is among the first to run again.
  */
 const SAVES_AFTER_CRASH = 1_000
 
-/** What a checkpoint stores of the channel itself, and whether it needs one. */
+/**
+ * The channel's own fields that a checkpoint stores, and those that decide whether the channel has
+ * checkpoints.
+ */
 interface SavingLog {
   epoch: number
   readonly channel: { isPaused: boolean }
@@ -32,7 +35,10 @@ interface SavingLog {
   readonly leasedCount: number
 }
 
-/** Converts between a channel's state and its checkpoint, and knows whether the last one is current. */
+/**
+ * Converts between a channel's state and its checkpoint, and knows whether the last checkpoint is
+ * current.
+ */
 export class Checkpoints {
   /** Whether the channel has changed since its last checkpoint. Cleared by the saver. */
   isUnsaved = false
@@ -57,7 +63,10 @@ export class Checkpoints {
     this.#onUnsaved = onUnsaved
   }
 
-  /** Schedules a checkpoint. In an ephemeral topic that only frees the consumed messages. */
+  /**
+   * Schedules a checkpoint. An ephemeral topic writes none, but uses the occasion to free the
+   * consumed messages.
+   */
   markChanged(): void {
     if (this.isUnsaved) return
     this.isUnsaved = true
@@ -80,7 +89,7 @@ export class Checkpoints {
 
   /**
    * Like {@link onceSaved}, for an operation that is confirmed to a client. With
-   * `--ack-after=fsync` it survives a power cut.
+   * `--ack-after=fsync`, that checkpoint survives a power cut.
    */
   onceDurable(saved: () => void): void {
     const { saves } = this.#channelLog
@@ -111,8 +120,8 @@ export class Checkpoints {
   }
 
   /**
-   * About how many entries a checkpoint has. Messages in flight do not count, since they are mostly
-   * consecutive.
+   * An estimate of how many entries a checkpoint has. Messages in flight do not count, since they
+   * are mostly consecutive and stored as ranges.
    */
   get listedCount(): number {
     const { window, messages } = this.#state
@@ -120,14 +129,15 @@ export class Checkpoints {
     return unsettled - messages.inFlightCount + held.count + droppedAhead.countIn(cursor, Infinity)
   }
 
-  /** To add to a time on the broker's clock to get a due time in Unix ms. */
+  /** The offset that converts a time on the broker's clock to a due time in Unix ms. */
   get wallOffsetMs(): number {
     return this.#state.dueTimes.offsetMs()
   }
 
   snapshot(): Snapshot {
     const { window, deferral, messages } = this.#state
-    // The snapshot leaves out the messages that have ended, so their records must precede it.
+    // The snapshot leaves out the messages that have ended, so their finished records must be
+    // written first.
     messages.recorder?.flushForCheckpoint()
     const { isPaused, epoch, leasedCount } = this.#channelLog
     const { cursor } = window
@@ -148,7 +158,10 @@ export class Checkpoints {
     )
   }
 
-  /** A promoted message's place in its key depends on when it came due, which the log does not say. */
+  /**
+   * Whether a checkpoint keeps due times that have passed. With `order_by`, a promoted message's
+   * place within its key depends on when it came due, which the log does not record.
+   */
   get #keepsPastDueTimes(): boolean {
     return this.#channelLog.settings.orderBy !== 'off'
   }
@@ -172,7 +185,8 @@ export class Checkpoints {
     }
     const offsetMs = dueTimes.offsetFor(writtenMsOf(saved, log))
     const nowMs = this.#clock.now() + offsetMs
-    // Holders that ran in the last process are gone, and a clean stop is not their jobs' fault.
+    // After a clean stop, ignore the leases of holders that ran in the last process. Those holders
+    // are gone, and the stop was not their jobs' fault.
     const leases = this.hasLocalHolders && !hasCrashed ? undefined : saved.leases
     const leased = leasedIn(leases)
     const stillLeased = new SequenceSet()
@@ -209,8 +223,8 @@ function leasedIn(leases: SavedLeases | undefined): SequenceSet {
 }
 
 /**
- * Earlier releases did not store the time. The publish time of the newest message is the best
- * substitute.
+ * When a checkpoint was written. Earlier releases did not store that time, and the publish time of
+ * the newest message is the best substitute.
  */
 function writtenMsOf(saved: SavedChannel, log: TopicLog): number {
   if (saved.writtenMs !== undefined) return saved.writtenMs

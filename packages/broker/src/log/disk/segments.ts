@@ -15,16 +15,25 @@ import { GONE_SUFFIX, Segment } from './segment.ts'
 import { AT_END, writeBatches, writeFully, type WrittenRun } from './write-batches.ts'
 import { putBack, SegmentGone } from '../removed/put-back.ts'
 
-/** With `--ack-after=fsync` every publish may have its own sync, and checking the file for each would slow it. */
+/**
+ * How often a sync checks that the segment's file still exists. With `--ack-after=fsync` every
+ * publish may have its own sync, and a check for each would slow publishing.
+ */
 const CHECK_INTERVAL_MS = 100
-/** The same for a segment without syncs, whose check lists its folder. */
+/**
+ * How often a segment without syncs is checked. The interval is longer, because that check lists
+ * the segment's folder.
+ */
 const IDLE_CHECK_INTERVAL_MS = 10_000
 const REMOVAL_ADVICE = 'Exclude the data path from jobs that remove or rotate *.log files'
 
 /** A write failed, and the part that was written could not be removed from the file. */
 export class TornWriteError extends Error {
   override readonly name = 'TornWriteError'
-  /** That of the write. A quota, a read-only volume and a failed device refuse the truncation too. */
+  /**
+   * The error code of the write. The truncation's code would add nothing, since a quota, a
+   * read-only volume or a failed device refuses both.
+   */
   readonly code: string
 
   constructor(file: string, cause: Error) {
@@ -33,9 +42,9 @@ export class TornWriteError extends Error {
   }
 }
 
-/** The segment files of one topic. They are written at the end and deleted from the front. */
+/** The segment files of one topic. Segments are added at the end and deleted from the front. */
 export class Segments {
-  /** Ascending. */
+  /** The segments, in ascending order. */
   readonly list: Segment[]
   /** Reports that another program has removed or changed a segment's file. */
   onInterference: (text: string) => void = () => undefined
@@ -102,7 +111,7 @@ export class Segments {
     return this.#active === undefined || this.#active.bytes === 0 ? Infinity : this.#active.oldestMs
   }
 
-  /** The segment with a message, unless the message is in a gap. */
+  /** The segment whose range includes a message; undefined if the message lies between segments. */
   find(sequence: number): Segment | undefined {
     for (let i = this.list.length - 1; i >= 0; i--) {
       const segment = this.list[i]!
@@ -131,9 +140,10 @@ export class Segments {
       this.#cutBack(segment, descriptor, error as Error)
       if (!(error instanceof SegmentGone)) throw error
       this.onInterference(`${error.message}. ${REMOVAL_ADVICE}`)
-      // The next sync may include it, and must not fail the new messages for the same reason.
+      // Never check this segment again. The next sync may include the segment, and must not fail
+      // the new messages because the old file is gone.
       segment.checkedAtMs = Infinity
-      // The segment is sealed now, so this begins a new one.
+      // The segment is sealed now, so this write begins a new segment.
       this.write(runs, count)
       return
     }
@@ -150,7 +160,7 @@ export class Segments {
     const { descriptor } = file
     if (file === this.#activeFile) return descriptor
     const bytes = this.#checkedSize(segment, descriptor)
-    // These bytes were left by a failed write.
+    // Remove the bytes that a failed write has left.
     if (bytes > segment.bytes) this.#open.files.truncate(descriptor, segment.bytes)
     this.#activeFile = file
     return descriptor
@@ -177,8 +187,9 @@ export class Segments {
   }
 
   /**
-   * Extends the padding of the active segment, but not beyond the size at which it is sealed: a full segment has none left.
-   * Returns false if that fails. It is no error, since batches can be appended instead.
+   * Extends the padding of the active segment, but not beyond the size at which the segment is
+   * sealed, so that a full segment has no padding left. Returns false if the write fails. That is
+   * not an error, since batches can be appended instead.
    */
   pad(bytes: number): boolean {
     const segment = this.#active!
@@ -187,7 +198,7 @@ export class Segments {
     if (length <= 0) return true
     try {
       const descriptor = this.#openPadded(segment)
-      // Set first, since a write that fails may leave a part.
+      // Record the new size first, since a failed write may leave part of the padding.
       segment.paddedBytes = from + length
       writeFully(this.#open.files, descriptor, [paddingOf(length)], length, from)
       return true
@@ -204,7 +215,8 @@ export class Segments {
 
   #trim(segment: Segment): void {
     if (segment.paddedBytes <= segment.bytes || segment.isRemoved) return
-    // Truncating waits for pages that are being written, so it would block for as long as the sync takes.
+    // Postpone the truncation during a sync. Truncating waits for the pages that are being written,
+    // so it would block for as long as the sync takes.
     if (this.#trimAfterSync !== undefined) {
       if (!this.#trimAfterSync.includes(segment)) this.#trimAfterSync.push(segment)
       return
@@ -217,7 +229,10 @@ export class Segments {
     }
   }
 
-  /** How many sequence numbers are between a run and the one before. They belonged to writes that failed. */
+  /**
+   * How many sequence numbers lie between a run and the previous run. Those numbers belonged to
+   * writes that failed.
+   */
   #skippedBefore(runs: readonly WrittenRun[], i: number): number {
     const { firstSequence } = runs[i]!
     if (i > 0) return firstSequence - runs[i - 1]!.firstSequence - runs[i - 1]!.count
@@ -254,7 +269,8 @@ export class Segments {
     if (segment.bytes === 0) return
     this.#trim(segment)
     try {
-      // A shutdown may seal thousands of segments that have not changed since the last one.
+      // Skip an index that is current, because a shutdown may seal thousands of segments that have
+      // not changed since the last shutdown.
       if (isIdle && segment.hasCurrentIndex(this.#open.files)) return
       segment.writeIndex(this.#open.files, false)
     } catch {
@@ -311,7 +327,10 @@ export class Segments {
     return segment
   }
 
-  /** Replaces a folder that was removed, but never beneath the mount point of a detached volume. */
+  /**
+   * Creates the topic's folder, also if it was removed. If the parent folder is empty too, this
+   * fails, so that nothing is written beneath the mount point of a detached volume.
+   */
   #makeFolder(): void {
     const { files } = this.#open
     if (this.#isOwnFolder !== undefined) {
@@ -323,7 +342,8 @@ export class Segments {
 
   /**
    * Opens a segment for a sync. Writes and syncs still succeed after another program has removed an
-   * open file, so this checks that the next start would find it, and puts it back otherwise.
+   * open file. So this checks that the next start would find the file, and writes the file again
+   * otherwise.
    *
    * @throws file system errors, and {@link SegmentGone}.
    */
@@ -336,7 +356,8 @@ export class Segments {
     try {
       bytes = files.sizeAt(segment.file, file.descriptor)
     } catch {
-      // The error says nothing about the file, which must still be synced. The next sync asks again.
+      // The error says nothing about the file, which must still be synced. The next sync checks
+      // again.
       return file
     }
     if (bytes === undefined) return this.#putBack(segment, file)
@@ -369,7 +390,10 @@ export class Segments {
     return this.#open.use(file, 'append')
   }
 
-  /** Puts back the active segment if it was removed. Closing its file would end that chance. */
+  /**
+   * Writes the active segment again if its file was removed. Call this before closing the file,
+   * after which the content could not be recovered.
+   */
   checkActive(): void {
     if (this.#active === undefined || this.#activeFile?.isOpen !== true) return
     try {
@@ -379,7 +403,10 @@ export class Segments {
     }
   }
 
-  /** Syncs notice that the active segment was removed, but a topic without publishes has none. */
+  /**
+   * Checks whether the active segment was removed. Syncs usually notice that, but a topic without
+   * publishes has no syncs.
+   */
   checkIdle(isRemoved: (segment: Segment) => boolean): void {
     const segment = this.#active
     const isSyncing = this.#trimAfterSync !== undefined
@@ -477,10 +504,13 @@ export class Segments {
     if (result !== undefined) this.list.splice(at, 0, result)
   }
 
-  /** For a segment that is no longer in the list. Retries until the disk allows it. */
+  /**
+   * Removes the files of a segment that is no longer in the list. Retries until the disk allows the
+   * removal.
+   */
   removeFiles(segment: Segment, isAtOnce: boolean): void {
     const { files } = this.#open
-    // The index first, since an index without its segment would never be removed.
+    // Remove the index first, since an index without its segment would never be removed.
     this.#retryQueue.attempt(segment.indexFile, () => files.remove(segment.indexFile))
     this.#retryQueue.attempt(segment.file, () => {
       if (isAtOnce) files.remove(segment.file)
@@ -488,7 +518,10 @@ export class Segments {
     })
   }
 
-  /** Renames the file first: a removal in progress cannot be revoked, and a topic that is created again may need the name. */
+  /**
+   * Removes a file in the background. The file is renamed first, because a removal in progress
+   * cannot be revoked, and a topic that is created again may need the name.
+   */
   #removeLater(file: string): void {
     const { files } = this.#open
     const gone = file + GONE_SUFFIX
@@ -503,7 +536,7 @@ export class Segments {
     })
   }
 
-  /** Removes the file at once, since the next write may create one of the same name. */
+  /** Removes an empty segment at once, since the next write may create a file of the same name. */
   #dropEmpty(segment: Segment): void {
     this.#forget(segment)
     this.#open.files.remove(segment.file)

@@ -54,8 +54,8 @@ const CONTINUES = 1
 const HAS_MORE = 2
 const STATUS = { done: 0, notDelivered: 1, failed: 2 } as const
 /**
- * The maximum size of all incomplete requests together. Beyond it the oldest are dropped, and their
- * senders repeat them.
+ * The limit on the size of all incomplete requests together. Beyond the limit the oldest requests
+ * are dropped, and their senders repeat them.
  */
 const MAX_FRAGMENT_BYTES = 256 * 1024 * 1024
 const FRAGMENT_MS = 30_000
@@ -65,15 +65,23 @@ const TOO_LARGE = Buffer.concat([
 ])
 const EMPTY = Buffer.alloc(0)
 
-/** @throws {NotDelivered} if it has done nothing, or any other error if the outcome is unknown. */
+/**
+ * Handles a request from another node.
+ *
+ * @throws {NotDelivered} if the handler has done nothing, or any other error if the outcome is
+ * unknown.
+ */
 export type Handler = (shard: number, body: Buffer) => Promise<Uint8Array | void>
 
-/** Undefined for a late copy of a request whose sender has moved on. */
+/**
+ * Returns the response to a request; undefined for a late copy of a request whose sender has since
+ * sent another.
+ */
 export type Responder = (request: Buffer) => Promise<Buffer> | undefined
 
 /** Connections that bypass NATS. */
 export interface DirectPath {
-  /** Returns undefined if nothing was sent. After a rejection the outcome is unknown. */
+  /** Returns undefined if nothing was sent. If the promise rejects, the outcome is unknown. */
   request(node: string, request: Buffer, isPing?: boolean): Promise<Buffer> | undefined
   serve(respond: Responder): void
 }
@@ -82,12 +90,12 @@ export interface RequestsContext {
   readonly direct?: DirectPath | undefined
   readonly clock: Clock
   readonly random: () => number
-  /** Ends retransmissions. */
+  /** Aborting this ends all retransmissions. */
   readonly signal: AbortSignal
 }
 
 export class Requests {
-  /** How often a batch, or a fragment of one, was sent each way. */
+  /** How many batches, or fragments of batches, were sent by each path. */
   readonly forwarded = { direct: 0, nats: 0 }
   readonly #bus: Bus
   readonly #context: RequestsContext
@@ -124,8 +132,11 @@ export class Requests {
   }
 
   /**
+   * Sends a request, and resolves to the response.
+   *
    * @param isWanted ends retransmissions by returning false.
-   * @param isDirect only for a request that is answered quickly. While one waits, publishes avoid the direct connection.
+   * @param isDirect whether to use the direct connection. Set this only for a request that is
+   * answered quickly, because publishes avoid the direct connection while a request waits there.
    * @throws like a {@link Handler}.
    */
   async send(

@@ -6,14 +6,14 @@ import { takesRequests } from '../peers/peers.ts'
 import { type RelayContext, type RemoteLog, RemotePartition } from './remote-partition.ts'
 
 /**
- * Keeps a watch on every remote partition and earlier log of each channel that has consumers on this
- * node.
+ * Lets this node's consumers receive from other nodes. For each channel with consumers here, this
+ * class keeps a watch on every partition and earlier log that another node serves.
  */
 export class Relay {
   readonly #context: RelayContext
   readonly #byWatch = new Map<number, RemotePartition>()
   readonly #byChannel = new WeakMap<Channel, Set<RemotePartition>>()
-  /** Where ephemeral channels began. */
+  /** The position at which each ephemeral channel began. */
   readonly #starts = new WeakMap<Channel, Position>()
   /** For each gapless subscriber, the {@link #servingTerms} when it subscribed. */
   readonly #terms = new WeakMap<Subscriber, ReadonlySet<string>>()
@@ -37,7 +37,7 @@ export class Relay {
     for (const partition of this.#partitionsOf(topic, [channel])) partition.setWatching(true)
   }
 
-  /** Follows the leaders, the catalog and the consumers. */
+  /** Updates the watches after a change of the leaders, the catalog or the consumers. */
   update(): void {
     const { broker, catalog } = this.#context
     const wanted = new Set<RemotePartition>()
@@ -57,7 +57,11 @@ export class Relay {
     }
   }
 
-  /** An ephemeral channel is not replicated, so a partition's new leader starts it at the end of the log. */
+  /**
+   * Disconnects gapless consumers after a change of leader. An ephemeral channel is not replicated,
+   * so a partition's new leader starts the channel at the end of the log, and messages may be
+   * missed.
+   */
   #closeAtGaps(topic: Topic): void {
     const subscribers = [...topic.channels.values()].flatMap(gaplessOf)
     const terms = subscribers.length > 0 ? this.#servingTerms(topic) : []
@@ -82,7 +86,8 @@ export class Relay {
     )
     const channels = topics.flatMap((topic) => [...topic.channels.values()])
     for (const consumer of channels.flatMap(({ subscribers }) => subscribers)) {
-      // The leases of a holder outlast its connection anyway.
+      // Only a plain consumer needs this flag, because a holder's leases outlast its connection
+      // anyway.
       consumer.isTurnedAway = consumer.holder === undefined
       consumer.close()
     }

@@ -25,7 +25,7 @@ export interface RelayContext extends RemoteContext {
 }
 
 export interface RemoteLog extends Source {
-  /** The id of the node that serves it. */
+  /** The id of the node that serves the log. */
   readonly node: string
 }
 
@@ -37,8 +37,8 @@ export interface Watched extends RemoteLog {
 }
 
 /**
- * On a relay: one channel of a partition, or of an earlier log, on one other node. It lasts until
- * that node's messages are answered.
+ * On a relay: one channel of a partition, or of an earlier log, that another node serves. The
+ * object lasts until the consumers have responded to all messages from that node.
  */
 export class RemotePartition implements RemoteSource, SubscriptionHost {
   readonly broker: Broker
@@ -46,16 +46,16 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
   readonly watched: Watched
   readonly #queueOf: QueueOf
   readonly #holders: Holders
-  /** By subscriber id. */
+  /** The subscriptions, by subscriber id. */
   readonly #subscriptions = new Map<number, Subscription>()
-  /** Those with FINs to send. */
+  /** The subscriptions that have FINs to send. */
   readonly #finishing: Subscription[] = []
-  /** What is left of the last offer. */
+  /** How many messages of the leader's last offer have not been fetched yet. */
   #offered = 0
   #isSuspect = false
   /**
    * Whether the last fetch left messages that wait for their keys. Each FIN then counts as an offer
-   * of one, so that the next fetch leaves with the FINs instead of a round trip later.
+   * of one message, so that the next fetch is sent with the FINs instead of a round trip later.
    */
   #hasHeld = false
   #finishedCount = 0
@@ -92,7 +92,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
     const nowMs = this.broker.clock.now()
     if (isWatching === this.#isWatching && (!isWatching || nowMs < this.#refreshAtMs)) return
     this.#isWatching = isWatching
-    // On a common schedule, so that all watches share a batch.
+    // Refresh on a common schedule, so that all watches share a batch.
     this.#refreshAtMs = nowMs - (nowMs % REFRESH_MS) + REFRESH_MS
     const { topic, channel, shard, log, from, fromMs } = this.watched
     const consumers = summarize(isWatching ? channel.subscribers : [])
@@ -123,7 +123,10 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
     this.#hasHeld = messages.hasHeld === true
   }
 
-  /** The leader has handed its shard over. This node becomes the holder for its plain consumer. */
+  /**
+   * Called when the leader has handed its shard over. The messages of a plain consumer have become
+   * leases, and this node acts as their holder.
+   */
   onMoved(consumer: number, moved: Moved): void {
     const { topic, channel } = this.watched
     const subscription = this.#subscriptions.get(consumer)
@@ -141,8 +144,8 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
   }
 
   dispatch(): boolean {
-    // While the leader has other messages to give, no consumer waits for these keys. The FINs can
-    // then share a request with the next fetch.
+    // The FINs may wait while the leader has other messages to offer, because no consumer is then
+    // waiting for the keys that they free. The FINs can then share a request with the next fetch.
     const mayWait = this.#offered > 0 && !this.#isSuspect
     while (this.#finishing.length > 0) this.#finishing.pop()!.sendFinished(mayWait)
     if (this.#hasHeld && !this.#isSuspect) this.#offered += this.#finishedCount
@@ -164,7 +167,8 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
       const share = Math.min(subscriber.room(), Math.ceil(this.#offered / (ready.length - i)))
       this.#offered -= share
       this.#next = at + 1
-      // For a suspect, all of its RDY is reserved so that it stays idle.
+      // For a suspect, reserve the subscriber's whole RDY, so that the subscriber gets no other
+      // message meanwhile.
       this.#subscriptionOf(subscriber).fetch(isSuspect ? subscriber.room() : share, isSuspect)
     }
     return ready.length > 0
@@ -212,7 +216,8 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
 
   unsubscribe({ id }: Subscriber, inFlight: number): void {
     const subscription = this.#subscriptions.get(id)
-    // A node that was cut off closes its consumers' connections, while their handlers run on.
+    // A node that was cut off closes its consumers' connections while their handlers keep running.
+    // Do not tell the leader that those consumers have left.
     const isReopening = this.watched.topic.own.isStopping && !this.broker.isStopping
     if (isReopening) subscription?.close()
     else subscription?.leave(inFlight)

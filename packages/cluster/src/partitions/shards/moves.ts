@@ -17,14 +17,17 @@ import {
   STOP_PREPARE_MS,
 } from './times.ts'
 
-/** For an optional move the successor needs this many times the stream's size, or its disk would be the next to fill. */
+/**
+ * For an optional move, the successor needs this many times the stream's size in free space.
+ * Otherwise the successor's disk would be the next to fill.
+ */
 export const ROOM_FACTOR = 2
 
 export interface MovesHost {
   readonly led: ReadonlyMap<number, ShardLeader>
-  /** Whether the operator has asked this node to give up its shards. */
+  /** Whether this node is giving up its shards, at an operator's request or because it is slow. */
   readonly isLeaving: boolean
-  /** Whether it leaves because the others find it slow. */
+  /** Whether this node is giving up its shards because the other nodes find it slow. */
   readonly isSlow: () => boolean
   /** Turns the messages that plain consumers have in flight from these logs into leases. */
   readonly leaseInFlight: (parts: readonly TopicPart[]) => void
@@ -57,21 +60,26 @@ export class Moves {
     return this.#stop?.graceEndMs ?? 0
   }
 
-  /** Until when a shutdown must wait, if a successor has been reading ahead just now. */
+  /** Until when a shutdown must wait, if a successor has just been reading ahead; otherwise 0. */
   get lateHandoverEndMs(): number {
     const isReading = this.#context.clock.now() - this.#preparedMs < RELEASE_MS
     return isReading && this.#stop !== undefined ? this.#stop.graceEndMs + RELEASE_MS : 0
   }
 
-  /** The messages in flight that a shutdown waits for, unless their shards move with them. */
+  /**
+   * The number of messages in flight that a shutdown waits for, unless they move to a successor
+   * together with their shards.
+   */
   get runningHandlers(): number {
     const awaited = this.#awaitedLeases
     return [...this.#host.led.values()].reduce((sum, led) => sum + led.runningHandlers(awaited), 0)
   }
 
   /**
-   * What a handover that waits must also wait for. A node that knows no leases would redeliver any.
-   * Otherwise the shard may be without a leader for long, and only workers outlast that.
+   * Which leases a handover waits for, if it waits for the messages in flight. If any node does not
+   * support leases, that node would redeliver leased messages, so all leases are awaited. Otherwise
+   * only the leases of plain consumers are: the shard may be without a leader for a long time, and
+   * only a worker's leases outlast that.
    */
   get #awaitedLeases(): AwaitedLeases {
     return this.#peers.all.every(knowsLeases) ? 'of plain consumers' : 'all'
@@ -82,7 +90,10 @@ export class Moves {
     return node !== undefined && knowsLeases(node)
   }
 
-  /** Moves all shards off a node that is leaving, has a full disk or keeps failing, and otherwise one off the busiest node. */
+  /**
+   * Moves all shards off this node if it is leaving, has a full disk or keeps failing. Otherwise
+   * moves one shard if this is the busiest node.
+   */
   balance(): void {
     const { broker, clock, table } = this.#context
     const { led, isLeaving } = this.#host
@@ -105,20 +116,29 @@ export class Moves {
     void this.#move(followed ?? movable.at(-1)!, target.id)
   }
 
-  /** Hands a shard to a node that has asked for it, unless it is needed here. */
+  /**
+   * Hands a shard to a node that has asked for it, unless logs are being copied into the shard
+   * here.
+   */
   give(led: ShardLeader, id: string): void {
     if (led.state === 'serving' && !led.isReserved) void this.#move(led, id)
   }
 
-  /** Hands all shards over, with or without a successor. @param graceEndMs until when handlers may run. */
+  /**
+   * Hands all shards over, with or without a successor.
+   *
+   * @param graceEndMs until when handlers may run.
+   */
   async stop(graceEndMs: number): Promise<void> {
     const { led } = this.#host
     const prepareEndMs = this.#context.clock.now() + STOP_PREPARE_MS
     this.#stop = { prepareEndMs, graceEndMs }
     const ids = successors([...led.keys()], this.#peers.others, this.#peers.all)
-    // At once, so that every handler has the whole grace period.
+    // If the successor cannot take over leases, stop delivering at once, so that every handler has
+    // the whole grace period.
     for (const one of led.values()) if (!this.#takesLeases(ids.get(one.shard))) one.stopDeliveries()
-    // This node's plain connections end with it, so a slow successor must not use up their grace.
+    // Plain connections to this node end when the node stops. Stop delivering to them soon, so that
+    // a slow successor does not use up their handlers' grace period.
     const cancel = this.#context.clock.after(READ_MS, () => {
       for (const one of led.values()) if (one.hasPlainSubscribers) one.stopDeliveries()
     })
@@ -156,13 +176,17 @@ export class Moves {
     await handOver(led, successor, takesLeases ? this.#host.leaseInFlight : undefined)
   }
 
-  /** Lets a node read ahead. A shutdown cannot try again later, so it turns to the next node if one refuses or does not respond. */
+  /**
+   * Lets a successor read ahead. A shutdown cannot try again later, so it turns to the next node if
+   * a successor refuses or does not respond.
+   */
   async #prepare(
     led: ShardLeader,
     firstId: string,
   ): Promise<{ successor: Successor; isReady: boolean }> {
     const { clock } = this.#context
-    // On a slow or failing node the requests to read ahead would take longer than what a standby has left.
+    // Skip the read-ahead if this node is slow or failing, and the successor is a standby that has
+    // caught up. The requests would take longer than reading the remaining records.
     const standbys = this.#isImpaired ? this.#peers.find(firstId)?.standbys : undefined
     if (standbys?.some(({ shard, hasCaughtUp }) => shard === led.shard && hasCaughtUp) === true) {
       return { successor: { id: firstId, requests: this.#requests, neededBytes: 0 }, isReady: true }
@@ -186,7 +210,8 @@ export class Moves {
       const untried = others.filter((node) => !tried.has(node.id))
       const next = successors([led.shard], untried, this.#peers.all).get(led.shard)
       if (!mayTryAnother || next === undefined) {
-        // A standby that is heard from again has the least left to read.
+        // Fall back on the standby if it is heard again, since a standby has the least left to
+        // read.
         return { successor: { ...successor, id: standbyOf(led.shard, others)?.id ?? id }, isReady }
       }
       id = next
@@ -194,7 +219,8 @@ export class Moves {
   }
 
   /**
-   * Waits for the shard's messages in flight, while the successor keeps reading. Returns false if the shard stays.
+   * Waits for the shard's messages in flight, while the successor keeps reading. Returns false if
+   * the shard stays on this node.
    *
    * @param ready undefined if no successor has caught up.
    */

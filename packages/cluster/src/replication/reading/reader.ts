@@ -31,7 +31,7 @@ export interface ReadLog {
 export interface ReadingWatcher {
   /** Called in record order. */
   read(record: FetchedRecord): void
-  /** Reading restarts from the first remaining record. */
+  /** Called when reading restarts from the first remaining record. */
   clear(): void
   /** Called after the last record and before any topic is changed. Throwing cancels the changes. */
   end?(contents: Contents): void
@@ -48,9 +48,11 @@ interface Progress {
 }
 
 /**
- * Restores a stream to topics on disk. It can be aborted at any time, and then removes its partial files in the background.
+ * Restores a stream to topics on disk. A read can be aborted at any time, and its partial files are
+ * then removed in the background.
  *
- * The methods retry NATS without a timeout. They throw {@link StreamGone}, file system errors or the abort reason.
+ * The methods retry NATS without a timeout. They throw {@link StreamGone}, file system errors or
+ * the abort reason.
  */
 export class StreamReader {
   readonly #streamName: string
@@ -93,7 +95,7 @@ export class StreamReader {
     return this.#fetcher.lost.ranges()
   }
 
-  /** Logs and counts {@link lost}. Returns whether there are any. */
+  /** Logs and counts {@link lost}. Returns whether any records are lost. */
   reportLost(metrics: Pick<ReplicationMetrics, 'addLoss'>): boolean {
     const { role = 'replica stream' } = this.#context
     for (const [from, to] of this.lost) {
@@ -104,7 +106,10 @@ export class StreamReader {
     return this.lost.length > 0
   }
 
-  /** Reads the records below `end` now, so that {@link readInto} has less to do. Without that call, {@link close} must follow. */
+  /**
+   * Reads the records below `end` now, so that {@link readInto} has less to do. Either {@link
+   * readInto} or {@link close} must follow.
+   */
   async readAhead(folder: string, end: number): Promise<void> {
     const progress = this.#begin(path.dirname(folder), 1)
     await this.#readUpTo(progress, end)
@@ -131,7 +136,7 @@ export class StreamReader {
   /**
    * Creates a data path with all topics of the stream, which a broker can open as after a restart.
    *
-   * @param folder the data path. It is replaced only once the new one is complete.
+   * @param folder the data path. An existing folder is replaced only once the new one is complete.
    * @param end the record to stop at, exclusive.
    */
   async readInto(folder: string, end: number): Promise<void> {
@@ -161,10 +166,10 @@ export class StreamReader {
   }
 
   /**
-   * Restores to the topics of a data path what they lost in a power cut. They must be closed.
+   * Restores what the topics of a data path have lost in a power cut. The topics must be closed.
    *
    * @param folder the data path.
-   * @param from the first record that it may lack.
+   * @param from the first record that the data path may lack.
    * @param end the record to stop at, exclusive.
    * @returns the problems found in the topics.
    */
@@ -209,7 +214,7 @@ export class StreamReader {
 
   async #readUpTo(progress: Progress, end: number): Promise<void> {
     const { contents, topics, slicer, scratch } = progress
-    // Created first, because the logs may fill the disk.
+    // Create this folder first, because the logs may fill the disk.
     this.#context.files.makeFolder(path.join(scratch, DRAFT_FOLDER, 'topics'))
     for await (const found of this.#fetcher.read(progress.next, end)) {
       if (found === 'restart') {
@@ -233,18 +238,24 @@ export class StreamReader {
     this.#progress = undefined
   }
 
-  /** Deletes what was read before it returns, even under a read that has been aborted. {@link close} must follow. */
+  /**
+   * Deletes what was read, synchronously, even while an aborted read is still running. {@link
+   * close} must follow.
+   */
   removeFiles(): void {
     if (this.#progress === undefined) return
     try {
       this.#progress.topics.close()
       this.#context.files.removeFolder(this.#progress.scratch)
     } catch {
-      // `close` tries again.
+      // `close` tries the removal again.
     }
   }
 
-  /** The folder of an earlier attempt may still be being deleted. */
+  /**
+   * Chooses a scratch folder whose name is not in use, since the deletion of an earlier attempt's
+   * folder may still be in progress.
+   */
   #unusedFolder(parent: string): string {
     const used = this.#context.files.list(parent)
     let number = 0

@@ -5,16 +5,19 @@ import { parseBoolean } from '@tsq/protocol'
 import type { Answer, Member, Members } from './members.ts'
 import { parseKeepingHeaders } from './raw-headers.ts'
 
-/** The most specific first: a node that lacks only the message shows that its topic exists. */
+/**
+ * The "not found" codes, the most specific first. A node that lacks only the message shows that the
+ * topic exists.
+ */
 const NOT_FOUND = ['MESSAGE_NOT_FOUND', 'CHANNEL_NOT_FOUND', 'TOPIC_NOT_FOUND']
 /** How many reasons an answer lists. */
 const MAX_REASONS = 10
 
 type Params = Readonly<Record<string, string | undefined>>
 
-/** What to ask a node. By default it is the caller's request. */
+/** What to ask a node. By default, the node gets the caller's own request. */
 export interface Question {
-  /** Another route, as its method and path. It gets none of the caller's parameters. */
+  /** Another route, as its method and path. That route gets none of the caller's parameters. */
   readonly route?: string
   readonly params?: Params
 }
@@ -32,7 +35,7 @@ export interface Found<T> {
   readonly body: T
 }
 
-/** One request with `cluster=true`, while its node asks the members. */
+/** One request with `cluster=true`, while the node that received the request asks the members. */
 export class Inquiry {
   readonly request: HttpRequest
   readonly members: Members
@@ -61,7 +64,11 @@ export class Inquiry {
     }
   }
 
-  /** @throws {HttpError} the node's own error, or 503 without an answer. */
+  /**
+   * Asks one member, and resolves to its response.
+   *
+   * @throws {HttpError} the member's own error, or 503 if the member does not answer.
+   */
   async askOne<T extends object>(member: Member, question?: Question): Promise<T> {
     const outcome = await this.ask(member, question)
     const { answer } = outcome
@@ -92,7 +99,11 @@ export interface Marks {
   readonly missing?: readonly string[]
 }
 
-/** @param missing why a response of this node alone does not hold for the others. */
+/**
+ * The marks of a response from this node alone.
+ *
+ * @param missing why the response does not hold for the other nodes.
+ */
 export function localMarks(missing: readonly string[]): Marks {
   if (missing.length === 0) return { scope: 'cluster' }
   return { scope: 'node', missing: missing.slice(0, MAX_REASONS) }
@@ -135,7 +146,7 @@ export class Answers<T> {
       members.isReplicated && answered.length > 0
         ? gapsIn(answered.map((one) => one.holdings!))
         : []
-    // A node that is gone does not matter once the others serve all that it had.
+    // A node that is gone does not matter once the other nodes serve every log that it had.
     const isCovered = answered.length > 0 && gaps.length === 0
     const marks = localMarks([...failures, ...(isCovered ? [] : gone), ...gaps, ...outsiders])
     this.marks = members.isReplicated ? { ...marks, scope: 'cluster' } : marks
@@ -150,10 +161,10 @@ export class Answers<T> {
   }
 
   /**
-   * Checks that a response can be made of these answers.
+   * Checks that these answers are enough for a response.
    *
    * @param isEnough whether what was found is worth a response even if a part is missing.
-   * @throws {HttpError} 404 only if nothing is missing.
+   * @throws {HttpError} 404 only if no part is missing.
    */
   require(isEnough = false): this {
     if (this.found.length > 0 && isEnough) return this
@@ -164,7 +175,8 @@ export class Answers<T> {
 
   /** The error for complete answers of which none is a success. */
   notFound(): HttpError {
-    // The detail says how far back a node's records go. The latest time holds for all nodes.
+    // The detail says how far back a node's finished records go. Report the latest of those times,
+    // since only that time holds for all nodes.
     const byDetail = this.#errors.toSorted((a, b) => ((a.detail ?? '') < (b.detail ?? '') ? 1 : -1))
     return byDetail.toSorted(
       (a, b) => NOT_FOUND.indexOf(a.message) - NOT_FOUND.indexOf(b.message),
@@ -193,7 +205,7 @@ function errorOf({ status, text }: Answer): HttpError {
   return new HttpError(status, message, {}, detail)
 }
 
-/** Adds up a field. One that is absent counts as 0. */
+/** Adds up a field. An absent field counts as 0. */
 export function total<K extends string>(
   items: readonly { readonly [Key in K]?: number | null | undefined }[],
   key: K,

@@ -24,7 +24,8 @@ export function messageIdsOf(
 }
 
 /**
- * A change to a message would not reach a replacement that another partition is storing.
+ * Refuses a change to a message whose replacement is being stored in another partition, since the
+ * change would not reach that replacement.
  *
  * @throws {HttpError} 503
  */

@@ -9,11 +9,17 @@ import type { Copy, RoleContext } from '../roles.ts'
 import { type CopyKeeper, LocalCopy } from '../local-copy.ts'
 import { ABANDONED_MS, MAX_FAILING_REQUESTS, READ_MS } from '../times.ts'
 
-/** Standbys leave this share of the disk free, up to a limit. It is twice the space at which a disk is reported as almost full. */
+/**
+ * Standby copies leave this share of the disk free, up to a limit. The reserve is twice the free
+ * space at which a disk is reported as almost full.
+ */
 const RESERVE = { share: 0.2, maxBytes: 20 * 1024 ** 3 }
 const NO_ROOM = 'too little disk space'
 
-/** This node's copies of shards that others lead: for a handover or a claim, or as their standby. */
+/**
+ * This node's copies of shards that other nodes lead. A copy is read for a handover, for a claim,
+ * or as the shard's standby.
+ */
 export class ReadAhead {
   readonly #context: RoleContext
   readonly #keeper: CopyKeeper
@@ -37,11 +43,16 @@ export class ReadAhead {
     return this.#context.table.all.flatMap(({ copy }) => (copy?.follows === undefined ? [] : copy))
   }
 
-  /** Resolves when it has read up to `end`, or after a second. @throws if the copy cannot be written. */
+  /**
+   * Reads a shard ahead of a handover. Resolves when the records below `end` are read, or after a
+   * second.
+   *
+   * @throws if the copy cannot be written.
+   */
   async prepare(shard: number, { key, end, neededBytes = 0 }: Prepare): Promise<void> {
     this.#dropIfForClaim(shard)
     const known = this.#find(shard, key)
-    // Standbys give way as it reads.
+    // Count the standby copies as free space, because they are deleted if the read needs the room.
     const roomBytes = (this.#space?.freeBytes ?? Infinity) + this.#followedBytes
     if (known === undefined && roomBytes < neededBytes) throw new NotDelivered(NO_ROOM)
     const copy = this.#keep(shard, key, known)
@@ -55,7 +66,10 @@ export class ReadAhead {
     throw failure
   }
 
-  /** Begins to read what is new, as the shard's standby. Returns why it refuses, if it does. */
+  /**
+   * Begins to read the new records, as the shard's standby. Returns the reason if this node
+   * refuses.
+   */
   follow(shard: number, request: Follow): string | undefined {
     const { key, term, writer, end, purged, neededBytes } = request
     this.#dropIfForClaim(shard)
@@ -65,12 +79,14 @@ export class ReadAhead {
     if (term < followed.term) return 'it follows a later leader'
     if (writer !== followed.writer) this.#retire(shard)
     const known = this.#copyOf(shard)
-    // A handover is reading it. As a standby's, the copy would be deleted for reasons that must not stop a handover.
+    // A handover is reading this copy, so leave it alone. As a standby's copy, it could be deleted
+    // for reasons that must not stop a handover.
     if (known !== undefined && known.follows === undefined) return undefined
     if (known === undefined && this.#spareBytes < neededBytes + this.#promisedBytes) return NO_ROOM
     const copy = this.#keep(shard, key, known, request)
     copy.follows = request
-    // New records show that NATS works for the leader. In an outage, the copy must stay.
+    // Count a failing read only if there are new records, which show that NATS works for the
+    // leader. In an outage of NATS, the copy must stay.
     const { readFailure } = copy.localCopy
     if (readFailure === undefined) copy.failingRequests = 0
     else if (end > followed.end) copy.failingRequests += 1
@@ -79,7 +95,10 @@ export class ReadAhead {
     return this.#refusal(shard, writer)
   }
 
-  /** Lets a standby read the last records of a leader that has fallen silent, so that its claim finds none left. */
+  /**
+   * Lets a standby read the last records of a leader that has fallen silent, so that nothing is
+   * left to read after the standby's claim.
+   */
   readRest(shard: number, { key, last }: StreamView): void {
     const copy = this.#copyOf(shard)
     if (copy?.follows === undefined || copy.localCopy.key !== key) return
@@ -87,9 +106,10 @@ export class ReadAhead {
   }
 
   /**
-   * Reads a shard whose leader is gone, in the seconds before this node may claim it.
+   * Reads a shard whose leader is gone, in the seconds before this node may claim the shard.
    *
-   * @param isSuccessor changes as other nodes start, and for a moment while they claim their shards.
+   * @param isSuccessor whether this node is next in line. That can change as other nodes start, and
+   * for a moment while they claim their shards, so a copy is not dropped at once.
    */
   expectClaim(
     shard: number,
@@ -114,12 +134,15 @@ export class ReadAhead {
     }
   }
 
-  /** Call when another node leads the shard. */
+  /** Drops a copy that was read for a claim. Call this when another node leads the shard. */
   #dropIfForClaim(shard: number): void {
     if (this.#copyOf(shard)?.succeeds !== undefined) this.#drop(shard)
   }
 
-  /** Does nothing while an earlier read runs. The leader asks again. */
+  /**
+   * Reads up to `end` as a standby. Does nothing while an earlier read runs, since the leader will
+   * ask again.
+   */
   async #follow(copy: Copy, end: number, purged: number): Promise<void> {
     if (copy.isFollowing === true) return
     const { clock, logger } = this.#context
@@ -130,7 +153,7 @@ export class ReadAhead {
     copy.isFollowing = true
     try {
       await localCopy.readAhead(end, purged)
-      // A claim asks NATS for them again.
+      // Give up a copy with missing records. A later claim asks NATS for those records again.
       if (localCopy.hasLostRecords) failure = 'NATS lacks some records'
     } catch (error) {
       failure = (error as Error).message
@@ -166,7 +189,10 @@ export class ReadAhead {
     else this.#retire(shard)
   }
 
-  /** Drops as many standbys as restore the reserve, the largest first. Runs once a second, also while no leader is heard. */
+  /**
+   * Drops standby copies, the largest first, until the disk's reserve is free again. Runs once a
+   * second, even while no leader is heard.
+   */
   keepReserve(): void {
     const copies = this.#followed.map(({ localCopy }) => localCopy)
     let missingBytes = copies.length === 0 ? 0 : -this.#spareBytes
@@ -177,7 +203,10 @@ export class ReadAhead {
     }
   }
 
-  /** Deletes the copies of all standbys at once, if that frees this much. Returns whether it did. */
+  /**
+   * Deletes all standby copies at once, if that frees `wantedBytes`. Returns whether the copies
+   * were deleted.
+   */
   giveWay(wantedBytes: number): boolean {
     const copies = this.#followed
     if (copies.length === 0 || this.#followedBytes < wantedBytes) return false
@@ -188,10 +217,11 @@ export class ReadAhead {
     return true
   }
 
-  /** What was read of the shard so far, or a new copy. */
+  /** Returns what has been read of the shard so far, or a new copy. */
   take(shard: number, { key, last, writer }: Take): LocalCopy {
     const copy = this.#find(shard, key)
-    // If NATS was restored from a backup, the stream has fewer records than were read, or other ones from another term.
+    // Do not use a copy that is ahead of the stream. If NATS was restored from a backup, the stream
+    // has fewer records than were read, or has records from another term.
     const isSameTerm = (copy?.follows?.writer ?? copy?.succeeds ?? writer) === writer
     const isCurrent = isSameTerm && (copy?.localCopy.end ?? 0) <= last + 1
     if (!isCurrent) this.#retire(shard)
@@ -199,7 +229,10 @@ export class ReadAhead {
     return localCopy ?? new LocalCopy(shard, key, this.#context)
   }
 
-  /** Drops the copies that no leader wants. A standby of a shard without a leader stays. */
+  /**
+   * Drops the copies that no leader has asked for lately. A standby's copy of a shard without a
+   * leader is kept, since this node may claim that shard.
+   */
   dropAbandoned(peers: Peers): void {
     const now = this.#context.clock.now()
     for (const { shard, copy } of this.#context.table.all) {
@@ -235,7 +268,10 @@ export class ReadAhead {
     return this.#followed.reduce((sum, { localCopy }) => sum + localCopy.diskBytes, 0)
   }
 
-  /** The space that standbys which are still reading their backlog were admitted with, and have not used yet. */
+  /**
+   * The space that is set aside for the standbys that are still reading their backlog, and that
+   * they have not used yet.
+   */
   get #promisedBytes(): number {
     let bytes = 0
     for (const { hasCaughtUp, follows, localCopy } of this.#followed) {
@@ -265,7 +301,7 @@ export class ReadAhead {
     return this.#copyOf(shard)
   }
 
-  /** Ends a copy, whose files stay until the stream is known to have its records. */
+  /** Ends a copy, but keeps its files until the stream is known to have the copy's records. */
   #retire(shard: number): void {
     this.#context.table.of(shard).takeCopy()?.localCopy.retire(this.#keeper)
   }
