@@ -6,11 +6,11 @@ from functools import partial
 
 from ._arguments.assignments import watch_assignments
 from ._arguments.calls import explained
-from ._arguments.data import check_encoder, encode_data
 from ._arguments.foreign import CLIENT_ATTRIBUTES
 from ._arguments.values import check_name, check_unicode
 from ._calls import fake
 from ._calls.channel import Channel
+from ._calls.data import check_encoder, encode_data
 from ._calls.declaration import format_settings
 from ._calls.effects import TopicEffects
 from ._calls.outgoing import outgoing_event

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, overload
 
 from ._arguments.assignments import check_class_attributes, check_fields, watch_assignments
 from ._arguments.calls import explained
-from ._arguments.data import check_encoder, encode_data
 from ._arguments.foreign import QUEUE_ATTRIBUTES
 from ._arguments.job import (
     attempts_meant_by,
@@ -18,6 +17,7 @@ from ._arguments.job import (
 )
 from ._arguments.values import check_id, check_name, check_text, describe, id_of, integer_of
 from ._calls import fake
+from ._calls.data import check_encoder, encode_data
 from ._calls.declaration import format_schedules, format_settings, settings_of
 from ._calls.jobs import Jobs
 from ._calls.outbox import DEFAULT_TABLE, Outbox
@@ -46,9 +46,6 @@ from ._worker.handlers import Around, Handler, Handlers
 from ._worker.mistakes import check_not_decorating, may_read_name
 from ._worker.session import Session
 from ._worker.signals import Stop
-
-if TYPE_CHECKING:
-    from .testing import _FakeTopic
 
 _Cancelled = bool | Literal["outbox"]
 _MAX_VERSION = 2**53 - 1
@@ -146,7 +143,7 @@ class _BaseQueue:
             raise TypeError("a queue does not support `in`; write find(id)")
 
     @property
-    def _jobs(self) -> "Jobs | _FakeTopic":
+    def _jobs(self) -> Jobs | fake.Topic:
         return fake.servers[-1]._topic(self.name) if fake.servers else self._real_jobs
 
     async def _add(

@@ -171,7 +171,7 @@ class _Entry:
 
 
 class _FakeTopic:
-    """Has the methods of `Jobs`."""
+    """Implements `fake.Topic`."""
 
     def __init__(self, server: FakeServer) -> None:
         self._server = server

@@ -5,7 +5,6 @@ from dataclasses import replace
 from datetime import datetime, timedelta, timezone, tzinfo
 
 from .._arguments.assignments import check_fields
-from .._arguments.data import encode_data
 from .._arguments.durations import (
     DAY,
     MAX_DELAY,
@@ -25,6 +24,7 @@ from .._arguments.job import (
 from .._arguments.values import check_id, check_text, describe, dict_of, integer_of
 from .._models import Encoder, Json, Schedule, Setting, Settings
 from .._runtime import log, warn_once
+from .data import encode_data
 
 _MAX_MISSED = 1000
 _MAX_SECONDS = {

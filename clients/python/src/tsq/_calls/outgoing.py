@@ -5,7 +5,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
 
-from .._arguments.data import encode_data
 from .._arguments.durations import (
     format_duration,
     run_time_of,
@@ -17,6 +16,7 @@ from .._arguments.job import attempts_of, check_job_name, format_retry, priority
 from .._arguments.values import check_id, check_unicode, describe, dict_of
 from .._models import Added, AddStatus, Json, NewJob, encode_json, new_added
 from .._runtime import running_job, warn_once
+from .data import encode_data
 
 _SETTING_FOR = {
     "##priority": "priorities",

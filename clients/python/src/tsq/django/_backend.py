@@ -13,9 +13,9 @@ from django.core.signals import setting_changed
 from django.db import DEFAULT_DB_ALIAS
 from django.utils import timezone
 
-from .._arguments.data import encode_data
 from .._arguments.values import id_of
 from .._calls import fake
+from .._calls.data import encode_data
 from .._calls.outgoing import outgoing
 from .._http.transport import enqueue_timeout_of
 from .._models import Added, Job, Json, NewJob

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from itertools import islice
 
+from .._arguments.values import describe
 from .._models import Encoder, Job, Message, NewJob, encode_json
 from .._runtime import warn_once
-from .values import describe
 
 _ENCODER = "an encoder=, which is a subclass of json.JSONEncoder"
 _NUMERIC_KEY = re.compile(r'\{"-?[0-9]')
