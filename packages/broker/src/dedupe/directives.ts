@@ -1,6 +1,6 @@
 // Hot for topics with `track_ids`. The headers by which a message acts on an earlier one with its id.
 
-import { HeaderFinder, withHeaders } from '@tsq/protocol'
+import { type ChannelName, HeaderFinder, withHeaders } from '@tsq/protocol'
 
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
 
@@ -21,6 +21,12 @@ export const UNSENT = new HeaderFinder('##unsent')
 /** A cancellation of a message whose replacement has another key. */
 export const MOVED = new HeaderFinder('##moved')
 const TRUE = Buffer.from('true')
+/**
+ * Begins the body of a record that spares channels, whose names follow with a space between them.
+ * Releases up to 0.7.0 take it for a record without a kind, and remove the message from all channels.
+ */
+const SPARING = 'cancelled except '
+export const NO_CHANNELS: readonly ChannelName[] = []
 
 /**
  * A cancellation is stored as a message for a channel that cannot exist, which every release skips.
@@ -53,13 +59,27 @@ export type RecordKind = 'cancelled' | 'freed'
  * For a cancellation by message id, which does not know the publisher's id.
  *
  * @param isMoved whether the message has a replacement under another key.
+ * @param spared the channels that keep the message, because it was running there.
  */
-export function encodeCancellation(sequence: number, kind: RecordKind, isMoved = false): Buffer {
+export function encodeCancellation(
+  sequence: number,
+  kind: RecordKind,
+  isMoved = false,
+  spared = NO_CHANNELS,
+): Buffer {
   const moved = isMoved ? ',"##moved":"true"' : ''
-  return withHeaders(Buffer.from(`{"##cancelled":"${sequence}"${moved}}`), Buffer.from(kind))
+  const body = spared.length === 0 ? kind : SPARING + spared.join(' ')
+  return withHeaders(Buffer.from(`{"##cancelled":"${sequence}"${moved}}`), Buffer.from(body))
 }
 
-/** Undefined for a record of release 0.6.0 or earlier, which may be of either kind. */
+/** The channels that a record leaves its message in. */
+export function sparedBy(source: Buffer, body: number, end: number): readonly ChannelName[] {
+  const text = source.toString('latin1', body, end)
+  if (!text.startsWith(SPARING)) return NO_CHANNELS
+  return text.slice(SPARING.length).split(' ') as ChannelName[]
+}
+
+/** Undefined for a record that spares channels, and for one of release 0.6.0 or earlier, which may be of either kind. */
 export function recordKindOf(source: Buffer, body: number, end: number): RecordKind | undefined {
   const kind = source.toString('latin1', body, end)
   return kind === 'cancelled' || kind === 'freed' ? kind : undefined

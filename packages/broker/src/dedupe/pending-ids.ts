@@ -24,8 +24,10 @@ import {
   cancelledBy,
   directiveIn,
   MOVED,
+  NO_CHANNELS,
   recordKindOf,
   REPLACE,
+  sparedBy,
   CANCELLATION_MARKER,
 } from './directives.ts'
 import { IdTable } from './id-table.ts'
@@ -44,6 +46,14 @@ const STEP_BYTES = 1024 * 1024
 export const REMOVALS = ['replaced', 'cancelled'] as const
 /** How a message was superseded. */
 export type Removal = (typeof REMOVALS)[number]
+
+/** The record of a removal that came too late for some channels. */
+interface SparingRecord {
+  readonly sequence: number
+  readonly earlier: number
+  readonly how: Removal
+  readonly spared: readonly ChannelName[]
+}
 
 export interface TrackedPart extends PartState {
   readonly saver: TopicSaver
@@ -92,6 +102,8 @@ export class PendingIds {
    * running messages.
    */
   readonly #waiting = new Map<number, { runs: readonly number[]; dueMs: number }>()
+  /** Used while a step of the log is being read: the records in that step that spare channels. */
+  #sparing: SparingRecord[] = []
 
   constructor(part: TrackedPart, dedupeBy: string, seed: number, dedupeWithin?: string) {
     this.part = part
@@ -215,6 +227,12 @@ export class PendingIds {
     return false
   }
 
+  /** The channels that have a message in flight. */
+  channelsRunning(sequence: number): ChannelName[] {
+    const channels = [...this.part.channels.values()]
+    return channels.filter(({ admin }) => admin.isRunning(sequence)).map(({ name }) => name)
+  }
+
   /**
    * Whether a pending message is being dead-lettered, and will run in no channel again. A search
    * reports such a message as dead, so its id must be free.
@@ -284,12 +302,18 @@ export class PendingIds {
   }
 
   /**
-   * Removes superseded messages from all channels.
+   * Removes superseded messages from all channels, except those in `spared`.
    *
    * @param successors the log that has the messages that supersede them.
    * @param range includes those messages.
    */
-  drop(sequences: readonly number[], successors: SuccessorLog, range: Range, how: Removal): void {
+  drop(
+    sequences: readonly number[],
+    successors: SuccessorLog,
+    range: Range,
+    how: Removal,
+    spared = NO_CHANNELS,
+  ): void {
     const { log, channels, releasedSequence, saver, moves, pins, removals } = this.part
     // Pin the successors in this log. Until the removal is saved, they are its only record.
     const from = successors === log ? range[0] : Infinity
@@ -305,6 +329,7 @@ export class PendingIds {
       return () => pins.delete(one)
     }
     for (const channel of released.length > 0 ? channels.values() : []) {
+      if (spared.includes(channel.name)) continue
       if (channel.admin.cancel(released, how)) channel.checkpoints.onceDurable(pin())
     }
     if (released.length === all.length) return
@@ -366,6 +391,7 @@ export class PendingIds {
       this.#restoreFrame(next, chunk.bytes, chunk.offsetOf(next), chunk.hasHeaders(next), dueMs)
     }
     this.#dropped.clear()
+    this.#sparing = []
     this.#waiting.clear()
   }
 
@@ -435,6 +461,10 @@ export class PendingIds {
       superseded.push(...runs)
     }
     this.#waiting.clear()
+    for (const { sequence, earlier, how, spared } of this.#sparing.splice(0)) {
+      this.#endLeases(earlier, sequence, spared)
+      if (this.#isPending(earlier)) this.drop([earlier], log, [from, next], how, spared)
+    }
     const left = [...new Set(superseded)].filter((sequence) => this.#isPending(sequence))
     for (const how of REMOVALS) {
       const some = left.filter((sequence) => cancelled.has(sequence) === (how === 'cancelled'))
@@ -457,8 +487,9 @@ export class PendingIds {
     if (earlier > 0 && this.#isPending(earlier)) this.#dropped.set(sequence, earlier)
   }
 
-  #endLeases(earlier: number, successor: number): void {
+  #endLeases(earlier: number, successor: number, spared = NO_CHANNELS): void {
     for (const channel of this.part.channels.values()) {
+      if (spared.includes(channel.name)) continue
       if (channel.leasedCount > 0) channel.leases.superseded(earlier, successor)
     }
   }
@@ -469,11 +500,17 @@ export class PendingIds {
    */
   readReplayed(sequence: number, { bytes, start, hasHeaders, dueMs }: FoundFrame): number {
     const earlier = this.#restoreFrame(sequence, bytes, start, hasHeaders, dueMs, true)
+    const record = this.#sparing.pop()
+    if (record !== undefined && this.#isPending(record.earlier)) {
+      for (const { name, admin } of this.part.channels.values())
+        if (!record.spared.includes(name)) admin.cancelAgain([record.earlier])
+    }
     return earlier < this.part.releasedSequence && this.#isPending(earlier) ? earlier : 0
   }
 
   /**
-   * Registers the id of a stored message. Returns the message that it replaces or cancels, or 0.
+   * Registers the id of a stored message. Returns the message that it removes from all
+   * channels, or 0.
    */
   #restoreFrame(
     sequence: number,
@@ -493,6 +530,12 @@ export class PendingIds {
     if (cancelled > 0) {
       const kind = recordKindOf(frames, body, end)
       if (kind !== undefined) return kind === 'cancelled' ? this.#omit(cancelled) : 0
+      const spared = sparedBy(frames, body, end)
+      if (spared.length > 0) {
+        const how = MOVED.find(frames, headers, body) ? 'replaced' : 'cancelled'
+        this.#sparing.push({ sequence, earlier: this.#omit(cancelled), how, spared })
+        return 0
+      }
       // A record from an earlier release has no kind, and may stand for a message that was only
       // emptied out of a channel. A replay must not lose such a message.
       return isReplay || this.#isReplayed(cancelled) ? 0 : cancelled

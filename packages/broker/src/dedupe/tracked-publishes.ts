@@ -1,7 +1,8 @@
 // Hot: every publish to a topic with `track_ids` goes through here. See docs/dev/jobs.md#tracked-ids.
 
-import { HEADERS_LENGTH_BYTES, readSequence } from '@tsq/protocol'
+import { type ChannelName, HEADERS_LENGTH_BYTES, readSequence } from '@tsq/protocol'
 
+import type { Range } from '../log/holes.ts'
 import { diskFailure, type ReplaceResult, TopicFull } from '../log/outcomes.ts'
 import {
   AFTER,
@@ -11,6 +12,7 @@ import {
   EXPECTS,
   isSet,
   MOVED,
+  NO_CHANNELS,
   ONCE,
   REPLACE,
   REUSE,
@@ -59,6 +61,10 @@ interface Successor {
   readonly hash: Uint32Array
   /** The running messages that must end before this message is delivered. */
   readonly runs: readonly number[]
+  /** The channels that keep the earlier message, because it was running there. */
+  readonly spared: readonly ChannelName[]
+  /** The message in the log that records the removal. That is the successor itself unless channels are spared. */
+  readonly record: number
 }
 
 /** Decides whether a publish is added, is a duplicate, or supersedes the pending message with its id. */
@@ -178,13 +184,15 @@ export class TrackedPublishes {
     const cancels = directive === CANCEL
     if (earlier === 0 && !cancels) this.#checkRoom()
 
-    // A replacement or cancellation that comes too late removes nothing. Its stored form must then
-    // not name the earlier message, or a restart would remove that message.
-    const isLate = isRunning && supersedes && runs.length === 0 && !owner.isWaiting(earlier)
-    const removes = earlier > 0 && !isLate
+    // A directive comes too late for a run that it does not wait for. That run keeps its id and its
+    // retries, so the directive must not name the message, or a restart would remove it everywhere.
+    // If other channels have the message waiting, a record of its own says which channels keep it.
+    const isLate = isRunning && supersedes && !runs.includes(earlier)
+    const removes = earlier > 0 && (!isLate || runs.length > 0 || owner.isWaiting(earlier))
     let sequence: number
     if (supersedes) {
-      const superseded = removes && owner === pending ? this.#intake.idOf(earlier) : NO_MESSAGE
+      const isNamed = removes && !isLate && owner === pending
+      const superseded = isNamed ? this.#intake.idOf(earlier) : NO_MESSAGE
       const ids = [superseded, ...runs.map((run) => this.#intake.idOf(run))]
       const message = withSupersededId(source, start, end, ids.join())
       // Give the message a delay, because a channel can postpone only deferred messages.
@@ -206,9 +214,10 @@ export class TrackedPublishes {
     else duplicates.stored(sequence)
     if (directive !== undefined) duplicates.storedToken(sequence)
     if (earlier > 0) this.result = 'replaced'
+    const how = cancels && !isSet(MOVED, source, headers, body) ? 'cancelled' : 'replaced'
     if (removes) {
       log.forceWrite()
-      const how = cancels && !isSet(MOVED, source, headers, body) ? 'cancelled' : 'replaced'
+      const spared = isLate ? owner.channelsRunning(earlier) : NO_CHANNELS
       this.#uncommitted.push({
         sequence,
         earlier,
@@ -216,13 +225,14 @@ export class TrackedPublishes {
         owner,
         hash: owner.table.hash.slice(),
         runs,
+        spared,
+        record: isLate && owner === pending ? this.#appendRecord(earlier, how, spared) : sequence,
       })
       if (runs.length > 0) pending.replacedRuns.set(pending.table.hash, runs)
-      if (pairs === undefined) owner.withdraw(earlier)
-      else owner.withdraw(earlier, owner.table.findAgain())
+      if (!isLate) owner.withdraw(earlier, pairs === undefined ? earlier : owner.table.findAgain())
       if (!isRunning) owner.pairs?.withdrawn.add(earlier)
-      if (others !== undefined) this.#removeOthers(others, how)
     }
+    if (others !== undefined) this.#removeOthers(others, how)
     if (cancels) return sequence
     if (pairs !== undefined) {
       if (pairs.isRepeated) pending.offer(sequence, false, pending.table.findAgain())
@@ -240,15 +250,33 @@ export class TrackedPublishes {
   #removeOthers(others: readonly number[], how: Removal): void {
     const { pending } = this
     for (const earlier of others) {
-      if (pending.isRunning(earlier) && !pending.isWaiting(earlier)) continue
-      const record = encodeCancellation(earlier, 'cancelled', how === 'replaced')
-      const sequence = this.#intake.appendCancellation(record, 0, record.length)
-      pending.part.removals.omit(sequence)
+      const isLate = pending.isRunning(earlier)
+      if (isLate && !pending.isWaiting(earlier)) continue
+      const spared = isLate ? pending.channelsRunning(earlier) : NO_CHANNELS
+      const record = this.#appendRecord(earlier, how, spared)
       const hash = pending.table.hash.slice()
-      this.#uncommitted.push({ sequence, earlier, how, owner: pending, hash, runs: NO_RUNS })
+      this.#uncommitted.push({
+        sequence: record,
+        earlier,
+        how,
+        owner: pending,
+        hash,
+        runs: NO_RUNS,
+        spared,
+        record,
+      })
+      if (isLate) continue
       pending.withdraw(earlier, pending.table.findAgain())
       pending.pairs!.withdrawn.add(earlier)
     }
+  }
+
+  /** Appends the record of a removal that no directive names, and returns its sequence number. */
+  #appendRecord(earlier: number, how: Removal, spared: readonly ChannelName[]): number {
+    const record = encodeCancellation(earlier, 'cancelled', how === 'replaced', spared)
+    const sequence = this.#intake.appendCancellation(record, 0, record.length)
+    this.pending.part.removals.omit(sequence)
+    return sequence
   }
 
   /** The message within `dedupe_for` that had this canonical id and this token, or 0. */
@@ -291,14 +319,20 @@ export class TrackedPublishes {
       one.owner.part.gate.beginReplacement()
       this.#unreplicated.push(one)
     }
+    const { log } = pending.part
+    const own = all.filter(({ owner }) => owner === pending)
+    const range: Range = [first, all.at(-1)!.record + 1]
     for (const how of REMOVALS) {
+      const everywhere = own.filter((one) => one.how === how && one.spared.length === 0)
       pending.drop(
-        all.filter((one) => one.owner === pending && one.how === how).map(({ earlier }) => earlier),
-        pending.part.log,
-        [first, all.at(-1)!.sequence + 1],
+        everywhere.map(({ earlier }) => earlier),
+        log,
+        range,
         how,
       )
     }
+    for (const { earlier, how, spared } of own)
+      if (spared.length > 0) pending.drop([earlier], log, range, how, spared)
     for (const { runs, sequence } of all) if (runs.length > 0) pending.deliverAfter(runs, sequence)
     this.acked()
   }
@@ -327,6 +361,7 @@ export class TrackedPublishes {
         this.pending.part.log,
         [one.sequence, one.sequence + 1],
         one.how,
+        one.spared,
       )
       one.owner.part.gate.endReplacement()
     }

@@ -159,10 +159,10 @@ class Player {
     consumer.setReady(0)
     const id = this.#random.pick(IDS)
     const header = this.#random.pick(['##replace', '##cancel', undefined])
-    const { channels, intake } = this.broker.t
+    const { intake } = this.broker.t
     // A header alone may come too late for a run.
     const answer =
-      header === undefined || channels.size > 1 || intake.tracked === undefined
+      header === undefined || intake.tracked === undefined
         ? this.#replace(id)
         : [
             header,
