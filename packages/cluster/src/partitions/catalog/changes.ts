@@ -27,6 +27,8 @@ const MAX_OPERATIONS = 64
 /** A request with a fingerprint takes two. */
 const MAX_REQUESTS = 128
 const MAX_TOMBSTONES = 256
+/** The version of a "not paused" that nobody has asked for. Real versions are times, so it precedes them all. */
+export const NEVER_SET = 1
 
 export type Settings = Readonly<Record<string, RawValue>>
 
@@ -198,10 +200,29 @@ export function withoutOwnOrder(settings: Settings): Settings {
 
 /** Adds a channel that a node had before the topic was partitioned. */
 export function addLocalChannel(entry: TopicEntry, channel: LocalChannel): void {
-  const values = withoutOwnOrder(channel.settings)
+  const values = differingFrom(channelIn(entry, channel.name), withoutOwnOrder(channel.settings))
   applyChange(entry, { kind: 'set', channel: channel.name, values })
   markImplied(channelIn(entry, channel.name)!, channel.implied ?? [])
-  applyChange(entry, { kind: 'pause', channel: channel.name, paused: channel.isPaused })
+  takePause(entry, channel.isPaused, channel.name)
+}
+
+/**
+ * The values that a topic or channel does not have yet. The others keep their versions, so that a node
+ * which was down can tell whether anybody has changed them since.
+ */
+function differingFrom(scope: Scope | undefined, values: Settings): Settings {
+  return Object.fromEntries(
+    Object.entries(values).filter(([name, value]) => scope?.settings[name]?.value !== value),
+  )
+}
+
+/**
+ * Records whether the nodes have paused a topic or channel. Like a setting, a pause that does not
+ * change keeps its version.
+ */
+function takePause(entry: TopicEntry, isPaused: boolean, channel?: ChannelName): void {
+  const paused = (ensure(entry, channel).paused ??= { value: false, version: NEVER_SET })
+  if (paused.value !== isPaused) applyChange(entry, { kind: 'pause', channel, paused: isPaused })
 }
 
 /** What decides the shards and id prefixes of new partitions. */
@@ -241,8 +262,8 @@ export function partition(
   const { local } = plan
   const values = { ...settingsOf(entry), ...local.settings, ...plan.values }
   checkChannelOrders(values, local.channels)
-  applyChange(entry, { kind: 'set', values })
-  applyChange(entry, { kind: 'pause', paused: local.isPaused })
+  applyChange(entry, { kind: 'set', values: { ...differingFrom(entry, values), ...plan.values } })
+  takePause(entry, local.isPaused)
   for (const channel of local.channels) addLocalChannel(entry, channel)
   removeImplied(entry, plan.values)
   for (const { settings } of entry.channels) {

@@ -42,9 +42,15 @@ function queueIn({ topicRules }: Broker, closed: ClosedTopic): LocalTopic | unde
   const { own, channels } = settings.view()
   const isDeclared = [own, ...Object.values(channels)].some((one) => DECLARED in one)
   if (!isDeclared || settings.isDamaged || settings.isPartitioned) return undefined
+  return describeClosed(closed, settings)
+}
+
+/** The overrides, channels and pauses of a topic that is not open. */
+export function describeClosed(closed: ClosedTopic, settings: TopicSettings): LocalTopic {
+  const { own, channels } = settings.view()
   return {
     settings: own,
-    isPaused: folder.state.isPaused,
+    isPaused: closed.folder.state.isPaused,
     channels: closed.channels().map(({ name, isPaused }) => ({
       name: name as ChannelName,
       settings: channels[name] ?? {},

@@ -3,6 +3,7 @@ import { addLocalChannel, beginChange } from '../catalog/changes.ts'
 import type { TopicEntry } from '../catalog/entry.ts'
 import { shareQueues } from '../catalog/joining.ts'
 import { isRestoredSince } from '../catalog/restored-losses.ts'
+import { shareMissedValues } from '../catalog/returning.ts'
 import type { Components, CoordinatorContext } from './context.ts'
 import type { Routing } from './routing.ts'
 
@@ -39,7 +40,11 @@ export class CatalogFollower {
     await retryForever(
       broker.clock,
       signal,
-      () => catalog.refresh().then(() => shareQueues(broker, catalog)),
+      async () => {
+        await catalog.refresh()
+        await shareQueues(broker, catalog)
+        await shareMissedValues(broker, catalog, streams.logger)
+      },
       (error) => {
         streams.logger.warn(`cannot read the catalog yet - ${error.message}`, { about: 'cluster' })
         onFailure()
