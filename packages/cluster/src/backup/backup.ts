@@ -9,6 +9,7 @@ import { decodeChecked } from '@tsq/broker'
 
 import { TOPICS } from '../partitions/catalog/catalog.ts'
 import { allPartitions, hasHadLog, type TopicEntry } from '../partitions/catalog/entry.ts'
+import { isRestoredSince } from '../partitions/catalog/restored-losses.ts'
 import * as json from '../json-codec.ts'
 import { SCHEDULES } from '../partitions/catalog/schedule-entry.ts'
 import { type ClusterContext, persistently, randomId, viewOfShard } from './context.ts'
@@ -63,7 +64,7 @@ class ClusterBackup {
     let topics: Entries = await readEntries(context, catalog, TOPICS)
     for (let attempt = 1; ; attempt++) {
       const before = topics
-      yield* this.#allShards()
+      yield* this.#allShards(Array.from(before.values(), ({ entry }) => entry))
       topics = await readEntries(context, catalog, TOPICS)
       const changed = [...topics.values()].find(({ entry }) =>
         wasRearranged(before.get(entry.name)?.entry, entry),
@@ -91,7 +92,7 @@ class ClusterBackup {
     }
   }
 
-  async *#allShards(): AsyncGenerator<Frame> {
+  async *#allShards(entries: readonly TopicEntry[]): AsyncGenerator<Frame> {
     const context = this.#context
     const views = await persistently(context, 'list the shards', () =>
       context.transport.shards.list(),
@@ -99,10 +100,10 @@ class ClusterBackup {
     this.#losses = []
     this.#totalBytes = views.reduce((sum, { bytes }) => sum + bytes, this.#doneBytes)
     const shards = new Set([...this.#shards.keys(), ...views.map((one) => Number(one.streamName))])
-    for (const shard of [...shards].toSorted((a, b) => a - b)) yield* this.#shard(shard)
+    for (const shard of [...shards].toSorted((a, b) => a - b)) yield* this.#shard(shard, entries)
   }
 
-  async *#shard(shard: number): AsyncGenerator<Frame> {
+  async *#shard(shard: number, entries: readonly TopicEntry[]): AsyncGenerator<Frame> {
     const key = (await viewOfShard(this.#context, shard))?.key ?? ''
     const follower = new ShardFollower(this.#context, shard, key)
     const opening = { kind: FRAME.shard, body: json.toBytes(SHARD, { shard, key }) }
@@ -118,6 +119,8 @@ class ClusterBackup {
       this.#onProgress?.({ topic: `shard ${shard}`, doneBytes, totalBytes })
     }
     for (const [from, to] of follower.lost) {
+      const gap = { stream: String(shard), upTo: { key, record: to - 1 } }
+      if (isRestoredSince(gap, entries, entries, Infinity)) continue
       this.#losses.push({
         shard,
         text: `NATS had lost records ${from}-${to - 1} of shard ${shard}`,

@@ -16,6 +16,7 @@ import { deadTopicName, recordTopicName, SILENT_LOGGER } from '@tsq/broker'
 import { Catalog, TOPICS } from '../partitions/catalog/catalog.ts'
 import type { Restore, TopicEntry } from '../partitions/catalog/entry.ts'
 import { protectorIn } from '../partitions/catalog/protection.ts'
+import type { StreamPosition } from '../replication/metrics.ts'
 import { pause } from '../replication/retry.ts'
 import { StreamLost } from '../replication/stream/fenced-appender.ts'
 import { SCHEDULES } from '../partitions/catalog/schedule-entry.ts'
@@ -304,14 +305,15 @@ class ClusterRestore {
     const restores = new Map<SavedTopic, Restore>()
     const shards = [...new Set(topics.flatMap(shardsOf))].toSorted((a, b) => a - b)
     // First, so that a NATS without room for the streams leaves the topics as they are.
-    for (const shard of shards) await this.#ensureStream(shard)
+    const after: Record<string, StreamPosition> = {}
+    for (const shard of shards) after[shard] = await this.#ensureStream(shard)
     for (const topic of topics) {
       if (topic.entry === undefined && topic.logs.size === 0) continue
       await this.#update(topic, (entry) => {
         if (this.#stepOf(topic, entry) !== 'begin') return false
         if (this.#isInTheWay(topic, entry)) throw conflictOf([topic])
         this.#checkReplacement(topic, entry)
-        beginRestore(entry, topic, this.#entryContext)
+        beginRestore(entry, topic, this.#entryContext, after)
         return true
       })
       restores.set(topic, this.#restoreOf(topic, this.#catalog.get(topic.name)))
@@ -341,22 +343,23 @@ class ClusterRestore {
     throw new BackupError(`topic ${name} was deleted or changed during its restore`)
   }
 
-  async #ensureStream(shard: number): Promise<string> {
+  /** Returns the stream's last record. */
+  async #ensureStream(shard: number): Promise<StreamPosition> {
     const context = this.#context
     const key = randomId(context)
     return persistently(context, `create the stream of shard ${shard}`, async () => {
       const view = await viewOfShard(context, shard)
-      if (view !== undefined) return view.key
+      if (view !== undefined) return { key: view.key, record: view.last }
       // It fails if a node is faster. The next attempt then finds that node's stream.
       await context.transport.shards.create(String(shard), 0, key)
-      return key
+      return { key, record: 0 }
     })
   }
 
   async #writeShard(shard: number, restores: ReadonlyMap<SavedTopic, Restore>): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       // Most of the reading is done while the shard is still served.
-      const follower = this.#followerOf(shard, await this.#ensureStream(shard))
+      const follower = this.#followerOf(shard, (await this.#ensureStream(shard)).key)
       await follower.catchUp()
       if ((await this.#copiesFor(follower, restores)).length === 0) return
       const writer = await ShardWriter.claim(this.#context, this.#nodes, shard)

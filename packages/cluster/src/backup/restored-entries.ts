@@ -40,7 +40,12 @@ export function restoreIn(entry: TopicEntry | undefined, backup: string): Restor
  * Starts the restore of a topic. The entry gets none of the backup's tombstones and operations, because they would apply to messages
  * that the cluster has now. A partitioned topic of the same name is deleted in the same write.
  */
-export function beginRestore(entry: TopicEntry, topic: SavedTopic, context: EntryContext): void {
+export function beginRestore(
+  entry: TopicEntry,
+  topic: SavedTopic,
+  context: EntryContext,
+  after: Restore['after'],
+): void {
   const { entry: saved, logs } = topic
   const { backup, nowMs, newIdPrefix } = context
   const versions = [...logs.values()].map(({ state }) => state.catalogVersion ?? 0)
@@ -52,7 +57,7 @@ export function beginRestore(entry: TopicEntry, topic: SavedTopic, context: Entr
   beginChange(entry, nowMs)
   const { version } = entry
   const idPrefixes = Object.fromEntries([...logs.keys()].map((shard) => [shard, newIdPrefix()]))
-  entry.restore = { backup, version, idPrefixes }
+  entry.restore = { backup, version, idPrefixes, after }
   // A script may still repeat a request that was applied before the backup.
   addRequests(entry, saved?.requests ?? [])
   if (saved?.layout === undefined) {

@@ -16,6 +16,13 @@ export interface ReplicationTotals {
   readonly lostRecords: number
 }
 
+/** A record's place in a stream. */
+export interface StreamPosition {
+  /** Distinguishes the stream from a later one with the same name, whose numbers start again. */
+  readonly key: string
+  readonly record: number
+}
+
 /** Data that NATS was found to have lost. */
 export interface Loss {
   /** A sentence without its full stop. */
@@ -24,12 +31,14 @@ export interface Loss {
   readonly isRecovered?: boolean
   /** Whether it is of changes to topics or schedules, and not of messages. */
   readonly isOfCatalog?: boolean
-  /** The shard or replica stream, if a stranded copy of it could have the messages. */
+  /** The shard or replica stream, if a stranded copy of it or a backup could have the messages. */
   readonly stream?: string
   /** The topic, if the loss is of changes to it. */
   readonly topic?: string
   /** How many records, if that is known. */
   readonly records?: number
+  /** For records that are missing inside a shard's stream, the last of them. */
+  readonly upTo?: StreamPosition
 }
 
 export class ReplicationMetrics implements ReplicationTotals {
@@ -75,9 +84,11 @@ export class ReplicationMetrics implements ReplicationTotals {
 
   /** Every loss must be reported here, since an alert watches {@link lostRecords}. */
   addLoss(loss: Loss): void {
-    this.lostRecords += loss.records ?? 1
+    const isRestored = this.watchRestores(loss)
+    // Each new leader of a shard finds a gap again, until the gap is purged.
+    if (!isRestored()) this.lostRecords += loss.records ?? 1
     const others = this.#losses.filter(({ what }) => what !== loss.what)
-    const added = { ...loss, atMs: this.#now(), isRestored: this.watchRestores(loss) }
+    const added = { ...loss, atMs: this.#now(), isRestored }
     this.#losses = [...others, added].slice(-MAX_LOSSES)
   }
 }

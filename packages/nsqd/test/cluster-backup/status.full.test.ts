@@ -67,3 +67,38 @@ test('a restore ends the errors of nodes that have started on an empty NATS', as
   assertDelivered(await consume(cluster), range(0, 10))
   assert.deepEqual(errorsOf(cluster), [])
 })
+
+test('records that were lost inside a shard are a notice once its topics are restored', async () => {
+  const cluster = await clusterWith({ partitions: 1 })
+  const { nats, timeline } = cluster
+  const restartAll = async (): Promise<void> => {
+    const { listening } = cluster
+    for (const node of listening) node.kill()
+    for (const node of listening) cluster.restart(node)
+    await timeline.pass(30_000)
+  }
+  await publish(cluster, range(0, 10))
+  const { file } = await backUp(cluster)
+  const { records, last } = nats.shards.byName.get('0')!
+  records.delete(last - 1)
+  await restartAll()
+  assert.ok(errorsOf(cluster).includes('MESSAGES_LOST'))
+
+  await restore(cluster, file, { replaces: true })
+  dropCopies(cluster)
+  await timeline.pass(5_000)
+  assert.deepEqual(errorsOf(cluster), [])
+  // Neither the next leader nor the next backup may take the same gap for a new loss.
+  nats.shards.lacksThirdServer = true
+  await cluster.change({ kind: 'set', values: { partitions: 1 } }, 'later')
+  nats.shards.lacksThirdServer = false
+  await restartAll()
+  assert.deepEqual(errorsOf(cluster), [])
+  for (const { replication } of cluster.listening) assert.equal(replication.totals.lostRecords, 0)
+  assert.deepEqual((await backUp(cluster)).report.problems, [])
+
+  await publish(cluster, range(10, 20))
+  records.delete(nats.shards.byName.get('0')!.last - 1)
+  await restartAll()
+  assert.ok(errorsOf(cluster).includes('MESSAGES_LOST'))
+})

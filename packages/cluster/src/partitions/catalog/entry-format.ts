@@ -150,6 +150,7 @@ const ENTRY = object<TopicEntry>({
       version: 'version',
       idPrefixes: 'idPrefixes',
       countSince: 'countSince',
+      after: 'after',
     }),
   ],
 })

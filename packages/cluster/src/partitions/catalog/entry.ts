@@ -6,6 +6,8 @@
 import type { Position, RawValue } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
+import type { StreamPosition } from '../../replication/metrics.ts'
+
 export const CATALOG_FORMAT = 1
 /** This shard has a log of each unpartitioned topic that has schedules. */
 export const SCHEDULES_SHARD = 0
@@ -105,6 +107,8 @@ export interface Restore {
   readonly idPrefixes: Readonly<Record<string, number>>
   /** The {@link countSince} of the backup, since a restore gives the count a new version. */
   readonly countSince?: number | undefined
+  /** By shard, the last record of its stream before the restore. The restored logs depend on no record up to there. */
+  readonly after?: Readonly<Record<string, StreamPosition>> | undefined
 }
 
 /** The ids of the latest conversions, by their outcome. They outlast a deletion of the topic. */

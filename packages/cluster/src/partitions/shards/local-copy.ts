@@ -21,7 +21,7 @@ export interface CopyKeeper {
 export class LocalCopy extends StreamRestore {
   readonly shard: number
   /** Distinguishes the stream from a later one with the same name. */
-  readonly key: string
+  override readonly key: string
   /** The records below this number have been read, or are being read. */
   end = 0
   /**

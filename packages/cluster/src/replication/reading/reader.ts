@@ -95,12 +95,21 @@ export class StreamReader {
     return this.#fetcher.lost.ranges()
   }
 
-  /** Logs and counts {@link lost}. Returns whether any records are lost. */
-  reportLost(metrics: Pick<ReplicationMetrics, 'addLoss'>): boolean {
+  /**
+   * Logs and counts {@link lost}. Returns whether any records are lost.
+   *
+   * @param key of the stream, if it is a shard's.
+   */
+  reportLost(metrics: Pick<ReplicationMetrics, 'addLoss'>, key?: string): boolean {
     const { role = 'replica stream' } = this.#context
     for (const [from, to] of this.lost) {
       const what = `records ${from}-${to - 1} of ${role} ${this.#streamName}`
-      metrics.addLoss({ what: `NATS has lost ${what}`, records: to - from })
+      metrics.addLoss({
+        what: `NATS has lost ${what}`,
+        stream: this.#streamName,
+        records: to - from,
+        ...(key !== undefined && { upTo: { key, record: to - 1 } }),
+      })
       this.#context.logger?.error(`${what} are lost`, { about: 'loss' })
     }
     return this.lost.length > 0

@@ -12,6 +12,8 @@ import type { FetchedRecord } from '../reading/record-fetcher.ts'
 /** Restores a whole stream to a data path, and builds the index that `StreamTerm.begin` needs. */
 export class StreamRestore {
   readonly folder: string
+  /** The key of the stream, if it is a shard's. */
+  readonly key: string | undefined = undefined
   /** After {@link complete}: the ids that were prepared while reading ahead, by the epoch of their topic. */
   readonly preparedIds = new Map<number, PreparedIds>()
   /** Called with each record that is read. */
@@ -121,7 +123,7 @@ export class StreamRestore {
     assert(streamName === this.#streamName, `stream ${this.#streamName} has not been claimed`)
     await this.#checkReadAhead()
     const result = await read(number)
-    this.#reader.reportLost(this.#context.metrics)
+    this.#reader.reportLost(this.#context.metrics, this.key)
     this.#streamIndex.add(number, record)
     return result
   }
