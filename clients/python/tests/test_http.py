@@ -117,7 +117,7 @@ def test_a_short_timeout_leaves_time_for_the_second_address(queue, url, listener
     assert Queue(queue.name, [listener_url, url]).add(1, timeout=3).status == "added"
 
 
-def test_a_busy_queue_leaves_the_connection_of_its_declaration_once(url, topic, monkeypatch):
+def test_a_busy_queue_keeps_the_connection_of_its_declaration(url, topic, monkeypatch):
     connect, addresses = socket.socket.connect, []
 
     def counting(sock, address):
@@ -128,7 +128,7 @@ def test_a_busy_queue_leaves_the_connection_of_its_declaration_once(url, topic, 
     queue = Queue(topic, url, lease=60)
     for _ in range(250):
         queue.add(1)
-    assert addresses.count(addresses[0]) == 2
+    assert len(addresses) == 1
 
 
 def test_a_body_that_is_too_large_is_refused(queue):

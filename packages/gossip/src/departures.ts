@@ -40,6 +40,11 @@ export class Departures {
   readonly #left = new Map<string, Left>()
   /** The HTTP addresses of present nodes whose next departure is meant to be final. */
   readonly #retiring = new CappedSet<string>(MAX_DEPARTED)
+  /**
+   * The HTTP addresses of nodes whose departure was final. They are not listed, but `forget` still
+   * knows them, so that a script which runs `tsq forget` after every drain succeeds.
+   */
+  readonly #retired = new CappedSet<string>(MAX_DEPARTED)
 
   /**
    * @param concurrent the nodes that ran at the same time, and so cannot be this one at a new address.
@@ -55,7 +60,7 @@ export class Departures {
     const node = httpAddressOf(about)
     // An entry under a former address would come back with this departure, and outlast `forget`.
     for (const [former, left] of this.#left) if (isSameNode(about, left)) this.#left.delete(former)
-    if (this.#retiring.delete(node)) return
+    if (this.#retiring.delete(node)) return void this.#retired.add(node)
     const namesakes = [
       ...concurrent.filter((one) => hasSameName(one, about)).map(httpAddressOf),
       ...[...this.#left].flatMap(([other, left]) => (left.namesakes.includes(node) ? other : [])),
@@ -72,7 +77,13 @@ export class Departures {
   forget(node: string, present: readonly NodeAddress[]): boolean {
     const isPresent = present.some((one) => httpAddressOf(one) === node)
     if (isPresent) this.#retiring.add(node)
-    return this.#left.delete(node) || isPresent
+    const wasRetired = this.#retired.delete(node)
+    return this.#left.delete(node) || wasRetired || isPresent
+  }
+
+  /** Records a node's own statement that it leaves empty, which can arrive after its departure. */
+  retire(node: string, present: readonly NodeAddress[]): void {
+    if (this.forget(node, present)) this.#retired.add(node)
   }
 
   /** The entry for a node that is still connected but has stopped responding, unless it was forgotten. */

@@ -119,6 +119,14 @@ export class Directory {
     )
   }
 
+  /** Records that the node with this HTTP address has said that it leaves empty. */
+  retire(node: string): void {
+    this.departures.retire(
+      node,
+      this.listed().map(({ about }) => about),
+    )
+  }
+
   isKnown(topic: string): boolean {
     return this.names.isKnown(topic) || this.listed().some(({ topics }) => topics.has(topic))
   }

@@ -159,7 +159,7 @@ export class Gossip {
     const message = decodeMessage(bytes, this.#context.now() + MAX_AHEAD_MS)
     switch (message.kind) {
       case 'changes':
-        if (isDrained(message)) return void this.directory.forget(message.node)
+        if (isDrained(message)) return this.directory.retire(message.node)
         return this.#receiveChanges(message)
       case 'ask':
         return this.#respond(message)

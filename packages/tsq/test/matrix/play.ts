@@ -64,7 +64,7 @@ async function play(
     const isWaiting = cells[0]!.kind === 'waits'
     assert.equal(first.isRunning, isWaiting, 'whether the drain waits')
     if (!isWaiting && mode === 'replicated') await world.outlastAdoption()
-    // After this kind of drain the node may return, so a replay would count as incomplete.
+    // A node that leaves empty need not be forgotten, but scripts that do so must still succeed.
     if (!isWaiting && mode === 'without NATS' && name === '`POST /drain`')
       await world.must(`forget ${first.address}`)
   }

@@ -111,6 +111,7 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
     again(DECLARERS, MINE, { body: '{"rate":5}' }),
     again(DECLARERS, NEW, { body: '{"rate":5}', status: 404 }),
   ],
+  'GET /topic/shared': operating(),
   'GET /topic/settings/copy': [row(PUBLISHERS, TOPIC)],
   'PUT /topic/settings/copy': [
     again(DECLARERS, `${TOPIC}000`, {

@@ -59,6 +59,8 @@ for (const discovery of ['nsqlookupd', 'gossip'] as const) {
         [(await queue.counts()).waiting, await queue.find('a'), await queue.cancel('a')],
         [0, undefined, 'not_found'],
       )
+      const forgotten = await admin.forgetNode(leaving.httpAddress)
+      assert.ok(forgotten.ok, 'a script that forgets every drained node still succeeds')
     })
   }
 }
