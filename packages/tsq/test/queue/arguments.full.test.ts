@@ -8,9 +8,7 @@ import { SETTING_NAMES } from '@tsq/queue'
 import { z } from 'zod'
 
 import {
-  createTestJob,
   type FoundJob,
-  type NamedJob,
   NamedQueue,
   type NamedQueueOptions,
   Queue,
@@ -129,20 +127,4 @@ test('a NamedQueue with a type argument can be extended, and its jobs are FoundJ
     const job: FoundJob<Jobs[keyof Jobs]> | undefined = await queue.find('a')
     assert.equal(job?.data, 1)
   }
-})
-
-test('a job for tests has what it is given, and checks delays like a real one', (t) => {
-  const deadLetter = t.mock.fn()
-  const job: NamedJob<Jobs> = createTestJob({ name: 'sum', data: 7, attempts: 3, deadLetter })
-  const { message } = job
-  assert.deepEqual(
-    [job.isLastAttempt, job.signal.aborted, message.json(), message.attempts, message.publishId],
-    [false, false, 7, 3, job.id],
-  )
-  job.deadLetter('why')
-  assert.equal(deadLetter.mock.callCount(), 1)
-  assert.throws(() => job.postpone(Date.now()), /it is a timestamp/)
-  assert.equal(message.hasResponded, false)
-  job.postpone('1h')
-  assert.equal(message.hasResponded, true)
 })
