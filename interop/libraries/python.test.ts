@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 
-import { scriptOf } from '@tsq/testing'
+import { envWithoutExtraCertificates, scriptOf } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 
 import { buildPythonForDjango, buildPythonForLibrary, installPythonVersions } from '../build.ts'
@@ -21,7 +21,7 @@ async function pytest(t: TestContext, python: string, ...selection: string[]): P
   const { stdout } = await promisify(execFile)(python, args, {
     cwd: join(repositoryFolder, 'clients/python'),
     env: {
-      ...process.env,
+      ...envWithoutExtraCertificates(),
       TSQ_E2E_BIN: dirname(scriptOf('nsqd')),
       TSQ_TEST_POSTGRES: postgres.url,
       TSQ_TEST_VERSIONS: versions,

@@ -4,6 +4,8 @@ import { fileURLToPath } from 'node:url'
 
 import { SEED } from '@tsq/testing'
 
+import { V8_FLAGS } from '../support/v8-flags.ts'
+
 const MAIN = fileURLToPath(new URL('main.js', import.meta.url))
 
 /** A simulation replaces the global timers and catches uncaught exceptions, so it cannot share a process with the test runner. */
@@ -18,9 +20,8 @@ export async function simulateSeeds(
   ...kind: string[]
 ): Promise<void> {
   const output = await new Promise<string>((resolve) => {
-    execFile(process.execPath, [MAIN, `${first}`, `${count}`, ...kind], (_, stdout, stderr) =>
-      resolve(stdout + stderr),
-    )
+    const args = [...V8_FLAGS, MAIN, `${first}`, `${count}`, ...kind]
+    execFile(process.execPath, args, (_, stdout, stderr) => resolve(stdout + stderr))
   })
   assert.match(output, /^\d+ scenarios, [1-9]\d* messages acknowledged, none failed\n$/)
 }

@@ -4,13 +4,16 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 
+import { V8_FLAGS } from '../../support/v8-flags.ts'
 import type { Answer } from '../answers.ts'
 import type { Script } from '../script.ts'
 
 function outputOf(file: string, args: readonly string[]): Promise<string> {
   const program = fileURLToPath(new URL(file, import.meta.url))
   return new Promise((resolve) => {
-    execFile(process.execPath, [program, ...args], (_, stdout, stderr) => resolve(stdout + stderr))
+    execFile(process.execPath, [...V8_FLAGS, program, ...args], (_, stdout, stderr) =>
+      resolve(stdout + stderr),
+    )
   })
 }
 
