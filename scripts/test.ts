@@ -5,6 +5,7 @@ import { availableParallelism } from 'node:os'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
 
+import { describeExcess, findOverBudget } from './test-runner/budget.ts'
 import { formatFile, formatSummary, hasFailed } from './test-runner/format.ts'
 import { forwardSignals } from './test-runner/process-groups.ts'
 import { Progress } from './test-runner/progress.ts'
@@ -12,7 +13,7 @@ import { type FileResult, runFiles } from './test-runner/run-file.ts'
 import { schedule } from './test-runner/schedule.ts'
 import { alone, groupFiles } from './test-runner/sharing.ts'
 import { findTests, isSuite, type TestFile } from './test-runner/suites.ts'
-import { recordTimes, type Time } from './test-runner/times.ts'
+import { readTimes, recordTimes, type Time } from './test-runner/times.ts'
 
 const USAGE = `Usage: node scripts/dist/test.js [options] [quick | full | interop | release | <folder> | <file>]...
 
@@ -103,6 +104,9 @@ function printNotes(): void {
   const unrecorded = files.filter(({ isRecorded }) => !isRecorded).length
   if (unrecorded > 0 && !values.record) {
     note(`${unrecorded} files have no recorded time. Run them with --record.`)
+  }
+  for (const excess of findOverBudget(all, readTimes(ROOT))) {
+    if (selected.some(({ source }) => source === excess.source)) note(describeExcess(excess))
   }
   if (positionals.length === 0) {
     const count = all.filter(({ suite }) => suite === 'full').length
