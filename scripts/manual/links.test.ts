@@ -5,6 +5,12 @@ import { test } from 'node:test'
 
 import { anchorsIn, filesIn, type Link, linksIn, pagesIn, read, repository } from './markdown.ts'
 
+/** The files in which a comment or a message can name a page, by their extension or their whole name. */
+const SOURCE_FILE =
+  /(?:^|\.)(?:tsx?|[cm]?js|py|go|c|lua|sh|html|css|ya?ml|toml|json|tpl|txt|cfg|conf|example|service|timer|Dockerfile)$/
+/** Shell scripts, which have no extension. */
+const SCRIPTS = [...filesIn('.ci', /^[\w-]+$/), 'clients/check']
+
 test('every page is in docs/README.md, or in a README.md below it that is', () => {
   const listed = new Set(['docs/README.md'])
   for (const index of listed) {
@@ -25,14 +31,15 @@ test('relative links and their anchors resolve', () => {
   assert.deepEqual(links.filter(isBroken), [])
 })
 
-test('pages that code, messages, alerts and the web UIs name exist, with their anchors', () => {
-  const links = filesIn('', /\.(?:tsx?|html|ya?ml|tpl|txt|json|service|cfg)$/).flatMap((source) =>
+test('pages that comments, messages, alerts and the web UIs name exist, with their anchors', () => {
+  const sources = [...filesIn('', SOURCE_FILE), ...SCRIPTS]
+  const links = sources.flatMap((source) =>
     Array.from(
       read(source).matchAll(/(?<![\w-])(docs\/[\w./-]+\.md)(?:#([\w-]+))?/g),
       ([, file, anchor]) => ({ source, file: file!, anchor }),
     ),
   )
-  assert.ok(links.length > 20, `only ${links.length} links found`)
+  assert.ok(links.length > 100, `only ${links.length} links found`)
   assert.deepEqual(links.filter(isBroken), [])
 })
 

@@ -6,7 +6,10 @@ import path from 'node:path'
 export const repository = path.resolve(import.meta.dirname, '../../..')
 
 const FOLDERS = [
+  '.ci',
+  '.github',
   'bench',
+  'clients',
   'companions',
   'contrib',
   'deploy',
@@ -18,7 +21,7 @@ const FOLDERS = [
   'scripts',
   'site',
 ]
-const NOT_SOURCE = /^(?:\..*|dist|node_modules)$/
+const NOT_SOURCE = /^(?:\.(?!vitepress$).*|__pycache__|dist|node_modules)$/
 const CODE_BLOCK = /^ *```(\w*)\n(.*?)^ *```$/gms
 
 export interface Link {
