@@ -7,9 +7,9 @@ import { anchorsIn, filesIn, type Link, linksIn, pagesIn, read, repository } fro
 
 /** The files in which a comment or a message can name a page, by their extension or their whole name. */
 const SOURCE_FILE =
-  /(?:^|\.)(?:tsx?|[cm]?js|py|go|c|lua|sh|html|css|ya?ml|toml|json|tpl|txt|cfg|conf|example|service|timer|Dockerfile)$/
-/** Shell scripts, which have no extension. */
-const SCRIPTS = [...filesIn('.ci', /^[\w-]+$/), 'clients/check']
+  /(?:^|[./])(?:tsx?|[cm]?js|py|go|c|lua|sh|html|css|ya?ml|toml|json|tpl|txt|cfg|conf|example|service|timer|Dockerfile)$/
+/** The shell scripts that have no extension. */
+const SCRIPT = /^(?:\.ci|clients)\/[\w-]+$/
 
 test('every page is in docs/README.md, or in a README.md below it that is', () => {
   const listed = new Set(['docs/README.md'])
@@ -32,7 +32,7 @@ test('relative links and their anchors resolve', () => {
 })
 
 test('pages that comments, messages, alerts and the web UIs name exist, with their anchors', () => {
-  const sources = [...filesIn('', SOURCE_FILE), ...SCRIPTS]
+  const sources = [...filesIn('', SOURCE_FILE), ...filesIn('', SCRIPT)]
   const links = sources.flatMap((source) =>
     Array.from(
       read(source).matchAll(/(?<![\w-])(docs\/[\w./-]+\.md)(?:#([\w-]+))?/g),
