@@ -309,7 +309,8 @@ export class AdoptedStream implements AdoptedView {
 
   /**
    * Whether the stream's node may need this stream when it returns, because it could get no other.
-   * NATS may be unable to create a stream while one of its servers is down.
+   * While one NATS server is down, NATS creates no stream once the two other servers
+   * have restarted.
    */
   get #isNeededByItsNode(): boolean {
     const { replicaStreams } = this.#context
