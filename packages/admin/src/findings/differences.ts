@@ -20,10 +20,8 @@ export function differenceFindings(
   expectations = new Expectations(nodes),
 ): TopicFinding[] {
   if (nodes.length < 2) return []
-  const copies = nodes.flatMap((node) =>
-    Array.from(node.topics.values(), (report) => ({ node, report })),
-  )
-  return [...groupBy(copies, ({ report }) => report.topic_name)].flatMap(([topic, all]) => [
+  const missedReplication = partlyReplicatedTopics(nodes).map(replicationFinding)
+  const others = [...copiesByTopic(nodes)].flatMap(([topic, all]) => [
     ...missingTopicFindings(topic, all, nodes),
     ...(all.length < 2
       ? []
@@ -32,6 +30,51 @@ export function differenceFindings(
           ...settingsFindings(topic, all, expectations),
         ]),
   ])
+  return [...missedReplication, ...others]
+}
+
+/** A topic that some nodes replicate and others keep local, with the addresses of both kinds. */
+export interface PartlyReplicated {
+  readonly topic: string
+  readonly replicatedOn: readonly string[]
+  readonly localOn: readonly string[]
+}
+
+/**
+ * Leaves out dead letters and records, which a node with `--replicate-to` replicates even for a local
+ * topic. A node that knows a topic to be partitioned refuses to store it locally, so it is left out too.
+ */
+export function partlyReplicatedTopics(nodes: readonly NodeReport[]): PartlyReplicated[] {
+  return [...copiesByTopic(nodes)].flatMap(([topic, all]) => {
+    if (topic.endsWith('.dead') || isRecordTopic(topic)) return []
+    const replicatedOn = addressesOf(all.filter(({ report }) => report.replicated === true))
+    const localOn = addressesOf(all.filter(isLocal))
+    return replicatedOn.length > 0 && localOn.length > 0 ? [{ topic, replicatedOn, localOn }] : []
+  })
+}
+
+function isLocal({ report }: Copy): boolean {
+  const isPartitioned = report.partitions !== undefined || report.missing_partitions !== undefined
+  return report.replicated !== true && !isPartitioned
+}
+
+function replicationFinding({ topic, replicatedOn, localOn }: PartlyReplicated): TopicFinding {
+  const nodes = listed(localOn)
+  const found = finding('SETTINGS_DIFFER', {
+    level: 'warning',
+    cause: `topic ${topic} is replicated on ${listed(replicatedOn)}, but local on ${nodes}: a message that is published there is on only one disk.`,
+    advice: 'replicate',
+    nodes,
+    link: topicLink(topic),
+  })
+  return { ...found, topic }
+}
+
+function copiesByTopic(nodes: readonly NodeReport[]): Map<string, Copy[]> {
+  const copies = nodes.flatMap((node) =>
+    Array.from(node.topics.values(), (report) => ({ node, report })),
+  )
+  return groupBy(copies, ({ report }) => report.topic_name)
 }
 
 function addressesOf(copies: readonly Copy[]): string[] {

@@ -554,6 +554,8 @@ export const FINDINGS = {
       named:
         'Compare them with "tsq topic show {topic}", and give all nodes the right values: {commands}. To remove a setting, use "unset" with its name.',
       unnamed: 'Compare them with "tsq topic show {topic}", and set them again.',
+      replicate:
+        'Give {nodes} the --replicate-to and --replicated-topics of the other nodes, and restart one node at a time.',
     },
   },
   SCHEDULE_DUPLICATED: {

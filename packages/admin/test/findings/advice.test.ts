@@ -140,6 +140,26 @@ testAdvice('SETTINGS_DIFFER.unnamed', async (follow) => {
   )
 })
 
+/** `replicated` is undefined for a node without `--replicate-to`. */
+const replicatorOf = (replicated: boolean | undefined, i: number) =>
+  report(`n${i}`, {
+    ...(replicated !== undefined && replicating({})),
+    topics: ['t', 't.c.dead'].map((name) => ({ topic_name: name, replicated })),
+  })
+
+for (const mistake of [undefined, false]) {
+  testAdvice('SETTINGS_DIFFER.replicate', async (follow) => {
+    const choices = [true, true, mistake]
+    const look = () => clusterFindings(choices.map(replicatorOf), [])
+    await follow(look, ({ level, cause }) => {
+      assert.equal(level, 'warning')
+      assert.match(cause, /^topic t is replicated on n0 and n1, but local on n2: /)
+      assert.equal(look().filter(({ code }) => code === 'SETTINGS_DIFFER').length, 1)
+      choices.fill(true)
+    })
+  })
+}
+
 // Only nodes without remote delivery have this finding.
 const leaderOf = (count: number, partition: number) => {
   const channels = [{ channel_name: 'c', depth: 1, client_count: count }]

@@ -4,9 +4,11 @@
 import {
   catchUpOf,
   type Finding,
+  groupBy,
   listed,
   natsServersOf,
   type NodeReport,
+  partlyReplicatedTopics,
   STANDBY_LAG_MS,
 } from '@tsq/admin'
 
@@ -130,6 +132,10 @@ function awaitsStandby({ topics }: NodeReport): boolean {
 
 function caveatsOf(nodes: readonly NodeReport[], findings: readonly Finding[]): string[] {
   const caveats: string[] = []
+  // This is no reason to say no, because replication is turned on by restarting one node at a time.
+  const partly = partlyReplicatedTopics(nodes)
+  for (const [where, some] of groupBy(partly, ({ localOn }) => listed(localOn)))
+    caveats.push(`topic ${listed(some.map(({ topic }) => topic))} is not replicated on ${where}`)
   if (nodes.some(hasUnreplicatedTopics))
     caveats.push('the messages and schedules of its local topics wait until it returns')
   if (findings.some(({ code }) => code === 'NODE_LEFT')) caveats.push('a node has already left')
