@@ -142,7 +142,7 @@ function channelFindings(
     const found = finding('CHANNEL_MISSING', {
       level: isLosing ? 'warning' : 'notice',
       cause: `${nameOf(target)} is missing on ${listed(addressesOf(lacking))}, so it does not get the messages that are published there. It exists on ${listed(addressesOf(having))}.`,
-      advice: 'create',
+      advice: having.some(({ report }) => report.replicated === true) ? 'replicated' : 'create',
       ...targetOf(target),
       link: linkOf(target),
     })

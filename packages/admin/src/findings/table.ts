@@ -545,6 +545,8 @@ export const FINDINGS = {
     advice: {
       create:
         'To create it everywhere: tsq channel create {target}. If you have deleted it while a node was down, repeat that deletion instead. If it is intended, as for a canary: tsq channel set {target} alert_after=never',
+      replicated:
+        'A channel of a replicated topic cannot stay on one host, because the node that adopts the backlog gets the channel too. Give it consumers on all nodes, and run: tsq channel create {target}. If nobody needs it, delete it on all nodes instead.',
     },
   },
   SETTINGS_DIFFER: {

@@ -160,6 +160,23 @@ for (const mistake of [undefined, false]) {
   })
 }
 
+testAdvice('CHANNEL_MISSING.replicated', async (follow) => {
+  const channels = [['billing', 'archive'], ['billing']]
+  const hostOf = (names: string[], i: number) => {
+    const topic = { replicated: true, channels: names.map((name) => ({ channel_name: name })) }
+    return report(`n${i}`, { ...replicating({}), topics: [{ topic_name: 't', ...topic }] })
+  }
+  await follow(
+    () => clusterFindings(channels.map(hostOf), []),
+    ({ next, commands }) => {
+      // A setting goes to the catalog, which would create the channel on all nodes, with nothing to watch its backlog.
+      assert.doesNotMatch(next, /alert_after/)
+      assert.deepEqual(commands, ['channel create t archive'])
+      channels[1]!.push('archive')
+    },
+  )
+})
+
 // Only nodes without remote delivery have this finding.
 const leaderOf = (count: number, partition: number) => {
   const channels = [{ channel_name: 'c', depth: 1, client_count: count }]

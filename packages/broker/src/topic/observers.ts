@@ -26,8 +26,12 @@ export interface CatalogHooks {
 
 /** Observes topics and channels that are created or deleted after startup. */
 export interface TopicWatcher {
-  /** For an unlisted topic it is called again when that is listed. */
-  topicCreated(topic: Topic): void
+  /**
+   * For an unlisted topic it is called again when that is listed.
+   *
+   * @param isReopened true for a replicated topic that was read from disk, with the channels that it had.
+   */
+  topicCreated(topic: Topic, isReopened?: boolean): void
   /** The channels of the topic are deleted with it and not reported one by one. */
   topicDeleted(topic: Topic): void
   channelCreated(topic: Topic, channel: Channel): void

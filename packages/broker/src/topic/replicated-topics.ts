@@ -87,7 +87,7 @@ export class ReplicatedTopics implements ReplicationState {
     for (const closed of this.#closed.values()) {
       const topic = this.#topics.open(renews ? this.#folders.renew(closed) : closed)
       this.#closed.delete(closed.name)
-      this.#broker.watcher?.topicCreated(topic)
+      this.#broker.watcher?.topicCreated(topic, true)
     }
     this.#topics.recover()
     for (const topic of this.#broker.list())

@@ -16,9 +16,9 @@ export class GossipTopicWatcher implements TopicWatcher {
       this.#gossip.change(kindOf(topic), topic.name, channel)
   }
 
-  topicCreated(topic: Topic): void {
+  topicCreated(topic: Topic, isReopened = false): void {
     this.announce(topic)
-    this.#next.topicCreated(topic)
+    this.#next.topicCreated(topic, isReopened)
   }
 
   topicDeleted(topic: Topic): void {

@@ -161,8 +161,10 @@ export class Lookupds implements TopicWatcher {
     for (const command of registrationsFor(topic)) this.#announce(command)
   }
 
-  topicCreated(topic: Topic): void {
+  topicCreated(topic: Topic, isReopened = false): void {
     this.register(topic)
+    // Discovery also lists the channels that belong to other hosts. The catalog has those that all nodes should get.
+    if (isReopened) return
     if (topic.isUnlisted || !this.hasDiscovery || this.#closing.signal.aborted) return
     this.#newTopics.createChannels(topic).catch((error: unknown) => {
       topic.logger.error(

@@ -56,7 +56,7 @@ export class NewTopics {
   }
 
   async createChannels(topic: Topic): Promise<void> {
-    // Replicated topics also come here when they are opened again. A channel that begins late must not get their history.
+    // Replicated topics also come here when they are opened after a restore. A channel that begins late must not get their history.
     const isNew = topic.own.log.committedSequence === topic.own.log.firstSequence
     topic.suspendFanout()
     this.#deleted.set(topic, new Set())

@@ -39,7 +39,7 @@ export class CatchUp {
   constructor(options: CatchUpOptions) {
     this.#options = options
     for (const topic of options.broker.list()) {
-      // These ask like new topics, when they are listed or opened.
+      // An unlisted topic asks when it is listed, and the others follow the catalog.
       if (topic.isUnlisted || topic.isReplicated || topic.settings.isPartitioned) continue
       topic.own.keepForLateChannels(true, topic.own.releasedSequence)
       this.#waiting.set(topic, new Set())

@@ -78,8 +78,9 @@ export class SharedTopics implements TopicWatcher {
     this.#closing.abort(new Error('nsqd is shutting down'))
   }
 
-  topicCreated(topic: Topic): void {
-    this.#next.topicCreated(topic)
+  topicCreated(topic: Topic, isReopened = false): void {
+    // A restored topic may have had any channel since its backup, so it asks for channels as a new topic does.
+    this.#next.topicCreated(topic, isReopened && this.#marker === undefined)
   }
 
   topicDeleted(topic: Topic): void {
