@@ -55,9 +55,12 @@ void test('the guide replicates invoices, which then outlive their machine', opt
       )
     }
   }
+  assert.ok(
+    await post(`http://${first.httpAddress}/channel/create?topic=clicks&channel=archive-11`),
+  )
   await publishEverywhere()
 
-  const [replace, startNats, replicate, create, check, restart, status, rejoin, ...rest] =
+  const [replace, startNats, replicate, create, mark, check, restart, status, rejoin, ...rest] =
     readBlocks()
   assert.deepEqual(rest, [])
   for (const step of [replace!, startNats!, replicate!]) {
@@ -65,6 +68,7 @@ void test('the guide replicates invoices, which then outlive their machine', opt
   }
   await first.run(t, create!)
   const exports = `${/^export .*/m.exec(create!)![0]}\n`
+  await first.run(t, exports + mark!)
   const runCheck = (): Promise<void> => first.run(t, exports + check!)
   const passes = (): Promise<boolean> =>
     runCheck().then(

@@ -544,7 +544,7 @@ export const FINDINGS = {
     entry: DIFFERENCES,
     advice: {
       create:
-        'To create it everywhere: tsq channel create {target}. If you have deleted it while a node was down, repeat that deletion instead. If it is intended, as for a canary: tsq channel set {target} alert_after=never',
+        'If its consumers read from all nodes: tsq channel create {target}. If you have deleted it while a node was down, repeat that deletion instead. If it belongs to one host, as for an archiver or a canary: tsq channel set {target} alert_after=never',
       replicated:
         'A channel of a replicated topic cannot stay on one host, because the node that adopts the backlog gets the channel too. Give it consumers on all nodes, and run: tsq channel create {target}. If nobody needs it, delete it on all nodes instead.',
     },

@@ -160,12 +160,13 @@ for (const mistake of [undefined, false]) {
   })
 }
 
+const hostOf = (names: string[], i: number) => {
+  const topic = { replicated: true, channels: names.map((name) => ({ channel_name: name })) }
+  return report(`n${i}`, { ...replicating({}), topics: [{ topic_name: 't', ...topic }] })
+}
+
 testAdvice('CHANNEL_MISSING.replicated', async (follow) => {
   const channels = [['billing', 'archive'], ['billing']]
-  const hostOf = (names: string[], i: number) => {
-    const topic = { replicated: true, channels: names.map((name) => ({ channel_name: name })) }
-    return report(`n${i}`, { ...replicating({}), topics: [{ topic_name: 't', ...topic }] })
-  }
   await follow(
     () => clusterFindings(channels.map(hostOf), []),
     ({ next, commands }) => {
