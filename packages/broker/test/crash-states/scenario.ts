@@ -39,10 +39,14 @@ interface Remains {
   readonly isKept: (body: string) => boolean
 }
 
-/** Checks the crash states of one scenario and returns their number. */
-export async function runScenario(seed: number): Promise<number> {
+/**
+ * Checks the crash states of one scenario and returns their number.
+ *
+ * @param runs how many processes run in turn, each on what the crash of the previous one has left.
+ */
+export async function runScenario(seed: number, runs: number = RUNS): Promise<number> {
   const scenario = new Scenario(seed)
-  await scenario.run()
+  await scenario.run(runs)
   return scenario.states
 }
 
@@ -91,9 +95,9 @@ class Scenario {
   }
 
   /** @throws the violation found after a crash, with the steps that led to it. */
-  async run(): Promise<void> {
+  async run(runs: number): Promise<void> {
     try {
-      for (let run = 0; run < RUNS; run++) await this.#runProcess()
+      for (let run = 0; run < runs; run++) await this.#runProcess()
     } catch (error) {
       const { ackAfter } = this.#options
       const last = this.#changes.slice(-12).join('\n  ')
