@@ -2,7 +2,7 @@
 
 import { advertisedPortFindings } from './advertised-ports.ts'
 import type { Servers } from './api/arguments.ts'
-import { missedNodes } from './api/missed-nodes.ts'
+import { missedNodes, withoutDrained } from './api/missed-nodes.ts'
 import { summaryOf, totalsOf } from './api/operations/stats.ts'
 import type { NodeFailure, TopicSummary } from './api/types.ts'
 import { duplicateSchedules } from './duplicate-schedules.ts'
@@ -195,12 +195,14 @@ class Reports {
 
   /** The nodes that other findings report as stopped or down. */
   get #absent(): string[] {
-    const named = this.#reports.flatMap(({ replication, gossip }) => [
-      ...(replication?.silent.filter(({ why }) => why !== 'damaged').map(({ from }) => from) ?? []),
-      ...(replication?.adopted.filter(({ state }) => state !== 'settled').map(({ from }) => from) ??
-        []),
-      ...(gossip?.absent.filter(({ state }) => state === 'dead').map(({ node }) => node) ?? []),
-    ])
+    const named = this.#reports.flatMap(({ replication, gossip }) => {
+      const { silent = [], adopted = [] } = replication ? withoutDrained(replication) : {}
+      return [
+        ...silent.filter(({ why }) => why !== 'damaged').map(({ from }) => from),
+        ...adopted.filter(({ state }) => state !== 'settled').map(({ from }) => from),
+        ...(gossip?.absent.filter(({ state }) => state === 'dead').map(({ node }) => node) ?? []),
+      ]
+    })
     return [...new Set([...named, ...this.#withoutStream])]
       .filter((node) => !this.#isAsked(node))
       .toSorted()
@@ -215,7 +217,8 @@ class Reports {
     const snapshots = this.#reports.map(({ replication }) => replication)
     const known = new Set([...this.#departed, ...missedNodes(snapshots).map(({ node }) => node)])
     return snapshots
-      .flatMap((snapshot) => snapshot?.adopted.map(({ from }) => from) ?? [])
+      .flatMap((snapshot) => (snapshot ? withoutDrained(snapshot).adopted : []))
+      .map(({ from }) => from)
       .filter((node) => !known.has(node))
   }
 

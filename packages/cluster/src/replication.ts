@@ -327,7 +327,8 @@ export class Replication implements ReplicationView {
     this.beginStop()
     this.#context.network?.close()
     await this.#running
-    const waitMs = isDrained ? 0 : this.#settings.adoptStoppedAfterMs
+    // Other nodes read a wait of 0 as "drained", so any other stop waits for at least 1 ms.
+    const waitMs = isDrained ? 0 : Math.max(this.#settings.adoptStoppedAfterMs, 1)
     await Promise.all([this.#own.stop(waitMs), this.#adoptions?.stop(waitMs)])
     await this.#cluster?.close()
   }

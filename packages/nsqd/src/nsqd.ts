@@ -213,10 +213,10 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     await this.replication?.awaitQuorumToStop()
     // 2. Stop advertising this node. Messages in flight on the connections closed below do not count as failed.
     this.broker.isStopping = true
-    const isDrained = this.isDraining && this.messagesLeft === 0
     this.#drain.close()
+    const isDrained = this.isDraining && !this.#drain.isIncomplete
     this.flow.close()
-    if (isDrained && !this.#drain.isIncomplete) await this.#discovery.announceDrained()
+    if (isDrained) await this.#discovery.announceDrained()
     const left = this.#discovery.leave()
     this.replication?.beginStop()
     // 3. No new connections. Commands that were read are committed and answered.

@@ -2,7 +2,13 @@
 
 import { formatSize, isEphemeralName } from '@tsq/protocol'
 
-import type { AdoptedStream, NatsSnapshot, ReplicationSnapshot } from '../responses/stats/index.ts'
+import { isDrained, withoutDrained } from '../api/missed-nodes.ts'
+import type {
+  AdoptedStream,
+  NatsSnapshot,
+  ReplicationSnapshot,
+  SilentStream,
+} from '../responses/stats/index.ts'
 import {
   type AdviceFor,
   countText,
@@ -38,8 +44,9 @@ export function replicationFindings(
   running: Pick<ReadonlySet<string>, 'has'> = new Set(),
 ): Finding[] {
   const reports = nodes.flatMap((node): Replicating[] => {
-    const { address, upMs, replication } = node
-    if (replication === undefined) return []
+    if (node.replication === undefined) return []
+    const { address, upMs } = node
+    const replication = withoutDrained(node.replication)
     // A node that stops says so in its stream, so that is no conclusion from its silence.
     const silent = replication.silent.filter(
       ({ why }) => why === 'stopped' || !isCutOff(node, nodes),
@@ -47,9 +54,12 @@ export function replicationFindings(
     return [{ ...replication, address, upMs, silent }]
   })
   if (reports.length === 0) return []
+  const foreign = nodes.flatMap(({ replication: one }) =>
+    one ? [...one.adopted, ...one.silent] : [],
+  )
   const nameOf = shortNames([
     ...nodes.map(({ address }) => address),
-    ...reports.flatMap((one) => [...one.adopted, ...one.silent].map(({ from }) => from)),
+    ...foreign.map(({ from }) => from),
   ])
   const adoptedNames = new Set(reports.flatMap(({ adopted }) => adopted.map(({ home }) => home)))
   const silent = reports.flatMap((one) => one.silent).filter(({ home }) => !adoptedNames.has(home))
@@ -78,6 +88,7 @@ export function replicationFindings(
     ...(isHealthy ? catchUpFindings(nodes) : []),
     ...damaged,
     ...silentFindings(reports, nameOf, describeFailure, isResponding, describeLocal),
+    ...drainedFindings(foreign, nameOf, isResponding),
     ...unreplicatedFindings(reports, nameOf),
     ...reports.flatMap(({ address, adopted }) =>
       [...groupBy(adopted, ({ from }) => from)].map(([from, streams]): Finding => {
@@ -290,6 +301,23 @@ function unreplicatedFindings(nodes: readonly Replicating[], nameOf: NameOf): Fi
         link: nodeLink(node.address),
       })
     })
+}
+
+/** @param streams those that the nodes have adopted, or wait to adopt. */
+function drainedFindings(
+  streams: readonly (AdoptedStream | SilentStream)[],
+  nameOf: NameOf,
+  isResponding: (address: string) => boolean,
+): Finding[] {
+  return [...groupBy(streams, ({ from }) => from)]
+    .filter(([from, all]) => all.every(isDrained) && !isResponding(from))
+    .map(([from]) =>
+      finding('ADOPTION', {
+        level: 'done',
+        cause: `${nameOf(from)} was drained, and has left no messages.`,
+        advice: 'none',
+      }),
+    )
 }
 
 function damagedFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[] {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
+import { missedNodes } from '../../src/api/missed-nodes.ts'
 import { replicationFindings } from '../../src/findings/replication.ts'
 import type { NodeReport } from '../../src/findings/report.ts'
 import { scheduleFindings } from '../../src/findings/topics.ts'
@@ -156,6 +157,27 @@ describe('findings about replication', () => {
     const [text] = warningsFor(node('b2:4151', { adopted: empty, replicated_topics: 'invoices' }))
     assert.match(text!, /^notice: .* Local topics are not replicated/)
     assert.doesNotMatch(warningsFor(node('b1:4151'), withTopics({ adopted: empty }))[0]!, /Local/)
+  })
+
+  it('say of a drained node only that it has left no messages', () => {
+    const scope = { replicated_topics: 'invoices' }
+    const stream = { home: '17_b1', from: 'b1:4151', bytes: MIB, drained: true }
+    const empty = { message_count: 0, depth: 0, drained: true }
+    for (const given of [
+      { silent: [{ ...stream, why: 'stopped', due_ms: 9_000 }] },
+      { silent: [{ ...stream, why: 'due', due_ms: 0 }] },
+      { adopted: [adopted({ ...empty, state: 'reading', message_count: null, depth: null })] },
+      { adopted: [adopted({ ...empty, state: 'settled' })] },
+    ]) {
+      const peers = [{ address: 'b1:4151', home: '17_b1' }]
+      const other = node('b2:4151', { ...scope, ...given, peers })
+      assert.deepEqual(warningsFor(other), ['done: b1 was drained, and has left no messages.'])
+      assert.deepEqual(missedNodes([other.replication]), [])
+      assert.deepEqual(warningsFor(node('b1:4151'), other), [], 'it has returned')
+    }
+    // An earlier release reports the same for a node with --adopt-stopped-after=0.
+    const [text] = warningsFor(node('b2:4151', { adopted: [adopted({ drained: true })] }))
+    assert.match(text!, /120,431 of 120,431 are left/)
   })
 
   it('report a node that has returned after its stream was adopted', () => {

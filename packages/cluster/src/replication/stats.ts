@@ -88,6 +88,8 @@ export interface AdoptedStream {
   readonly depth: number | undefined
   readonly bytes: number
   readonly readBytes: number
+  /** Whether the stream's node has left by a complete drain. */
+  readonly isDrained?: boolean | undefined
 }
 
 export interface SilentStream {
@@ -106,6 +108,8 @@ export interface SilentStream {
   readonly why: 'quiet' | 'due' | 'stopped' | 'no room' | 'needs a newer tsq' | 'damaged'
   /** The time from the last poll to the adoption, unless the owner returns. Undefined if this node cannot adopt it. */
   readonly dueMs: number | undefined
+  /** Whether the stream's node has left by a complete drain. */
+  readonly isDrained?: boolean | undefined
 }
 
 /** The backlog of an adopted stream: the sum, over its topics, of what the slowest channel has not finished. */
@@ -138,7 +142,7 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
     available_replicas: view.replicas?.available ?? null,
     unavailable_servers: view.replicas?.unavailable ?? [],
     adopted: view.adopted.map(
-      ({ streamName, from, state, messageCount, depth, bytes, readBytes }) => ({
+      ({ streamName, from, state, messageCount, depth, bytes, readBytes, isDrained }) => ({
         home: streamName,
         from,
         state,
@@ -146,14 +150,16 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
         depth: depth ?? null,
         bytes,
         read_bytes: readBytes,
+        ...(isDrained === true && { drained: true }),
       }),
     ),
-    silent: view.silent.map(({ streamName, from, bytes, why, dueMs }) => ({
+    silent: view.silent.map(({ streamName, from, bytes, why, dueMs, isDrained }) => ({
       home: streamName,
       from,
       bytes,
       why,
       due_ms: dueMs ?? null,
+      ...(isDrained === true && { drained: true }),
     })),
     ...(topicPatterns !== '*' && { replicated_topics: topicPatterns }),
     ...(nats && { nats }),

@@ -34,6 +34,7 @@ export class TestNode {
     files = emptyDisk(),
     options: Partial<BrokerOptions> = {},
     replicatedTopics = '*',
+    adoptStoppedAfterMs = 300_000,
   ) {
     this.nodeId = nodeId
     this.files = files
@@ -45,7 +46,7 @@ export class TestNode {
     const logger = { ...silentLogger(), info: note, warn: note, error: note }
     const { maxRecordBytes } = replicaStreams
     const node = { nodeId, dataPath: '/data', files, logger, maxRecordBytes, replicatedTopics }
-    this.replication = replicationOver(this.link, node)
+    this.replication = replicationOver(this.link, { ...node, adoptStoppedAfterMs })
     this.broker = new MemoryBroker(
       { nodeId, ...options },
       files,

@@ -25,27 +25,37 @@ const stream = {
   bytes: integer(),
 }
 
-export const ADOPTED_STREAM = object({
-  ...stream,
-  state: text('The state of the adoption: `reading`, `served` or `settled`.'),
-  message_count: nullable(
-    integer("The stream's backlog when it was adopted; null until the stream has been read."),
-  ),
-  depth: nullable(integer("The stream's current backlog.")),
-  read_bytes: integer('How much of the stream this node has read.'),
-})
+const origin = {
+  drained: boolean('True if the node that wrote the stream has left by a complete drain.'),
+}
 
-export const SILENT_STREAM = object({
-  ...stream,
-  why: text(
-    'Why this node has not adopted the stream: `quiet`, `due`, `stopped`, `no room`, `needs a newer tsq` or `damaged`.',
-  ),
-  due_ms: nullable(
-    number(
-      'The time until this node adopts the stream, unless its owner returns first; null if this node cannot adopt it.',
+export const ADOPTED_STREAM = object(
+  {
+    ...stream,
+    state: text('The state of the adoption: `reading`, `served` or `settled`.'),
+    message_count: nullable(
+      integer("The stream's backlog when it was adopted; null until the stream has been read."),
     ),
-  ),
-})
+    depth: nullable(integer("The stream's current backlog.")),
+    read_bytes: integer('How much of the stream this node has read.'),
+  },
+  origin,
+)
+
+export const SILENT_STREAM = object(
+  {
+    ...stream,
+    why: text(
+      'Why this node has not adopted the stream: `quiet`, `due`, `stopped`, `no room`, `needs a newer tsq` or `damaged`.',
+    ),
+    due_ms: nullable(
+      number(
+        'The time until this node adopts the stream, unless its owner returns first; null if this node cannot adopt it.',
+      ),
+    ),
+  },
+  origin,
+)
 
 export const LOSS = object(
   {

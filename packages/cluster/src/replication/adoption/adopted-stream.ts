@@ -83,7 +83,7 @@ export class AdoptedStream implements AdoptedView {
   #topics: AdoptedTopics | undefined
   readonly #nodeId: number
   /** Whether the stream's node has left the cluster by draining. */
-  readonly #isDrained: boolean
+  readonly isDrained: boolean
   /** The latest listing of all streams. */
   #views: readonly StreamView[] = []
   /** Whether the backlog is delivered and the topics are closed, while the term goes on. */
@@ -110,7 +110,7 @@ export class AdoptedStream implements AdoptedView {
     this.streamName = streamName
     this.bytes = bytes
     this.#nodeId = nodeId
-    this.#isDrained = owner.from === undefined && owner.waitMs === 0
+    this.isDrained = owner.from === undefined && owner.waitMs === 0
     this.from = owner.from ?? owner.http
     this.#owner = { ...owner, from: this.from }
     if (claim !== undefined) {
@@ -314,7 +314,7 @@ export class AdoptedStream implements AdoptedView {
    */
   get #isNeededByItsNode(): boolean {
     const { replicaStreams } = this.#context
-    if (this.#isDrained || replicaStreams.replicasOf === undefined) return false
+    if (this.isDrained || replicaStreams.replicasOf === undefined) return false
     const ofNode = this.#views.filter(({ nodeId }) => nodeId === this.#nodeId)
     if (ofNode.length !== 1 || ofNode[0]!.streamName !== this.streamName) return false
     return (replicaStreams.replicasOf(this.streamName)?.available ?? 0) < REPLICAS

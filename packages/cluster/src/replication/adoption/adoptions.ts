@@ -337,7 +337,8 @@ export class Adoptions implements UnlistedStreamsHost {
     const { why } = plan
     const { http, from: origin = http } = owner.ownerRecord
     const from = why === 'damaged' ? origin : http
-    this.#silent.set(streamName, { streamName, from, bytes, ...plan, sinceMs, owner })
+    const isDrained = owner.ownerRecord.waitMs === 0
+    this.#silent.set(streamName, { streamName, from, bytes, isDrained, ...plan, sinceMs, owner })
     if (why !== known?.why) this.#log(view, owner, why)
     if (why === 'due') await this.#takeInTurn(view, owner)
   }

@@ -8,10 +8,10 @@ const MAX_LISTED = 20
 export class SettledStreams {
   #settled: readonly { readonly atMs: number; readonly stream: AdoptedStream }[] = []
 
-  add({ streamName, from, messageCount, bytes }: AdoptedStream, nowMs: number): void {
+  add({ streamName, from, messageCount, bytes, isDrained }: AdoptedStream, nowMs: number): void {
     const settled = { streamName, from, messageCount, bytes, readBytes: bytes, depth: 0 }
     this.#settled = [
-      { atMs: nowMs, stream: { ...settled, state: 'settled' } as const },
+      { atMs: nowMs, stream: { ...settled, isDrained, state: 'settled' } as const },
       ...this.#settled,
     ].slice(0, MAX_LISTED)
   }

@@ -45,7 +45,7 @@ export interface OwnerRecord {
   readonly history?: History | undefined
   /** For an adopted stream: the HTTP address of the node that created it. */
   readonly from?: string
-  /** Set by a graceful shutdown, and while large logs are opened: how long other nodes must wait before adopting the stream. */
+  /** Set by a graceful shutdown, and while large logs are opened: how long other nodes must wait before adopting the stream. 0 after a drain. */
   readonly waitMs?: number | undefined
   /** Set by a graceful shutdown, unless they are many: the unpartitioned topics that have had messages in the stream. */
   readonly usedTopics?: readonly string[] | undefined

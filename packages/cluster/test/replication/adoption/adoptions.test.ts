@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 
 import { ENTRY, readRecord } from '../../../src/replication/record/record.ts'
+import { replicationSnapshot } from '../../../src/replication/stats.ts'
 import { MemoryStreams } from '../stream/memory-streams.ts'
 import { ADOPTED_MS, bodies, finishAll, pass, TestNode, twoNodes } from '../nodes.ts'
 import { recordBytes } from '../reading/entry-builders.ts'
@@ -79,6 +80,24 @@ test('a drained node counts as stopped, and not as failing, until its stream is 
   await pass([second], ADOPTED_MS)
   assert.equal(second.replication.adopted.length, 1)
 })
+
+for (const isDrained of [true, false]) {
+  test(`the other nodes ${isDrained ? 'report a drained node' : 'take no stopped node'} as drained, even with --adopt-stopped-after=0`, async () => {
+    const replicaStreams = new MemoryStreams()
+    const first = new TestNode(1, replicaStreams, undefined, {}, '*', 0)
+    const second = new TestNode(2, replicaStreams)
+    await pass([first, second], 1_000)
+    await first.stop(isDrained)
+    const reported = () => {
+      const { silent, adopted } = replicationSnapshot(second.replication)
+      return [silent, adopted].map((streams) => streams.map(({ drained }) => drained === true))
+    }
+    await pass([second], 12_000)
+    assert.deepEqual(reported(), [[isDrained], []])
+    await pass([second], ADOPTED_MS)
+    assert.deepEqual(reported(), [[], [isDrained]])
+  })
+}
 
 test('a stream whose node died before its first record is deleted', async () => {
   const { replicaStreams, first, second } = await twoNodes()
