@@ -351,9 +351,16 @@ function silentFindings(
     const sizes = new Map(streams.map(({ home, bytes }) => [home, bytes]))
     const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0)
     const messages = `replicated messages (${formatSize(bytes)})`
-    const soonest = (why: string): string | undefined => {
-      const due = streams.flatMap((stream) => (stream.why === why ? [stream.due_ms ?? 0] : []))
+    const soonest = (...reasons: string[]): string | undefined => {
+      const due = streams.flatMap(({ why, due_ms: ms }) => (reasons.includes(why) ? [ms ?? 0] : []))
       return due.length === 0 ? undefined : waitText(Math.min(...due))
+    }
+    // A node that itself waits to adopt the stream will not resume it, so a restart would not help.
+    const isLeftBehind = streams.some(({ reporter }) => reporter === from)
+    const wait = soonest('due', 'stopped', 'quiet')
+    if (isLeftBehind && wait !== undefined) {
+      const cause = `${name} is running, but has left an earlier backlog in NATS, as happens when its disk is replaced. A node adopts those ${messages} in about ${wait}.`
+      return finding('ADOPTION', { level: 'warning', cause, advice: 'none' })
     }
     const absent = (cause: string): Finding =>
       finding('NODE_ABSENT', {

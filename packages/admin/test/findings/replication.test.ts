@@ -180,6 +180,21 @@ describe('findings about replication', () => {
     assert.match(text!, /120,431 of 120,431 are left/)
   })
 
+  it('say that a replaced machine has left a backlog, and do not blame its connection', () => {
+    const scope = { replicated_topics: 'invoices' }
+    for (const why of ['stopped', 'quiet', 'due']) {
+      const silent = [{ home: '17_b1', from: 'b1:4151', bytes: MIB, why, due_ms: 240_000 }]
+      const [other, replaced] = ['b2', 'b1'].map((name) =>
+        node(`${name}:4151`, { ...scope, silent }),
+      )
+      assert.deepEqual(warningsFor(replaced!, other!), [
+        'warning: b1 is running, but has left an earlier backlog in NATS, as happens when its disk is replaced. A node adopts those replicated messages (1 MiB) in about 4 min.',
+      ])
+      // A node that does not wait for that stream itself is still its owner.
+      assert.match(warningsFor(node('b1:4151'), other!)[0]!, /check its connection to NATS/)
+    }
+  })
+
   it('report a node that has returned after its stream was adopted', () => {
     const [text] = warningsFor(node('b1:4151'), node('b2:4151', { adopted: [adopted()] }))
     assert.match(text!, /^notice: b1 was unresponsive\. b2 has adopted/)

@@ -38,8 +38,8 @@ const AT_ANY_LEVEL: Reasons = {
 
 const UNLESS_NOTICE: Reasons = {
   PROCESS_UNHEALTHY: 'a process has failed',
-  NODE_ABSENT: 'the nodes miss one of them',
-  GOSSIP_SPLIT: 'the nodes miss one of them',
+  NODE_ABSENT: 'the other nodes report a node as absent',
+  GOSSIP_SPLIT: 'some nodes do not see each other',
   DISK_FAILING: 'a disk is failing',
   DISK_STALLED: 'a disk is failing',
   STATE_UNSAVED: 'a disk is failing',
