@@ -96,10 +96,16 @@ export function replicationFindings(
         const missing = describeLocal(from)
         const isDone = progress.level === 'done' && missing === ''
         const isOver = isDone && !isResponding(from) && !isMissed(from) && isHealthy
+        // A node without a quorum keeps delivering its replicated topics, and cannot record what was finished.
+        const hasBacklog = streams.some(({ message_count: count }) => count !== 0)
+        const twice =
+          hasBacklog && isResponding(from)
+            ? ` If ${nameOf(from)} kept running, its own consumers may have received the same messages.`
+            : ''
         return finding('ADOPTION', {
           ...(isOver ? { level: 'done', advice: 'over', node: nameOf(from) } : progress),
           ...(progress.level === 'done' && !isDone && { level: 'notice' }),
-          cause: `${describeFailure(from)} ${progress.cause}${missing}`,
+          cause: `${describeFailure(from)} ${progress.cause}${missing}${twice}`,
           link: nodeLink(address),
         })
       }),
