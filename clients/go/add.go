@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 )
 
 // The limits of one request of a bulk. Even with escapes it stays below nginx's default of 1 MiB.
@@ -275,7 +276,12 @@ func (q *Queue[T]) replace(ctx context.Context, job *outgoing) error {
 		Result AddStatus `json:"result"`
 	}
 	err = q.client.call(ctx, scope, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) error {
-		return n.sendJSON(ctx, "POST", "/message/replace", inScope(query, scope, n), jsonMessage{Body: string(job.body), Headers: job.headers}, &reply)
+		query := inScope(query, scope, n)
+		// An older nsqd refuses the parameter.
+		if query.Del("existing"); slices.Contains(n.info.Load().Features, "replace_existing") {
+			query.Set("existing", q.channel)
+		}
+		return n.sendJSON(ctx, "POST", "/message/replace", query, jsonMessage{Body: string(job.body), Headers: job.headers}, &reply)
 	}))
 	if job.status = reply.Result; job.status == StatusDuplicate {
 		job.status = StatusReplaced // nsqd has seen the token in an earlier attempt of this call

@@ -140,6 +140,9 @@ export const CALLS: Scenarios = {
     await stage.nsqd.postOk(`/channel/delete?topic=${stage.topic}&channel=workers`)
     await caller.add(ANN)
     assert.deepEqual(await stage.counts(), [1, 0, 0])
+    await stage.nsqd.postOk(`/channel/delete?topic=${stage.topic}&channel=workers`)
+    await caller.add(ANN, { id: 'one', replace: true })
+    assert.deepEqual(await stage.counts(), [1, 0, 0])
   },
 
   async 'declares a deleted topic again, with all its channels'(stage) {

@@ -256,6 +256,7 @@ export async function replaceJob(
     headers,
     token: randomUUID(),
     afterRun: headers?.['##after'] !== undefined,
+    channel: connector.requiredChannel,
   }
   // A replacement that finds no job adds one, so it cannot simply be repeated until a stopped node
   // returns. Wait for that node first.

@@ -163,6 +163,14 @@ export class QueueConnector {
     void this.#keepDeclaring()
   }
 
+  /**
+   * The channel without which nsqd must refuse a new job. An ephemeral channel is meant to miss the
+   * jobs that are added while it has no worker.
+   */
+  get requiredChannel(): string | undefined {
+    return isEphemeralName(this.channel) ? undefined : this.channel
+  }
+
   get isDeclared(): boolean {
     return isInEffect(this.#state)
   }
@@ -562,8 +570,7 @@ export class QueueConnector {
     for (const text of servers?.warnings ?? []) this.#events.onWarning(text)
     const ofQueue = {
       declaredOnly: 'all' as const,
-      // An ephemeral channel is meant to miss the jobs that are added while it has no worker.
-      declaredChannel: isEphemeralName(this.channel) ? undefined : this.channel,
+      declaredChannel: this.requiredChannel,
     }
     const own = {
       tracing,
@@ -637,7 +644,7 @@ function hasReachedAll({ nodes, failed }: AdminResult): boolean {
 
 function isUndeclared(error: unknown): boolean {
   if (!(error instanceof AdminError)) return false
-  if (error.code === 'TOPIC_NOT_FOUND') return true
+  if (error.code === 'TOPIC_NOT_FOUND' || error.code === 'CHANNEL_NOT_FOUND') return true
   return error.result?.failed.some(({ code }) => UNDECLARED.has(code)) === true
 }
 

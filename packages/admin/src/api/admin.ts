@@ -608,7 +608,17 @@ export class Admin implements Disposable {
     return this.#runOnAll(
       'replace',
       { topic, publishId, body, options },
-      ['delayMs', 'key', 'ttlMs', 'headers', 'token', 'afterRun', 'ifId', 'checkDeparted'],
+      [
+        'delayMs',
+        'key',
+        'ttlMs',
+        'headers',
+        'token',
+        'afterRun',
+        'ifId',
+        'channel',
+        'checkDeparted',
+      ],
       (op) => replace(op, topic, publishId, body, options),
       // Only with a token can it be repeated at another node, if the first is draining or cut off.
       { topic, isPerNode: options?.token === undefined, oneRequest: 'total' },

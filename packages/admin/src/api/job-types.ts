@@ -68,6 +68,8 @@ export interface ReplaceOptions {
   readonly afterRun?: boolean | undefined
   /** Replace only the message with this message id. If it is no longer waiting or deferred, the result is `changed`. */
   readonly ifId?: string | undefined
+  /** Fail with `CHANNEL_NOT_FOUND`, and store nothing, if the topic lacks this channel. An nsqd of 0.7.0 or earlier does not check that. */
+  readonly channel?: string | undefined
   /**
    * Without replication, a replacement that adds a message asks discovery for stopped nodes, which may
    * have the earlier one, and warns of them. False saves that request.

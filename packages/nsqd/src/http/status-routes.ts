@@ -47,6 +47,7 @@ export const FEATURES = [
   'own_run_time',
   'if_standalone',
   'preview_settings',
+  'replace_existing',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {

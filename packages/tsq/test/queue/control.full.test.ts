@@ -251,3 +251,28 @@ test('an add declares a deleted channel again, so that it misses no job', async 
   assert.deepEqual([(await audit.counts()).waiting, reports.length], [5, 1])
   assert.match(reports[0]!, /Each channel gets every job/)
 })
+
+test('a replacement declares a deleted channel again too', async (t) => {
+  const { admin, open, reports } = await setUp(t)
+  const [queue, audit] = [open(), open({ channel: 'audit' })]
+  await audit.ready()
+  await queue.add(0, { id: 'a' })
+  await admin.deleteChannel('mail', 'workers')
+  assert.equal((await queue.add(1, { id: 'a', replace: true })).status, 'replaced')
+  assert.deepEqual([(await queue.counts()).waiting, (await audit.counts()).waiting], [1, 1])
+  assert.deepEqual(
+    reports.filter((one) => !one.includes('now has channel')),
+    [],
+  )
+})
+
+test("deleting a queue's channel warns of the jobs that only other channels will get", async (t) => {
+  const { admin, open } = await setUp(t)
+  const warningsOf = async (channel: string): Promise<string> =>
+    (await admin.deleteChannel('mail', channel, { dryRun: true })).warnings.join()
+  await open().ready()
+  assert.equal(await warningsOf('workers'), '')
+  await admin.createChannel('mail', 'audit')
+  assert.match(await warningsOf('workers'), /misses the jobs from the outbox and from schedules/)
+  assert.equal(await warningsOf('audit'), '')
+})

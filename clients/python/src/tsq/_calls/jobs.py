@@ -137,9 +137,16 @@ class Jobs:
         if job.replace == "after":
             query["after_run"] = "true"
         body = encode_json({"body": job.body.decode(), "headers": job.headers}).encode()
+
+        async def send(node: Node, waiter: Waiter) -> Json:
+            # An older nsqd refuses the parameter.
+            checks = "replace_existing" in (await node.info(waiter)).get("features", ())
+            existing = {"existing": self._channel.name} if checks else {}
+            return await node.send_json("POST", "/message/replace", waiter, query | existing, body)
+
         reply = await self._channel.call(
             waiter,
-            lambda node, waiter: node.send_json("POST", "/message/replace", waiter, query, body),
+            send,
             scope,
             needs=settings_for(job.headers),
             run_time=job.max_run_time or 0,

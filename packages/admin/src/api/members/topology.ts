@@ -19,6 +19,8 @@ export interface Described {
   /** The HTTP address that it advertises. */
   readonly http: string
   readonly knowsPublishIds: boolean
+  /** Whether it takes the parameter `existing` for a replacement. An older node refuses it. */
+  readonly checksChannels: boolean
   readonly isDraining: boolean
   /** The other replicated nodes that this node is in contact with. */
   readonly peers: readonly string[] | undefined
@@ -120,6 +122,7 @@ function describe(
       address: hostPort(info.broadcast_address, info.tcp_port),
       http: hostPort(info.broadcast_address, info.http_port),
       knowsPublishIds: info.features.includes('jobs'),
+      checksChannels: info.features.includes('replace_existing'),
       isDraining: info.draining === true,
       peers: info.peers,
     }

@@ -73,6 +73,8 @@ export async function discard(
   const allStats: Json[] = []
   const holdings = new Map<string, Holdings>()
   let consumers = 0
+  /** A node on which the channel is a queue's. */
+  let queueNode: string | undefined
   let nodes = await operation.each(addresses, async (node) => {
     const params = statsParams(topic, channel)
     const stats = await transport.request(node, { method: 'GET', path: '/stats', params })
@@ -82,6 +84,7 @@ export async function discard(
     consumers += sum(channels, 'consumers')
     partitions.push(...topics.flatMap((one) => one.partitions ?? []))
     const [found] = statsIn(stats).topics ?? []
+    if (found?.channels.some(({ declared }) => declared)) queueNode = node
     // Discovery may still have a name that no node has.
     if (verb === 'delete' && found === undefined && transport.scope === 'cluster')
       throw new Declined()
@@ -112,6 +115,8 @@ export async function discard(
   if (isOnEachNode) operation.requireAllNodes()
   operation.warnings.push(...countWarnings(partitions))
   if (verb === 'delete' && channel === undefined) await warnOfSchedules(operation, topic)
+  if (verb === 'delete' && channel !== undefined && queueNode !== undefined)
+    await warnOfMissedJobs(operation, queueNode, topic, channel)
   if (verb === 'delete' && consumers > 0) {
     const name = channel === undefined ? `topic ${topic}` : `channel ${channel}`
     operation.warnings.push(
@@ -265,6 +270,25 @@ async function warnOfSchedules(operation: Operation, topic: string): Promise<voi
       `schedule ${name} is kept, and still publishes to ${topic}: to end it, run "tsq schedule delete ${name}"`,
     )
   }
+}
+
+/**
+ * A topic without channels keeps its jobs for the next one. With another channel it does not, and
+ * neither an outbox row nor a schedule says which channel it is meant for.
+ */
+async function warnOfMissedJobs(
+  operation: Operation,
+  node: string,
+  topic: string,
+  channel: string,
+): Promise<void> {
+  const step = new Operation(operation.transport, operation.isWholeCluster)
+  const [stats] = await step.read([node], '/stats', statsParams(topic), statsIn)
+  // If the node has not answered, there may be others.
+  if (stats?.topics?.[0]?.channels.every((one) => one.channel_name === channel)) return
+  operation.warnings.push(
+    `channel ${channel} belongs to a queue. Until the application declares it again, it misses the jobs from the outbox and from schedules, which go to the topic's other channels: if the queue is still in use, run "tsq channel empty ${topic} ${channel}" instead`,
+  )
 }
 
 async function nodesWith(

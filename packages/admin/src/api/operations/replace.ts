@@ -8,7 +8,7 @@ import { incompleteLists } from '../departed.ts'
 import { AdminError } from '../error.ts'
 import type { Replaced, ReplaceOptions } from '../job-types.ts'
 import { type Described, topologyOf } from '../members/topology.ts'
-import { incomplete, type Operation } from '../operation.ts'
+import { incomplete, type OnNode, type Operation } from '../operation.ts'
 import { given } from '../transport.ts'
 import type { TotalResult } from '../types.ts'
 import { cannotTell } from './one-message.ts'
@@ -18,9 +18,9 @@ export async function replace(
   topic: string,
   publishId: string,
   body: string | Uint8Array,
-  { delayMs = 0, key, ttlMs, headers, token, afterRun, ifId }: ReplaceOptions,
+  { delayMs = 0, key, ttlMs, headers, token, afterRun, ifId, channel }: ReplaceOptions,
 ): Promise<TotalResult<Replaced>> {
-  const node = await nodeFor(lookup, topic, publishId, key ?? publishId)
+  const { node, checksChannels } = await nodeFor(lookup, topic, publishId, key ?? publishId)
   // Once the node is chosen, the result depends on it alone.
   const operation = lookup.nextStep()
   const request = {
@@ -33,6 +33,7 @@ export async function replace(
       // An older nsqd refuses this parameter, whereas it would silently ignore a header.
       after_run: afterRun === true ? 'true' : undefined,
       if_id: ifId,
+      existing: checksChannels ? channel : undefined,
       key,
       defer: Math.ceil(delayMs),
       ttl: ttlMs,
@@ -43,7 +44,8 @@ export async function replace(
     const done = readAs(REPLACED, await operation.transport.request(node, request))
     return { node: operation.holderOf(done, node), result: done.result, id: done.id || undefined }
   })
-  operation.expectTarget(nodes, topic)
+  const lacksChannel = operation.absent.some(({ code }) => code === 'CHANNEL_NOT_FOUND')
+  operation.expectTarget(nodes, topic, lacksChannel ? channel : undefined)
   if (nodes[0] !== undefined)
     return { ...operation.result(nodes), absent: [], result: nodes[0].result, id: nodes[0].id }
   const { code, message } = operation.failed[0]!
@@ -59,17 +61,17 @@ async function nodeFor(
   topic: string,
   publishId: string,
   key: string,
-): Promise<string> {
+): Promise<OnNode<Described>> {
   const { nodes, members, isRouted } = await topologyOf(operation, topic)
-  if (isRouted) return nodes.toSorted(bestForwarderFirst)[0]!.node
+  if (isRouted) return nodes.toSorted(bestForwarderFirst)[0]!
   const isOnlyNode = nodes.length === 1 && incompleteLists(operation).length === 0
-  if (isOnlyNode && (await members.gaps()).length === 0) return nodes[0]!.node
+  if (isOnlyNode && (await members.gaps()).length === 0) return nodes[0]!
   const { kind, replies, gaps } = await locate(members.ignoringDeparted(), topic, publishId)
   if (replies[0] !== undefined && kind === 'unknown')
     operation.warnings.push(
       `another node may have a later message ${publishId}: ${gaps.join('; ')}`,
     )
-  if (replies[0] !== undefined) return replies[0].node
+  if (replies[0] !== undefined) return nodes.find(({ node }) => node === replies[0]!.node)!
   if (operation.failed[0]?.code.startsWith('INVALID_') === true)
     invalid(operation.failed[0].message, operation.result([]))
   // A node that does not respond is not a reason to add the message to another.
@@ -79,7 +81,7 @@ async function nodeFor(
       !operation.absent.some((one) => one.node === node && one.code === 'TOPIC_NOT_FOUND'),
   )
   operation.expectTarget(having, topic)
-  return homeAmong(having, key).node
+  return homeAmong(having, key)
 }
 
 /** Any node forwards a replacement, unless it is draining or cut off from the others. */

@@ -13,7 +13,7 @@ import { HttpError, type Route } from '@tsq/daemon'
 
 import { withConfirmationTimeout } from '../admin/save-timeout.ts'
 import type { HttpHost } from '../host.ts'
-import { paramsOf, topicOf } from '../params.ts'
+import { checkExisting, paramsOf, topicOf } from '../params.ts'
 import { extMessage } from '../publish/headers.ts'
 import { contentOf, encodeHeaders, parseBody } from '../publish/json-message.ts'
 import { checkDefer, limitsOf } from '../publish/publish-routes.ts'
@@ -37,6 +37,7 @@ export function replaceRoute(host: ReplaceHost): Route {
     bodyTooBig: { status: 413, message: 'MSG_TOO_BIG' },
     handle: async (request): Promise<ResponseBody<'Replaced'>> => {
       const topic = topicOf(host, params.topic(request))
+      checkExisting(host, topic.name, params.existing(request))
       const own = {
         '##id': params.publish_id(request),
         '##replace': params.token(request) ?? randomUUID(),

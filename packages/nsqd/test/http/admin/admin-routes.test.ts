@@ -226,6 +226,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'own_run_time',
       'if_standalone',
       'preview_settings',
+      'replace_existing',
       'receive',
       'unregister',
       'cluster',

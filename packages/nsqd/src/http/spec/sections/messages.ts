@@ -291,6 +291,7 @@ export const MESSAGES = {
       defer,
       key: anyText('The key by which `order_by` and `fair_by` group messages.'),
       ttl,
+      existing: anyText(`${EXISTING_ONLY} Needs the feature \`replace_existing\`.`),
       ...ifStandalone,
     },
     refuses: 'all',
@@ -298,7 +299,7 @@ export const MESSAGES = {
     returns: ['Replaced'],
     errors: {
       400: 'MSG_EMPTY INVALID_BODY INVALID_DEFER INVALID_HEADER',
-      ...NO_TOPIC,
+      ...NO_CHANNEL,
       409: 'IDS_NOT_TRACKED NOT_STANDALONE',
       413: 'MSG_TOO_BIG',
       ...PUBLISH_REFUSED,
