@@ -1,10 +1,11 @@
 // What a queue on nodes without replication knows of a node that discovery does not list.
 
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 
 import { Nsqlookupd } from '@tsq/nsqlookupd'
-import { until } from '@tsq/testing'
+import { TempFolder, until } from '@tsq/testing'
 
 import { Admin, Queue } from '../../src/index.ts'
 import { PlainWorld } from '../matrix/plain-world.ts'
@@ -122,3 +123,30 @@ test('a schedule that was created again without its node is on one node after th
   await Promise.all([1, 2, 3].map(() => admin.declare('t', 'c', NIGHTLY)))
   assert.equal((await holders(admin)).length, 1)
 })
+
+const SET_NIGHTLY = { topic: 't', ...NIGHTLY.schedules.nightly }
+
+for (const how of ['schedule set', 'apply'] as const) {
+  test(`tsq ${how} waits for a schedule's restarting node, and removes a second copy`, async (t) => {
+    const world = await PlainWorld.start(t)
+    using admin = new Admin({ lookupd: world.lookupds[0]!.httpAddress })
+    using folder = new TempFolder('schedule')
+    const file = folder.at('topology.toml')
+    writeFileSync(file, '[schedules.nightly]\ntopic = "t"\ncron = "0 3 * * *"\nbody = "1"\n')
+    const set = (): Promise<unknown> =>
+      how === 'apply' ? world.must(`apply ${file}`) : admin.setSchedule('nightly', SET_NIGHTLY)
+    await set()
+    const [owner] = await holders(admin)
+    const home = world.nodes.find(({ address }) => address === owner)!
+    await world.stop(home)
+    await assert.rejects(set(), /cannot tell whether schedule nightly/)
+    assert.deepEqual(await holders(admin), [])
+
+    await world.must(`forget ${owner}`)
+    await set()
+    await world.restart(home)
+    assert.equal((await holders(admin)).length, 2)
+    await set()
+    assert.equal((await holders(admin)).length, 1)
+  })
+}
