@@ -48,6 +48,7 @@ export const FEATURES = [
   'if_standalone',
   'preview_settings',
   'replace_existing',
+  'announces_drain',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {

@@ -150,3 +150,16 @@ for (const how of ['schedule set', 'apply'] as const) {
     assert.equal((await holders(admin)).length, 1)
   })
 }
+
+test('a job on a node that stops during "tsq drain" is not "not found"', async (t) => {
+  const world = await PlainWorld.start(t)
+  const { address } = world.first
+  using admin = new Admin({ lookupd: world.lookupds[0]!.httpAddress })
+  await admin.declare('t', 'c', { settings: { track_ids: 'yes', dedupe_by: 'id' } })
+  await fetch(`http://${address}/pub?topic=t&id=a`, { method: 'POST', body: '1' })
+  await admin.drainNode(address)
+  await world.stop(world.first)
+  await assert.rejects(admin.cancel('t', { publishId: 'a' }), { code: 'UNREACHABLE' })
+  await world.restart(world.first)
+  assert.ok((await admin.cancel('t', { publishId: 'a' })).ok)
+})

@@ -31,6 +31,8 @@ type NodeState = OnNode<{
   /** Whether it can take over settings and schedules. */
   readonly isAble: boolean
   readonly isDraining: boolean
+  /** Whether it tells discovery when it leaves empty, and understands that of a gossiping node. */
+  readonly announcesDrain: boolean
 }>
 
 /** One thing to move, with its name for the operator. Each can be repeated after a failure. */
@@ -79,7 +81,11 @@ export async function drainNode(
     return drained
   })
   if (nodes.length > 0) {
-    if (!dryRun && !operation.hasReplication) await announceRetirement(operation, address, others)
+    // Only the node knows whether its drain has ended. If it stops before that, discovery must
+    // remember it, or its messages would be reported as not found.
+    const hasOlderNode = states.some(({ announcesDrain }) => !announcesDrain)
+    if (!dryRun && !operation.hasReplication && hasOlderNode)
+      await announceRetirement(operation, address, others)
     return { ...operation.result(nodes), ...drained }
   }
   const code = operation.failed.findLast(({ node }) => node === address)?.code ?? ''
@@ -91,7 +97,10 @@ export async function drainNode(
   throw new AdminError('INCOMPLETE', message, operation.result([]))
 }
 
-/** The drain has begun, so a server that misses this only causes a warning. */
+/**
+ * Makes discovery forget the node in advance, for nodes of 0.7.0 or earlier. The drain has begun, so a
+ * server that misses this only causes a warning.
+ */
 async function announceRetirement(
   operation: Operation,
   address: string,
@@ -127,6 +136,7 @@ async function stateOf(operation: Operation, node: string): Promise<Omit<NodeSta
     topics: (topics ?? []).filter(({ topic_name: name }) => !isEphemeralName(name)),
     schedules: info.features.includes('schedules') ? await localSchedules(operation, node) : [],
     isAble: info.features.includes('settings_copy'),
+    announcesDrain: info.features.includes('announces_drain'),
     isDraining: info.draining === true || own?.draining === true,
   }
 }

@@ -227,6 +227,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'if_standalone',
       'preview_settings',
       'replace_existing',
+      'announces_drain',
       'receive',
       'unregister',
       'cluster',
