@@ -310,3 +310,11 @@ def test_only_the_random_id_of_a_publish_has_the_form_that_ranks_below_the_body(
     Client().publish("orders", 2, id="own")
     random, own = (message.id for message in server.messages("orders"))
     assert (uuid.UUID(random).version, random[-8:], own) == (8, "74737100", "own")
+
+
+@pytest.mark.parametrize(
+    ("retry", "warnings"), [([1, 30], [True]), ([5, 5], []), ((1, 30), []), ("1s..30s", [])]
+)
+def test_a_list_for_retry_is_not_taken_for_intervals_in_silence(server, caplog, retry, warnings):
+    Queue("mail", retry=retry).add(1, retry=retry)
+    assert said(caplog, "doubles up to") == warnings

@@ -103,6 +103,11 @@ def format_retry(retry: object) -> str:
         raise TypeError(f"{_RETRY_RULE}. It is {describe(retry)}") from None
     if len(delays) not in (1, 2) or not _MIN_RETRY <= delays[0] <= delays[-1] <= MAX_DELAY:
         raise ValueError(f"{_RETRY_RULE}. It is {retry!r}")
+    if isinstance(retry, list) and delays[0] != delays[-1]:
+        warn_once(
+            "a list for retry is not one interval for each retry: the delay starts at the first"
+            ' value and doubles up to the second; write such a range as retry="1s..30s"'
+        )
     if is_text:
         return f"{given[0]}..{given[-1]}"
     return f"{format_duration(delays[0])}..{format_duration(delays[-1])}"
