@@ -318,3 +318,11 @@ def test_only_the_random_id_of_a_publish_has_the_form_that_ranks_below_the_body(
 def test_a_list_for_retry_is_not_taken_for_intervals_in_silence(server, caplog, retry, warnings):
     Queue("mail", retry=retry).add(1, retry=retry)
     assert said(caplog, "doubles up to") == warnings
+
+
+def test_a_reject_that_asks_for_a_requeue_is_reported(caplog):
+    for reason in (), ("busy",), ("busy", 1), ("busy", False):
+        Reject(*reason)
+    assert caplog.messages == []
+    assert Reject("busy", True).args == ("busy", True)
+    assert said(caplog, "Postpone(seconds)") == [True]

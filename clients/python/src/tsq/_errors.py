@@ -6,7 +6,7 @@ from datetime import datetime
 from ._arguments.calls import explained
 from ._arguments.durations import seconds_until, signed_seconds_of, warn_if_timestamp
 from ._models import Duration
-from ._runtime import running_job
+from ._runtime import running_job, warn_once
 
 
 @explained()
@@ -49,6 +49,10 @@ class Reject(Exception):
     def __init__(self, *reason: object) -> None:
         super().__init__(*reason)
         _note_response()
+        # Celery's Reject has `requeue` after the reason.
+        if any(one is True for one in reason):
+            advice = "to run the job again, raise another exception, or Postpone(seconds)"
+            warn_once(f"Reject always makes a dead letter, and True does not requeue it; {advice}")
 
 
 @explained()
