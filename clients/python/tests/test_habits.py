@@ -14,7 +14,18 @@ from functools import partial, wraps
 import pytest
 from support import reaches, until, working
 
-from tsq import AsyncClient, AsyncQueue, Client, Job, NewJob, Postpone, Queue, Reject, Schedule
+from tsq import (
+    AsyncClient,
+    AsyncQueue,
+    Client,
+    Job,
+    Message,
+    NewJob,
+    Postpone,
+    Queue,
+    Reject,
+    Schedule,
+)
 from tsq.testing import FakeServer
 
 HOURLY = Schedule(1, every="1h")
@@ -342,3 +353,8 @@ def test_a_comparison_with_the_state_of_another_library_is_reported(server, capl
         'write "waiting"',
         'write "added"',
     ]
+
+
+def test_a_message_that_is_taken_for_its_body_says_what_to_write():
+    with pytest.raises(TypeError, match=r"message.json\(\)\['type'\]"):
+        Message(b'{"type": "paid"}')["type"]

@@ -154,6 +154,13 @@ class Message(Delivery):
         """Parse the body as JSON."""
         return json.loads(self.body)
 
+    if not TYPE_CHECKING:
+        __iter__ = None  # Otherwise the next method would make it iterable.
+
+        def __getitem__(self, key):
+            advice = f"write message.json()[{key!r}]"
+            raise TypeError(f"a handler gets the Message, not its body; {advice}")
+
 
 @explained(foreign.JOB_ATTRIBUTES)
 @dataclass
