@@ -60,6 +60,7 @@ type Client struct {
 	log   *slog.Logger
 
 	declared   sync.Map // of *declaredTopic, by name
+	schedules  sync.Map // by topic, whether a queue has sent them; see warnOfUnsentSchedules
 	workers    sync.Map // the running ones, as keys
 	warned     sync.Map // see warnOnce
 	checked    sync.Map // see checkEffects
@@ -149,6 +150,7 @@ func (c *Client) Close() {
 		}
 		return true
 	})
+	c.warnOfUnsentSchedules()
 	for _, n := range c.nodes {
 		n.disconnect()
 	}

@@ -335,3 +335,16 @@ func TestAFailureOnAChannelWithoutARetryDelayWarnsOnce(t *testing.T) {
 	equal(t, s.client.Consume(ctx, "t", "c", func(context.Context, *tsq.Message) error { return errors.New("no") }, nil), nil)
 	equal(t, []int{s.sent("/topic/settings"), s.log.count("comes back at once")}, []int{1, 1})
 }
+
+func TestSchedulesThatWereNeverSentAreReportedAtClose(t *testing.T) {
+	options := &tsq.QueueOptions{Schedules: map[string]tsq.Schedule{"tick": {Every: time.Hour, Data: 1}}}
+	s := newStage(t, options)
+	s.add(1)
+	tsq.NewQueue[int](s.client, "q", options)
+	tsq.NewQueue[int](s.client, "plain", nil)
+	s.client.Close()
+	equal(t, s.log.without(), "")
+	tsq.NewQueue[int](s.client, "unused", options)
+	s.client.Close()
+	equal(t, s.log.count("call Declare"), 1)
+}

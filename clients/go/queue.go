@@ -26,7 +26,7 @@ type QueueOptions struct {
 	// Settings are other settings, such as "rate". The fields above take precedence.
 	Settings Settings
 	// Schedules are the queue's schedules by name. Unless this is nil, schedules that were declared
-	// earlier and are missing from it are deleted.
+	// earlier and are missing from it are deleted. A program that makes no other call must call [Queue.Declare].
 	Schedules map[string]Schedule
 	// Version is the application's version. A program changes nothing that a higher one has declared.
 	Version int
@@ -87,6 +87,9 @@ func NewQueue[T any](client *Client, name string, options *QueueOptions) *Queue[
 	}
 	if q.wanted.Settings, q.invalid = client.queueSettings(given); q.invalid == nil {
 		q.wanted.Schedules, q.needed, q.invalid = client.encodeSchedules(name, given.Schedules)
+	}
+	if given.Schedules != nil {
+		client.schedules.LoadOrStore(name, false)
 	}
 	return q
 }
@@ -195,6 +198,9 @@ func (q *Queue[T]) declare(ctx context.Context, n *node) error {
 		return err
 	}
 	wanted := q.wanted
+	if wanted.Schedules != nil {
+		q.client.schedules.Store(q.topic, true)
+	}
 	if !q.client.keepsSchedules(n) {
 		wanted.Schedules = nil
 	}

@@ -96,3 +96,13 @@ func (c *Client) keepsSchedules(n *node) bool {
 	}
 	return true
 }
+
+// warnOfUnsentSchedules is for a program that only makes a queue, and expects that to store its schedules.
+func (c *Client) warnOfUnsentSchedules() {
+	c.schedules.Range(func(topic, isSent any) bool {
+		if !isSent.(bool) {
+			c.warnOnce("this client has not sent a queue's Schedules to nsqd, since NewQueue sends nothing; unless a worker declares them, call Declare", "topic", topic)
+		}
+		return true
+	})
+}
