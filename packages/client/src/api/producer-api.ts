@@ -65,6 +65,7 @@ export const PRODUCER_API = {
   events: {
     emits: { connect: ['address'], disconnect: ['address', 'error'], error: ['error'] },
     advice: EVENT_ADVICE,
+    sendsWith: 'publish(topic, body)',
   },
   lacks: {
     'send sendToQueue produce pub': 'call publish(topic, body) or publishJson(topic, value)',

@@ -1,7 +1,7 @@
 // Makes a class check the calls of its methods, its listeners, and the use of members that it lacks.
 
 import type { Advice } from './advice.ts'
-import { checkListener, type Events } from './listeners.ts'
+import { checkEmit, checkListener, type Events } from './listeners.ts'
 import { missingMembers } from './missing.ts'
 import {
   type Parameter,
@@ -64,6 +64,15 @@ export function guard<T extends object, Inherited>(prototype: T, api: Api<T, Inh
     defineMethod(between, name, function (event, listener) {
       checkListener(api.name, events!, event, listener)
       return inherited.call(this, event, listener)
+    })
+  }
+  if (events?.sendsWith !== undefined) {
+    // Looked up at each call, because `node:domain` and tracers replace the inherited method.
+    const parent = Object.getPrototypeOf(between) as Record<string, Method>
+    defineMethod(between, 'emit', function (...given) {
+      // A subclass may have events of its own.
+      if (Object.getPrototypeOf(this) === prototype) checkEmit(api.name, events, given[0])
+      return parent['emit']!.apply(this, given)
     })
   }
   Object.defineProperties(

@@ -7,6 +7,8 @@ export interface Events {
   /** The names of each event's arguments. */
   readonly emits: Readonly<Record<string, readonly string[]>>
   readonly advice?: Advice
+  /** The call that sends something, for a class whose `emit` a program may take for that call. */
+  readonly sendsWith?: string
 }
 
 /** Node's own helpers, such as `events.once`, listen for these on any emitter. */
@@ -40,4 +42,12 @@ export function checkListener(
     const text = `a ${emitter} calls its listeners for '${name}' with (${names.join(', ')}), but this listener expects other arguments`
     warnOnce(`${subject} ${name}`, text)
   }
+}
+
+export function checkEmit(emitter: string, { emits, sendsWith }: Events, event: unknown): void {
+  if (typeof event !== 'string' || Object.hasOwn(emits, event) || UNIVERSAL.includes(event)) return
+  warnOnce(
+    `${emitter}.emit`,
+    `${emitter}.emit only calls listeners in this process, and sends nothing to nsqd; call ${sendsWith}`,
+  )
 }

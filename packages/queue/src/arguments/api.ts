@@ -51,6 +51,7 @@ export const QUEUE_API = {
   },
   events: {
     emits: { completed: ['job'], failed: ['error', 'job'], error: ['error'], warning: ['text'] },
+    sendsWith: 'add(data)',
     advice: {
       'drained drain empty idle': 'poll queue.counts() instead',
       'complete succeeded success done finished global:completed': "listen for 'completed'",

@@ -64,6 +64,7 @@ export const BUS_API = {
   },
   events: {
     emits: { failed: ['error', 'message'], error: ['error'], warning: ['text'] },
+    sendsWith: 'publish(topic, value)',
     advice: {
       'message event data': 'call bus.consume(topic, channel, handler)',
       handlerError: "listen for 'failed'",

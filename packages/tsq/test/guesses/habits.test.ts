@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 
-import { Consumer, Producer, Queue, type QueueOptions } from '../../src/index.ts'
+import { Consumer, EventBus, Producer, Queue, type QueueOptions } from '../../src/index.ts'
 import { setUp } from '../queue/set-up.ts'
 import { outcomeOf } from './outcome.ts'
 
@@ -314,4 +314,21 @@ test("a handler that looks for a schedule's key in job.name is told where a name
   assert.equal((await outcomeOf(() => broker.advance(3_600_000))).text, '')
   readsName = true
   await assertSays('warns', () => broker.advance(3_600_000), /from its option name/)
+})
+
+test('an emit that is meant to send something names the call that does', async (t) => {
+  const { broker, open } = await setUp(t)
+  await using bus = new EventBus({ connection: broker })
+  await using producer = new Producer({ nsqd: broker })
+  await assertSays('warns', () => loosely(bus)['emit']!('shop', {}), /call publish\(topic, value/)
+  await assertSays('warns', () => loosely(producer)['emit']!('shop'), /call publish\(topic, body/)
+  await assertSays('warns', () => loosely(open())['emit']!('welcome', {}), /call add\(data/)
+
+  await using derived = new (class extends EventBus {})({ connection: broker })
+  const heard: string[] = []
+  const { text } = await outcomeOf(() => {
+    bus.on('warning', (one) => heard.push(one)).emit('warning', 'from a test')
+    loosely(derived)['emit']!('its own')
+  })
+  assert.deepEqual([text, heard], ['', ['from a test']])
 })
