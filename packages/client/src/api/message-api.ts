@@ -47,6 +47,7 @@ export const MESSAGE_API = {
     'nack nak retry': 'call message.requeue(delayMs), or let the handler throw',
     'reject term': 'call message.deadLetter(reason)',
     'content value payload': 'read message.body, message.text() or message.json()',
+    'type eventType': 'a handler gets the message, so read that field of message.json()',
     properties: 'read message.headers, with the consumer option headers: true',
     'fields redelivered deliveryCount': 'read message.attempts, message.id or message.key',
     timestamp: 'read message.publishedAt',

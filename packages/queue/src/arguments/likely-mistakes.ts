@@ -1,5 +1,6 @@
 // Warnings about calls that are valid, but that the habits of other queues make likely mistakes.
 
+import type { Message } from '@tsq/client'
 import type { JobWrite } from '@tsq/outbox'
 import { isOptions, lacking, warnOnce } from '@tsq/protocol/calls'
 
@@ -75,6 +76,30 @@ const ON_COPY: PropertyDescriptor = {
     ),
 }
 
+const ON_MESSAGE_COPY: PropertyDescriptor = {
+  enumerable: true,
+  get: () =>
+    warnOnce(
+      'message',
+      "a copy such as { ...message } lacks the message's id and body, which are read on demand; for the event's fields, write { ...message.json() }",
+    ),
+}
+
+/**
+ * Names that are read although they may be absent: `then` by the engine, of any value that a handler
+ * returns, and the others by the client, which adds those fields to a message only when it needs them.
+ */
+const PROBED: ReadonlySet<string> = new Set([
+  'then',
+  'deadLetterReason',
+  'handlerError',
+  'isFailureReported',
+  'isUnparsable',
+  'lateRequeue',
+  'owningJob',
+  'parsed',
+  'watcher',
+])
 const MAX_EXPLAINED_FIELDS = 20
 const MAX_EXPLAINED_LENGTH = 16_384
 
@@ -86,13 +111,36 @@ const MAX_EXPLAINED_LENGTH = 16_384
 export function explainJob(job: object, body: string): void {
   // Spread syntax and `Object.assign` also read the enumerable symbols, which JSON and `Object.keys` do not.
   Object.defineProperty(job, COPIED, ON_COPY)
-  // The engine reads `then` of any value that a handler returns.
+  explainFields(job, body, 'a job', 'a handler gets the job, so read that field of job.data')
+}
+
+/**
+ * Makes a handler's first message warn if it is copied, or is taken for the event in its body. Later
+ * messages are left alone, so that the client's code sees few shapes of message.
+ */
+export function explainingFirst<Data>(
+  handler: (message: Message<Data>) => unknown,
+): (message: Message<Data>) => unknown {
+  let isFirst = true
+  return (message) => {
+    if (isFirst) explainMessage(message)
+    isFirst = false
+    return handler(message)
+  }
+}
+
+function explainMessage(message: Message): void {
+  Object.defineProperty(message, COPIED, ON_MESSAGE_COPY)
+  const advice = 'a handler gets the message, so read that field of message.json()'
+  explainFields(message, message.text(), 'a message', advice)
+}
+
+function explainFields(target: object, body: string, subject: string, advice: string): void {
   const fields = fieldsIn(body).filter(
-    (name) => /^\w+$/.test(name) && name !== 'then' && !(name in job),
+    (name) => /^\w+$/.test(name) && !PROBED.has(name) && !(name in target),
   )
   if (fields.length === 0) return
-  const names = fields.slice(0, MAX_EXPLAINED_FIELDS).join(' ')
-  lacking('a job', { [names]: 'a handler gets the job, so read that field of job.data' })(job)
+  lacking(subject, { [fields.slice(0, MAX_EXPLAINED_FIELDS).join(' ')]: advice })(target)
 }
 
 function fieldsIn(body: string): string[] {

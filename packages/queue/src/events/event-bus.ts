@@ -8,6 +8,7 @@ import { ClosedError, type Message, QueueFullError, type TypedTopic } from '@tsq
 import { systemTimers, withTimeout } from '@tsq/daemon'
 import { ClosedAtOnce, guard, warnOfArguments } from '@tsq/protocol/calls'
 
+import { explainingFirst } from '../arguments/likely-mistakes.ts'
 import { CLOSE_STEP_MS, QueueConnector } from '../connector.ts'
 import { DrainWatcher } from '../draining.ts'
 import { QueueReporter } from '../reporter.ts'
@@ -152,11 +153,12 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
       { declaration: { defaults: CHANNEL_DEFAULTS, from } },
     )
     const schema = typeof topic === 'string' ? undefined : topic.schema
+    const handle = explainingFirst(handler)
     const worker: Worker<Data> = new Worker(connector, {
       options: { topic: name, schema, closeTimeoutMs: this.#options.closeTimeoutMs, leases: true },
       concurrency,
       hasUnnamedSchedule: false,
-      findHandler: () => (job) => handler(job.message),
+      findHandler: () => (job) => handle(job.message),
       // Only a job can ask for a hold, and a handler gets the message.
       hold: () => Promise.resolve(),
       wantsCompleted: () => false,

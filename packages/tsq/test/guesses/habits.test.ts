@@ -4,7 +4,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 
-import { Consumer, EventBus, Producer, Queue, type QueueOptions } from '../../src/index.ts'
+import {
+  Consumer,
+  EventBus,
+  type Message,
+  Producer,
+  Queue,
+  type QueueOptions,
+} from '../../src/index.ts'
 import { setUp } from '../queue/set-up.ts'
 import { outcomeOf } from './outcome.ts'
 
@@ -332,3 +339,24 @@ test('an emit that is meant to send something names the call that does', async (
   })
   assert.deepEqual([text, heard], ['', ['from a test']])
 })
+
+for (const [habit, handler, expected] of [
+  ['reads a field from the message', (one: Message) => loosely(one)['order'], /no order; .*json/],
+  ['reads the type from the message', (one: Message) => loosely(one)['type'], /message\.json/],
+  ['copies the message', (one: object) => ({ ...one }), /\.\.\.message\.json/],
+  ['reads the data', (one: Message) => [one.data, one.signal, inspect(one)], /^$/],
+] as const) {
+  test(`an event's handler that ${habit} is warned only of a mistake`, async (t) => {
+    const { broker } = await setUp(t)
+    await using bus = new EventBus({ connection: broker })
+    let runs = 0
+    bus.consume('shop', 'mail', (message) => void (handler(message), runs++))
+    await bus.ready()
+    const { text } = await outcomeOf(async () => {
+      await bus.publish('shop', { type: 'paid', order: 7, parsed: true, watcher: 'ann' })
+      await broker.advance(0)
+    })
+    assert.match(text, expected)
+    assert.equal(runs, 1)
+  })
+}
