@@ -37,10 +37,9 @@ import {
   stateAfter,
 } from './declaration-state.ts'
 import type { EmbeddedBroker } from './embedded-broker.ts'
-import { declarationOf, DEFAULT_CHANNEL, refuse } from './options.ts'
+import { declarationOf, DEFAULT_ADDRESS, DEFAULT_CHANNEL, refuse } from './options.ts'
 import type { QueueOptions } from './types.ts'
 
-const DEFAULT_ADDRESS = '127.0.0.1:4161'
 const DEFAULT_TIMEOUT_MS = 30_000
 const DEFAULT_MAX_MESSAGE_BYTES = 1_048_576
 const BACKOFF = { firstMs: 100, maxMs: 2_000 }

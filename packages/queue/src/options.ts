@@ -22,6 +22,7 @@ import { RETRY_SYNTAX, retryOf, warnOfRetryAsCount } from './retry.ts'
 import type { QueueOptions, QueueSchedule } from './types.ts'
 
 export const DEFAULT_CHANNEL = 'workers'
+export const DEFAULT_ADDRESS = '127.0.0.1:4161'
 const MAX_TEXT_BYTES = 256
 const MAX_TIMER_MS = 2 ** 31 - 1
 

@@ -1,7 +1,7 @@
 // nsqd's errors name its own settings, fields and headers. These functions add the option of `Queue`
 // that the user has written. They keep nsqd's text, which a program may match.
 
-import { SETTING_OF } from '../options.ts'
+import { DEFAULT_ADDRESS, SETTING_OF } from '../options.ts'
 import type { QueueOptions } from '../types.ts'
 
 const SETTINGS = {
@@ -18,7 +18,10 @@ const SCHEDULE_FIELDS = {
   data: '(body|placeholder)',
 }
 
-/** Changes and returns the error with which nsqd has refused a declaration. */
+const MISSING_CONNECTION =
+  "connection: it is undefined, so nsqlookupd is expected at this address; for a single nsqd, write connection: '127.0.0.1:4151'"
+
+/** Changes and returns the error with which a declaration has failed. */
 export function withOptionNames(error: Error, options: QueueOptions): Error {
   const names: string[] = []
   for (const [option, setting] of Object.entries(SETTINGS)) {
@@ -32,6 +35,8 @@ export function withOptionNames(error: Error, options: QueueOptions): Error {
   }
   if (names.includes('retry') && !names.includes('attempts') && typeof options.retry !== 'string')
     names.push('and attempts for the number of runs')
+  if (options.connection === undefined && error.message.includes(DEFAULT_ADDRESS))
+    names.push(MISSING_CONNECTION)
   return withNames(error, names)
 }
 
