@@ -49,7 +49,7 @@ _OPTIONS = [
         "id",
         "task_id job_id message_id unique unique_id unique_key dedupe dedupe_id deduplication"
         " deduplication_id idempotency_key",
-        "a string; a job is not added while another with that id is pending",
+        "a string; a job is not added if one with that id is pending or was added in the last hour",
         _JOB,
     ),
     _Option(
@@ -285,6 +285,8 @@ MODULE_ATTRIBUTES = _by_name(
         " work(handler); Django's tasks use tsq.django",
         "Producer Publisher Writer publish": "write Client(url).publish(topic, body)",
         "Consumer Subscriber Reader": "write Client(url).consume(topic, channel, handler)",
+        "EventBus Bus": "write Client(url), then publish(topic, body) and"
+        " consume(topic, channel, handler)",
         "Connection BlockingConnection connect create_pool": "Queue and Client take a url=",
         "Retry": "give attempts= and retry= to a queue or a job, or raise Postpone(seconds)",
         "UnrecoverableError": "raise Reject(reason)",
