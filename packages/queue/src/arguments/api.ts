@@ -91,7 +91,7 @@ export const WORKER_API = {
     'run start': 'a worker starts by itself',
     waitUntilReady: 'call queue.ready()',
     rateLimit: 'call job.holdQueue(delay)',
-    stop: 'call close()',
+    'stop unsubscribe cancel disconnect': 'call close()',
   },
   invalid,
 } as const

@@ -360,3 +360,8 @@ for (const [habit, handler, expected] of [
     assert.equal(runs, 1)
   })
 }
+
+test('a worker that is taken for a subscription names close()', async (t) => {
+  const worker = (await setUp(t)).open().work(() => {})
+  await assertSays('warns', () => loosely(worker)['unsubscribe'], /call close\(\)/)
+})
