@@ -1,6 +1,7 @@
 // A change is confirmed by the log that it was made to, as a publish is. A publish needs only its
-// own acknowledgement. Any other change is first saved in the log's folder, which passes the change
-// on to the replica. The change is durable once the replica has stored every update so far.
+// own acknowledgement, and so does a cancellation that relies on its record in the log: see
+// `recorded-cancellations.ts`. Any other change is first saved in the log's folder, which passes the
+// change on to the replica. The change is durable once the replica has stored every update so far.
 
 import type { TopicReplica } from '../log/replicator.ts'
 

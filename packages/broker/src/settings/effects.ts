@@ -1,5 +1,6 @@
 // Warnings about valid settings that lack their effect, because of another setting, a flag or the
 // kind of topic. The configuration file, the settings route and declarations all use them.
+// This file also has the checks that refuse a setting on some kinds of topic or channel.
 
 import { formatDuration, isEphemeralName, parseDuration } from '@tsq/protocol'
 

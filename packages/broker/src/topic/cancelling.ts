@@ -159,9 +159,9 @@ async function removeBySaving(
       durability.confirm(new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve))),
     )
   }
-  // With `track_ids`, save the channels even for an unreleased message: until they are saved, that
-  // message may be the only record that it replaced another. Those checkpoints are urgent, because
-  // an application cancels jobs while a user waits.
+  // With `track_ids`, save the channels even for an unreleased message: it may have replaced an
+  // earlier message, and until the channels are saved, nothing else on disk shows that removal.
+  // Those checkpoints are urgent, because an application cancels jobs while a user waits.
   if (isReleased || isTracked) waits.push(confirmChannels(owner, channels, isTracked))
   if (record !== undefined) waits.push(confirmFreed(owner, sequence, record))
   await Promise.all(waits)

@@ -352,8 +352,9 @@ export class ShardLeader implements Leadership {
   }
 
   /**
-   * Ends the term with a last checkpoint, and a record that lets any node claim the shard at once.
-   * Messages in flight are redelivered, unless they are leased.
+   * Ends the term with a last checkpoint, and a record after which the next leader need not wait
+   * for a mandate to end. The successor in a handover claims the shard at once, and other nodes only
+   * after `STEADY_MS.released`. Messages in flight are redelivered, unless they are leased.
    *
    * @param beforeCheckpoint called in the same tick as that checkpoint.
    */

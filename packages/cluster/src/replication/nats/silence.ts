@@ -13,7 +13,10 @@ function receivedBy(connection: Pick<NatsConnection, 'stats'>): number {
   return protocol?.transport?.socket?.bytesRead ?? connection.stats().inMsgs
 }
 
-/** Pings a connection that has received nothing lately, and calls back for every 2 s in which nothing arrives. */
+/**
+ * Pings a connection that has received nothing lately, and calls back for every 2 s after the ping
+ * in which nothing arrives. The first call thus comes up to 3 s after the last byte.
+ */
 export function watchSilence(
   connection: Pick<NatsConnection, 'stats' | 'flush' | 'closed'>,
   onSilent: () => void,

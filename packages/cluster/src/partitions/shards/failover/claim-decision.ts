@@ -1,5 +1,5 @@
 // Decides when a node claims a shard. A wrong decision costs only a failover, because a claim
-// fences the former leader: see `ShardLeader`.
+// fences the former leader. See docs/dev/failover.md#what-keeps-a-change-of-leader-safe.
 
 import {
   SILENT_MS,
