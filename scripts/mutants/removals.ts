@@ -74,8 +74,8 @@ export const REMOVAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'removals: takes its id from a run that a cancellation came too late for',
     file: 'broker/dist/src/dedupe/tracked-publishes.js',
-    text: 'earlier > 0 && !isLate',
-    replacement: 'earlier > 0',
+    text: 'isRunning && supersedes && !runs.includes(earlier)',
+    replacement: 'false',
     caughtBy: REPLAYS,
   },
   {

@@ -143,7 +143,10 @@ describe('Admin', { concurrency: true }, () => {
 })
 
 test('an id that two nodes have issued is refused', async (t) => {
+  // With one node id and one starting epoch, which is random, the nodes issue the same ids.
+  const random = t.mock.method(Math, 'random', () => 0.5)
   const { admin, targets } = await cluster(t, 7)
+  random.mock.restore()
   await admin.createChannel('orders', 'billing')
   await publish(targets)
   const { from } = await admin.seek('orders', 'billing', 'beginning', { dryRun: true })

@@ -225,7 +225,7 @@ class Player {
         this.#ids.set(`${on} ${text}`, id)
         this.#bodies.set(id, text)
         messages.push(`message ${attempts} ${show(text)}`)
-      } else responses.push(show(type === 'error' ? `error ${text}` : text))
+      } else responses.push(show(type === 'error' ? `error ${text}` : withoutIdPrefix(text)))
     }
     client.frames.length = 0
     return [...responses.map((text) => this.#mask(text)), ...messages]
@@ -250,6 +250,14 @@ class Player {
     )
     return Buffer.from(filled, 'latin1')
   }
+}
+
+const RECEIPT_LENGTH = 30
+
+/** The id in a receipt begins with three bytes for its node and its epoch, which differ from run to run. */
+function withoutIdPrefix(response: string): string {
+  const isReceipt = response.startsWith('OK') && response.length === RECEIPT_LENGTH
+  return isReceipt ? `OK<prefix>${response.slice(5)}` : response
 }
 
 function framesOf(client: Client): readonly Frame[] {

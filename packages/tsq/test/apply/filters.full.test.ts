@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { Admin } from '@tsq/admin/api'
 import { Producer } from '@tsq/client'
 import { hashPassword } from '@tsq/daemon'
+import { until } from '@tsq/testing'
 
 import { carryOut, prepare } from '../../src/apply/apply.ts'
 import { RunningCluster } from '../../src/apply/running.ts'
@@ -219,15 +220,19 @@ test('creating channels with settings needs the permissions for both', async (t)
   )
 })
 
-test('a repeated apply gives its filters to a node that has joined', async (t) => {
+test('a node that joins copies the filters, and a repeated apply gives them to one that lacks them', async (t) => {
   const world = await PlainWorld.start(t)
   const apply = `apply ${fileWith(t, channel('c', 'a'))}`
   await world.must(apply)
   await world.add()
+  const joined = world.nodes[2]!
+  const filters = () => joined.nsqd.broker.find('shop')?.settings.view().channels
+  await until('the node has copied the topic', () => filters() !== undefined)
+  assert.deepEqual(filters(), { c: { filter: ONLY_A } })
+  await world.http(joined, 'POST', '/topic/delete?topic=shop')
+  await world.settle()
   assert.match(await world.must(apply), /not every node has it/)
-  assert.deepEqual(world.nodes[2]!.nsqd.broker.find('shop')!.settings.view().channels, {
-    c: { filter: ONLY_A },
-  })
+  assert.deepEqual(filters(), { c: { filter: ONLY_A } })
   assert.doesNotMatch(await world.must(apply), /not every node/)
 })
 

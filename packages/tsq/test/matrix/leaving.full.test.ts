@@ -24,10 +24,11 @@ async function drainSlowly(world: PlainWorld, node: Node): Promise<void> {
 
 void test('a topic survives the drains of all nodes that have it', async (t) => {
   const world = await PlainWorld.start(t)
-  await world.must('channel create t c')
-  await world.must('channel set t c max_attempts=3')
   await world.add()
   const [first, second, added] = world.nodes
+  // A topic that was created for all nodes would reach the third node without a drain.
+  for (const node of [first!, second!]) await world.must(`channel create t c ${on(node)}`)
+  await world.must(`channel set t c max_attempts=3 ${on(first!)} ${on(second!)}`)
   await drainSlowly(world, first!)
   assert.ok(
     (await world.must(`drain ${second!.address}`)).includes(`moved topic t to ${added!.address}`),
