@@ -339,20 +339,9 @@ def test_a_reject_that_asks_for_a_requeue_is_reported(caplog):
     assert said(caplog, "Postpone(seconds)") == [True]
 
 
-def test_a_comparison_with_the_state_of_another_library_is_reported(server, caplog):
+def test_states_are_plain_strings_as_strict_serializers_need(server):
     added = (queue := Queue("mail")).add(1)
-    state = queue.find(added.id).state
-    assert (state, added.status, repr(state)) == ("waiting", "added", "'waiting'")
-    assert state in {"waiting"}
-    assert state not in ("dead", "outbox", "not seen yet", None)
-    assert type(pickle.loads(pickle.dumps(state))) is type(copy.deepcopy(state)) is str
-    assert caplog.messages == []
-    assert (state == "failed", state != "WAITING", added.status == "ok") == (False, True, False)
-    assert [message.partition("; ")[2] for message in caplog.messages] == [
-        'write "dead"',
-        'write "waiting"',
-        'write "added"',
-    ]
+    assert (type(added.status), type(queue.find(added.id).state)) == (str, str)
 
 
 def test_a_message_that_is_taken_for_its_body_says_what_to_write():

@@ -14,7 +14,6 @@ from ._arguments.assignments import warn_of_assignment
 from ._arguments.calls import explained
 from ._arguments.durations import format_duration as format_duration
 from ._arguments.durations import seconds_of as seconds_of
-from ._arguments.words import State, Status
 
 # The default keeps a plain `Job` or `Queue` valid. Only type checkers need to know of it.
 if TYPE_CHECKING:
@@ -238,7 +237,7 @@ class Added:
     @property
     def status(self) -> AddStatus:
         """With `running`, the job to replace has started, and nothing has changed."""
-        return cast(AddStatus, Status(vars(self)["_status"]))
+        return cast(AddStatus, vars(self)["_status"])
 
     def __repr__(self) -> str:
         return f"Added(id={self.id!r}, duplicate={self.duplicate}, status={self.status!r})"
@@ -261,10 +260,6 @@ class FoundJob:
     attempts: int | None
     due: datetime | None
     error: str | None
-
-    def __post_init__(self) -> None:
-        if type(self.state) is str:
-            object.__setattr__(self, "state", State(self.state))
 
 
 def new_added(id: str, status: AddStatus) -> Added:

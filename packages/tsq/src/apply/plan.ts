@@ -184,9 +184,6 @@ async function planSchedules(
       const old = new Set(differing.flatMap((one) => one[name]?.toString() ?? []))
       return { name, old: [...old], value: fields[name]?.toString() ?? null }
     })
-    // Setting a schedule leaves it on one of the nodes that each run it.
-    const { length } = copies.filter((one) => !one.replicated && !one.paused && !one.configured)
-    if (length > 1) values.push({ name: 'copies', old: [String(length)], value: '1' })
     const action = running.length === 0 ? 'create' : 'update'
     if (values.length > 0) plan.changes.push({ kind: 'schedule', schedule, action, values })
   }

@@ -70,13 +70,11 @@ export async function setSchedule(
   const stores = await readStores(operation, name)
   const holders = stores.filter(({ schedules }) => schedules.length > 0)
   const isNew = holders.length === 0
+  const targets = isNew ? await homeForNew(operation, stores) : holders
   if (isNew) expectAllResponded(operation, name)
-  const targets = await (isNew
-    ? homeForNew(operation, stores)
-    : withoutCopies(operation, holders, topic, name))
-  // Any node may have it, since a schedule gives its node the topic only with its first run.
+  // Any node may have the schedule, since a schedule gives its node the topic only with its first run.
   if (isNew && !targets[0]!.isCluster) await expectNoneRestarting(operation, undefined, name)
-  const result = await send(
+  return send(
     operation,
     targets,
     () => request,
@@ -85,29 +83,6 @@ export async function setSchedule(
       return { ...scheduleOf(response, store), changed: response.changed ?? false }
     },
   )
-  const copies = holders.filter((one) => !targets.includes(one))
-  if (copies.length === 0) return result
-  // Only now, so that a definition which nsqd refuses deletes nothing.
-  await deleteCopies(operation, copies, name)
-  return { ...result, ...operation.result(result.nodes), changed: true }
-}
-
-async function deleteCopies(
-  operation: Operation,
-  copies: readonly Store[],
-  name: string,
-): Promise<void> {
-  const byNode = new Map(copies.map((store) => [store.node, store]))
-  await operation.each([...byNode.keys()], async (node) => {
-    await operation.transport.request(node, {
-      ...post('delete'),
-      params: paramsOf(byNode.get(node)!),
-    })
-    operation.warnings.push(`schedule ${name}: deleted its second copy on ${node}`)
-    return {}
-  })
-  // Another caller has deleted the same copy.
-  operation.takeFailed('SCHEDULE_NOT_FOUND')
 }
 
 /**
@@ -127,8 +102,8 @@ async function homeForNew(operation: Operation, stores: readonly Store[]): Promi
 }
 
 /**
- * For each node that has schedules of the topic or is to get some, which of `names` it gets. The choice is that of {@link setSchedule}.
- * A schedule that runs on several nodes is given to one. The others then delete it, unless an operator has defined it.
+ * For each node that has schedules of the topic or is to get some, which of `names` it gets. The choice is that of {@link setSchedule},
+ * except that a schedule which runs on several nodes is given to one. The others then delete it, unless an operator has defined it.
  *
  * @param appliedOn the nodes for which the declaration is a repetition, and changes nothing.
  * @param isVersioned also lists the nodes that get none, so that they refuse a lower version's schedules.
@@ -198,9 +173,7 @@ async function withoutCopies(
   const running = holders.filter(
     ({ isCluster, schedules }) =>
       !isCluster &&
-      schedules.some(
-        (one) => one.name === name && one.topic === topic && !one.paused && !one.configured,
-      ),
+      schedules.some((one) => one.name === name && one.topic === topic && !one.paused),
   )
   if (running.length < 2) return holders
   const nodes = running.map(({ node }) => node).toSorted()
