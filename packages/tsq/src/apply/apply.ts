@@ -8,6 +8,7 @@ import { checkPlan, fitToCluster, isReadOnly } from './checks.ts'
 import { type Loss, lossLine, withoutLoss } from './loss.ts'
 import { lossesOf } from './losses.ts'
 import { pauseNotes, warnOfLateStarts } from './notes.ts'
+import { PartitionsUnchanged } from './partitions.ts'
 import { makePlan, type Plan } from './plan.ts'
 import { RunningCluster } from './running.ts'
 import { changeLines, extraLine } from './text.ts'
@@ -60,9 +61,10 @@ export async function carryOut(
   if (plan.changes.length === 0) return
   await makeChanges(cluster, plan.topology, plan, maxPauseMs)
   let rest = await makePlan(cluster, plan.topology)
-  // Partitioning a topic removes the order_by of its channels, which the file may state.
+  // Partitioning a topic removes the order_by of its channels, which the file may state. An
+  // ordered topic may also have got only one partition so far.
   if (rest.changes.length > 0 && plan.changes.some(repartitions)) {
-    await makeChanges(cluster, plan.topology, rest)
+    await makeChanges(cluster, plan.topology, rest, maxPauseMs)
     rest = await makePlan(cluster, plan.topology)
   }
   if (rest.changes.length === 0) return
@@ -90,7 +92,11 @@ export async function applyAtStart(options: AdminOptions, topology: Topology): P
     )
     plan = await prepare(cluster, withoutLoss(plan.topology, loss))
   }
-  await carryOut(cluster, plan)
+  await carryOut(cluster, plan).catch((error: unknown) => {
+    // Consumers cannot catch up unless the servers start.
+    if (!(error instanceof PartitionsUnchanged)) throw error
+    omitted.push(error.message)
+  })
   return [...allWarnings(cluster, topology), ...omitted, ...leftOver]
 }
 

@@ -4,6 +4,7 @@ import type { EffectiveSettings, TopicSummary } from '@tsq/admin/api'
 import { asError } from '@tsq/protocol'
 
 import { wideningFirst } from './filter-order.ts'
+import { isOrdered, PartitionsUnchanged, repartition } from './partitions.ts'
 import {
   type Change,
   type ChangeOf,
@@ -17,7 +18,7 @@ import { definitionOf } from './schedules.ts'
 import { COPY_OF, type Topology } from './topology.ts'
 
 /** The settings that decide what a channel discards, each with the value that keeps most. Those of a topic reach its channels at once. */
-const KEEPING: Readonly<Record<string, string>> = {
+export const KEEPING: Readonly<Record<string, string>> = {
   ttl: 'off',
   when_expired: 'dead_letter',
   max_depth: '0',
@@ -32,6 +33,10 @@ export async function makeChanges(
   plan: Plan,
   maxPauseMs?: number,
 ): Promise<void> {
+  // An order that only this plan brings was not promised to the stored messages.
+  const ordered = new Set<string>()
+  for (const { topic } of plan.changes.filter(repartitions))
+    if (await isOrdered(cluster, topic)) ordered.add(topic)
   for (const [topic, changes] of changesByTopic(plan))
     await changeTopic(cluster, topic, changes, plan.running.get(topic))
   // After the topics, so that their first messages find all channels.
@@ -41,30 +46,14 @@ export async function makeChanges(
       cluster.complete(cluster.admin.setSchedule(schedule, definitionOf(schedules.get(schedule)!))),
   )
   // A backlog can make nsqd give this up. Consumers then have their channels, and can catch up.
+  const obstacles: string[] = []
   await inTurn(plan.changes.filter(repartitions), async (change) => {
-    const obstacle = await obstacleToResize(cluster, change.topic)
-    if (obstacle !== undefined) throw new Error(`partitions is unchanged: ${obstacle}`)
-    const { partitions = null } = settingsOf(change)
-    return cluster.complete(
-      cluster.admin.setTopicSettings(change.topic, { partitions }, { maxPauseMs }),
-    )
+    const obstacle = await repartition(cluster, change, ordered.has(change.topic), maxPauseMs)
+    if (obstacle !== undefined)
+      obstacles.push(`${labelOf(change)}: partitions is unchanged: ${obstacle}`)
   })
-}
-
-/** A new count pauses publishes until the ordered channels are empty. Says why that would be in vain, if so. */
-export async function obstacleToResize(
-  cluster: RunningCluster,
-  topic: string,
-): Promise<string | undefined> {
-  const running = await cluster.topic(topic)
-  if (running?.partitions === undefined) return undefined
-  for (const { name, depth, consumers, paused } of running.channels) {
-    if (depth === 0 || (consumers > 0 && !paused)) continue
-    const { nodes } = await cluster.settings(topic, name)
-    if (nodes.some(({ settings }) => settings['order_by'] !== 'off'))
-      return `channel ${name} has ordered messages waiting, and ${paused ? 'is paused' : 'no consumer'}. Let consumers catch up`
-  }
-  return undefined
+  if (obstacles.length > 0)
+    throw new PartitionsUnchanged(`${obstacles.join('; ')}; then apply the file again`)
 }
 
 /** Whether it changes the partitions of a topic that exists. */

@@ -1,16 +1,24 @@
 // What the reader of a plan should know beside its changes.
 
-import { obstacleToResize, repartitions } from './changes.ts'
-import { labelOf, type Plan } from './plan.ts'
+import { repartitions } from './changes.ts'
+import { obstacleToResize } from './partitions.ts'
+import { labelOf, type Plan, settingsOf } from './plan.ts'
 import type { RunningCluster } from './running.ts'
 import { COPY_OF, type Topology } from './topology.ts'
 
-export async function pauseNotes(cluster: RunningCluster, { changes }: Plan): Promise<string[]> {
+export async function pauseNotes(
+  cluster: RunningCluster,
+  { changes, running }: Plan,
+): Promise<string[]> {
   const notes: string[] = []
   for (const change of changes.filter(repartitions)) {
-    const obstacle = await obstacleToResize(cluster, change.topic)
+    const topic = running.get(change.topic)!
+    const isFirst = topic.partitions === undefined
+    const keepsKeys = isFirst && Number(settingsOf(change)['partitions']) <= 1
+    const obstacle = keepsKeys ? undefined : await obstacleToResize(cluster, topic)
+    const failure = isFirst ? 'will fail, and leave at most one partition' : 'will fail'
     const effect =
-      obstacle === undefined ? 'pauses publishes for up to --max-pause' : `will fail: ${obstacle}`
+      obstacle === undefined ? 'pauses publishes for up to --max-pause' : `${failure}: ${obstacle}`
     notes.push(`${labelOf(change)}: changing partitions ${effect}`)
   }
   return notes

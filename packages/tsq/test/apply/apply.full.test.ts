@@ -5,6 +5,8 @@ import { Admin } from '@tsq/admin/api'
 import { Producer } from '@tsq/client'
 import { TempFolder } from '@tsq/testing'
 
+import { applyAtStart } from '../../src/apply/apply.ts'
+import { readTopology } from '../../src/apply/topology.ts'
 import { openBroker } from '../../src/open-broker.ts'
 import { PlainWorld } from '../matrix/plain-world.ts'
 import { MODES } from '../matrix/world.ts'
@@ -199,6 +201,31 @@ test('openBroker leaves out only what would discard messages', async (t) => {
     /max_depth or when_full is not applied.*filter is not applied/,
   )
 })
+
+for (const isAtStart of [false, true]) {
+  test(`the first partitions keep the order of a backlog${isAtStart ? ', at a start' : ''}`, async (t) => {
+    const world = await start(t, 'replicated')
+    const before = '[topics.shop]\norder_by = "json:/order"\n[topics.shop.channels.c]'
+    const after = before.replace('\n', '\npartitions = 2\n')
+    await world.must(`apply ${fileWith(t, before)}`)
+    for (let order = 0; order < 4; order++)
+      await world.http(world.nodes[0]!, 'POST', '/pub?topic=shop', JSON.stringify({ order }))
+    const file = fileWith(t, after)
+    await expectFailure(world, `apply --dry-run ${file}`, /one partition.*c has ordered messages/)
+    const refusal = /partitions is unchanged: channel c .*no consumer/
+    if (isAtStart) {
+      const options = { nsqd: world.nodes[0]!.address, wholeCluster: true }
+      assert.match((await applyAtStart(options, readTopology(file))).join(), refusal)
+    } else {
+      await expectFailure(world, `apply --max-pause=1s ${file}`, refusal)
+    }
+    assert.match(await world.must('export'), /partitions = "?1/)
+    assert.deepEqual(await depths(world), { c: 4 })
+    await world.must('channel empty shop c')
+    await world.must(`apply ${file}`)
+    await world.must(`apply --dry-run ${file}`)
+  })
+}
 
 test('publishes are not paused for a change of partitions that cannot succeed', async (t) => {
   const world = await start(t, 'partitioned')

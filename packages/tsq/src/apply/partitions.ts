@@ -1,0 +1,79 @@
+// Changes the partitions of a topic that exists, unless new messages could then overtake its backlog.
+
+import { AdminError, type TopicSummary } from '@tsq/admin/api'
+
+import { type ChangeOf, settingsOf } from './plan.ts'
+import type { RunningCluster } from './running.ts'
+
+/** The rest of the file is applied, and the topic works with its present count. */
+export class PartitionsUnchanged extends Error {}
+
+export async function isOrdered(cluster: RunningCluster, topic: string): Promise<boolean> {
+  const { nodes } = await cluster.settings(topic)
+  return nodes
+    .flatMap(({ settings, channels }) => [settings, ...Object.values(channels)])
+    .some(({ order_by: orderBy = 'off' }) => orderBy !== 'off')
+}
+
+/** Returns why it has changed nothing, if so. */
+export async function repartition(
+  cluster: RunningCluster,
+  change: ChangeOf<'topic'>,
+  keepsOrder: boolean,
+  maxPauseMs: number | undefined,
+): Promise<string | undefined> {
+  const { topic } = change
+  const { partitions = null } = settingsOf(change)
+  const running = await cluster.topic(topic)
+  if (running?.partitions !== undefined) {
+    const obstacle = await obstacleToResize(cluster, running)
+    if (obstacle !== undefined) return obstacle
+  } else if (running !== undefined && keepsOrder && Number(partitions) > 0) {
+    // Setting the first count only warns if it breaks the order. Growing takes one partition instead,
+    // and the caller's next comparison finds the count that is still to be set.
+    const failure = await grow(cluster, topic, Number(partitions), maxPauseMs)
+    if (failure !== UNAVAILABLE) return failure
+    if (hasBacklog(running))
+      return 'new messages could overtake its ordered backlog. Let consumers catch up, or have an operator run "tsq cluster grow"'
+  }
+  await cluster.complete(cluster.admin.setTopicSettings(topic, { partitions }, { maxPauseMs }))
+  return undefined
+}
+
+/** Growing needs the permission `manage`, which a pipeline may lack, and nsqd 0.7.0 or later. */
+const UNAVAILABLE = Symbol('unavailable')
+
+async function grow(
+  { admin, warnings }: RunningCluster,
+  topic: string,
+  partitions: number,
+  maxPauseMs: number | undefined,
+): Promise<string | typeof UNAVAILABLE | undefined> {
+  try {
+    const result = await admin.growTopic(topic, { partitions, maxPauseMs })
+    for (const text of result.warnings) warnings.add(`topic ${topic}: ${text}`)
+    const [failure] = result.failed
+    return failure?.isDenied ? UNAVAILABLE : failure?.message
+  } catch (error) {
+    if (error instanceof AdminError && error.code === 'NOT_SUPPORTED') return UNAVAILABLE
+    throw error
+  }
+}
+
+function hasBacklog({ depth, channels }: TopicSummary): boolean {
+  return depth > 0 || channels.some((one) => one.depth + one.inFlight + one.deferred > 0)
+}
+
+/** A new count pauses publishes until the ordered channels are empty. Says why that would be in vain, if so. */
+export async function obstacleToResize(
+  cluster: RunningCluster,
+  { name: topic, channels }: TopicSummary,
+): Promise<string | undefined> {
+  for (const { name, depth, consumers, paused } of channels) {
+    if (depth === 0 || (consumers > 0 && !paused)) continue
+    const { nodes } = await cluster.settings(topic, name)
+    if (nodes.some(({ settings }) => settings['order_by'] !== 'off'))
+      return `channel ${name} has ordered messages waiting, and ${paused ? 'is paused' : 'no consumer'}. Let consumers catch up`
+  }
+  return undefined
+}
