@@ -35,8 +35,10 @@ func (h *Headers) UnmarshalJSON(data []byte) error {
 
 // Message is a message of a topic.
 type Message struct {
-	// ID is the id that the publisher gave it, or else nsqd's. It is the same in every attempt.
-	ID  string
+	// ID is the option of the publish, or else an id that the library or nsqd has made up. It is
+	// the same in every attempt. An id that the topic takes from the body is only in Body.
+	ID string
+	// Key is the option of the publish. A key that the topic takes from the body is only in Body.
 	Key string
 	// Attempts says which attempt this is, from 1.
 	Attempts int

@@ -221,6 +221,11 @@ export class QueueConnector {
     return orderBy === 'off' ? undefined : orderBy
   }
 
+  /** The `dedupe_by` that nsqd has reported for the topic. */
+  get dedupeBy(): string | undefined {
+    return this.#declared?.settings['dedupe_by']
+  }
+
   /** The `fair_by` that nsqd has reported for the queue's channel. */
   get fairBy(): string | undefined {
     const fairBy = this.#declared?.settings['fair_by']

@@ -145,7 +145,11 @@ class Delivery:
 @explained(foreign.MESSAGE_ATTRIBUTES)
 @dataclass
 class Message(Delivery):
-    """A message of a topic."""
+    """A message of a topic.
+
+    ``id`` and ``key`` are the options of the publish. If the topic takes them from the body,
+    read them from the body.
+    """
 
     body: bytes
 

@@ -152,6 +152,15 @@ export class Message<Data = unknown> {
    * @internal
    */
   declare owningJob?: { readonly isLastAttempt: boolean }
+  /**
+   * Set for a message of an `EventBus`. Called when {@link publishId} or {@link key} is read, with
+   * the value of the header.
+   *
+   * @internal
+   */
+  declare onEventLabel?:
+    | ((name: 'publishId' | 'key', value: string | undefined) => void)
+    | undefined
   /** The arguments of a requeue that waits for the handler's error, until the requeue is sent. */
   declare private lateRequeue?: readonly [delayMs: number, backoff: boolean] | undefined
   private readonly source: MessageSource
@@ -294,17 +303,23 @@ export class Message<Data = unknown> {
     return this.buffer.toString('utf8', at + HEADERS_AT, this.bodyStart)
   }
 
-  /** The `key` that the message was published with. Read from {@link headers}. */
+  /** The option `key` that the message was published with. A key in the body is not included. */
   get key(): string | undefined {
-    return this.headers['##key'] as string | undefined
+    const key = this.headers['##key'] as string | undefined
+    this.onEventLabel?.('key', key)
+    return key
   }
 
   /**
-   * The `id` that the publisher chose, as opposed to {@link id}, which nsqd assigns. Read from
-   * {@link headers}.
+   * The option `id` that the publisher chose, as opposed to {@link id}, which nsqd assigns. An id in
+   * the body is not included. In an `EventBus`, a message without that option has its {@link id} here.
    */
   get publishId(): string | undefined {
-    return this.headers['##id'] as string | undefined
+    const id = this.headers['##id'] as string | undefined
+    if (this.onEventLabel === undefined) return id
+    this.onEventLabel('publishId', id)
+    // Handlers derive ids from this one. If those were all equal, nsqd would store only the first.
+    return id || this.id
   }
 
   /** When nsqd accepted the message, in Unix nanoseconds. */

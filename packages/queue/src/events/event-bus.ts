@@ -12,9 +12,10 @@ import { explainingFirst } from '../arguments/likely-mistakes.ts'
 import { CLOSE_STEP_MS, QueueConnector } from '../connector.ts'
 import { DrainWatcher } from '../draining.ts'
 import { QueueReporter } from '../reporter.ts'
-import type { QueueWorker } from '../types.ts'
+import type { JobHandler, QueueWorker } from '../types.ts'
 import { Worker } from '../worker.ts'
 import { BUS_API, checkBusOptions, checkConsume, checkTopic, NEW_BUS } from './arguments.ts'
+import { labelCheckOf } from './labels.ts'
 import { EventPublisher } from './publisher.ts'
 import type {
   ConsumeOptions,
@@ -153,12 +154,17 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
       { declaration: { defaults: CHANNEL_DEFAULTS, from } },
     )
     const schema = typeof topic === 'string' ? undefined : topic.schema
-    const handle = explainingFirst(handler)
+    const explained = explainingFirst(handler)
+    const onEventLabel = labelCheckOf(name, connector)
+    const handle: JobHandler<Data> = ({ message }) => {
+      message.onEventLabel = onEventLabel
+      return explained(message)
+    }
     const worker: Worker<Data> = new Worker(connector, {
       options: { topic: name, schema, closeTimeoutMs: this.#options.closeTimeoutMs, leases: true },
       concurrency,
       hasUnnamedSchedule: false,
-      findHandler: () => (job) => handle(job.message),
+      findHandler: () => handle,
       // Only a job can ask for a hold, and a handler gets the message.
       hold: () => Promise.resolve(),
       wantsCompleted: () => false,

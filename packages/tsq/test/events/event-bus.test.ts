@@ -4,7 +4,7 @@ import { test, type TestContext } from 'node:test'
 import { until } from '@tsq/testing'
 import { z } from 'zod'
 
-import { Admin, EventBus, openBroker } from '../../src/index.ts'
+import { Admin, EventBus, openBroker, Producer } from '../../src/index.ts'
 
 async function open(t: TestContext) {
   const broker = await openBroker({ inMemory: true })
@@ -101,4 +101,35 @@ test('close() waits for a running handler, which can still publish', async (t) =
     ['sent 1', 'shop 0'],
   )
   await assert.rejects(bus.publish('shop', {}), { name: 'ClosedError' })
+})
+
+test('events without an id have distinct publish ids, so no follow-up is lost', async (t) => {
+  const { broker, bus, admin, warnings } = await open(t)
+  await admin.setTopicSettings('audits', { dedupe_by: 'id' })
+  await admin.createChannel('audits', 'c')
+  bus.consume('shop', 'audit', ({ publishId }) =>
+    bus.publish('audits', 'passed', { id: `audited-${publishId}` }),
+  )
+  await bus.ready()
+  await using producer = new Producer({ nsqd: broker })
+  for (const body of ['a', 'b', 'c']) await producer.publish('shop', body)
+  await broker.advance(1_000)
+  assert.equal((await admin.countMessages('audits', 'c')).waiting, 3)
+  assert.deepEqual(warnings, [])
+})
+
+test('a handler that misses an id or a key of the body gets one warning', async (t) => {
+  const { broker, bus, admin, warnings } = await open(t)
+  await admin.setTopicSettings('shop', { dedupe_by: 'json:/id', order_by: 'json:/order' })
+  const seen: unknown[] = []
+  bus.consume('shop', 'body', (message) => message.json())
+  bus.consume('shop', 'audit', ({ publishId, key }) => seen.push([publishId, key]))
+  await bus.publish('shop', {}, { id: 'e1', key: 7 })
+  await broker.advance(1_000)
+  assert.deepEqual([seen, warnings], [[['e1', '7']], []])
+  for (const id of ['e2', 'e3']) await bus.publish('shop', { id, order: 7 })
+  await broker.advance(1_000)
+  assert.equal(warnings.length, 2)
+  assert.match(warnings[0]!, /^message.publishId .* shop\/audit .* json:\/id .*message.json\(\)/)
+  assert.match(warnings[1]!, /^message.key .* json:\/order /)
 })
