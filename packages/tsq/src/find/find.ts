@@ -30,7 +30,7 @@ export const find = defineVerb({
   args: { ...topicArgs, ...idArgs },
   examples: ['orders 18a423ccc1669000', 'mail trial-17 --body'],
   notes: [
-    'The exit code is 1 if no nsqd knows the message. See [the guide](../../guides/build/replay.md#find-a-message).',
+    "The exit code is 1 if no nsqd knows the message, or if no channel's filter has accepted it. See [the guide](../../guides/build/replay.md#find-a-message).",
   ],
   run(call) {
     const { channel, showsBody, json } = call.options

@@ -1,5 +1,7 @@
 // Finds, cancels and promotes a message, by its message id or by the id that its publisher gave it.
 
+import { filteredDetail } from '@tsq/daemon/error-codes'
+
 import { MESSAGE_ID, type MessageInChannelBody } from '../../responses/messages.ts'
 import * as search from '../../search/index.ts'
 import type { Status } from '../../search/members.ts'
@@ -46,6 +48,14 @@ export async function findMessage(
     operation.warnings.push(`${replies.length} nodes know a message ${id}`)
   else if (replies.length > 1 && search.isPending(total))
     operation.warnings.push(`${replies.length} nodes have a message ${nameOf(id)}`)
+  const detail = filteredDetail(channel)
+  if (
+    verdict.kind === 'absent' &&
+    operation.absent.some(({ message }) => message.includes(detail))
+  ) {
+    const text = `message ${nameOf(id)} is stored, but ${detail}`
+    throw new AdminError('MESSAGE_NOT_FOUND', text, operation.result([]))
+  }
   const causes = `${channel === undefined ? '' : 'the channel does not exist, '}the id is of another topic, or nsqd has forgotten it`
   requireFound(
     operation,

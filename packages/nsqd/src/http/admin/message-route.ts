@@ -1,6 +1,7 @@
 import type { ResponseBody } from '@tsq/admin/responses'
 import { locateMessage, readContent, type Whereabouts } from '@tsq/broker'
-import { HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
+import { HttpError, HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
+import { filteredDetail } from '@tsq/daemon/error-codes'
 
 import type { HttpHost } from '../host.ts'
 import { messageIdsOf } from '../jobs/message-ids.ts'
@@ -69,8 +70,10 @@ export function messageRoute(host: MessageHost): Route {
         channels.some(({ state }) => state === 'finished') &&
         locateMessage(topic, id!, host.broker.clock.wallMs()) === undefined
       // Clients take a stored message without channels for one that waits in its topic.
-      const isAbsent = located === undefined || names.some((name) => located.filtered.has(name))
-      if (hasMoved || (isAbsent && channels.length === 0)) throw notFound(host.broker, topic, names)
+      if (channels.length === 0 && names.some((name) => located?.filtered.has(name)))
+        throw new HttpError(404, 'MESSAGE_NOT_FOUND', {}, filteredDetail(only))
+      if (hasMoved || (located === undefined && channels.length === 0))
+        throw notFound(host.broker, topic, names)
       // The permission for one channel does not cover a message for another.
       const showsBody = maxBytes !== undefined && (only === undefined || channels.length > 0)
       const status: ResponseBody<'MessageStatus'> = {

@@ -1,5 +1,6 @@
 import { gapsIn, type NoAnswer } from '@tsq/cluster'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
+import { isFilteredDetail } from '@tsq/daemon/error-codes'
 import { parseBoolean } from '@tsq/protocol'
 
 import type { Answer, Member, Members } from './members.ts'
@@ -175,6 +176,8 @@ export class Answers<T> {
 
   /** The error for complete answers of which none is a success. */
   notFound(): HttpError {
+    const filtered = this.#errors.find(({ detail }) => isFilteredDetail(detail))
+    if (filtered !== undefined) return filtered
     // The detail says how far back a node's finished records go. Report the latest of those times,
     // since only that time holds for all nodes.
     const byDetail = this.#errors.toSorted((a, b) => ((a.detail ?? '') < (b.detail ?? '') ? 1 : -1))
