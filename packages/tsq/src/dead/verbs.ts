@@ -7,7 +7,7 @@ import { expectedWhere, parseFailure, parseWhere, WHERE } from '@tsq/nsqd'
 
 import { counted } from '../common/output.ts'
 import { MAX_JSON_BODY_BYTES, previewOf, withJsonBody } from '../common/body.ts'
-import { jobLabelsOf } from '../common/job-labels.ts'
+import { chosenIdOf, jobLabelsOf } from '../common/job-labels.ts'
 import { withoutDefault } from '../common/selector.ts'
 import { channelArgs } from '../common/channel-argument.ts'
 import { clusterOptions, destroyOnCluster, destructiveOptions, onCluster } from '../common/nodes.ts'
@@ -164,11 +164,8 @@ function linesOfLetter({ id, headers, body }: DeadLetter): string[] {
     .map(String)
   const errorLines = error === '' ? [] : error.split(/\r?\n/).map((line) => `    ${line}`)
   const cause = why === 'expired' ? why : `${by}  ${why} at delivery ${attempts}`
-  const publishId = headers['##id']
-  const labels = [
-    ...(typeof publishId === 'string' ? [`id ${publishId}`] : []),
-    ...jobLabelsOf(headers),
-  ]
+  const publishId = chosenIdOf(headers['##id'])
+  const labels = [...(publishId === undefined ? [] : [`id ${publishId}`]), ...jobLabelsOf(headers)]
   const job = labels.length > 0 ? `  (${labels.join(', ')})` : ''
   return [`  ${id}  ${at}  ${cause}  ${previewOf(body)}${job}`, ...errorLines]
 }

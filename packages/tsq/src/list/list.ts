@@ -4,7 +4,7 @@ import { defineVerb } from '@tsq/daemon/command'
 import { expectedWhere, parseWhere, WHERE } from '@tsq/nsqd'
 
 import { MAX_JSON_BODY_BYTES, previewOf, withJsonBody } from '../common/body.ts'
-import { jobLabelsOf } from '../common/job-labels.ts'
+import { chosenIdOf, jobLabelsOf } from '../common/job-labels.ts'
 import { channelArgs } from '../common/channel-argument.ts'
 import { clusterOptions, onCluster } from '../common/nodes.ts'
 import { counted } from '../common/output.ts'
@@ -111,10 +111,10 @@ function stateAdvice(word: string): string {
 }
 
 function linesOf(message: ListedMessage): string[] {
-  const { id, publishId = id, attempts, body, error, headers } = message
+  const { id, publishId, attempts, body, error, headers } = message
   const facts = [stateOf(message), counted(attempts, 'attempt'), ...jobLabelsOf(headers)]
   return [
-    `${publishId}  ${facts.join(', ')}  ${previewOf(body)}`,
+    `${chosenIdOf(publishId) ?? id}  ${facts.join(', ')}  ${previewOf(body)}`,
     ...(error?.split(/\r?\n/).map((line) => `    ${line}`) ?? []),
   ]
 }

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
 import { test, type TestContext } from 'node:test'
 
 import { Admin } from '@tsq/admin/api'
+import { Consumer } from '@tsq/client'
+import { fallbackIdOf } from '@tsq/protocol'
 import { until } from '@tsq/testing'
 
 import { startNsqd, tsq } from '../support/tsq.ts'
@@ -118,6 +121,44 @@ test('a message that every filter has skipped is neither found nor cancelled', a
   await set('filter=json:/type in a', '--yes')
   await assert.rejects(admin.findMessage('shop', id), { code: 'MESSAGE_NOT_FOUND' })
   await assert.rejects(admin.cancel('shop', id), { code: 'MESSAGE_NOT_FOUND' })
+})
+
+test('find says that the filters have skipped a stored message, by either id', async (t) => {
+  const { admin, run, set, publish } = await shop(t, 'a')
+  await admin.setTopicSettings('shop', { dedupe_by: 'json:/id' })
+  await publish('{"id":"e1","type":"b"}')
+  const { id } = await admin.findMessage('shop', { publishId: 'e1' })
+  await set('filter=json:/type in a', '--yes')
+  for (const name of ['e1', id!]) {
+    const { code, err } = await run('find', 'shop', name)
+    assert.match(err, /is stored, but no channel's filter has accepted it/)
+    assert.equal(code, 1)
+  }
+  await admin.createChannel('shop', 'all', { from: 'beginning' })
+  const { err } = await run('find', 'shop', 'e1', '--channel=mail')
+  assert.match(err, /but the filter of channel mail has not accepted it/)
+  assert.match((await run('find', 'shop', 'e2')).err, /never published/)
+})
+
+test('listings name a message by an id that finds it, not by a fallback id', async (t) => {
+  const { httpAddress, tcpAddress } = await startNsqd(t)
+  const run = (...args: string[]) => tsq(...args, `--nsqd-http-address=${httpAddress}`)
+  await run('topic', 'set', 'shop', 'dedupe_by=json:/id')
+  await run('channel', 'create', 'shop', 'mail')
+  const fallback = fallbackIdOf(randomUUID())
+  const url = `http://${httpAddress}/pub?topic=shop&id=${fallback}`
+  await fetch(url, { method: 'POST', body: '{"id":"e1"}' })
+  const [, id] = /(\S+) +waiting/.exec((await run('list', 'shop', 'mail')).out)!
+  assert.equal((await run('find', 'shop', id!)).code, 0)
+  await run('channel', 'set', 'shop', 'mail', 'max_attempts=1')
+  await using consumer = new Consumer({ topic: 'shop', channel: 'mail', nsqd: tcpAddress })
+  consumer.run((message) => message.deadLetter('no'))
+  let out = ''
+  await until('the dead letter', async () => {
+    out = (await run('dead', 'list', 'shop', 'mail')).out
+    return out.includes('e1')
+  })
+  assert.ok(!out.includes(fallback), out)
 })
 
 test('a rare type of event does not fail the check, but a misspelled field does', async (t) => {
