@@ -489,7 +489,7 @@ groups:
         annotations:
           summary: no channel's filter has accepted some messages of {{ $labels.topic }}
           next: Compare the filters of `tsq topic show {{ $labels.topic }}` with what its publishers send.
-          finding: FILTER_FIELD_MISSING
+          finding: MESSAGES_UNMATCHED
           runbook_url: docs/guides/run/troubleshooting.md#a-filter-skips-too-much
 
       - alert: NsqdFilterSkipsAll

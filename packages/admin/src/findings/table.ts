@@ -513,10 +513,19 @@ export const FINDINGS = {
   FILTER_FIELD_MISSING: {
     levels: ['warning', 'notice'],
     entry: 'a-filter-skips-too-much',
-    alerts: ['NsqdUnmatchedMessages', 'NsqdFilterSkipsAll'],
+    alerts: ['NsqdFilterSkipsAll'],
     advice: {
       correct:
         'Correct the publishers or the filter. Skipped messages can be replayed if the topic has retain_for. To get all messages meanwhile, run: tsq channel set {target} filter=off',
+    },
+  },
+  MESSAGES_UNMATCHED: {
+    levels: ['notice'],
+    entry: 'a-filter-skips-too-much',
+    alerts: ['NsqdUnmatchedMessages'],
+    advice: {
+      compare:
+        'If a service needs them, correct their publisher or a filter: see "tsq topic show {topic}". They can be replayed if the topic has retain_for. This notice ends an hour after the last one.',
     },
   },
   SCHEDULE_FAILING: {

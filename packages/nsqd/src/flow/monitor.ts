@@ -12,6 +12,7 @@ import { rateWaitsOf } from './rate-waits.ts'
 import { Refusals } from './refusals.ts'
 import { Stalls } from './stalls.ts'
 import { timedPausesOf } from './timed-pauses.ts'
+import { Unmatched } from './unmatched.ts'
 import { Waits } from './waits.ts'
 
 const SAMPLE_MS = 5_000
@@ -25,6 +26,7 @@ export class FlowMonitor {
   readonly #discards = new Discards()
   readonly #pointers = new Pointers()
   readonly #filters = new Filters()
+  readonly #unmatched = new Unmatched()
   readonly #risks = new ClientRisks()
   #cancelTimer: (() => void) | undefined
 
@@ -73,6 +75,7 @@ export class FlowMonitor {
     const discards = this.#discards.sample(topic, nowMs)
     const pointers = this.#pointers.sample(topic, nowMs)
     const fields = this.#filters.sample(topic, nowMs)
+    const unmatched = this.#unmatched.sample(topic, nowMs)
     const risks = this.#risks.sample(topic, nowMs)
     return {
       ...(stalls.length > 0 && { stalls }),
@@ -82,6 +85,7 @@ export class FlowMonitor {
       ...(discards.length > 0 && { discards }),
       ...(pointers.length > 0 && { unmatched_pointers: pointers }),
       ...(fields.length > 0 && { missing_filter_fields: fields }),
+      ...(unmatched.length > 0 && { unmatched_messages: unmatched }),
       ...(risks.length > 0 && { client_risks: risks }),
     }
   }

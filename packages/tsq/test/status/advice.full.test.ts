@@ -328,6 +328,19 @@ testAdvice('FILTER_FIELD_MISSING.correct', async (follow, t) => {
   await follow(look, ({ commands }) => run(commands[0]!))
 })
 
+testAdvice('MESSAGES_UNMATCHED.compare', async (follow, t) => {
+  const { run, look, publish, rounds } = await consumed(t, '')
+  await run('channel set t c filter=json:/type=paid')
+  await publish('{"type":"paid"}', '{"type":"Paid"}')
+  await follow(look, async ({ cause, commands }) => {
+    assert.match(cause, /1 message that no channel's filter accepted/)
+    await run(commands[0]!)
+    await run('channel set t c filter=json:/type=paid,Paid')
+    await publish('{"type":"Paid"}')
+    await rounds(1, 3_600)
+  })
+})
+
 // ---- Reaching the cluster ----
 
 testAdvice('NO_CLUSTER.absent', async (follow, t) => {

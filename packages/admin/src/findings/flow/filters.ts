@@ -43,6 +43,23 @@ export function filterFindings(nodes: readonly NodeReport[]): TopicFinding[] {
   })
 }
 
+/** Only a notice, since a topic may have types of event that no service needs yet. */
+export function unmatchedFindings(nodes: readonly NodeReport[]): TopicFinding[] {
+  const groups = groupBy(
+    observed(nodes, (flow) => flow.unmatched_messages),
+    ({ topic }) => topic,
+  )
+  return Array.from(groups, ([topic, group]): TopicFinding => {
+    const found = finding('MESSAGES_UNMATCHED', {
+      cause: `topic ${topic} has had ${totalOf(group, 'message')} that no channel's filter accepted (on ${nodesOf(group)}, the last ${waitText(lastAgeOf(group))} ago)`,
+      advice: 'compare',
+      topic,
+      link: linkOf({ topic, channel: '' }),
+    })
+    return { ...found, topic }
+  })
+}
+
 function describe(reason: string, field: string): string {
   if (reason === 'not_json') return `whose body is not JSON, and so has no ${field}`
   if (reason === 'nested') return `whose ${field} is an object or an array`

@@ -10,7 +10,7 @@ import { discardFindings } from './discards.ts'
 import { Expectations } from './expectations.ts'
 import { growthFindings } from './growth.ts'
 import { refusalFindings } from './refusals.ts'
-import { filterFindings } from './filters.ts'
+import { filterFindings, unmatchedFindings } from './filters.ts'
 import { pointerFindings } from './pointers.ts'
 import { stallFindings } from './stalls.ts'
 import { timedPauseFindings } from './timed-pauses.ts'
@@ -33,6 +33,7 @@ export function flowFindings(
     ...pointerFindings(nodes),
     ...differenceFindings(nodes, expectations),
     ...filterFindings(nodes),
+    ...unmatchedFindings(nodes),
   ])
   found.push(
     ...connectionFindings(nodes),

@@ -177,6 +177,10 @@ export const FLOW = object(
       DISCARD,
       'Messages that were discarded in the last hour, or lost since the node started.',
     ),
+    unmatched_messages: list(
+      object(run, earlierRuns),
+      "One entry if, in the last hour, there were messages that no channel's filter accepted.",
+    ),
     unmatched_pointers: list(UNMATCHED, 'JSON pointers that match none of the newest messages.'),
     missing_filter_fields: list(
       MISSING_FIELD,
