@@ -71,3 +71,9 @@ test('ordinary values, and those that are quoted to be literal, get none', () =>
     assert.deepEqual(filterWarnings(filter), [], filter)
   assert.deepEqual(whereWarnings('json:/a="True"'), [])
 })
+
+test('a header with a capital gets a warning, because HTTP loses the capital', () => {
+  assert.match(filterWarnings('header:Region in eu').join(), /X-Nsqext-.* as region/)
+  for (const filter of ['header:region in EU', 'HEADER:region in eu', 'json:/Region in eu'])
+    assert.deepEqual(filterWarnings(filter), [], filter)
+})

@@ -29,10 +29,18 @@ export function filterWarnings(text: string): string[] {
     const problem = pointerWarning(pointer)
     return [
       problem && `${problem}, or json:${shown(pointer)} for that key`,
+      headerWarning(field),
       ...doubtful.map(valueWarning),
     ]
   })
   return [...new Set(warnings.filter((one) => one !== undefined))].slice(0, MAX_WARNINGS)
+}
+
+/** The name cannot be compared without its case, since that would change what a stored filter selects. */
+function headerWarning(field: string): string | undefined {
+  const name = /^header:(.*)/i.exec(field)?.[1]?.slice(0, MAX_SHOWN)
+  if (name === undefined || name === name.toLowerCase()) return undefined
+  return `the name ${name} is case-sensitive, and the HTTP header X-Nsqext-${name} is stored as ${name.toLowerCase()}; use the lower case in the filter and in all publishers`
 }
 
 /** Why a valid JSON pointer may find nothing, and the pointer that was probably meant. */
