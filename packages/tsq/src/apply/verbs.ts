@@ -13,7 +13,7 @@ import { exportTopology } from './export.ts'
 import { lossLine } from './loss.ts'
 import { settingsOf } from './plan.ts'
 import { RunningCluster } from './running.ts'
-import { changeLines, extraLine } from './text.ts'
+import { changeLines, extraLine, fixedLines } from './text.ts'
 import { readTopology, type Topology, TopologyError } from './topology.ts'
 
 const REFERENCE = 'See [the topology file](../topology.md).'
@@ -72,14 +72,16 @@ export const apply = defineVerb({
         if (plan.changes.some((one) => 'partitions' in settingsOf(one))) cluster.admin = patient
         if (!dryRun) await carryOut(cluster, plan, maxPauseMs || undefined)
         const hasDrift = changes.length > 0 || extras.some(({ setting }) => setting !== undefined)
-        const ok = cluster.isWhole && !(dryRun && hasDrift) && !(strict && extras.length > 0)
+        const isReverted = !reset || !extras.some(({ isFixed }) => isFixed)
+        const ok =
+          cluster.isWhole && isReverted && !(dryRun && hasDrift) && !(strict && extras.length > 0)
         const warnings = allWarnings(cluster, topology)
         return { ...resultOf(cluster), ok, warnings, dryRun, changes, extras, losses, notes }
       },
       ({ changes, extras }) => {
         const done = `${counted(changes.length, 'change')} ${dryRun ? 'to make' : 'made'}`
         const lacking = extras.length === 0 ? '' : `; ${extras.length} not in the file`
-        return [(changes.length === 0 ? 'no changes' : done) + lacking]
+        return [(changes.length === 0 ? 'no changes' : done) + lacking, ...fixedLines(extras)]
       },
     )
   },
