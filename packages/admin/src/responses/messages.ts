@@ -281,6 +281,9 @@ export const POSITION = object(
       ISO_TIME,
       'Present if an ordered channel would start before the partition count was last set: that time.',
     ),
+    expires_after: text(
+      "Present if the first message at the position is older than the channel's `ttl`: that setting.",
+    ),
     unreadable: text('Present if a read error left `from` and `time` unknown: that error.'),
     ...scoped,
   },

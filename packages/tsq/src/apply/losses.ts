@@ -4,11 +4,12 @@ import { AdminError, describeFilterPreview, type SettingsPreview } from '@tsq/ad
 import { coversFilter, filterOf, formatFilter, uniteFilters } from '@tsq/broker'
 
 import { counted } from '../common/output.ts'
+import { KEEPING } from './changes.ts'
 import { estimatedLosses } from './estimated-losses.ts'
 import type { Loss } from './loss.ts'
 import { type ChangeOf, changesByTopic, labelOf, type Plan, settingsOf } from './plan.ts'
 import type { RunningCluster } from './running.ts'
-import { COPY_OF } from './topology.ts'
+import { COPY_OF, TopologyError } from './topology.ts'
 
 type Change = ChangeOf<'topic' | 'channel'>
 type Discard = SettingsPreview['discards'][number]
@@ -42,7 +43,7 @@ export async function lossesOf(cluster: RunningCluster, plan: Plan): Promise<Los
     for (const change of channels)
       losses.push(
         ...(await filterLosses(cluster, change, plan)),
-        ...(await startLosses(cluster, change, change === channels[0], plan)),
+        ...(await startLosses(cluster, change, change === channels[0], plan, changes[0]!)),
       )
   }
   return losses
@@ -147,21 +148,39 @@ async function filterLosses(
   return [{ change, keys: ['filter'], text, isRefused, instead }]
 }
 
+/** The limits that a new channel is going to inherit, but that its topic does not have yet. */
+function newLimitsOf(change: Change): Record<string, string> {
+  const limits = change.kind === 'topic' ? change.values : []
+  return Object.fromEntries(
+    limits
+      .filter(({ name }) => name === 'max_depth' || name === 'ttl')
+      .map(({ name, value }) => [name, value ?? KEEPING[name]!]),
+  )
+}
+
 async function startLosses(
   cluster: RunningCluster,
   change: ChangeOf<'channel'>,
   isFirst: boolean,
   plan: Plan,
+  firstOfTopic: Change,
 ): Promise<Loss[]> {
   const { topic, channel, from } = change
   if (from === undefined || from.startsWith(COPY_OF)) return []
-  const settings = (await cluster.createsWithSettings(topic)) ? settingsOf(change) : undefined
-  // This also fails if the channel would be too full.
-  const { skipped, orderedSince, time } = await cluster.complete(
+  const settings = (await cluster.createsWithSettings(topic))
+    ? { ...newLimitsOf(firstOfTopic), ...settingsOf(change) }
+    : undefined
+  const { skipped, orderedSince, time, failed } = await cluster.complete(
     cluster.admin.createChannel(topic, channel, { from, settings, dryRun: true }),
     'CHANNEL_EXISTS',
     'CHANNEL_STARTED_LATER',
+    'CHANNEL_FULL',
   )
+  if (failed.some(({ code }) => code === 'CHANNEL_FULL')) {
+    throw new TopologyError('the cluster cannot take the file', [
+      `${labelOf(change)}: from=${from} has more messages than max_depth allows; give the channel max_depth = 0 in the file until it has caught up, or a later from`,
+    ])
+  }
   // Retention or a full disk may have left less than the position asks for.
   if (from !== 'end')
     cluster.notes.add(

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 
 import { Admin } from '@tsq/admin/api'
 import { hashPassword } from '@tsq/daemon'
+import { until } from '@tsq/testing'
 
 import { carryOut, prepare } from '../../src/apply/apply.ts'
 import { lossLine } from '../../src/apply/loss.ts'
@@ -40,14 +41,42 @@ for (const mode of MODES) {
     await world.must('channel empty shop c')
     const channelsOnly = `apply --reset ${fileWith(t, '[topics.shop.channels.c]')}`
     await expectFailure(world, channelsOnly, /resetting retain_for discards 4 retained.*--yes/)
-    const done = await world.must(`${channelsOnly} --yes`)
-    assert.equal(/keeps partitions=2/.test(done), mode === 'partitioned')
+    // A revert that cannot be completed fails, as the check for drift does after it.
+    for (const flag of ['--yes', '--dry-run']) {
+      const { code, text } = await world.run(`${channelsOnly} ${flag}`)
+      assert.equal(code, mode === 'partitioned' ? 1 : 0)
+      assert.equal(/cannot be reset.*partitions = "2"/.test(text), mode === 'partitioned')
+    }
     assert.deepEqual(await depths(world), { c: 0, new: 0 })
 
     await world.must('channel delete --yes shop c')
     await publish(world)
     const { topics } = (await world.json<{ topics: { unmatchedCount?: number }[] }>('topic list'))!
     assert.equal(topics[0]!.unmatchedCount, 4)
+  })
+}
+
+for (const mode of MODES) {
+  test(`${mode}: a new channel's limits are checked against the history that it asks for`, async (t) => {
+    const world = await start(t, mode)
+    const shop = `[topics.shop]\nretain_for = "1d"\n${mode === 'partitioned' ? 'partitions = 2' : ''}`
+    const applying = (limit: string, own = ''): string =>
+      `apply ${fileWith(t, `${shop}\n${limit}\n[topics.shop.channels.new]\nfrom = "1d"\n${own}`)}`
+    await world.must(
+      `apply ${fileWith(t, `${shop}\n[topics.shop.channels.c]\nmax_depth = 0\nttl = "off"`)}`,
+    )
+    await publish(world)
+    const warningOf = async (line: string) => (await world.run(`${line} --dry-run`)).text
+    await until('the history has outlived the ttl', async () =>
+      /older than the channel's ttl=10ms/.test(await warningOf(applying('ttl = "10ms"'))),
+    )
+    assert.doesNotMatch(await warningOf(applying('ttl = "10ms"', 'ttl = "off"')), /older than/)
+
+    const advice = /channel shop\/new: from=1d .*max_depth = 0 in the file/
+    await expectFailure(world, applying('max_depth = 1'), advice)
+    await world.must('topic set shop max_depth=1')
+    await world.must(applying('max_depth = 100'))
+    assert.deepEqual(await depths(world), { c: 4, new: 4 })
   })
 }
 

@@ -60,10 +60,14 @@ export async function moveOnNodes(
   prepare?: () => Promise<void>,
 ): Promise<OnNode<ChannelStart>[]> {
   const parse: Parse = (json, node) => {
-    const { unreadable, ordered_since: since } = readAs(POSITION, json)
+    const { unreadable, ordered_since: since, expires_after: ttl } = readAs(POSITION, json)
     if (since !== undefined)
       operation.warnings.push(
         `the topic's partitions were set at ${since}, and later messages may overtake earlier ones of their key; to keep the order, start at that time`,
+      )
+    if (ttl !== undefined)
+      operation.warnings.push(
+        `the messages that are older than the channel's ttl=${ttl} expire instead of being delivered; to get them, give the channel ttl=off before it is created or moved`,
       )
     if (unreadable !== undefined)
       operation.warnings.push(`${node} cannot read the first message at this position`)

@@ -12,7 +12,7 @@ import {
 } from '@tsq/broker'
 import { countSince, seekOf } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import type { ChannelName } from '@tsq/protocol'
+import { type ChannelName, formatDuration } from '@tsq/protocol'
 
 import { changeTopic, checkCatalog } from './cluster-changes.ts'
 import { changeLogs, respondAfter } from './confirmation.ts'
@@ -102,7 +102,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const deduplicated = exceptIds(topic, found, [...replayed, ...(except?.split(',') ?? [])])
     const start = keepsUnread ? deduplicated.keepingUnread(name) : deduplicated
     const overrides = initial?.get(name)
-    const { filter, orderBy } = topic.settings.forChannel(name, overrides)
+    const { filter, orderBy, ttl } = topic.settings.forChannel(name, overrides)
     const unmatched =
       filter.length > 0
         ? await nsqd.slicer.run(countUnmatched(topic, name, start, nsqd.broker.clock, overrides))
@@ -118,6 +118,10 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const view = {
       ...preview,
       ...(orderBy !== 'off' && orderedSince(nsqd, topic, preview.time)),
+      ...(typeof ttl === 'number' &&
+        Date.parse(preview.time ?? '') + ttl < nsqd.broker.clock.wallMs() && {
+          expires_after: formatDuration(ttl),
+        }),
       messages: Math.max(preview.messages - filtered, 0),
       ...(replayed.length > 0 ? { replayed } : {}),
     }
