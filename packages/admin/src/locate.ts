@@ -73,7 +73,9 @@ async function ask(
     return one !== undefined && (one.answersForCluster || one.isLone) ? one : { lookupd: all }
   }
   if (all.length > 1)
-    throw new Error(`${address} lists no nodes; give the addresses of nsqlookupd, or one nsqd`)
+    throw new Error(
+      `${address} lists no nodes, because it does not gossip. Node's library finds the nodes itself: give the HTTP addresses of nsqlookupd, such as 127.0.0.1:4161 for "tsq up", or one nsqd`,
+    )
   return describe(api, address)
 }
 

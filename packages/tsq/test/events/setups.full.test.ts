@@ -9,6 +9,7 @@ import { Admin, EventBus } from '../../src/index.ts'
 import { preload } from '../contract/simulated/preload.ts'
 import { Process } from '../contract/simulated/process.ts'
 import { SETUPS, SimulatedSetup } from '../contract/simulated/setups.ts'
+import { startNsqd } from '../support/tsq.ts'
 
 const ORDERS = [1, 2, 3, 4]
 const STEPS = [0, 1, 2, 3, 4, 5]
@@ -59,3 +60,10 @@ for (const [name, kind] of Object.entries(SETUPS).filter(([, { grows }]) => !gro
     })
   })
 }
+
+test('a list of nodes that do not gossip is refused with the address to give instead', async (t) => {
+  const connection = [(await startNsqd(t)).httpAddress, (await startNsqd(t)).httpAddress]
+  await using bus = new EventBus({ connection })
+  bus.on('error', () => {})
+  await assert.rejects(bus.ready(), /does not gossip.*nsqlookupd, such as 127\.0\.0\.1:4161/)
+})
