@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { randomUUID } from 'node:crypto'
 import { test, type TestContext } from 'node:test'
 
 import { Admin } from '@tsq/admin/api'
@@ -145,7 +144,7 @@ test('listings name a message by an id that finds it, not by a fallback id', asy
   const run = (...args: string[]) => tsq(...args, `--nsqd-http-address=${httpAddress}`)
   await run('topic', 'set', 'shop', 'dedupe_by=json:/id')
   await run('channel', 'create', 'shop', 'mail')
-  const fallback = fallbackIdOf(randomUUID())
+  const fallback = fallbackIdOf('0f8fad5b-d9cb-469f-a165-70867728950e')
   const url = `http://${httpAddress}/pub?topic=shop&id=${fallback}`
   await fetch(url, { method: 'POST', body: '{"id":"e1"}' })
   const [, id] = /(\S+) +waiting/.exec((await run('list', 'shop', 'mail')).out)!
