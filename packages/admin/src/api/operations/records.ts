@@ -70,7 +70,7 @@ export async function rerun(
     operation,
     id,
     verdict,
-    `no nsqd has a record of message ${id} in channel ${channel}`,
+    `no nsqd has a record of message ${id} in channel ${channel}; if it is a dead letter, retry it instead`,
   )
   const nodes = replies.map(({ node, body }) => ({ node, result: body.result }))
   if (nodes[0] === undefined) throw incomplete(operation.result([]))
