@@ -176,9 +176,11 @@ async function startLosses(
     'CHANNEL_STARTED_LATER',
     'CHANNEL_FULL',
   )
-  if (failed.some(({ code }) => code === 'CHANNEL_FULL')) {
+  const full = failed.find(({ code }) => code === 'CHANNEL_FULL')
+  if (full !== undefined) {
+    const [counts = 'would exceed max_depth'] = /would have [^:]*/.exec(full.message) ?? []
     throw new TopologyError('the cluster cannot take the file', [
-      `${labelOf(change)}: from=${from} has more messages than max_depth allows; give the channel max_depth = 0 in the file until it has caught up, or a later from`,
+      `${labelOf(change)}: from=${from} means that it ${counts}; give the channel max_depth = 0 in the file until it has caught up, or a later from`,
     ])
   }
   // Retention or a full disk may have left less than the position asks for.
