@@ -39,7 +39,7 @@ testAdvice('SCHEDULE_DUPLICATED.delete', async (follow, t) => {
   const world = await PlainWorld.start(t)
   await world.must(`schedule set s --every=1h t x --nsqd-http-address=${world.first.address}`)
   await world.stop(world.first)
-  await world.must('schedule set s --every=2h t x')
+  await world.must(`schedule set s --every=2h t x --nsqd-http-address=${world.nodes[1]!.address}`)
   await world.restart(world.first)
   await follow(lookAt(world), async ({ commands: [list, remove] }) => {
     assert.match(await world.must(list!), /every 1h/)
