@@ -1,4 +1,4 @@
-// A release without filters may deliver too much, but must lose nothing.
+// A release with filters must apply the newer one's. One without them may deliver too much, but must lose nothing.
 
 import assert from 'node:assert/strict'
 
@@ -61,13 +61,19 @@ export async function goBackWithFilters(older: string): Promise<void> {
   await newer.stop()
 
   await using nsqd = await startNsqd(older, folder.path)
+  const response = await fetch(`http://${nsqd.httpAddress}/info`)
+  const { features } = (await response.json()) as { features: string[] }
+  const hasFilters = features.includes('filter')
   for (const topic of TOPICS)
     await post(nsqd, `/mpub?topic=${topic}`, [...paid, ...other].join('\n'))
   for (const topic of ['plain', 'ordered']) {
     const delivered = await drain(nsqd, topic, 'billing')
-    assert.deepEqual(delivered.toSorted(), [...before, ...paid, ...other].toSorted())
+    assert.deepEqual(
+      delivered.toSorted(),
+      [...before, ...paid, ...(hasFilters ? [] : other)].toSorted(),
+    )
   }
-  await declareBeside(nsqd)
+  if (!hasFilters) await declareBeside(nsqd)
   // This rewrites the file that has the filter.
   await setSettings(nsqd, billingOf('kept'), { max_attempts: 3 })
   await nsqd.stop()
