@@ -1,4 +1,4 @@
-// One long run with everything at once: an upgrade of one node, its growth into a cluster, and then faults and operations under load.
+// One long run with everything at once: an upgrade of one node through the archive, its growth into a cluster, and then faults and operations under load.
 
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -12,6 +12,7 @@ import { balancerMissing } from '../balancers/balancer.ts'
 import { buildDriver } from '../libraries/driver.ts'
 import { preparePrograms } from '../partitions/clients/programs.ts'
 import { assertSandboxWorks, playIn } from '../partitions/limping/sandbox.ts'
+import { installArchive } from './archive.ts'
 import { FAULTS } from './steps/draw.ts'
 import { OPERATIONS } from './steps/operations.ts'
 import type { Plan } from './play.ts'
@@ -65,16 +66,19 @@ const drivers = {
   go: await buildDriver('go'),
 }
 const seed = longRunSeed()
+const programs = await preparePrograms()
+const folder = mkdtempSync(join(tmpdir(), 'tsq-soak-'))
+const archiveFolder = join(folder, 'archive')
 const plan: Plan = {
   seed,
   minutes,
   steps,
   isShort: values.short,
   older,
-  programs: await preparePrograms(),
+  archive: await installArchive(archiveFolder),
+  programs,
   drivers,
 }
-const folder = mkdtempSync(join(tmpdir(), 'tsq-soak-'))
 const cwd = join(folder, String(seed))
 const timeline = join(cwd, 'timeline.log')
 mkdirSync(cwd)
@@ -82,8 +86,11 @@ console.log(`seed ${seed}; the timeline is ${timeline}`)
 
 const timeoutMs = (minutes + SPARE_MINUTES) * 60_000
 const { failures } = await playIn(cwd, join(import.meta.dirname, 'play.js'), plan, timeoutMs)
+rmSync(archiveFolder, { recursive: true })
 const lines = existsSync(timeline) ? readFileSync(timeline, 'utf8').split('\n') : []
-console.log(lines.filter((line) => /====|longest pauses| jobs in /.test(line)).join('\n'))
+console.log(
+  lines.filter((line) => /====|longest pauses| jobs in |have confirmed/.test(line)).join('\n'),
+)
 if (failures.length > 0) {
   console.log(`${failures.join('\n')}\nseed ${seed} has FAILED; the logs are in ${cwd}`)
   process.exitCode = 1

@@ -8,28 +8,26 @@ import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 
-import { Random, scriptOf, until } from '@tsq/testing'
+import { Random, until } from '@tsq/testing'
 import { TestPostgres } from '@tsq/testing/postgres'
 
 import type { Programs } from '../partitions/clients/programs.ts'
 import { Balancer } from '../partitions/limping/site/balancer.ts'
 import { run } from '../partitions/limping/site/run.ts'
-import {
-  type Machine,
-  Site,
-  type SiteOptions,
-  writeClusterFolder,
-} from '../partitions/limping/site/site.ts'
+import { type Machine, Site, type SiteOptions } from '../partitions/limping/site/site.ts'
 import { seconds } from '../partitions/limping/verdict/judge.ts'
 import { longest } from '../partitions/limping/verdict/pauses.ts'
 import { CHANNELS, Workload } from '../partitions/limping/workload.ts'
 import { Application, CALLERS, type Drivers } from './application/application.ts'
+import { HttpClients } from './application/http-clients.ts'
+import type { Archive } from './archive.ts'
 import { log } from './log.ts'
 import { FLOW_MS, RECOVERY, Stage } from './stage.ts'
 import { drawSteps, FAULTS } from './steps/draw.ts'
-import { grow, spreadClients, startSingleNode, upgrade } from './steps/growth.ts'
+import { grow, prepareCluster, spreadClients, startSingleNode, upgrade } from './steps/growth.ts'
 import { OPERATIONS, returnDeadLetters } from './steps/operations.ts'
 import { missingAnswers } from './verdict/answers.ts'
+import { missingConfirmations } from './verdict/confirmations.ts'
 import type { Violation } from './verdict/record.ts'
 
 export interface Plan {
@@ -40,6 +38,8 @@ export interface Plan {
   readonly isShort: boolean
   /** The built checkout of the previous release. */
   readonly older: string
+  /** This release. Every server, and every `tsq` that talks to one, runs from it. */
+  readonly archive: Archive
   readonly programs: Programs
   readonly drivers: Drivers
 }
@@ -54,12 +54,13 @@ const QUIET_MS = 6_000
 const EXAMPLES = 3
 
 const plan = JSON.parse(process.argv[2]!) as Plan
-const { programs, older, drivers, isShort } = plan
+const { programs, older, archive, drivers, isShort } = plan
 const siteOptions: SiteOptions = {
   clusterFolder: join(process.cwd(), 'cluster'),
   usesNames: true,
-  natsServer: programs.natsServer,
-  nsqd: scriptOf('nsqd'),
+  natsServer: archive.natsServer,
+  nsqd: [archive.nsqd],
+  tsq: [archive.tsq],
 }
 const played: { readonly name: string; readonly startMs: number }[] = []
 
@@ -69,10 +70,11 @@ function randomFor(purpose: string): Random {
 
 /** Starts one node of the previous release, and its clients. */
 async function setUp(): Promise<Stage> {
-  await writeClusterFolder(siteOptions.clusterFolder, true)
+  await prepareCluster(siteOptions)
   const site = await Site.create(siteOptions)
   const first = site.machines[0]!
-  await startSingleNode(site, { ...siteOptions, nsqd: join(older, 'packages/tsq/bin/nsqd.js') })
+  const nsqd = [process.execPath, join(older, 'packages/tsq/bin/nsqd.js')]
+  await startSingleNode(site, { ...siteOptions, nsqd })
   const producers = new Balancer(site, '/ready', log, [first])
   const consumers = new Balancer(site, '/delivering', log, [first])
   await until('every probe passes', () => producers.allPass && consumers.allPass, RECOVERY)
@@ -95,21 +97,25 @@ async function setUp(): Promise<Stage> {
   const application = await Application.start({
     postgresUrl: url,
     older,
+    tsq: archive.tsq,
     firstHost: first.host,
     drivers,
     haproxyConfig: join(siteOptions.clusterFolder, 'haproxy.cfg'),
     isShort,
     randomFor,
   })
-  return new Stage({ site, producers, consumers, workload, application })
+  const httpClients = new HttpClients(site, randomFor)
+  httpClients.start(first)
+  return new Stage({ site, producers, consumers, workload, application, httpClients })
 }
 
 async function drain(stage: Stage): Promise<void> {
   const { application, workload } = stage
   application.stopCalling()
+  const drained = stage.httpClients.drain()
   await sleep(QUIET_MS)
   await returnDeadLetters(stage)
-  await workload.drain(FLOW_MS)
+  await Promise.all([workload.drain(FLOW_MS), drained])
   // What is not done by then is reported as lost.
   const endMs = performance.now() + FLOW_MS
   while (stage.violations().some(({ kind }) => kind === 'loss') && performance.now() < endMs)
@@ -165,13 +171,16 @@ function clockOf(atMs: number): string {
 }
 
 const withClocks = (name: string, value: unknown): unknown =>
-  name.endsWith('Ms') && Number.isFinite(value) ? clockOf(value as number) : value
+  name.endsWith('Ms') && name !== 'delayMs' && Number.isFinite(value)
+    ? clockOf(value as number)
+    : value
 
 const write = (file: string, all: readonly object[]): void =>
   writeFileSync(file, all.map((one) => `${JSON.stringify(one, withClocks)}\n`).join(''))
 
-function writeRecords({ workload, application, filtered }: Stage): void {
+function writeRecords({ workload, application, filtered, httpClients }: Stage): void {
   for (const { name, deliveries } of filtered) write(`${name}.jsonl`, deliveries)
+  write('http-messages.jsonl', httpClients.messages)
   write('jobs.jsonl', application.jobs)
   write('answers.jsonl', application.calls.answers)
   write(
@@ -189,7 +198,7 @@ async function play(): Promise<string[]> {
   try {
     await sleep(WARM_UP_MS)
     await stage.untilRecovered()
-    await playStep(stage, 'upgrade', () => upgrade(stage, siteOptions))
+    await playStep(stage, 'upgrade', () => upgrade(stage, siteOptions, archive))
     await playStep(stage, 'growth', () => grow(stage, siteOptions))
     if (!isShort) await playStep(stage, 'spreading the clients', () => spreadClients(stage))
     const endMs = performance.now() + plan.minutes * 60_000
@@ -216,6 +225,16 @@ async function play(): Promise<string[]> {
   if (plan.steps === undefined)
     for (const answer of missingAnswers(calls.answers, [node.name, ...CALLERS]))
       stage.note('answer', `the run has never had "${answer}"`)
+  for (const missing of missingConfirmations(stage.httpRecord))
+    stage.note('answer', `the new release has never confirmed ${missing}`)
+  const sent = stage.httpClients.messages
+  const finishes = sent
+    .flatMap(({ deliveries }) => deliveries)
+    .filter(({ finish }) => finish !== undefined)
+  const cancelled = sent.filter(({ cancellation }) => cancellation !== undefined)
+  log(
+    `the nodes have confirmed ${finishes.length} finishes and ${cancelled.length} cancellations of ${sent.length} messages over HTTP`,
+  )
   const runs = jobs.reduce((sum, job) => sum + job.runs.length, 0)
   const messages = stage.workload.keys.reduce((sum, key) => sum + key.messages.length, 0)
   const filtered = stage.filtered.map(({ name, deliveries }) => `${deliveries.length} on ${name}`)

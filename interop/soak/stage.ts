@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { scriptOf, until } from '@tsq/testing'
+import { until } from '@tsq/testing'
 
 import type { Balancer } from '../partitions/limping/site/balancer.ts'
 import { run } from '../partitions/limping/site/run.ts'
@@ -13,12 +13,23 @@ import { LIMIT_MS } from '../partitions/limping/verdict/judge.ts'
 import { flowPauses, type Pause } from '../partitions/limping/verdict/pauses.ts'
 import { CHANNELS, type Workload } from '../partitions/limping/workload.ts'
 import type { Application } from './application/application.ts'
+import type { HttpClients } from './application/http-clients.ts'
 import { log, logTo } from './log.ts'
 import { judgeAnswers } from './verdict/answers.ts'
+import { judgeConfirmations } from './verdict/confirmations.ts'
 import { type FilteredChannel, judgeFiltered, owedKeys } from './verdict/filters.ts'
 import { apartFrom, jobPauses, judgeJobs, lostJobs, stalls } from './verdict/jobs.ts'
+import { judgeLocalTopic, localPauses } from './verdict/local.ts'
 import { judgeMessages } from './verdict/messages.ts'
-import type { AnswerRecord, Fault, JobRecord, Outage, Violation } from './verdict/record.ts'
+import type {
+  AnswerRecord,
+  Fault,
+  HttpRecord,
+  JobRecord,
+  MachineInterval,
+  Outage,
+  Violation,
+} from './verdict/record.ts'
 import {
   falseAlarms,
   missedPauses,
@@ -46,12 +57,14 @@ export interface StageParts {
   readonly consumers: Balancer
   readonly workload: Workload
   readonly application: Application
+  readonly httpClients: HttpClients
 }
 
 export class Stage {
   readonly site: Site
   readonly workload: Workload
   readonly application: Application
+  readonly httpClients: HttpClients
   readonly faults: Fault[] = []
   readonly outages: Outage[] = []
   readonly filtered: FilteredChannel[] = []
@@ -60,14 +73,20 @@ export class Stage {
   isCluster = false
   /** Until then the consumer that uses discovery is not running, since a single node offers none. */
   discoveryFromMs = Infinity
+  /** Until then the first machine runs the previous release. */
+  upgradedMs = Infinity
+  readonly #disruptions: { readonly machine: number; readonly startMs: number; endMs: number }[] =
+    []
+  readonly #syncFailures: MachineInterval[] = []
   /** Those that the records cannot show. */
   readonly #noted: Violation[] = []
   readonly #statuses: StatusRun[] = []
 
-  constructor({ site, producers, consumers, workload, application }: StageParts) {
+  constructor({ site, producers, consumers, workload, application, httpClients }: StageParts) {
     this.site = site
     this.workload = workload
     this.application = application
+    this.httpClients = httpClients
     this.balancers = [producers, consumers]
     mkdirSync('status')
   }
@@ -76,18 +95,25 @@ export class Stage {
     this.#noted.push({ kind, atMs: performance.now(), text })
   }
 
+  /** Records that the machine's nsqd or its disk is about to stop or fail. That lasts until {@link untilRecovered}. */
+  disrupt({ number }: Machine): void {
+    this.#disruptions.push({ machine: number, startMs: performance.now(), endMs: Infinity })
+  }
+
+  /** Records `cause` as a disruption that also costs the machine's nsqd what it has not synced. */
+  async loseUnsynced<T>(machine: Machine, cause: () => Promise<T>): Promise<T> {
+    this.disrupt(machine)
+    const startMs = performance.now()
+    const result = await cause()
+    this.#syncFailures.push({ machine: machine.number, startMs, endMs: performance.now() })
+    return result
+  }
+
   /** Runs a command as the administrator. @throws unless it exits with 0. */
   async tsq(...args: readonly string[]): Promise<string> {
     log(`tsq ${args.join(' ')}`)
     const login = 'TSQ_CLI_CONNECTION_FILE=admin/connection.toml'
-    const output = await run(
-      'env',
-      login,
-      process.execPath,
-      scriptOf('tsq'),
-      ...args,
-      ...this.#addressFlags,
-    )
+    const output = await run('env', login, ...this.site.tsq, ...args, ...this.#addressFlags)
     logTo('commands', `tsq ${args.join(' ')}\n${output}`)
     return output
   }
@@ -137,6 +163,9 @@ export class Stage {
       () => this.balancers.every(({ allPass }) => allPass),
       RECOVERY,
     )
+    const sinceMs = performance.now()
+    await until('the HTTP clients work again', () => this.httpClients.flowSince(sinceMs), RECOVERY)
+    for (const one of this.#disruptions) one.endMs = Math.min(one.endMs, performance.now())
     if (!(await this.workload.flows(FLOW_MS))) throw new Error('messages do not flow again')
     await this.#untilFilteredFlow()
     const jobsFlow = (): boolean => {
@@ -179,6 +208,7 @@ export class Stage {
     return [
       ['jobs', jobs.filter((pause) => !isMail(pause)), LIMIT_MS],
       ['mail', jobs.filter(isMail), LIMIT_MS],
+      ['local', localPauses(this.httpRecord, nowMs), LIMIT_MS],
       ...consumers.map((one): [string, Pause[], number] => {
         // The absences of a consumer that uses discovery are unknown, and so part of its pauses.
         const pollMs = one.absences === undefined ? one.reconnectMs : 0
@@ -210,6 +240,8 @@ export class Stage {
       ...lostJobs(this.#record),
       ...judgeJobs(this.#record),
       ...judgeAnswers(this.#record),
+      ...judgeConfirmations(this.httpRecord),
+      ...judgeLocalTopic(this.httpRecord),
       ...judgeMessages(history, CHANNELS, faults),
       ...this.filtered.flatMap((channel) => judgeFiltered(channel, history, faults)),
       ...missedRefusals(this.#statuses, history),
@@ -218,6 +250,19 @@ export class Stage {
         ...missedPauses(this.#statuses, pauses, limitMs),
       ]),
     ].toSorted((a, b) => a.atMs - b.atMs)
+  }
+
+  get httpRecord(): HttpRecord {
+    const { messages, failures } = this.httpClients
+    const { faults, upgradedMs } = this
+    return {
+      messages,
+      failures,
+      faults,
+      upgradedMs,
+      disruptions: this.#disruptions,
+      syncFailures: this.#syncFailures,
+    }
   }
 
   get #addressFlags(): string[] {

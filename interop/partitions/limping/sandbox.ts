@@ -108,7 +108,12 @@ export class Sandboxes implements Disposable {
     const usesNames = row.part === 'names'
     const clusterFolder = await this.#clusterFolder(usesNames)
     const programs = this.#programs
-    const site = { clusterFolder, usesNames, nsqd, natsServer: programs.natsServer }
+    const site = {
+      clusterFolder,
+      usesNames,
+      nsqd: [process.execPath, nsqd],
+      natsServer: programs.natsServer,
+    }
     return { row: row.name, seed, placement, site, programs, consumerProbe }
   }
 

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { type Random, scriptOf } from '@tsq/testing'
+import type { Random } from '@tsq/testing'
 import { Client, Pool } from 'pg'
 import { Queue } from 'tsq'
 
@@ -60,6 +60,8 @@ export interface ApplicationOptions {
   readonly postgresUrl: string
   /** The checkout whose library the first worker uses until it is restarted. */
   readonly older: string
+  /** The program that creates the outbox and runs its relays. */
+  readonly tsq: string
   /** The only machine that it uses until {@link Application.useCluster}. */
   readonly firstHost: string
   readonly drivers: Drivers
@@ -89,14 +91,8 @@ export class Application {
   #mail: Queue
 
   static async start(options: ApplicationOptions): Promise<Application> {
-    const { postgresUrl, older } = options
-    await runProgram(
-      process.execPath,
-      scriptOf('tsq'),
-      'outbox',
-      'create',
-      `--postgres-url=${postgresUrl}`,
-    )
+    const { postgresUrl, older, tsq } = options
+    await runProgram(tsq, 'outbox', 'create', `--postgres-url=${postgresUrl}`)
     const application = new Application(options)
     await Promise.all([application.#queue.ready(), application.#mail.ready()])
     for (const name of RELAYS) application.startRelay(name)
@@ -157,7 +153,7 @@ export class Application {
         `--nsqd-tcp-address=${host}:${PORTS.tcp}`,
         `--nsqd-http-address=https://${host}:${PORTS.https}`,
       )
-    this.#start(name, [process.execPath, scriptOf('tsq'), 'outbox', 'relay', ...flags])
+    this.#start(name, [this.#options.tsq, 'outbox', 'relay', ...flags])
   }
 
   startWorker(name: string, checkout = repositoryFolder): void {

@@ -1,7 +1,6 @@
 // One nsqd's clock is wrong by two hours. That alone excuses nothing.
 
 import { renameSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { Machine } from '../../partitions/limping/site/site.ts'
@@ -10,7 +9,7 @@ import { log } from '../log.ts'
 import { asFault, diagnose, drawRoles, type Step, type Steps } from './faults.ts'
 import { restart } from './operations.ts'
 
-const WRONG_CLOCK = join(import.meta.dirname, '../../partitions/machines/wrong-clock.js')
+const WRONG_CLOCK = new URL('../../partitions/machines/wrong-clock.js', import.meta.url).href
 const TWO_HOURS_MS = 7_200_000
 /** The nodes have compared their clocks several times by then. */
 const COMPARED_MS = 20_000
@@ -26,11 +25,9 @@ function setClock(machine: Machine, aheadMs: number): void {
 /** From its next start, the machine's nsqd has a clock that the steps can set. */
 export function installClock(machine: Machine): void {
   setClock(machine, 0)
-  machine.nsqd.command = machine.nsqd.command.flatMap((word) =>
-    word === process.execPath
-      ? ['env', `CLOCK_FILE=${fileOf(machine)}`, word, `--import=${WRONG_CLOCK}`]
-      : [word],
-  )
+  // The archive's launcher passes no flags to its Node.
+  const env = [`CLOCK_FILE=${fileOf(machine)}`, `NODE_OPTIONS=--import=${WRONG_CLOCK}`]
+  machine.nsqd.command = ['env', ...env, ...machine.nsqd.command]
 }
 
 /** The node first keeps its own shards with the wrong clock, and then another node fails. */
@@ -43,6 +40,7 @@ function wrongClock(aheadMs: number, corrected: 'running' | 'restart'): Step {
     await diagnose(stage, [faulty], [peer, third], { isDue: true })
     await asFault(stage, { keepsLeases: true }, async () => {
       log(`killing ${peer.nsqd.name}`)
+      stage.disrupt(peer)
       const start = await peer.nsqd.kill()
       stage.workload.publishAll()
       await sleep(LIMIT_MS)

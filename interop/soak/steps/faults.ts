@@ -79,6 +79,19 @@ export async function diagnose(
   for (const text of judgeDiagnosis(await stage.status(), expected)) stage.note('status', text)
 }
 
+/** Begins a row's fault, and records what that fault may do to the faulty machine's local topic. */
+function inject(stage: Stage, row: Row, roles: Roles): Promise<Repair> {
+  const begin = (): Promise<Repair> =>
+    row.inject(roles, stage.site, () => {
+      log('THE FAULT BEGINS AGAIN')
+      stage.workload.publishAll()
+    })
+  if (row === POWER_CUT || /disk:(?:nsqd|both):read-only/.test(row.name))
+    return stage.loseUnsynced(roles.faulty, begin)
+  if (/(?:disk|process):(?:nsqd|both):/.test(row.name)) stage.disrupt(roles.faulty)
+  return begin()
+}
+
 function stepOf(row: Row): Step {
   return async (stage, random) => {
     const roles = drawRoles(stage, random)
@@ -103,10 +116,7 @@ function stepOf(row: Row): Step {
         `THE FAULT BEGINS on machine ${faulty.number}, with peer ${peer.number}, for ${lengthMs} ms`,
       )
       const growth = watchGrowth(third.nsqd)
-      const repair = await row.inject(roles, stage.site, () => {
-        log('THE FAULT BEGINS AGAIN')
-        stage.workload.publishAll()
-      })
+      const repair = await inject(stage, row, roles)
       stage.workload.publishAll()
       const diagnosed = sleep(statusAfterMs).then(() => diagnose(stage, culprits, healthy, rules))
       await Promise.all([sleep(lengthMs), isLasting && diagnosed])

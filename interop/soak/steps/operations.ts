@@ -27,6 +27,7 @@ export async function restart(
 ): Promise<void> {
   log(`stopping ${machine.nsqd.name}`)
   stage.workload.publishAll()
+  stage.disrupt(machine)
   await machine.nsqd.stop()
   log(`${machine.nsqd.name} has stopped`)
   try {
@@ -63,7 +64,9 @@ export const OPERATIONS: Steps = {
   },
 
   async drain(stage, random) {
-    const { nsqd, host } = random.pick(stage.site.machines)
+    const machine = random.pick(stage.site.machines)
+    const { nsqd, host } = machine
+    stage.disrupt(machine)
     await nsqd.stop(() => stage.tsq('drain', `${host}:${PORTS.http}`))
     await sleep(random.below(PAUSE_MS))
     nsqd.start()

@@ -2,6 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import type { Repair } from '../../partitions/limping/site/network.ts'
+import type { Machine } from '../../partitions/limping/site/site.ts'
 import { LIMIT_MS, seconds } from '../../partitions/limping/verdict/judge.ts'
 import { log } from '../log.ts'
 import type { Stage } from '../stage.ts'
@@ -20,17 +22,21 @@ import {
 /** Its NATS server has started by then, and its nsqd has not. */
 const CATCHING_UP_MS = 1_000
 
+function cutPowerOf(stage: Stage, machine: Machine): Promise<Repair> {
+  return stage.loseUnsynced(machine, () => cutPower(machine))
+}
+
 /** One machine stops and returns, and another stops after `wait`. */
 function secondStop(wait: (stage: Stage) => Promise<unknown>): Step {
   return (stage, random) =>
     asFault(stage, {}, async () => {
       const { faulty, peer, third } = drawRoles(stage, random)
-      const startFirst = await cutPower(peer)
+      const startFirst = await cutPowerOf(stage, peer)
       stage.workload.publishAll()
       await sleep(LIMIT_MS)
       await startFirst()
       await wait(stage)
-      const startSecond = await cutPower(faulty)
+      const startSecond = await cutPowerOf(stage, faulty)
       stage.workload.publishAll()
       await sleep(random.between(...LASTING_MS))
       await diagnose(stage, [faulty], [third], { isDue: true })
@@ -46,7 +52,7 @@ function outage(returning: 2 | 3): Step {
       const machines = [peer, third, faulty]
       const down = { startMs: performance.now(), endMs: Infinity, leavesOneDown: returning === 2 }
       stage.outages.push(down)
-      const starts = await Promise.all(machines.map(cutPower))
+      const starts = await Promise.all(machines.map((one) => cutPowerOf(stage, one)))
       stage.workload.publishAll()
       const [status] = await Promise.all([stage.status(), sleep(random.between(...BRIEF_MS))])
       if (alarmsIn(status).length === 0) stage.note('status', 'no alarm while all were down')

@@ -17,7 +17,7 @@ import {
 } from './record.ts'
 
 /** A crash loses what happened since the last checkpoint, which is a few seconds at most. */
-const CHECKPOINT_MS = 5_000
+export const CHECKPOINT_MS = 5_000
 /** Due times pass through the clocks of PostgreSQL, the relay and nsqd. */
 const CLOCK_SLACK_MS = 100
 

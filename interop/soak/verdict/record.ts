@@ -77,12 +77,63 @@ export interface AnswerRecord extends Pick<JobRecord, 'jobs' | 'faults'> {
   readonly answers: readonly Answer[]
 }
 
+/** The topics of the HTTP clients. The second is partitioned when the cluster grows. */
+export const LOCAL_TOPIC = 'clicks'
+export const PARTITIONED_TOPIC = 'receipts'
+
+export interface MachineInterval extends Interval {
+  /** The machine's number. */
+  readonly machine: number
+}
+
+/** The request to `/receive` that has got a message. */
+export interface HttpDelivery extends MachineInterval {
+  /** The message's index in the response. */
+  readonly position: number
+  /** The request to `/finish`, if its outcome was `ok`. */
+  finish?: Interval
+}
+
+export interface HttpMessage {
+  readonly id: string
+  readonly topic: string
+  /** The machine that has got its publish, and any cancellation. */
+  readonly machine: number
+  readonly sentMs: number
+  readonly delayMs: number
+  acknowledgedMs?: number
+  /** Whether a cancellation was sent, unless nsqd has said that it came too late. */
+  mayBeCancelled?: boolean
+  /** The request to cancel it, if nsqd has confirmed that. */
+  cancellation?: Interval
+  /** In the order of their arrival. */
+  readonly deliveries: HttpDelivery[]
+}
+
+export interface FailedRequest extends MachineInterval {
+  readonly topic: string
+  readonly text: string
+}
+
+export interface HttpRecord extends Pick<JobRecord, 'faults'> {
+  /** Those of one topic and machine are in the order of their publishes. */
+  readonly messages: readonly HttpMessage[]
+  readonly failures: readonly FailedRequest[]
+  /** From a stop or fault of a machine's nsqd or of its disk until the recovery, in the order of their starts. */
+  readonly disruptions: readonly MachineInterval[]
+  /** The moments at which a power cut or a disk error has cost an nsqd what it had not synced. */
+  readonly syncFailures: readonly MachineInterval[]
+  /** A moment between the stop of the previous release and the start of the new one. */
+  readonly upgradedMs: number
+}
+
 export interface Violation {
   readonly kind:
     | 'loss'
     | 'unwanted'
     | 'order'
     | 'repeat'
+    | 'undone'
     | 'attempt'
     | 'progress'
     | 'answer'

@@ -27,8 +27,10 @@ export interface SiteOptions {
   readonly clusterFolder: string
   readonly usesNames: boolean
   readonly natsServer: string
-  /** The script that starts nsqd. */
-  readonly nsqd: string
+  /** The command that starts nsqd. */
+  readonly nsqd: readonly string[]
+  /** The command that runs `tsq`; by default this checkout's. */
+  readonly tsq?: readonly string[]
 }
 
 export interface Machine {
@@ -63,6 +65,8 @@ export async function writeClusterFolder(folder: string, usesNames: boolean): Pr
 export class Site {
   readonly machines: readonly Machine[]
   readonly names: NameServer
+  /** The command that runs `tsq`. */
+  readonly tsq: readonly string[]
 
   /** Starts no service. */
   static async create(options: SiteOptions): Promise<Site> {
@@ -72,12 +76,13 @@ export class Site {
     const machines: Machine[] = []
     for (const number of MACHINE_NUMBERS) machines.push(await install(number, options))
     const names = await NameServer.start(new Map(machines.map((one) => [one.host, one.address])))
-    return new Site(machines, names)
+    return new Site(machines, names, options.tsq ?? [process.execPath, scriptOf('tsq')])
   }
 
-  private constructor(machines: readonly Machine[], names: NameServer) {
+  private constructor(machines: readonly Machine[], names: NameServer, tsq: readonly string[]) {
     this.machines = machines
     this.names = names
+    this.tsq = tsq
   }
 
   /** Sends a request to a machine's nsqd as the administrator. */
@@ -107,21 +112,16 @@ export class Site {
 
   /** @throws unless `tsq ok-to-stop` says yes within a minute. */
   async awaitOkToStop(): Promise<void> {
-    const tsq = [
-      'env',
-      'TSQ_CLI_CONNECTION_FILE=admin/connection.toml',
-      process.execPath,
-      scriptOf('tsq'),
-    ]
+    const tsq = ['env', 'TSQ_CLI_CONNECTION_FILE=admin/connection.toml', ...this.tsq]
     await run(...tsq, 'ok-to-stop', '--wait=1m')
   }
 
   /** What step 3 of the guide prints with `--json`, whatever its exit code. */
   status(...flags: readonly string[]): Promise<string> {
     const env = { ...process.env, TSQ_CLI_CONNECTION_FILE: 'admin/connection.toml' }
-    const args = [scriptOf('tsq'), 'status', '--json', ...flags]
+    const [program = '', ...args] = [...this.tsq, 'status', '--json', ...flags]
     return new Promise((resolve) => {
-      execFile(process.execPath, args, { env, timeout: STATUS_MS }, (error, stdout) =>
+      execFile(program, args, { env, timeout: STATUS_MS }, (error, stdout) =>
         resolve(stdout || (error?.message ?? '')),
       )
     })
@@ -159,7 +159,7 @@ export function configure({ number, host, nats, nsqd }: Machine, options: SiteOp
   const unit = readFileSync(join(folder, 'tsq-nats.service'), 'utf8')
   const env = ['env', ...(unit.match(/(?<=^Environment=).+/gm) ?? [])]
   nats.command = [...onMachine(number), ...env, options.natsServer, '--config', copyOf('nats.conf')]
-  nsqd.command = [...onMachine(number), process.execPath, options.nsqd, ...flags]
+  nsqd.command = [...onMachine(number), ...options.nsqd, ...flags]
 }
 
 async function responseTo(request: ReturnType<typeof plainRequest>): Promise<HttpResponse> {
