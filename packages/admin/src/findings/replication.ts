@@ -100,7 +100,7 @@ export function replicationFindings(
         const hasBacklog = streams.some(({ message_count: count }) => count !== 0)
         const twice =
           hasBacklog && isResponding(from)
-            ? ` If ${nameOf(from)} kept running, its own consumers may have received the same messages.`
+            ? ` If ${nameOf(from)} kept running, it may have delivered the same messages.`
             : ''
         return finding('ADOPTION', {
           ...(isOver ? { level: 'done', advice: 'over', node: nameOf(from) } : progress),

@@ -566,7 +566,7 @@ export const FINDINGS = {
         'Compare them with "tsq topic show {topic}", and give all nodes the right values: {commands}. To remove a setting, use "unset" with its name.',
       unnamed: 'Compare them with "tsq topic show {topic}", and set them again.',
       replicate:
-        'Give {nodes} the --replicate-to and --replicated-topics of the other nodes, and restart one node at a time.',
+        'If the topic is to be replicated, give {nodes} the --replicate-to and --replicated-topics of the other nodes. If not, leave it out of --replicated-topics on the others; without that flag, a node replicates every topic. Restart one node at a time.',
     },
   },
   SCHEDULE_DUPLICATED: {

@@ -200,7 +200,7 @@ describe('findings about replication', () => {
     assert.match(text!, /^notice: b1 was unresponsive\. b2 has adopted/)
     const over = adopted({ state: 'settled', depth: 0 })
     assert.deepEqual(warningsFor(node('b1:4151'), node('b2:4151', { adopted: [over] })), [
-      'done: b1 was unresponsive. b2 has delivered all 120,431 adopted messages of its replicated topics. If b1 kept running, its own consumers may have received the same messages.',
+      'done: b1 was unresponsive. b2 has delivered all 120,431 adopted messages of its replicated topics. If b1 kept running, it may have delivered the same messages.',
     ])
     const none = adopted({ state: 'settled', message_count: 0, depth: 0 })
     assert.doesNotMatch(
