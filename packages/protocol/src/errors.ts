@@ -29,6 +29,9 @@ export type ErrorCode =
  */
 export const USE_ANOTHER_NODE = '[USE_ANOTHER_NODE]'
 
+/** Stands between a topic's name and its new count, in the refusal of a publish during a change of `partitions`. */
+export const CHANGING_PARTITIONS = ' is changing to '
+
 const NON_FATAL: ReadonlySet<string> = new Set([
   'E_FIN_FAILED',
   'E_REQ_FAILED',

@@ -33,7 +33,7 @@ export {
   RECORDS_SUFFIX,
 } from './names.ts'
 export type { ChannelName, TopicName } from './names.ts'
-export { isFatalErrorCode, ProtocolError, USE_ANOTHER_NODE } from './errors.ts'
+export { CHANGING_PARTITIONS, isFatalErrorCode, ProtocolError, USE_ANOTHER_NODE } from './errors.ts'
 export type { ErrorCode } from './errors.ts'
 export { quoteBytes } from './quote.ts'
 export {

@@ -74,6 +74,9 @@ export interface Clients {
   consumerOptions: Omit<ConsumerOptions, 'topic' | 'channel' | 'schema'>
 }
 
+/** The client's private option, in its `pool-pauses.ts`. */
+const WAITING_FOR_PARTITIONS = { [Symbol.for('tsq.waitsForPartitions')]: true }
+
 export interface ConnectorEvents {
   onError(error: Error): void
   onWarning(text: string): void
@@ -589,7 +592,7 @@ export class QueueConnector {
     const openProducer = (): Producer | ProducerPool => {
       if (this.#producer !== undefined) return this.#producer
       this.#producer = servers
-        ? new ProducerPool({ ...servers.client, ...own })
+        ? new ProducerPool({ ...servers.client, ...own, ...WAITING_FOR_PARTITIONS })
         : new Producer({ nsqd: broker!, ...own })
       this.watch(this.#producer)
       return this.#producer

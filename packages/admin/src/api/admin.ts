@@ -282,6 +282,7 @@ export class Admin implements Disposable {
     declaration: Declaration = {},
   ): Promise<TotalResult<Declared>> {
     const given = { topic, channel, options: declaration }
+    let aboutStart: readonly string[] = []
     if (declaration?.from !== undefined) {
       const started = await this.#run(
         given,
@@ -291,12 +292,16 @@ export class Admin implements Disposable {
       )
       // Even with `allowPartial`: the declaration would create the channel without its position.
       if (!started.ok) throw incomplete(started)
+      if (started.nodes.length > 0) aboutStart = started.warnings
     }
     return this.#runOnAll(
       'repeat',
       given,
       DECLARE_OPTIONS,
-      (op) => declare(op, topic, channel, declaration),
+      (op) => {
+        op.warnings.push(...aboutStart)
+        return declare(op, topic, channel, declaration)
+      },
       this.#perNode(undefined),
       // An application declares again when a node returns, but does not repeat a hold.
       () => declaration.settings?.['hold_until'] === undefined,

@@ -14,6 +14,7 @@ import { PoolDetours } from './pool-detours.ts'
 import { PoolGateway } from './pool-gateway.ts'
 import type { PoolNodes } from './pool-nodes.ts'
 import type { PoolSettings } from './pool-options.ts'
+import { isPauseRefusal, PoolPauses } from './pool-pauses.ts'
 import type { Publish } from './publish.ts'
 import type { Router } from './send-queue.ts'
 
@@ -44,19 +45,27 @@ export class PoolRouter implements Router {
   readonly #wake: () => void
   readonly #gateway: PoolGateway
   readonly #detours: PoolDetours
+  readonly #pauses: PoolPauses | undefined
   readonly #inFlight = new Map<string, InFlight>()
   #next = 0
 
   /** @param wake called when a waiting publish may have become routable. */
-  constructor(options: PoolSettings, nodes: PoolNodes, wake: () => void) {
+  constructor(
+    options: PoolSettings,
+    nodes: PoolNodes,
+    wake: () => void,
+    waitsForPartitions = false,
+  ) {
     this.#options = options
     this.#nodes = nodes
     this.#wake = wake
     this.#gateway = new PoolGateway(options)
     this.#detours = new PoolDetours(wake)
+    this.#pauses = waitsForPartitions ? new PoolPauses(options.queueTimeoutMs, wake) : undefined
   }
 
   route(publish: Publish): Link | undefined {
+    if (this.#pauses?.holds(publish.topic) === true) return undefined
     const candidates = this.#candidatesFor(publish)
     const links = this.#detours.around(publish, candidates) ?? candidates
     const { key } = publish
@@ -96,7 +105,10 @@ export class PoolRouter implements Router {
 
   onReturn(publish: Publish, acknowledgedBy: Link | undefined): void {
     if (acknowledgedBy === undefined) this.#gateway.onUnacknowledged(publish)
-    else this.#gateway.onAcknowledged(publish, acknowledgedBy)
+    else {
+      this.#gateway.onAcknowledged(publish, acknowledgedBy)
+      this.#pauses?.onAcknowledged(publish.topic)
+    }
     const { key } = publish
     if (key === undefined) return
     if (publish.divertedTo !== undefined) publish.divertedTo = undefined
@@ -113,6 +125,8 @@ export class PoolRouter implements Router {
    */
   mayRetry(publish: Publish, link: Link, error: Error): boolean {
     if (!(error instanceof NsqError) || !error.retryable) return false
+    if (this.#pauses !== undefined && isPauseRefusal(error))
+      return this.#pauses.onRefusal(publish.topic)
     if (this.#detours.onRefusal(publish, link, error) && this.#mayTakeDetour(publish)) return true
     if (hasFailedAt(publish, link)) return false
     if (error instanceof OutcomeUnknownError) return this.#options.retryUnknown
@@ -155,6 +169,7 @@ export class PoolRouter implements Router {
   onClose(): void {
     this.#nodes.stop()
     this.#detours.clear()
+    this.#pauses?.clear()
   }
 
   /**

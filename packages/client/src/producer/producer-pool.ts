@@ -14,6 +14,7 @@ import { JsonCalls } from './calls/json-calls.ts'
 import { tracedCalls } from './calls/traced-calls.ts'
 import { PoolNodes } from './pool-nodes.ts'
 import { resolvePoolOptions, type GivenPoolOptions } from './pool-options.ts'
+import { WAITS_FOR_PARTITIONS } from './pool-pauses.ts'
 import { PoolRouter } from './pool-router.ts'
 import type { ProducerStats } from './producer-events.ts'
 import type { PublishManyOptions, PublishOptions } from './publish-options.ts'
@@ -104,7 +105,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
         reporter.error(error)
       },
     })
-    this.#router = new PoolRouter(settings, this.#nodes, wake)
+    const waitsForPartitions = WAITS_FOR_PARTITIONS in options
+    this.#router = new PoolRouter(settings, this.#nodes, wake, waitsForPartitions)
     this.#queue = new SendQueue(settings, reporter, this.#router)
     this.#json = new JsonCalls(this.#queue, tracedCalls(this.#queue, undefined))
     this.#nodes.start()

@@ -10,7 +10,12 @@ import {
   PublishFailure,
   type TopicRouter,
 } from '@tsq/broker'
-import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
+import {
+  CHANGING_PARTITIONS,
+  type ChannelName,
+  isEphemeralName,
+  type TopicName,
+} from '@tsq/protocol'
 
 import {
   allPartitions,
@@ -96,7 +101,8 @@ export class Router implements TopicRouter, Routes {
         host.warn(entry.name, `${setting}=${source} ${MIXED_NUMBERS}`)
     }
     this.#isRoutedById = orderBy === 'off' && dedupeBy !== 'off'
-    this.#pause = resize && `topic ${entry.name} is changing to ${resize.count} partitions; retry`
+    this.#pause =
+      resize && `topic ${entry.name}${CHANGING_PARTITIONS}${resize.count} partitions; retry`
     this.#pause ??= unfinishedRestore(entry)
     this.#shards = allPartitions(layout).map(({ shard }) => shard)
     this.#former = Object.keys(dedupeBy === 'off' ? {} : formerCounts).map((count) => ({
