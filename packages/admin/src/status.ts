@@ -264,7 +264,9 @@ class Reports {
       findings.push(finding('NOT_ASKED', { cause, advice: 'ask', unchecked: listed(unaskedPeers) }))
     }
     const homeless = registered.filter((name) => !nodes.some((node) => node.topics.has(name)))
-    if (homeless.length > 0 && nodes.length > 0 && unreachable.length === 0) {
+    // A node does not list its replicated topics until it has opened them.
+    const listsAll = nodes.every(({ replication }) => replication?.state !== 'connecting')
+    if (homeless.length > 0 && nodes.length > 0 && unreachable.length === 0 && listsAll) {
       const cause = `nsqlookupd knows the topic ${listed(homeless)}, which no running nsqd has. A node that has stopped may hold its messages.`
       findings.push(
         finding('TOPIC_WITHOUT_NODE', {

@@ -15,7 +15,13 @@ export class Unmatched {
       if (increase === 0) continue
       this.#seen.set(part, count)
       if (!this.#runs.has(topic)) this.#runs.set(topic, new Run())
-      this.#runs.get(topic)!.add(increase, nowMs)
+      const run = this.#runs.get(topic)!
+      // The count and the notice end with the process, so the log keeps a trace.
+      if (!run.isRecent(nowMs))
+        topic.logger.info(
+          `TOPIC(${topic.name}): no channel's filter has accepted ${increase} of its recent messages`,
+        )
+      run.add(increase, nowMs)
     }
     const run = this.#runs.get(topic)
     return run?.isRecent(nowMs) ? [run.snapshot(nowMs)] : []

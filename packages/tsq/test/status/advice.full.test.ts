@@ -329,11 +329,14 @@ testAdvice('FILTER_FIELD_MISSING.correct', async (follow, t) => {
 })
 
 testAdvice('MESSAGES_UNMATCHED.compare', async (follow, t) => {
-  const { run, look, publish, rounds } = await consumed(t, '')
+  const { nsqd, run, look, publish, rounds } = await consumed(t, '')
   await run('channel set t c filter=json:/type=paid')
+  const info = t.mock.method(nsqd.broker.find('t')!.logger, 'info')
   await publish('{"type":"paid"}', '{"type":"Paid"}')
   await follow(look, async ({ cause, commands }) => {
     assert.match(cause, /1 message that no channel's filter accepted/)
+    const logged = info.mock.calls.filter((call) => /no channel's filter/.test(call.arguments[0]))
+    assert.equal(logged.length, 1)
     await run(commands[0]!)
     await run('channel set t c filter=json:/type=paid,Paid')
     await publish('{"type":"Paid"}')

@@ -8,7 +8,7 @@ import { clusterStatus } from '@tsq/admin'
 import { lockDataPath } from '@tsq/daemon'
 import { runCommand } from '@tsq/daemon/command'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
-import { CapturedIo, Client, findFreePort, TempFolder, until } from '@tsq/testing'
+import { CapturedIo, Client, findFreePort, NsqdProcess, TempFolder, until } from '@tsq/testing'
 
 import { commands } from '../../src/commands.ts'
 import { inspector } from '../../src/status/inspect.ts'
@@ -276,4 +276,23 @@ test('a node with a backlog is not called healthy if its advertised TCP port is 
   const { code, out } = await look()
   assert.equal(code, 0)
   assert.ok(out.endsWith(`not checked: whether consumers can reach ${closed.httpAddress}\n`), out)
+})
+
+void test('a topic is not said to have no node while a node has yet to open its replicated topics', async () => {
+  await using lookupd = await Nsqlookupd.start({
+    tcpAddress: '127.0.0.1:0',
+    httpAddress: '127.0.0.1:0',
+  })
+  const replicateTo = `--replicate-to=nats://127.0.0.1:${await findFreePort()}`
+  await using nsqd = await NsqdProcess.start({ flags: [replicateTo, '--node-id=1'] })
+  const orphan = `http://${lookupd.httpAddress}/topic/create?topic=orders`
+  assert.ok((await fetch(orphan, { method: 'POST' })).ok)
+  const { out } = await tsq(
+    'status',
+    '--all',
+    `--lookupd-http-address=${lookupd.httpAddress}`,
+    at(nsqd.httpAddress),
+  )
+  assert.match(out, /not checked: replication on/)
+  assert.doesNotMatch(out, /no running nsqd has/)
 })
