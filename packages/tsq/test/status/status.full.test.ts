@@ -293,6 +293,6 @@ void test('a topic is not said to have no node while a node has yet to open its 
     `--lookupd-http-address=${lookupd.httpAddress}`,
     at(nsqd.httpAddress),
   )
-  assert.match(out, /not checked: replication on/)
+  assert.match(out, /not checked: .*replication on/)
   assert.doesNotMatch(out, /no running nsqd has/)
 })
