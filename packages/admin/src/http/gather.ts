@@ -21,6 +21,13 @@ export async function gather<S, T>(
   query: (source: S) => Promise<T>,
   concurrency = CONCURRENCY,
 ): Promise<Gathered<S, T>> {
+  if (sources.length === 1) {
+    // The usual case for a call by id, which needs no workers.
+    const only = await outcomeOf(sources[0]!, query)
+    return 'value' in only
+      ? { responses: [only], errors: [] }
+      : { responses: [], errors: [only.error] }
+  }
   const outcomes: (Outcome<S, T> | undefined)[] = sources.map(() => undefined)
   let next = 0
   const work = async (): Promise<void> => {

@@ -7,6 +7,7 @@
 // See docs/dev/calls-across-nodes.md#one-request-for-one-job.
 
 import { SourceError } from '../../http/upstream-error.ts'
+import { merged } from '../../merged.ts'
 import { readAs } from '../../responses/fields.ts'
 import { CANCELLED, MESSAGE_STATUS, PROMOTED } from '../../responses/messages.ts'
 import { INFO } from '../../responses/nodes.ts'
@@ -81,10 +82,10 @@ export class StandaloneAccess {
 
   /** @throws {Declined}, {SourceError} */
   async #send(address: string, request: AdminRequest, needsDecision: boolean): Promise<Json> {
-    const params = { ...request.params, if_standalone: 'true' }
+    const params = merged(request.params, { if_standalone: 'true' })
     let json: Json
     try {
-      json = await this.#inner.request(address, { ...request, params })
+      json = await this.#inner.request(address, merged(request, { params }))
     } catch (error) {
       if (!(error instanceof SourceError)) throw error
       const isAnswer = error.serverCode === 'MESSAGE_NOT_FOUND' && !needsDecision

@@ -2,6 +2,7 @@
 
 import { filteredDetail } from '@tsq/daemon/error-codes'
 
+import { merged } from '../../merged.ts'
 import { MESSAGE_ID, type MessageInChannelBody } from '../../responses/messages.ts'
 import * as search from '../../search/index.ts'
 import type { Status } from '../../search/members.ts'
@@ -41,7 +42,7 @@ export async function findMessage(
       : await membersOf(operation, topic)
   const verdict = await search.find(
     members,
-    given({ ...paramsOf(topic, id), channel, max_bytes: maxBytes }),
+    given(merged(paramsOf(topic, id), { channel, max_bytes: maxBytes })),
   )
   const { replies, total } = verdict
   if (replies.length > 1 && typeof id === 'string')
@@ -63,7 +64,7 @@ export async function findMessage(
     verdict,
     `no nsqd knows message ${nameOf(id)}: ${causes}${recordsHint(operation)}`,
   )
-  return { ...resultOf(operation, verdict, statusOf), ...statusOf(total) }
+  return merged(resultOf(operation, verdict, statusOf), statusOf(total))
 }
 
 export async function cancel(
@@ -239,7 +240,7 @@ function resultOf<B, T>(
 ): AdminResult<T> {
   const nodes = replies.map(({ node, body }) => ({ node, ...convert(body) }))
   const away = (kind === 'unknown' && operation.away) || []
-  return withFailures({ ...operation.result(nodes), absent: [] }, away, 'message')
+  return withFailures(merged(operation.result(nodes), { absent: [] }), away, 'message')
 }
 
 function paramsOf(topic: string, id: Id): Params {
@@ -260,14 +261,15 @@ function statusOf(status: Status): MessageStatus {
     stored,
     channels,
   } = status
-  return {
-    ...(id !== undefined && { id }),
-    ...(body !== undefined && { body: Buffer.from(body, 'base64'), bodyBytes }),
-    ...(headers !== undefined && { headers }),
-    ...(published !== undefined && { publishedMs: published }),
-    stored,
-    channels: channels.map(inChannel),
+  const optional: { -readonly [K in keyof MessageStatus]?: MessageStatus[K] } = {}
+  if (id !== undefined) optional.id = id
+  if (body !== undefined) {
+    optional.body = Buffer.from(body, 'base64')
+    optional.bodyBytes = bodyBytes
   }
+  if (headers !== undefined) optional.headers = headers
+  if (published !== undefined) optional.publishedMs = published
+  return Object.assign(optional, { stored, channels: channels.map(inChannel) })
 }
 
 function inChannel(found: MessageInChannelBody): MessageInChannel {

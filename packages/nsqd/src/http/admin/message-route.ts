@@ -76,8 +76,8 @@ export function messageRoute(host: MessageHost): Route {
         throw notFound(host.broker, topic, names)
       // The permission for one channel does not cover a message for another.
       const showsBody = maxBytes !== undefined && (only === undefined || channels.length > 0)
-      const status: ResponseBody<'MessageStatus'> = {
-        ...(publishId !== undefined && { id: message.id }),
+      const status: Omit<ResponseBody<'MessageStatus'>, 'headers'> & Pick<Message, 'headers'> = {
+        id: publishId === undefined ? undefined : message.id,
         stored: located?.isStored === true,
         channels,
         ...(showsBody && {
@@ -85,8 +85,9 @@ export function messageRoute(host: MessageHost): Route {
           body_bytes: message.bodyBytes,
           published: message.id === id ? publishedMs : undefined,
         }),
+        headers: showsBody ? message.headers : undefined,
       }
-      const json = withHeadersJson({ ...status, headers: showsBody ? message.headers : undefined })
+      const json = withHeadersJson(status)
       return new HttpReply({ contentType: JSON_TYPE, body: json })
     },
   }
