@@ -146,12 +146,15 @@ test("the guides' examples in Python do what they say", { timeout: 300_000 }, as
   await runAll(t, folder, examples, ({ name }) => [...command, folder.at(`${name}.py`)])
 })
 
+function isProgram({ code }: Example): boolean {
+  return code.startsWith('package main')
+}
+
 test("the guides' examples in Go do what they say", { timeout: 300_000 }, async (t) => {
   if (!(await prepareOrSkip(t, buildGoDriver))) return
   using folder = new TempFolder('guides')
   await using nsqd = await NsqdProcess.start()
   const examples = examplesOf('go', { ...PAGES, 'python-and-go': [ORDER] }, nsqd.httpAddress)
-  const isProgram = ({ code }: Example): boolean => code.startsWith('package main')
 
   // The fragments share one program, because linking takes most of the time.
   let fragments = ''
