@@ -34,8 +34,8 @@ const OPEN_PAGE = `
   import { launchBrowser } from '${join(repositoryFolder, 'e2e/dist/nsqadmin/browser.js')}'
   const browser = await launchBrowser()
   const page = await browser.newPage()
-  await page.goto('http://127.0.0.1:4171/')
-  await page.getByRole('link', { name: 'greetings' }).first().waitFor()
+  await page.goto('http://127.0.0.1:4171/topics/greetings')
+  await page.getByRole('link', { name: 'demo' }).first().waitFor()
   await browser.close()`
 
 async function stops(engine: Engine, container: string): Promise<void> {
