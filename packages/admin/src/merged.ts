@@ -1,8 +1,8 @@
 /**
  * The same as `{ ...first, ...second }`, for the calls that an application makes all day.
  *
- * In Node 20, a literal that begins with a spread is cloned with a hidden class of its own, and each
- * field that is added then takes about a microsecond. Copying into an empty object avoids that.
+ * In Node 20, a literal that begins with a spread and then adds fields is much slower than copying
+ * into an empty object. Such literals took about a quarter of the client's CPU time for a find.
  */
 export function merged<A extends object, B extends object>(
   first: A,
