@@ -149,8 +149,7 @@ export abstract class ReadableLog {
   ): void {
     const { metrics, openFiles, retryQueue } = this.context
     const { logger } = this.#events
-    let lost = 0
-    for (const [first, end] of unfinished) lost += end - first - this.refused!.countIn(first, end)
+    const lost = this.#countAccepted(unfinished)
     if (lost === 0) {
       logger.info(`${file} is gone or truncated, and had no unfinished message`)
     } else if (hasCrashed) {
@@ -165,6 +164,36 @@ export abstract class ReadableLog {
       })
     }
     retryQueue.attempt(indexFile, () => openFiles.files.remove(indexFile))
+  }
+
+  /**
+   * Reports the unfinished messages that checkpoints list past the end of the recovered log.
+   *
+   * @param hasCrashed if so, they are the unsynced tail that `--ack-after` allows to be lost, and get
+   * a warning like a torn write. A clean shutdown has synced every message, so their absence is damage.
+   */
+  reportLostTail(unfinished: readonly Range[], hasCrashed: boolean): void {
+    const lost = this.#countAccepted(unfinished)
+    if (lost === 0) return
+    const [from] = unfinished[0]!
+    const last = unfinished.at(-1)![1] - 1
+    const which = from === last ? `message ${from}` : `${lost} messages from ${from} to ${last}`
+    const text = `the log ends before ${which}, which a checkpoint lists as unfinished`
+    const { logger } = this.#events
+    if (hasCrashed) {
+      logger.warn(`${text}: the unclean shutdown has lost what was not yet synced`)
+    } else {
+      this.lostCount += lost
+      this.context.metrics.lostMessages += lost
+      logger.error(`${text}: synced data is lost`, { about: 'loss' })
+    }
+  }
+
+  /** How many messages of the ranges were not refused to their publishers. */
+  #countAccepted(ranges: readonly Range[]): number {
+    let count = 0
+    for (const [first, end] of ranges) count += end - first - this.refused!.countIn(first, end)
+    return count
   }
 
   abstract get isClosed(): boolean

@@ -7,7 +7,7 @@ import type { TopicSaver } from './topic-saver.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'
 import type { Fanout } from './fanout.ts'
 import type { PartState } from './part-state.ts'
-import { unfinishedIn } from './missing-messages.ts'
+import { unfinishedIn, unfinishedPastEnd } from './missing-messages.ts'
 
 interface RestoredPart extends PartState {
   readonly idPrefixes: number[]
@@ -29,6 +29,7 @@ export function restorePart(
 ): void {
   const { log, idPrefixes } = part
   const { state } = folder
+  const hasCrashed = uncleanStops > 0
   // Messages before the log's first are deleted, but after a crash an old checkpoint may still name
   // some of them.
   log.holes.add(1, log.firstSequence)
@@ -46,7 +47,7 @@ export function restorePart(
   }
   const starts = new Map(state.starts?.map(({ channel, sequence }) => [channel, sequence]))
   const restored: ChannelLog[] = []
-  const checkpoints: SavedChannel[] = []
+  const saved = new Map<ChannelLog, SavedChannel>()
   let released = Math.max(state.releasedSequence, log.firstSequence)
   for (const [text, content] of folder.readChannels()) {
     const name = parseChannelName(text)
@@ -72,26 +73,41 @@ export function restorePart(
           `the latest changes in the checkpoint of channel(${name}) are damaged: the channel resumes from an earlier state, so expect duplicates`,
         )
       }
-      channel.checkpoints.restore(checkpoint, uncleanStops > 0)
-      if (log.missing.length > 0) checkpoints.push(checkpoint)
+      saved.set(channel, checkpoint)
       // Everything below the channel's cursor was released, even if `topic.json` is older than the
       // checkpoint.
       released = Math.max(released, checkpoint.cursor, checkpoint.absorbed)
     }
-    if (uncleanStops > 0) channel.checkpoints.expectCrash()
     restored.push(channel)
   }
+  const checkpoints = [...saved.values()]
   for (const segment of log.missing)
-    log.reportMissing(segment, unfinishedIn(segment, checkpoints, state), uncleanStops > 0)
+    log.reportMissing(segment, unfinishedIn(segment, checkpoints, state), hasCrashed)
+  const lostTail = unfinishedPastEnd(log, checkpoints)
+  log.reportLostTail(lostTail, hasCrashed)
   for (const mark of state.marks ?? []) part.marks.add(mark)
   // Revoke the marks of lost messages now. A mark is valid once the log has reached it, so skipping
   // ahead or appending first would validate them.
   const hasLostMarked = part.marks.revoke(Math.max(end, released, log.endSequence), Infinity)
+  // A checkpoint may apply again after another crash, and would then drop a new message that had the
+  // number of a dropped one.
+  for (const { dropped } of checkpoints) {
+    for (const [, to] of dropped.ranges()) end = Math.max(end, to)
+  }
   log.resumeAfter(Math.max(end, released), uncleanStops)
   const isBlocked = part.isPaused || restored.length === 0
   part.fanout.releasedSequence = isBlocked
     ? Math.min(released, log.committedSequence)
     : log.committedSequence
+  // Restore the checkpoints only now. Every number that they list past the recovered messages has
+  // become a hole, so the channels leave out the lost messages, and no new message gets such a number.
+  for (const channel of restored) {
+    const checkpoint = saved.get(channel)
+    if (checkpoint !== undefined) channel.checkpoints.restore(checkpoint, hasCrashed)
+    if (hasCrashed) channel.checkpoints.expectCrash()
+    // Otherwise the next start would report the same loss.
+    if (lostTail.length > 0) channel.checkpoints.markChanged()
+  }
   for (const channel of restored) {
     channel.deferral.scanAll(part.releasedSequence)
     // The node's own part opens at startup, when no client waits, so it can scan at once and report

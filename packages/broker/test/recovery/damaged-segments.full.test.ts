@@ -115,22 +115,27 @@ test('a truncated older segment loses the messages after the cut, and this is lo
   }
 })
 
-test('lost messages that were awaiting redelivery are logged in one line', () => {
+test('lost messages that were awaiting redelivery are logged in one line', async () => {
   const files = freshFiles()
   const previous = new ManualBroker(files)
   const consumer = previous.subscribe(TOPIC, CHANNEL)
   previous.publish(TOPIC, 'one')
   previous.run()
   const [file] = filesOf(files, '.log')
-  const first = files.readWhole(file!)!
+  const { length } = files.readWhole(file!)!
   previous.publishMany(TOPIC, ['two', 'three', 'four'])
   previous.run()
   previous.advance(2_000)
   assert.equal(consumer.deliveries.length, 4)
-  files.put(file!, first)
+  await previous.close()
+  // A start reads only the index of an older segment, so the redelivery is the first to meet the damage.
+  const between = new ManualBroker(files, { maxBytesPerFile: length })
+  between.publishAndRun(TOPIC, 'five')
+  await between.close()
+  files.put(file!, Buffer.from(files.readWhole(file!)!).fill(0, length))
   const broker = new ManualBroker(files)
-  assert.deepEqual(bodiesOf(drain(broker, TOPIC, CHANNEL)), ['one'])
-  const lost = broker.notes.filter((note) => note.includes('will not be redelivered'))
+  assert.deepEqual(bodiesOf(drain(broker, TOPIC, CHANNEL)), ['five', 'one'])
+  const lost = broker.errors.filter((note) => note.includes('will not be redelivered'))
   assert.deepEqual(lost, [
     `TOPIC(${TOPIC}): 3 messages from 2 to 4 cannot be read from disk and will not be redelivered`,
   ])

@@ -34,6 +34,8 @@ export class ManualBroker extends Broker {
   declare readonly clock: ManualClock
   /** The warnings and errors that it has logged. */
   readonly notes: string[]
+  /** The errors among {@link notes}. */
+  readonly errors: string[]
   /** Whether an internal error is logged, as in nsqd, instead of failing the test. */
   logsInternalErrors = false
 
@@ -45,6 +47,11 @@ export class ManualBroker extends Broker {
     pool?: ChunkPool,
   ) {
     const notes: string[] = []
+    const errors: string[] = []
+    const error = (text: string): void => {
+      notes.push(text)
+      errors.push(text)
+    }
     files.clock = clock
     super(
       { ...BROKER_DEFAULTS, dataPath: DATA_PATH, nodeId: 7, ...options },
@@ -54,11 +61,12 @@ export class ManualBroker extends Broker {
         random: seededRandom(),
         replicator,
         pool,
-        logger: { info() {}, warn: (text) => notes.push(text), error: (text) => notes.push(text) },
+        logger: { info() {}, warn: (text) => notes.push(text), error },
       },
     )
     this.clock = clock
     this.notes = notes
+    this.errors = errors
   }
 
   override topic(name: string, isUnlisted = false): Topic {

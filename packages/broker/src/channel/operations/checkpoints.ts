@@ -166,7 +166,10 @@ export class Checkpoints {
     return this.#channelLog.settings.orderBy !== 'off'
   }
 
-  /** Resumes from a checkpoint. Messages that were in flight are queued again, unless leased. */
+  /**
+   * Resumes from a checkpoint. Messages that were in flight are queued again, unless leased. The log
+   * must have resumed, so that the messages that it has lost at its end are holes.
+   */
   restore(saved: SavedChannel, hasCrashed = false): void {
     const { log, window, messages, deferral, dueTimes, redelivery } = this.#state
     this.#channelLog.channel.isPaused = saved.isPaused
