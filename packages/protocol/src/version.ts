@@ -3,4 +3,4 @@
  *
  * @category Producer
  */
-export const VERSION: string = '0.7.0'
+export const VERSION: string = '0.8.0'
