@@ -1,5 +1,6 @@
 // A sample of the scripts of packages/tsq/test/contract, on real processes and in three languages.
 
+import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
 import { SEED, until } from '@tsq/testing'
@@ -43,6 +44,23 @@ async function playSample(t: TestContext, site: Site): Promise<void> {
   ])
 }
 
+/**
+ * A node that is silent may only be cut off, and would then store the topic's messages outside its
+ * partitions. So the first partitions wait until that node has been adopted, which may take a little
+ * longer than one request's `--quorum-timeout`.
+ */
+async function partitionBeforeAdoption({ nodes, secrets }: Site): Promise<void> {
+  const killed = nodes[0]!.tcpAddress
+  const survivor = nodes[1]!.httpAddress
+  using admin = new Admin({ nsqd: survivor, authSecret: secrets.admin, allowPartial: true })
+  const partition = async () => (await admin.setTopicSettings('new', { partitions: 1 })).failed
+  for (const { code, message } of await partition()) {
+    assert.equal(code, 'NOT_REPLICATED', message)
+    assert.ok(message.includes(`repeat it - waiting for ${killed}`), message)
+  }
+  assert.deepEqual(await partition(), [])
+}
+
 test('one node answers the generated users as the oracle does', { skip }, async (t) => {
   await playSample(t, await startSite(t))
 })
@@ -56,6 +74,9 @@ test('a cluster behind one address answers as the oracle does', { skip }, async 
   await t.test('with all nodes', (inner) => playSample(inner, site))
 
   await site.nodes[0]!.end('SIGKILL')
+  await t.test('a new topic waits for the adoption of a killed node', () =>
+    partitionBeforeAdoption(site),
+  )
   const running = new Set<string | null>(site.nodes.slice(1).map((node) => node.httpAddress))
   const hasFailedOver = async (): Promise<boolean> => {
     const leaders = (await admin.stats()).topics.flatMap(({ partitions = [] }) => partitions)

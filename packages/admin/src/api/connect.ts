@@ -19,13 +19,14 @@ const REQUEST_TIMEOUT_MS = 10_000
 
 export async function connect(
   servers: Servers | AdminBroker | undefined,
-  { authSecret = '', tls, requestTimeoutMs = REQUEST_TIMEOUT_MS }: AdminOptions,
+  { authSecret = '', tls, requestTimeoutMs }: AdminOptions,
 ): Promise<Transport> {
   if (servers !== undefined && 'request' in servers) return embeddedTransport(servers)
   const api = new Api({
     lookupds: servers?.lookupds,
     nsqdSecret: authSecret,
-    requestTimeoutMs,
+    requestTimeoutMs: requestTimeoutMs ?? REQUEST_TIMEOUT_MS,
+    isTimeoutFixed: requestTimeoutMs !== undefined,
     quotesErrors: true,
     ...(tls === undefined ? {} : { tls }),
   })

@@ -12,6 +12,8 @@ export interface AdminRequest {
   readonly path: string
   readonly params: Params
   readonly body?: string
+  /** How long nsqd may need for this change, if that exceeds an ordinary timeout. It is added to the timeout. */
+  readonly workMs?: number | undefined
   /** `nsqd` by default. */
   readonly kind?: NodeFailure['kind']
 }

@@ -43,7 +43,7 @@ export interface AdminOptions {
   readonly authSecret?: string | undefined
   /** Certificates for servers that require HTTPS. */
   readonly tls?: ConnectionOptions | undefined
-  /** Timeout of each HTTP request; 10 s by default. */
+  /** Timeout of each HTTP request. The default is 10 s, and for a change of `partitions` a minute plus its `maxPauseMs` more. */
   readonly requestTimeoutMs?: number | undefined
   /** Resolve with `ok: false` when nodes fail, instead of rejecting with `INCOMPLETE`. */
   readonly allowPartial?: boolean | undefined
@@ -142,7 +142,7 @@ export interface TopicSettingsOptions {
   readonly channels?: Readonly<Record<string, SettingsChange>> | undefined
   /** Only check that every nsqd accepts the values. Those that cannot check, up to 0.6.0, are in `absent`. */
   readonly dryRun?: boolean | undefined
-  /** How long a change of `partitions` may pause publishes: 1 s to 1 h, 5 s by default. `requestTimeoutMs` must be longer. */
+  /** How long a change of `partitions` may pause publishes: 1 s to 1 h, 5 s by default. If you set `requestTimeoutMs`, it must be longer. */
   readonly maxPauseMs?: number | undefined
 }
 

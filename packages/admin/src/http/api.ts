@@ -53,6 +53,8 @@ export interface ApiOptions {
   readonly connectTimeoutMs?: number
   /** From the call to the last byte of the response. */
   readonly requestTimeoutMs?: number
+  /** Whether that timeout also holds for a request that names a `workMs`. */
+  readonly isTimeoutFixed?: boolean
   /** For servers that require TLS. */
   readonly tls?: ConnectionOptions
   /** If any of them is an `https://` URL, every request needs TLS. */
@@ -73,6 +75,7 @@ export interface ApiOptions {
  */
 export class Api {
   readonly #requestTimeoutMs: number
+  readonly #isTimeoutFixed: boolean
   readonly #quotesErrors: boolean
   readonly #skipsSilent: boolean
   readonly #secretHint: string
@@ -83,6 +86,7 @@ export class Api {
 
   constructor(options: ApiOptions = {}) {
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 5_000
+    this.#isTimeoutFixed = options.isTimeoutFixed ?? false
     this.#quotesErrors = options.quotesErrors ?? false
     this.#skipsSilent = options.skipsSilent ?? false
     this.#secretHint = secretHint(options.nsqdSecret ?? '')
@@ -169,12 +173,15 @@ export class Api {
   }
 
   /** Any request with a JSON response. A write without content gives `{}`. @throws {SourceError} */
-  async request(address: string, { method, path, params, body }: AdminRequest): Promise<Json> {
+  async request(address: string, request: AdminRequest): Promise<Json> {
+    const { method, path, params, body, workMs = 0 } = request
     if (method === 'GET') return this.get(address, path, params, (json) => json)
     const verb = method === 'PUT' ? 'Put' : 'Post'
     const url = this.#urlOf(address, path, params)
     const isRepeatable = params['dry_run'] === 'true' || Boolean(params['token'])
-    const text = await this.#request(verb, this.#writes, address, url, { body, isRepeatable })
+    const timeoutMs = this.#requestTimeoutMs + (this.#isTimeoutFixed ? 0 : workMs)
+    const query = { body, isRepeatable, timeoutMs }
+    const text = await this.#request(verb, this.#writes, address, url, query)
     return this.#readJson(`${verb} "${url}"`, address, text || '{}', (json) => json)
   }
 
@@ -238,10 +245,12 @@ export class Api {
       body,
       headers,
       isRepeatable = false,
+      timeoutMs = this.#requestTimeoutMs,
     }: {
       readonly body?: Uint8Array | string | undefined
       readonly headers?: Params | undefined
       readonly isRepeatable?: boolean
+      readonly timeoutMs?: number
     },
   ): Promise<string> {
     const fail = (message: string, status: number, cause?: unknown): never => {
@@ -253,11 +262,16 @@ export class Api {
         method: METHODS[verb],
         isFrequent: FREQUENT.has(target.pathname),
         isRepeatable,
+        timeoutMs,
         ...(body === undefined ? {} : { body }),
         ...(body instanceof Uint8Array ? { headers: { ...BYTES, ...headers } } : {}),
       })
       .catch((error: unknown) =>
-        fail(`${verb} "${url}": ${this.#reason(error)}${urlHint(target, error)}`, 0, error),
+        fail(
+          `${verb} "${url}": ${this.#reason(error, timeoutMs)}${urlHint(target, error)}`,
+          0,
+          error,
+        ),
       )
     if (response.status === 200) return response.text
     const code = codeIn(response.text)
@@ -273,10 +287,10 @@ export class Api {
     throw new SourceError(message + hint, address, response.status, undefined, code)
   }
 
-  #reason(error: unknown): string {
+  #reason(error: unknown, timeoutMs: number): string {
     if (!(error instanceof Error)) return String(error)
     if (error.name === 'TimeoutError') {
-      return `no answer within ${formatGoDuration(this.#requestTimeoutMs)}`
+      return `no answer within ${formatGoDuration(timeoutMs)}`
     }
     if (!('code' in error)) return error.message
     const code = String(error.code)

@@ -49,8 +49,6 @@ const setTopicOptions = defineOptions({
     doc: 'how long a change of the partition count may pause publishes before it is given up; 0 for 5s',
   }),
 })
-/** On top of the pause: nsqd waits for NATS and the other nodes before and after it. */
-const PARTITIONING_MS = 60_000
 const FIXED =
   'order_by, dedupe_by and dedupe_count are fixed until a partitioned topic is deleted, and changing its partition count pauses publishes. Earlier messages that are delayed, returned or rerun then have no order with new ones'
 const NOT_COVERED = 'not covered: any node that has the topic and is down now'
@@ -173,12 +171,7 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
           warnings: [...new Set([...result.warnings, ...warningsOfSettings(change)])],
         }
       }
-      return onCluster(
-        call,
-        set,
-        coverageLines,
-        isPartitioning ? maxPauseMs + PARTITIONING_MS : undefined,
-      )
+      return onCluster(call, set, coverageLines)
     },
   })
 }

@@ -6,7 +6,7 @@ import { SETTINGS } from '../../responses/settings.ts'
 import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
 import { type OnNode, Operation, refusal } from '../operation.ts'
-import { type Params, targetParams } from '../transport.ts'
+import { type AdminRequest, targetParams } from '../transport.ts'
 import type {
   AdminResult,
   EffectiveSettings,
@@ -23,6 +23,11 @@ import { listIfHidden, spreadSettings } from './spread-settings.ts'
 const PATH = '/topic/settings'
 /** Release 0.7.0 has this warning without a code. Its wording there cannot change any more. */
 const UNSAVED_WITHOUT_CODE = 'the settings are in effect but not saved'
+/**
+ * How long nsqd may need to set `partitions`, apart from the pause. It copies the topic's messages for up to 45 s.
+ * Then it waits up to `--quorum-timeout` until every node has the change, or has been adopted.
+ */
+const PARTITIONING_MS = 60_000
 const SETTING_NAME = /^[a-z_]{1,64}$/
 
 export async function readSettings(
@@ -64,7 +69,9 @@ export async function changeSettings(
   }
   if (channels !== undefined) await requireOnAll(operation, able, 'create_with', 'channels')
   if ('filter' in change) await refusePartialWidening(operation, able, { path: PATH, params, body })
-  const nodes = await putUnlessRefused(operation, able, params, body)
+  const workMs = Number(change['partitions']) > 0 ? PARTITIONING_MS + (maxPauseMs ?? 0) : undefined
+  const request = { method: 'PUT', path: PATH, params, body, workMs } as const
+  const nodes = await putUnlessRefused(operation, able, request)
   if (nodes.length === 0 && operation.failed.some(isRefusal)) return operation.result([])
   operation.expectTarget(nodes, topic, channel)
   if (change['rate']) await divideOperatorsRate(operation, topic, channel, nodes)
@@ -118,20 +125,17 @@ export async function trySettings(
 async function putUnlessRefused(
   operation: Operation,
   nodes: readonly string[],
-  params: Params,
-  body: string,
+  change: AdminRequest,
 ): Promise<OnNode<EffectiveSettings>[]> {
-  const put = (step: Operation, some: readonly string[], more: Params = {}) =>
-    step.each(some, async (node) => {
-      const request = { method: 'PUT', path: PATH, params: { ...params, ...more }, body } as const
-      return settingsIn(await step.transport.request(node, request), step)
-    })
+  const put = (step: Operation, some: readonly string[], request = change) =>
+    step.each(some, async (node) => settingsIn(await step.transport.request(node, request), step))
   if (nodes.length < 2) return put(operation, nodes)
   const trial = new Operation(operation.transport, operation.isWholeCluster)
   const features = await trial.features(nodes)
   const newer = nodes.filter((node) => features.get(node)?.includes('settings_dry_run'))
   const older = nodes.filter((node) => !newer.includes(node))
-  await put(trial, newer, { dry_run: 'true' })
+  const params = { ...change.params, dry_run: 'true' }
+  await put(trial, newer, { ...change, params, workMs: undefined })
   if (takeRefusals(operation, trial)) return []
   const first = await put(operation, older)
   if (first.length === 0 && operation.failed.some(isRefusal)) return []

@@ -48,6 +48,8 @@ interface HttpQuery {
   readonly body?: string | Uint8Array
   readonly headers?: Readonly<Record<string, string>>
   readonly signal?: AbortSignal | undefined
+  /** Replaces the client's `requestTimeoutMs`. */
+  readonly timeoutMs?: number | undefined
   /** Whether it is sent again if a kept connection turns out to be closed. A GET always is. */
   readonly isRepeatable?: boolean
   /**
@@ -106,7 +108,7 @@ export class HttpClient {
 
   /** Sends a request and returns the response body as bytes. */
   async requestBytes(url: URL, query: HttpQuery): Promise<HttpBytes> {
-    const endMs = performance.now() + this.#options.requestTimeoutMs
+    const endMs = performance.now() + (query.timeoutMs ?? this.#options.requestTimeoutMs)
     const isProbe = this.#options.requiresTls === true && url.protocol === 'http:'
     const response = await (isProbe
       ? this.#send(new URL('/info', url), { method: 'GET', signal: query.signal }, endMs)
