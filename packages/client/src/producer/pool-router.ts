@@ -121,17 +121,26 @@ export class PoolRouter implements Router {
   /**
    * Whether to send a failed publish again. A publish fails permanently when one node has failed it
    * twice, or when it has no key and all nodes have refused it. A refusal that begins a detour does
-   * not count while another node is left.
+   * not count while another node is left, and a refusal that the pool waits out never counts.
    */
   mayRetry(publish: Publish, link: Link, error: Error): boolean {
     if (!(error instanceof NsqError) || !error.retryable) return false
-    if (this.#pauses !== undefined && isPauseRefusal(error))
-      return this.#pauses.onRefusal(publish.topic)
+    if (this.#isPause(error)) return this.#pauses!.onRefusal(publish.topic)
     if (this.#detours.onRefusal(publish, link, error) && this.#mayTakeDetour(publish)) return true
-    if (hasFailedAt(publish, link)) return false
+    if (this.#hasFailedAt(publish, link)) return false
     if (error instanceof OutcomeUnknownError) return this.#options.retryUnknown
     if (publish.key !== undefined) return true
-    return this.#nodes.links.some((other) => other !== link && !hasFailedAt(publish, other))
+    return this.#nodes.links.some((other) => other !== link && !this.#hasFailedAt(publish, other))
+  }
+
+  /** Whether the pool waits out this refusal, which says nothing about the node that sent it. */
+  #isPause(error: Error): boolean {
+    return this.#pauses !== undefined && isPauseRefusal(error)
+  }
+
+  #hasFailedAt({ failures }: Publish, link: Link): boolean {
+    if (failures === undefined) return false
+    return failures.some(({ address, error }) => address === link.address && !this.#isPause(error))
   }
 
   /**
@@ -140,7 +149,8 @@ export class PoolRouter implements Router {
    */
   #mayTakeDetour(publish: Publish): boolean {
     const links = this.#candidatesFor(publish)
-    if ((publish.failures?.length ?? 0) >= 2 * links.length) return false
+    const failures = publish.failures?.filter(({ error }) => !this.#isPause(error)) ?? []
+    if (failures.length >= 2 * links.length) return false
     return this.#detours.around(publish, links) !== undefined
   }
 
@@ -233,7 +243,7 @@ export class PoolRouter implements Router {
     let isAnyConnecting = false
     for (let i = 0; i < count; i++) {
       const link = links[(first + i) % count]!
-      const hasFailed = hasFailedAt(publish, link)
+      const hasFailed = this.#hasFailedAt(publish, link)
       if (link.pipeline === undefined) isAnyConnecting ||= !link.isDown && !hasFailed
       else if (hasFailed) failed ??= link
       else if (this.refusalOf(publish, link) === undefined) return link
@@ -241,8 +251,4 @@ export class PoolRouter implements Router {
     }
     return isAnyConnecting ? undefined : (full ?? failed)
   }
-}
-
-function hasFailedAt(publish: Publish, link: Link): boolean {
-  return publish.failures?.some(({ address }) => address === link.address) === true
 }
