@@ -74,6 +74,14 @@ export interface Clients {
   consumerOptions: Omit<ConsumerOptions, 'topic' | 'channel' | 'schema'>
 }
 
+const ADMIN_OPTIONS = {
+  allowPartial: true,
+  /** A queue does not wait for a schedule's node. It declares its settings, and repeats the rest. */
+  onWait(reason: string): never {
+    throw new AdminError('UNREACHABLE', reason)
+  },
+}
+
 /** The client's private option, in its `pool-pauses.ts`. */
 const WAITING_FOR_PARTITIONS = { [Symbol.for('tsq.waitsForPartitions')]: true }
 
@@ -565,7 +573,7 @@ export class QueueConnector {
   #followIntoCluster(clients: Clients, { nodes }: AdminResult<Declared>): void {
     const isReplicated = nodes.some(({ incarnation }) => incarnation?.startsWith('catalog.'))
     if (isReplicated && clients.admin === this.#single?.admin)
-      clients.admin = new Admin({ ...this.#single.options, wholeCluster: true, allowPartial: true })
+      clients.admin = new Admin({ ...this.#single.options, wholeCluster: true, ...ADMIN_OPTIONS })
   }
 
   async #connect(): Promise<Clients> {
@@ -586,7 +594,7 @@ export class QueueConnector {
       queueTimeoutMs: this.#timeoutMs,
       closeTimeoutMs: CLOSE_STEP_MS,
     }
-    const admin = new Admin({ ...(servers?.admin ?? { nsqd: broker }), allowPartial: true })
+    const admin = new Admin({ ...(servers?.admin ?? { nsqd: broker }), ...ADMIN_OPTIONS })
     if (servers?.admin.wholeCluster === false) this.#single = { admin, options: servers.admin }
     if (servers?.admin.lookupd !== undefined) this.#nodes = new TopicNodes(servers.admin)
     const openProducer = (): Producer | ProducerPool => {

@@ -1,3 +1,5 @@
+import { setMaxListeners } from 'node:events'
+
 import { guard, warnOfArguments } from '@tsq/protocol/calls'
 
 import { ADMIN_API } from './admin-api.ts'
@@ -49,6 +51,7 @@ import {
 import { changeSettings, readSettings, trySettings } from './operations/settings.ts'
 import { stats } from './operations/stats.ts'
 import { deliverStranded, dropStranded, listStranded } from './operations/stranded.ts'
+import { waitingForRestarts } from './restart-wait.ts'
 import type { Schedule, ScheduleChange, ScheduleDefinition } from './schedule-types.ts'
 import { type Reach, type Transport, TRANSPORT } from './transport.ts'
 import type {
@@ -91,6 +94,7 @@ const OPTIONS = [
   'requestTimeoutMs',
   'allowPartial',
   'wholeCluster',
+  'onWait',
 ] as const
 const DECLARE_OPTIONS = [
   'settings',
@@ -142,8 +146,9 @@ export class Admin implements Disposable {
   readonly #connect: () => Promise<Transport>
   readonly #allowPartial: boolean
   readonly #isWholeCluster: boolean
+  readonly #onWait: AdminOptions['onWait']
+  readonly #closing = new AbortController()
   #transport: Promise<Transport> | undefined
-  #isClosed = false
 
   /** Connects on first use. @throws {AdminError} `INVALID_ARGUMENT` */
   constructor(options: AdminOptions = {}) {
@@ -153,6 +158,9 @@ export class Admin implements Disposable {
     const given = (options as { readonly [TRANSPORT]?: Transport })[TRANSPORT]
     this.#allowPartial = options.allowPartial ?? false
     this.#isWholeCluster = options.wholeCluster ?? options.nsqd === undefined
+    this.#onWait = options.onWait
+    // Any number of calls may wait at once.
+    setMaxListeners(0, this.#closing.signal)
     this.#connect = async () => given ?? (await import('./connect.ts')).connect(servers, options)
   }
 
@@ -274,7 +282,7 @@ export class Admin implements Disposable {
 
   /**
    * Creates a channel with its topic, settings and schedules on every nsqd. Every instance of an application may call it at every
-   * start. What an operator has set is kept, and named in `warnings`.
+   * start. What an operator has set is kept, and named in `warnings`. A new schedule may wait, as in {@link setSchedule}.
    */
   async declare(
     topic: string,
@@ -294,18 +302,20 @@ export class Admin implements Disposable {
       if (!started.ok) throw incomplete(started)
       if (started.nodes.length > 0) aboutStart = started.warnings
     }
-    return this.#runOnAll(
-      'repeat',
-      given,
-      DECLARE_OPTIONS,
-      (op) => {
-        op.warnings.push(...aboutStart)
-        return declare(op, topic, channel, declaration)
-      },
-      this.#perNode(undefined),
-      // An application declares again when a node returns, but does not repeat a hold.
-      () => declaration.settings?.['hold_until'] === undefined,
-    )
+    const attempt = (mayWait: boolean): Promise<TotalResult<Declared>> =>
+      this.#runOnAll(
+        'repeat',
+        given,
+        DECLARE_OPTIONS,
+        (op) => {
+          op.warnings.push(...aboutStart)
+          return declare(op, topic, channel, declaration, mayWait)
+        },
+        this.#perNode(undefined),
+        // An application declares again when a node returns, but does not repeat a hold.
+        () => declaration.settings?.['hold_until'] === undefined,
+      )
+    return waitingForRestarts(attempt, this.#closing.signal, this.#onWait)
   }
 
   /** Stops delivery to the channel's consumers. */
@@ -681,19 +691,22 @@ export class Admin implements Disposable {
 
   /**
    * Creates or replaces a schedule, which publishes one message per due time from now on. The same definition again changes nothing.
-   * Without replication it lives on one nsqd, the result's `owner`.
+   * Without replication it lives on one nsqd, the result's `owner`. A new one waits for up to a minute after a node has left,
+   * since that node may have it.
    */
   setSchedule(name: string, definition: ScheduleDefinition): Promise<TotalResult<ScheduleChange>> {
-    return this.#runOnAll(
-      'schedules',
-      { name, definition },
-      [],
-      (op) => {
-        checkArguments({ topic: definition.topic })
-        return setSchedule(op, name, definition)
-      },
-      this.#perNode(undefined),
-    )
+    const attempt = (mayWait: boolean): Promise<TotalResult<ScheduleChange>> =>
+      this.#runOnAll(
+        'schedules',
+        { name, definition },
+        [],
+        (op) => {
+          checkArguments({ topic: definition.topic })
+          return setSchedule(op, name, definition, mayWait)
+        },
+        this.#perNode(undefined),
+      )
+    return waitingForRestarts(attempt, this.#closing.signal, this.#onWait)
   }
 
   /** Sorted by name. A schedule that several nodes run separately is listed for each, with a warning. */
@@ -801,9 +814,9 @@ export class Admin implements Disposable {
     return this.#run({ copy, options }, ['dryRun'], (op) => dropStranded(op, copy, options))
   }
 
-  /** Closes its connections, which fails requests in progress. An embedded broker stays open. */
+  /** Closes its connections, which fails the calls in progress. An embedded broker stays open. */
   close(): void {
-    this.#isClosed = true
+    this.#closing.abort()
     // A failure to connect has already been reported to the call that caused it.
     this.#transport?.then((transport) => transport.close()).catch(() => undefined)
   }
@@ -861,7 +874,7 @@ export class Admin implements Disposable {
     work: (operation: Operation) => Promise<R>,
     reach?: Reach,
   ): Promise<R> {
-    if (this.#isClosed) throw new AdminError('CLOSED', 'this Admin is closed')
+    if (this.#closing.signal.aborted) throw new AdminError('CLOSED', 'this Admin is closed')
     checkArguments(given, allowedOptions)
     this.#transport ??= this.#connect().catch((error: unknown) => {
       this.#transport = undefined

@@ -70,6 +70,7 @@ const RULES = {
   checkDeparted: BOOLEAN,
   allowPartial: BOOLEAN,
   wholeCluster: BOOLEAN,
+  onWait: ['a function', (value) => typeof value === 'function'],
   from: POSITION,
   position: POSITION,
   id: TEXT,

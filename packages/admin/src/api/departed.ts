@@ -9,6 +9,7 @@ import { readAs } from '../responses/fields.ts'
 import { DEPARTED } from '../responses/nodes.ts'
 import { unlessRouteIsMissing } from '../http/missing-route.ts'
 import { SourceError } from '../http/upstream-error.ts'
+import { NO_TOPIC } from './discover.ts'
 import { AdminError } from './error.ts'
 import { Operation } from './operation.ts'
 import { given, type Transport } from './transport.ts'
@@ -167,6 +168,18 @@ export async function nodesAway(
   return operation.away
 }
 
+/**
+ * Like {@link nodesAway}, for a caller that goes on without some of the nodes that have left. Such a
+ * node must not hide one that has just returned, so this always reads both lists.
+ */
+export async function nodesUnasked(
+  operation: Operation,
+  topic: string | undefined,
+): Promise<readonly NodeFailure[]> {
+  if (topic !== undefined && isEphemeralName(topic)) return []
+  return [...(await departedNodes(operation, topic)), ...(await lateNodes(operation, topic))]
+}
+
 /** With a topic, only those that may have had it; or else the nsqlookupds, if none of them can tell. */
 async function departedNodes(operation: Operation, topic?: string): Promise<NodeFailure[]> {
   const { ages, failed } = await departureAges(operation.transport, lookupdsOf(operation), topic)
@@ -200,13 +213,13 @@ function doubtsOf(operation: Operation, message: string): NodeFailure[] {
   return lookupdsOf(operation).map((one) => ({ ...notAsked(one, message, 0), kind: 'nsqlookupd' }))
 }
 
-async function lateNodes(operation: Operation, topic: string): Promise<NodeFailure[]> {
+async function lateNodes(operation: Operation, topic: string | undefined): Promise<NodeFailure[]> {
   const { addresses = [], fleet } = operation.discovered ?? {}
   const step = new Operation(operation.transport, true)
   const lists = await step.read(
     lookupdsOf(operation),
     '/nodes',
-    { only_topic: topic },
+    { only_topic: topic ?? NO_TOPIC },
     registeredNodesIn,
     'nsqlookupd',
   )
@@ -216,7 +229,9 @@ async function lateNodes(operation: Operation, topic: string): Promise<NodeFailu
     // A node registers its topics a moment after itself, so they count only if discovery went by them.
     .filter(
       ({ topics }) =>
-        fleet !== undefined || topics?.some((one) => one.topic === topic && !one.tombstoned),
+        topic === undefined ||
+        fleet !== undefined ||
+        topics?.some((one) => one.topic === topic && !one.tombstoned),
     )
   const late = new Set(listed.map(httpAddressOf))
   for (const node of fleet?.asked ?? addresses) late.delete(node)

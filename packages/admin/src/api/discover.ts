@@ -11,7 +11,7 @@ import { membersIn, withoutTakenOver } from './taken-over.ts'
 import { describeFailures, type Discovered, statsParams } from './transport.ts'
 
 /** A name that no topic can have. With it, `/stats` reports on the node alone. */
-const NO_TOPIC = '*'
+export const NO_TOPIC = '*'
 
 /** The nsqds that have the topic, or all of them. @throws {AdminError} `UNREACHABLE` */
 export async function discover(

@@ -52,6 +52,11 @@ export interface AdminOptions {
    * `nsqd` is given. If `nsqd` is one address, such as a load balancer's, that node then answers for all replicated nodes.
    */
   readonly wholeCluster?: boolean | undefined
+  /**
+   * Called with the reason when `setSchedule` or `declare` waits, for up to a minute, for a node that may have the schedule.
+   * If it throws, the call rejects with that error instead of waiting.
+   */
+  readonly onWait?: ((reason: string) => void) | undefined
 }
 
 /** A server that could not be reached or refused the request. */

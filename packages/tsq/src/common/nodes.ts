@@ -68,7 +68,8 @@ export async function onCluster<R extends AdminResult>(
   if (options.lookupds.length > 0) ignore(['nsqds'], 'with --lookupd-http-address')
   let admin: Admin | undefined
   try {
-    const adminOptions = adminOptionsOf(options)
+    const onWait = (reason: string): void => warn(printable(`waiting: ${reason}`))
+    const adminOptions = { ...adminOptionsOf(options), onWait }
     admin = new Admin({ ...adminOptions, requestTimeoutMs })
     const result = await operation(admin, adminOptions)
     if (options.json) print(stringifyJson(result, 2))

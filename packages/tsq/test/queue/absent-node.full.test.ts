@@ -4,15 +4,21 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 
+import { runCommand } from '@tsq/daemon/command'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
-import { TempFolder, until } from '@tsq/testing'
+import { CapturedIo, TempFolder, until } from '@tsq/testing'
 
+import { commands } from '../../src/commands.ts'
 import { Admin, Queue } from '../../src/index.ts'
 import { PlainWorld } from '../matrix/plain-world.ts'
-import { startNsqd } from '../support/tsq.ts'
+import { startNsqd, wordsOf } from '../support/tsq.ts'
 
 const LOCAL = { broadcastAddress: '127.0.0.1' }
 const NIGHTLY = { schedules: { nightly: { cron: '0 3 * * *', body: '1' } } }
+
+function notWaiting(reason: string): never {
+  throw new Error(reason)
+}
 
 async function getJson<T>(address: string, path: string): Promise<T> {
   return (await (await fetch(`http://${address}${path}`)).json()) as T
@@ -81,9 +87,9 @@ test('after a restart of nsqlookupd, a job on a node that has yet to register is
   await using _second = await Nsqlookupd.start({ ...LOCAL, tcpAddress, httpAddress: connection })
   await until('it is back', async () => (await listedCount(connection, '/nodes')) === 1)
 
-  using admin = new Admin({ lookupd: connection })
+  using admin = new Admin({ lookupd: connection, onWait: notWaiting })
   await assert.rejects(admin.cancel('mail', { publishId: 'late' }), { code: 'UNREACHABLE' })
-  await assert.rejects(admin.declare('mail', 'workers', NIGHTLY), /cannot tell whether schedule/)
+  await assert.rejects(admin.declare('mail', 'workers', NIGHTLY), /may not list every node/)
   await using queue = new Queue('mail', { connection })
   assert.equal(await queue.cancel('early'), 'cancelled')
   const cancelled = queue.cancel('late')
@@ -97,15 +103,17 @@ async function holders(admin: Admin): Promise<(string | undefined)[]> {
 
 test('a schedule that is declared while its node restarts stays on that node', async (t) => {
   const world = await PlainWorld.start(t)
-  using admin = new Admin({ lookupd: world.lookupds[0]!.httpAddress })
+  const onWait = t.mock.fn()
+  using admin = new Admin({ lookupd: world.lookupds[0]!.httpAddress, onWait })
   await admin.declare('t', 'c', NIGHTLY)
   const [owner] = await holders(admin)
   const home = world.nodes.find(({ address }) => address === owner)!
   await world.stop(home)
-  await assert.rejects(admin.declare('t', 'c', NIGHTLY), /cannot tell whether schedule nightly/)
+  const declared = admin.declare('t', 'c', NIGHTLY)
+  await until('it waits', () => onWait.mock.callCount() > 0)
   assert.ok((await admin.declare('t', 'c')).ok)
   await world.restart(home)
-  await admin.declare('t', 'c', NIGHTLY)
+  assert.ok((await declared).ok)
   assert.deepEqual(await holders(admin), [owner])
 })
 
@@ -124,8 +132,6 @@ test('a schedule that was created again without its node is on one node after th
   assert.equal((await holders(admin)).length, 1)
 })
 
-const SET_NIGHTLY = { topic: 't', ...NIGHTLY.schedules.nightly }
-
 for (const how of ['schedule set', 'apply'] as const) {
   test(`tsq ${how} waits for a schedule's restarting node, and deletes no copy`, async (t) => {
     const world = await PlainWorld.start(t)
@@ -133,17 +139,26 @@ for (const how of ['schedule set', 'apply'] as const) {
     using folder = new TempFolder('schedule')
     const file = folder.at('topology.toml')
     writeFileSync(file, '[schedules.nightly]\ntopic = "t"\ncron = "0 3 * * *"\nbody = "1"\n')
-    const set = (): Promise<unknown> =>
-      how === 'apply' ? world.must(`apply ${file}`) : admin.setSchedule('nightly', SET_NIGHTLY)
+    const words =
+      how === 'apply' ? ['apply', file] : wordsOf("schedule set nightly --cron='0 3 * * *' t 1")
+    const set = async (io = new CapturedIo({}), code = 0): Promise<void> => {
+      const lookupd = `--lookupd-http-address=${world.lookupds[0]!.httpAddress}`
+      await runCommand(commands, [...words, lookupd], io)
+      assert.equal(io.outcome.code, code, io.outcome.err)
+    }
     await set()
     const [owner] = await holders(admin)
     const home = world.nodes.find(({ address }) => address === owner)!
     await world.stop(home)
-    await assert.rejects(set(), /cannot tell whether schedule nightly/)
+    const io = new CapturedIo({})
+    // `tsq apply` makes its changes, but exits with 1 because it could not compare every node.
+    const waiting = set(io, how === 'apply' ? 1 : 0)
+    const notice = `waiting: cannot tell whether schedule nightly exists, for up to a minute: ${owner} may`
+    await until('it says what it waits for', () => io.outcome.err.includes(notice))
     assert.deepEqual(await holders(admin), [])
 
     await world.must(`forget ${owner}`)
-    await set()
+    await waiting
     await world.restart(home)
     assert.equal((await holders(admin)).length, 2)
     await set()

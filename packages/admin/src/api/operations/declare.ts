@@ -19,6 +19,7 @@ export async function declare(
   topic: string,
   channel: string,
   { schedules, appliedOn = {}, holdForMs, ...given }: Declaration,
+  mayWait: boolean,
 ): Promise<TotalResult<Declared>> {
   const values = {
     version: given.version,
@@ -34,6 +35,7 @@ export async function declare(
       Object.keys(schedules),
       Boolean(given.version),
       Object.keys(appliedOn),
+      mayWait,
     ))
   const able = await operation.supporting(await operation.allNodes(), 'jobs', 'declarations')
   // A repetition must reach a node that has returned, even while another is away.

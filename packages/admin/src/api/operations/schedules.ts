@@ -4,9 +4,10 @@ import { SCHEDULE, type ScheduleBody, SCHEDULES } from '../../responses/schedule
 import { statsIn } from '../../responses/stats/index.ts'
 import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
-import { nodesAway } from '../departed.ts'
+import { nodesUnasked } from '../departed.ts'
 import { AdminError } from '../error.ts'
 import { type OnNode, Operation } from '../operation.ts'
+import { MayBeRestarting, RESTART_MS } from '../restart-wait.ts'
 import type { Schedule, ScheduleChange, ScheduleDefinition } from '../schedule-types.ts'
 import { type AdminRequest, describeFailures, statsParams } from '../transport.ts'
 import type { AdminResult, NodeFailure, TotalResult } from '../types.ts'
@@ -18,9 +19,6 @@ const FIELDS =
 
 /** How nsqd 0.7.0 and earlier refuse the fields that came later. */
 const NEWER_FIELD = /unknown field "(id|max_run_time)"/
-
-/** How long a declaration waits for a node that has left. After that, nsqd counts a run as missed. */
-const RESTART_MS = 60_000
 
 /** A set of schedules: a node's own, or its cluster's. */
 interface Store {
@@ -39,10 +37,12 @@ export async function listSchedules(
   return { ...operation.result(nodes), schedules }
 }
 
+/** @param mayWait whether to throw {@link MayBeRestarting} instead of creating the schedule. */
 export async function setSchedule(
   operation: Operation,
   name: string,
   definition: ScheduleDefinition,
+  mayWait: boolean,
 ): Promise<TotalResult<ScheduleChange>> {
   const unknown = Object.keys(definition).find((field) => !FIELDS.includes(field))
   if (unknown !== undefined) invalid(`unknown field "${unknown}": expected ${FIELDS.join(', ')}`)
@@ -73,7 +73,8 @@ export async function setSchedule(
   const targets = isNew ? await homeForNew(operation, stores) : holders
   if (isNew) expectAllResponded(operation, name)
   // Any node may have the schedule, since a schedule gives its node the topic only with its first run.
-  if (isNew && !targets[0]!.isCluster) await expectNoneRestarting(operation, undefined, name)
+  if (isNew && mayWait && !targets[0]!.isCluster)
+    await expectNoneRestarting(operation, undefined, name)
   return send(
     operation,
     targets,
@@ -107,6 +108,7 @@ async function homeForNew(operation: Operation, stores: readonly Store[]): Promi
  *
  * @param appliedOn the nodes for which the declaration is a repetition, and changes nothing.
  * @param isVersioned also lists the nodes that get none, so that they refuse a lower version's schedules.
+ * @param mayWait as in {@link setSchedule}.
  */
 export async function nodesForSchedules(
   operation: Operation,
@@ -114,6 +116,7 @@ export async function nodesForSchedules(
   names: readonly string[],
   isVersioned: boolean,
   appliedOn: readonly string[],
+  mayWait: boolean,
 ): Promise<Map<string, string[]>> {
   const warned = operation.warnings.length
   const stores = await readStores(operation)
@@ -129,7 +132,7 @@ export async function nodesForSchedules(
     if (holders.length === 0) expectAllResponded(operation, name)
     if (holders.length === 0 && home === undefined) {
       home = await homeForNew(operation, stores)
-      if (home.some(({ node, isCluster }) => !isCluster && !appliedOn.includes(node)))
+      if (mayWait && home.some(({ node, isCluster }) => !isCluster && !appliedOn.includes(node)))
         await expectNoneRestarting(operation, topic, name)
     }
     const targets =
@@ -139,25 +142,21 @@ export async function nodesForSchedules(
   return byNode
 }
 
-/**
- * A node that restarts may have the schedule, and makes up for its runs when it is back. Waiting
- * longer would keep every new schedule from starting once a node is gone for good.
- *
- * @throws {AdminError} `UNREACHABLE`
- */
+/** @throws {MayBeRestarting} if a node that was not asked may have the schedule, and may be back soon. */
 async function expectNoneRestarting(
   operation: Operation,
   topic: string | undefined,
   name: string,
 ): Promise<void> {
-  const away = await nodesAway(operation, topic)
-  // The declaration's own requests follow, and nodes may leave during them.
-  operation.away = undefined
-  const recent = away.filter(({ awayMs }) => awayMs! < RESTART_MS)
+  const recent = (await nodesUnasked(operation, topic)).filter(({ awayMs }) => awayMs! < RESTART_MS)
   if (recent.length === 0) return
-  const nodes = recent.map(({ node }) => node).join(', ')
-  const message = `cannot tell whether schedule ${name} exists, for up to a minute: ${nodes} may be restarting`
-  throw new AdminError('UNREACHABLE', message, operation.result([]))
+  const reasons = recent.map(({ node, kind }) =>
+    kind === 'nsqd' ? `${node} may be restarting` : `nsqlookupd ${node} may not list every node`,
+  )
+  const why = [...new Set(reasons)].toSorted().join(', ')
+  throw new MayBeRestarting(
+    `cannot tell whether schedule ${name} exists, for up to a minute: ${why}`,
+  )
 }
 
 /**
