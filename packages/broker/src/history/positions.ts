@@ -13,7 +13,7 @@ import {
 } from '@tsq/protocol'
 
 import type { ChannelLog } from '../channel/channel-log.ts'
-import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
+import { findOne, type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
 import type { Steps } from '../base/steps.ts'
 import type { PartSet, PartState } from '../part/part-state.ts'
 import { countUnreadBelow, countUnreadMissingFrom } from './unread.ts'
@@ -176,7 +176,7 @@ export function checkedSequenceOf(part: PartState, id: string): number | undefin
   const { log, idPrefixes } = part
   if (sequence === undefined || idPrefixes.length === 1 || sequence < log.firstSequence)
     return sequence
-  const found = new LogReader(log).find(sequence, sequence + 1)
+  const found = findOne(log, sequence)
   if (found.kind === 'frame')
     return readIdPrefix(Buffer.from(id, 'latin1'), 0) === prefixOf(found) ? sequence : undefined
   if (found.error !== undefined) throw found.error

@@ -8,7 +8,9 @@ import type { FrameCache } from './memory/frame-cache.ts'
 import type { LogContext, LogEvents } from './context.ts'
 import { unreadable } from './files.ts'
 import { LogHoles, type Range } from './holes.ts'
+import type { FoundFrame } from './reading/log-reader.ts'
 import { LogTimes } from './reading/log-times.ts'
+import { Lookups } from './reading/lookups.ts'
 import { EXACT_TO_MS, publishedMsAt } from './reading/frame-time.ts'
 import { readPublishedMs } from './reading/publish-time.ts'
 import { RandomReads } from './reading/random-reads.ts'
@@ -52,6 +54,7 @@ export abstract class ReadableLog {
   protected readonly refused: RefusedRanges | undefined
   protected readonly context: LogContext
   readonly #reader: SegmentReader | undefined
+  readonly #lookups: Lookups | undefined
   readonly #times: LogTimes | undefined
   readonly #random: RandomReads | undefined
   /** Messages that could not be read. */
@@ -90,6 +93,7 @@ export abstract class ReadableLog {
       })
       this.readFailures = failures
       this.#reader = new SegmentReader(this.segments, openFiles, failures)
+      this.#lookups = new Lookups(this.segments, context, failures)
       this.blocks = new Blocks(this.segments, context, this.holes, this.#reader, failures, {
         onLoaded: () => events.onDiskRead(),
         onDamage: (segment, fromByte, toByte, from, to) => {
@@ -374,6 +378,24 @@ export abstract class ReadableLog {
     if (reached === undefined) return false
     if (reached < to) this.tail.forEachDeferred(reached, visit, to)
     return true
+  }
+
+  /**
+   * One message's due time as it is stored: Unix ms, the marker of a single channel, or 0. It is 0
+   * too if the message cannot be read now. May block on a read.
+   */
+  dueMsOf(sequence: number): number {
+    const isOnlyOnDisk = sequence < this.tail.firstSequence && this.exists(sequence)
+    const listed = isOnlyOnDisk && !this.isClosed ? this.#lookups?.dueMsOf(sequence) : undefined
+    if (listed !== undefined) return listed
+    let found = 0
+    this.forEachDeferred(sequence, (_, dueMs) => (found = dueMs), sequence + 1)
+    return found
+  }
+
+  /** Reads one message from disk without a scan. If that returns undefined, {@link scanFrom} must decide. */
+  lookUp(sequence: number): FoundFrame | undefined {
+    return this.isClosed ? undefined : this.#lookups?.frameOf(sequence)
   }
 
   /** Where a call of {@link forEachDeferred} should end in order to take a few milliseconds. */

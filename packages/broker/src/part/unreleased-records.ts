@@ -15,8 +15,7 @@ export function recordUnreleased(
     if (recorder === undefined) continue
     for (const sequence of sequences) {
       if (filter?.excludes(sequence) === true) continue
-      let due = 0
-      log.forEachDeferred(sequence, (_, dueMs) => (due = dueMs), sequence + 1)
+      const due = log.dueMsOf(sequence)
       if (!isForAnother(due, singleChannelMarkerOf(name))) recorder.add(sequence, ending)
     }
     recorder.flush()

@@ -45,8 +45,7 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
     if (sequence === undefined) continue
     const { log } = part
     const isStored = sequence >= log.firstSequence && log.exists(sequence)
-    let dueMs = 0
-    if (isStored) log.forEachDeferred(sequence, (_, due) => (dueMs = due), sequence + 1)
+    const dueMs = isStored ? log.dueMsOf(sequence) : 0
     const channels = new Map<ChannelName, Whereabouts>()
     const filtered = new Set<ChannelName>()
     for (const channel of part.channels.values()) {

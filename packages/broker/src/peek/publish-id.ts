@@ -13,7 +13,7 @@ import { checkedSequenceOf } from '../history/positions.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { EXACT_TO_MS, publishedMsAt } from '../log/reading/frame-time.ts'
-import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
+import { findOne, type FoundFrame } from '../log/reading/log-reader.ts'
 
 /**
  * The ids of the pending messages with a publish id, at most one per log and key. If there is none, those within `dedupe_for`.
@@ -79,7 +79,7 @@ export function readContent(
 
 /** Undefined if the message is no longer stored. @throws if a read fails. */
 export function frameOf({ log }: TopicPart, sequence: number): FoundFrame | undefined {
-  const found = new LogReader(log).find(sequence, sequence + 1)
+  const found = findOne(log, sequence)
   if (found.kind === 'frame') return found
   if (found.error !== undefined) throw found.error
   return undefined

@@ -56,8 +56,7 @@ async function cancel(
   sequence: number,
   isDryRun: boolean,
 ): Promise<Cancelled | undefined> {
-  let due = 0
-  owner.log.forEachDeferred(sequence, (_, dueMs) => (due = dueMs), sequence + 1)
+  const due = owner.log.dueMsOf(sequence)
   const channels = [...owner.channels.values()].filter(
     ({ name }) => !isForAnother(due, singleChannelMarkerOf(name)),
   )

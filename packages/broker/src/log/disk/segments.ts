@@ -51,7 +51,7 @@ export class Segments {
   readonly #folder: string
   readonly #isOwnFolder: (() => boolean) | undefined
   readonly #open: OpenFiles
-  readonly #directories: FrameDirectories
+  readonly #directories: readonly FrameDirectories[]
   readonly #clock: Clock
   /** A segment that has reached this size is sealed, and a new one begun. */
   #maxBytes: number
@@ -78,7 +78,7 @@ export class Segments {
     this.#isOwnFolder = context.isOwnFolder
     this.list = list
     this.#open = context.openFiles
-    this.#directories = context.pool.directories
+    this.#directories = [context.pool.directories, context.pool.lookupDirectories]
     this.#retryQueue = context.retryQueue
     this.#clock = context.clock
     this.#maxBytesPerFile = context.options.maxBytesPerFile
@@ -551,7 +551,7 @@ export class Segments {
 
   #release(segment: Segment): void {
     this.#open.forget(segment.file)
-    this.#directories.forget(segment)
+    for (const directories of this.#directories) directories.forget(segment)
   }
 
   close(): void {

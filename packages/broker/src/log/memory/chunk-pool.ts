@@ -9,6 +9,8 @@ const MAX_EVICTION_TRIES = 64
 const LARGE_STEP_BYTES = 32 * 1024
 /** A free chunk is reused for a large message that fills at least this part of it. */
 const MIN_LARGE_FILL = 0.5
+/** The budget of the directories for lookups, as a share of the pool's. By default that is about 450,000 delayed jobs. */
+const LOOKUP_SHARE = 1 / 8
 
 /**
  * The pool of all chunks in the process. Chunks are reused, since the first access to fresh memory is the most
@@ -20,6 +22,11 @@ export class ChunkPool {
   readonly frameCache: FrameCache
   /** The frame directories of all logs. They have a budget of their own, as large as the pool's. */
   readonly directories: FrameDirectories
+  /**
+   * The directories that `Lookups` has made. They are kept apart, because a find must neither evict
+   * the directories that deliveries need, nor postpone a segment's compaction as those do.
+   */
+  readonly lookupDirectories: FrameDirectories
   readonly #budgetBytes: number
   readonly #free: Chunk[] = []
   /** Free chunks above the standard size, oldest first. */
@@ -33,6 +40,7 @@ export class ChunkPool {
     this.#budgetBytes = Math.max(budgetBytes, 4 * CHUNK_BYTES)
     this.frameCache = new FrameCache(this.#budgetBytes)
     this.directories = new FrameDirectories(this.#budgetBytes)
+    this.lookupDirectories = new FrameDirectories(this.#budgetBytes * LOOKUP_SHARE)
   }
 
   get allocatedBytes(): number {

@@ -28,6 +28,13 @@ const MAX_SCANS = 64
 /** Work that reads many messages pauses after this much. Each pause costs a scan. */
 const STEP_BYTES = 4 * 1024 * 1024
 
+/** Finds the one message that a call names. To read several, use a {@link LogReader}. */
+export function findOne(log: TopicLog, sequence: number): Found {
+  const isOnlyOnDisk = log.exists(sequence) && log.chunkAt(sequence) === undefined
+  const frame = isOnlyOnDisk ? log.lookUp(sequence) : undefined
+  return frame ?? new LogReader(log).find(sequence, sequence + 1)
+}
+
 /** Finds messages by sequence number. Ascending order is cheapest. */
 export class LogReader {
   readonly #log: TopicLog
