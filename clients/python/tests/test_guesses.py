@@ -4,6 +4,7 @@ import asyncio
 import inspect
 import json
 import re
+import signal
 import sqlite3
 import threading
 import uuid
@@ -100,6 +101,8 @@ def test_a_refusal_says_what_to_write_and_stores_nothing(server, guess, advice):
         ({"retry": 3}, "not a count"),
         ({"retry": 0}, "attempts=1"),
         ({"retry": True}, "1 second"),
+        ({"retry": ""}, "keeps the queue's delay"),
+        ({"retry": []}, "keeps the queue's delay"),
         ({"retry": False, "attempts": 3}, "attempts=1"),
     ],
 )
@@ -108,6 +111,14 @@ def test_a_harmless_guess_works_and_is_logged_once(server, caplog, options, advi
         Queue("mail").add(DATA, **options)
     assert len(server.jobs("mail")) == 2
     assert [advice in message for message in caplog.messages] == [True]
+
+
+def test_a_list_of_signals_counts_as_true_and_is_logged(url, topic, caplog):
+    stop = threading.Event()
+    with Queue(topic, url) as queue:
+        queue.add(DATA)
+        queue.work(lambda job: stop.set(), stop=stop, signals=[signal.SIGTERM])
+    assert ["counts as True" in message for message in caplog.messages] == [True]
 
 
 def test_retry_false_runs_a_job_once_unless_attempts_are_given(server, caplog):

@@ -93,7 +93,7 @@ export function checkOptions(name: string, options: AnyOptions): void {
     'attempts must be at least 1; for no limit, set settings.max_attempts to 0',
   )
   expect(
-    schedules === undefined || isOptions(schedules) || Array.isArray(schedules),
+    (schedules !== null && !schedules) || isOptions(schedules) || Array.isArray(schedules),
     "schedules must be an object, as in { nightly: { cron: '0 2 * * *', data } }",
   )
   for (const [key, one] of Object.entries(schedules ?? {})) {
@@ -139,6 +139,11 @@ function warnOfOptions(options: AnyOptions): void {
     )
   else warnOfRetryAsCount(retry, attemptsOf(options))
   for (const one of Object.values(schedules ?? {})) warnOfRetryAsCount(one.retry, one.attempts)
+  // An untyped caller may pass false, as `condition && { … }` gives.
+  if (schedules !== undefined && !schedules)
+    warn(
+      `schedules: ${JSON.stringify(schedules)} is read as {}, which deletes the queue's schedules; write that, or undefined to keep them`,
+    )
   if (Array.isArray(schedules))
     warn('the schedules in an array are named by their index; write schedules: { nightly: { … } }')
   if (settings !== undefined && settings !== null && !isOptions(settings))

@@ -313,6 +313,14 @@ test("a listener for 'completed' on a queue that only adds is reported", async (
   }
 })
 
+test('false in place of schedules declares none, and is reported', async (t) => {
+  const { admin, open } = await setUp(t)
+  await open({ schedules: { nightly: { every: '1h', data: {} } } }).ready()
+  const off: object = { schedules: false }
+  await assertSays('warns', () => open(off).ready(), /schedules: false is read as {}/)
+  assert.deepEqual((await admin.listSchedules()).schedules, [])
+})
+
 test("a handler that looks for a schedule's key in job.name is told where a name comes from", async (t) => {
   const { broker, open } = await setUp(t)
   const queue = open({ schedules: { nightly: { every: '1h', data: {} } } })

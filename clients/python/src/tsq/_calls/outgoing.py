@@ -148,7 +148,9 @@ def _headers_of(job: NewJob) -> dict[str, str]:
         headers["##priority"] = str(priority)
     if job.attempts is not None:
         headers["##max_attempts"] = str(attempts_of(job.attempts))
-    if job.retry is not None:
+    if job.retry in ("", [], ()):  # As from an environment variable that is not set.
+        warn_once("an empty retry keeps the queue's delay; write retry=None")
+    elif job.retry is not None:
         headers["##retry"] = format_retry(job.retry)
     return headers
 

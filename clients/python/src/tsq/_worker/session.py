@@ -9,11 +9,11 @@ from collections.abc import Sequence
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 
-from .._arguments.values import integer_of
+from .._arguments.values import describe, integer_of
 from .._calls import fake
 from .._calls.channel import Channel
 from .._models import Duration, seconds_of
-from .._runtime import start_thread
+from .._runtime import start_thread, warn_once
 from .handlers import Handlers
 from .in_process import LoopRunner, ThreadRunner
 from .processes import ForkServer, ProcessRunner
@@ -194,7 +194,7 @@ class Session:
 
 def _stop_event(stop: Stop | None, signals: bool) -> AbstractContextManager[Stop]:
     if not isinstance(signals, int | None):
-        raise TypeError(f"signals must be True or False, not {signals!r}")
+        warn_once(f"signals should be True or False; {describe(signals)} counts as {bool(signals)}")
     if stop is not None:
         if isinstance(stop, type) or not callable(getattr(stop, "is_set", None)):
             raise TypeError(f"stop must be an event, such as threading.Event(), not {stop!r}")
