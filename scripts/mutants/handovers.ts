@@ -12,11 +12,18 @@ const caughtBy =
     caughtBy: `packages/nsqd/test/cluster/${test}.full.test.ts`,
   })
 const plain = caughtBy('leases/plain-consumers')
+const repeats = caughtBy('shards/repeats')
 const workers = caughtBy('leases/workers')
 const simulation = caughtBy('simulation/leases/leases')
 
 /** At least one for each rule of docs/dev/failover.md#the-handover-of-a-shard, and for the simulation's checks of repeats and pauses. */
 export const HANDOVER_MUTANTS: readonly Mutant[] = [
+  repeats(
+    'gives the last checkpoints up as soon as a shutdown does',
+    'shards/moves',
+    '? quorumTimeoutMs : MAX_STOP_MS',
+    '? MAX_STOP_MS : MAX_STOP_MS',
+  ),
   workers(
     'asks no node about an unknown id prefix',
     'leases/lease-calls',

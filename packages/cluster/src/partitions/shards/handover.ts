@@ -65,13 +65,16 @@ export async function prepareSuccessor(
 /**
  * Releases the shard and notifies the successor. If the notification is lost, the nodes' polls find
  * the released shard.
+ *
+ * @param limitMs the longest wait for NATS to acknowledge the last checkpoints.
  */
 export async function handOver(
   led: ShardLeader,
   successor: Successor | undefined,
+  limitMs: number,
   beforeCheckpoint?: (parts: readonly TopicPart[]) => void,
 ): Promise<void> {
-  await led.release(beforeCheckpoint)
+  await led.release(beforeCheckpoint, limitMs)
   if (successor === undefined || !led.isReleased) return
   const { id, requests } = successor
   const { localCopy, lastRecord: last, term, writer, history } = led

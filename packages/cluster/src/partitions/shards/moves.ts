@@ -1,6 +1,7 @@
 import type { AwaitedLeases, TopicPart } from '@tsq/broker'
 
 import { ANNOUNCED_MS, POLL_MS } from '../../detection/times.ts'
+import { MAX_STOP_MS } from '../../replication/term/stream-term.ts'
 import { knowsLeases, type Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { requestReadAhead, handOver, prepareSuccessor, type Successor } from './handover.ts'
@@ -165,7 +166,7 @@ export class Moves {
   }
 
   async #run(led: ShardLeader, id: string | undefined): Promise<void> {
-    const { clock, logger } = this.#context
+    const { clock, logger, quorumTimeoutMs } = this.#context
     const { successor, isReady = false } = id === undefined ? {} : await this.#prepare(led, id)
     const takesLeases = isReady && this.#takesLeases(successor?.id)
     const mayGo = takesLeases || (await this.#finishHandlers(led, isReady ? successor : undefined))
@@ -173,7 +174,10 @@ export class Moves {
     this.#nextMs = clock.now() + ANNOUNCED_MS
     const address = this.#peers.others.find((node) => node.id === successor?.id)?.address
     logger.info(`handing shard ${led.shard} over to ${address ?? 'the next node that claims it'}`)
-    await handOver(led, successor, takesLeases ? this.#host.leaseInFlight : undefined)
+    // Without the last checkpoints, the successor repeats finished messages. So wait for NATS as
+    // long as a publish does, unless this process has to exit.
+    const limitMs = this.#stop === undefined ? quorumTimeoutMs : MAX_STOP_MS
+    await handOver(led, successor, limitMs, takesLeases ? this.#host.leaseInFlight : undefined)
   }
 
   /**

@@ -357,8 +357,12 @@ export class ShardLeader implements Leadership {
    * after `STEADY_MS.released`. Messages in flight are redelivered, unless they are leased.
    *
    * @param beforeCheckpoint called in the same tick as that checkpoint.
+   * @param limitMs see {@link StreamTerm.stop}.
    */
-  async release(beforeCheckpoint?: (parts: readonly TopicPart[]) => void): Promise<void> {
+  async release(
+    beforeCheckpoint?: (parts: readonly TopicPart[]) => void,
+    limitMs?: number,
+  ): Promise<void> {
     // Wait for the former leader's mandate to end, because the leader after a release delivers
     // without waiting.
     if (!this.#mandate.hasFormerEnded) await this.#mandate.whenFormerEnded()
@@ -371,8 +375,15 @@ export class ShardLeader implements Leadership {
     // The next record lets another node deliver at once, and no log may change after that record.
     assert(this.#mandate.hasFormerEnded, `shard ${this.shard} is released during a former mandate`)
     assert(this.#logs.isClosed, `shard ${this.shard} is released with open logs`)
-    await this.#term.stop(0)
-    if (this.isReleased) this.onChange()
+    await this.#term.stop(0, undefined, limitMs)
+    if (!this.isReleased) return
+    this.onChange()
+    await this.#term.writer.written().catch(() => {
+      this.#context.logger.warn(
+        `NATS has not acknowledged the last checkpoints of shard ${this.shard}, so its next leader may deliver finished messages again`,
+        { about: 'cluster' },
+      )
+    })
   }
 
   get #hasEnded(): boolean {

@@ -502,15 +502,16 @@ export class StreamTerm {
   }
 
   /**
-   * Records a graceful shutdown. All topics must be closed. Waits for the quorum for a limited time.
+   * Records a graceful shutdown. All topics must be closed.
    *
+   * @param limitMs the longest wait for the quorum, unless the quorum timeout is shorter.
    * @throws what the file system reports.
    */
-  async stop(waitMs: number, usedTopics?: readonly string[]): Promise<void> {
+  async stop(waitMs: number, usedTopics?: readonly string[], limitMs = MAX_STOP_MS): Promise<void> {
     this.beginClosing()
     this.#compactor?.stop()
     this.#slicer.stop()
-    const isWritten = await this.#written({ ...this.#ownerRecord(), waitMs, usedTopics })
+    const isWritten = await this.#written({ ...this.#ownerRecord(), waitMs, usedTopics }, limitMs)
     this.isStopRecorded = isWritten
     this.writer.close()
     this.#end('stopped')
@@ -533,13 +534,13 @@ export class StreamTerm {
     this.close('retired')
   }
 
-  #written(ownerRecord: OwnerRecord): Promise<boolean> {
+  #written(ownerRecord: OwnerRecord, limitMs: number): Promise<boolean> {
     const { clock, quorumTimeoutMs } = this.#context
     const written = this.writer.end(ownerRecord).then(
       () => true,
       () => false,
     )
-    const waitMs = this.#context.hasWaitedToStop?.() ? 0 : Math.min(quorumTimeoutMs, MAX_STOP_MS)
+    const waitMs = this.#context.hasWaitedToStop?.() ? 0 : Math.min(quorumTimeoutMs, limitMs)
     return withTimeout(clock, waitMs, written, () => false)
   }
 
