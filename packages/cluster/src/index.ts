@@ -10,7 +10,7 @@ export {
   preambleOf,
 } from './backup/envelope.ts'
 export type { OnProgress, Progress } from './backup/progress.ts'
-export { gapsIn, heldThroughout, type Holdings } from './partitions/calls/coverage.ts'
+export { coversAlone, gapsIn, heldThroughout, type Holdings } from './partitions/calls/coverage.ts'
 export type { NoAnswer, RouteCall } from './partitions/calls/route-calls.ts'
 export type { Change } from './partitions/catalog/changes.ts'
 export {

@@ -81,7 +81,7 @@ export function array<T>(item: Codec<T>): Codec<readonly T[]> {
 
 export function pair<A, B>(first: Codec<A>, second: Codec<B>): Codec<readonly [A, B]> {
   return {
-    encode: ([a, b]) => [first.encode(a), second.encode(b)],
+    encode: (both) => [first.encode(both[0]), second.encode(both[1])],
     decode(json) {
       expect(Array.isArray(json), 'array')
       return [first.decode(json[0]), second.decode(json[1])]
@@ -106,20 +106,26 @@ type Field<T> = readonly [wireName: string, codec: Codec<T>]
 export function object<T extends object>(fields: {
   readonly [K in keyof Required<T>]: Field<T[K]>
 }): Codec<T> {
-  const byProperty = new Map(Object.entries<Field<unknown>>(fields))
+  const all = Object.entries<Field<unknown>>(fields).map(([property, [wireName, codec]]) => ({
+    property,
+    wireName,
+    codec,
+  }))
+  const byProperty = new Map(all.map((field) => [field.property, field]))
   return {
     encode(value) {
       const json: Record<string, unknown> = {}
       for (const property in value) {
         const field = byProperty.get(property)
-        if (field !== undefined) json[field[0]] = field[1].encode(value[property])
+        if (field !== undefined) json[field.wireName] = field.codec.encode(value[property])
       }
       return json
     },
     decode(json) {
       const members = membersOf(json)
       const value: Record<string, unknown> = {}
-      for (const [property, [wireName, codec]] of byProperty) {
+      for (let i = 0; i < all.length; i++) {
+        const { property, wireName, codec } = all[i]!
         const decoded = codec.decode(members[wireName])
         if (decoded !== undefined) value[property] = decoded
       }

@@ -124,7 +124,7 @@ export function invalid(message: string, result?: AdminResult): never {
 
 /** Checks required arguments, and `options` against the list of those allowed. */
 export function checkArguments(given: Arguments, allowed: readonly ArgumentName[] = []): void {
-  for (const [name, value] of Object.entries(given)) check(name as ArgumentName, value)
+  for (const name of Object.keys(given) as ArgumentName[]) check(name, given[name])
   for (const [name, value] of Object.entries(given.options ?? {})) {
     if (value === undefined) continue
     const known = allowed.find((one) => one === name)

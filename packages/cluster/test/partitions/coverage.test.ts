@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { gapsIn, heldThroughout, type Holdings } from '../../src/partitions/calls/coverage.ts'
+import {
+  coversAlone,
+  gapsIn,
+  heldThroughout,
+  type Holdings,
+} from '../../src/partitions/calls/coverage.ts'
 
 const NOTHING = { shards: [], streams: [], neededShards: [], neededStreams: [], isRestoring: false }
 
@@ -35,4 +40,21 @@ test("a dead node's stream is covered once another has adopted it before the req
 test('nothing is certain before the streams are listed, or during a restore', () => {
   assert.match(gapsIn([{ ...NOTHING, neededStreams: undefined }]).join(), /not listed/)
   assert.match(gapsIn([{ ...NOTHING, isRestoring: true }]).join(), /restore/)
+})
+
+test('one answer covers some shards exactly if it has no gap for them', () => {
+  const stream = { streamName: 'b', address: 'b:4151' }
+  for (const shards of [[], [0], [1], [0, 1]])
+    for (const neededShards of [[0], [0, 1]])
+      for (const neededStreams of [undefined, [], [stream]])
+        for (const streams of [[], ['b']])
+          for (const isRestoring of [false, true]) {
+            const answer = { ...leading(shards), neededStreams, streams, isRestoring }
+            const gaps = gapsIn([{ ...answer, neededShards }])
+            assert.equal(
+              coversAlone(answer, neededShards),
+              gaps.length === 0,
+              JSON.stringify(answer),
+            )
+          }
 })

@@ -1,4 +1,5 @@
 import { SourceError } from '../../http/upstream-error.ts'
+import { merged } from '../../merged.ts'
 import { readAs } from '../../responses/fields.ts'
 import { SCOPE } from '../../responses/scope.ts'
 import type { Json } from '../../shapes.ts'
@@ -50,11 +51,13 @@ export class ClusterTransport implements Transport {
     if (request.path.endsWith('/unregister'))
       return this.#transport.request(this.#entry.address, request)
     // By this id, nsqd would know that every node gets the request, and would ask no other.
-    const { request_id: _, ...given } = request.params
-    const params = { ...given, cluster: 'true' }
+    const given = request.params
+    const params: Record<string, string> = {}
+    for (const name in given) if (name !== 'request_id') params[name] = given[name]!
+    params['cluster'] = 'true'
     const isRead = request.method === 'GET' || given['dry_run'] === 'true'
     const json = await this.#transport
-      .request(this.#entry.address, { ...request, params })
+      .request(this.#entry.address, merged(request, { params }))
       .catch((error: unknown) => {
         if (!(error instanceof SourceError)) throw error
         if (error.serverCode === 'TOPIC_NOT_FOUND')

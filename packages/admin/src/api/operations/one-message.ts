@@ -77,16 +77,14 @@ export async function cancel(
     typeof id === 'string'
       ? await membersToCancel(operation, topic, id, { dryRun, node })
       : await membersOf(operation, topic)
-  const verdict = await search.cancel(members, {
-    ...paramsOf(topic, id),
-    ...(dryRun && { dry_run: 'true' }),
-  })
+  const params = paramsOf(topic, id)
+  const verdict = await search.cancel(members, dryRun ? { ...params, dry_run: 'true' } : params)
   requireFound(operation, id, verdict)
-  return {
-    ...resultOf(operation, verdict, ({ cancelled, late }) => ({ cancelled, late })),
-    ...(typeof id === 'string' && { absent: operation.result([]).absent }),
-    ...verdict.total,
-  }
+  const result = resultOf(operation, verdict, ({ cancelled, late }) => ({ cancelled, late }))
+  return merged(
+    typeof id === 'string' ? { ...result, absent: operation.result([]).absent } : result,
+    verdict.total,
+  )
 }
 
 /**

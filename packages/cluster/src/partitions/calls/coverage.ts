@@ -22,14 +22,28 @@ export interface Holdings {
 
 /** What a node has served from the start of a request to its end. */
 export function heldThroughout(before: Holdings, after: Holdings): Holdings {
-  const terms = new Map(before.shards)
   return {
-    shards: after.shards.filter(([shard, term]) => terms.get(shard) === term),
+    shards: after.shards.filter((led) => termOf(before, led[0]) === led[1]),
     streams: after.streams.filter((name) => before.streams.includes(name)),
     neededShards: after.neededShards,
     neededStreams: after.neededStreams,
     isRestoring: before.isRestoring || after.isRestoring,
   }
+}
+
+function termOf({ shards }: Holdings, shard: number): number | undefined {
+  for (let i = 0; i < shards.length; i++) if (shards[i]![0] === shard) return shards[i]![1]
+  return undefined
+}
+
+/** Whether {@link gapsIn} would find no gap in one answer, if it needed only these shards. */
+export function coversAlone(answer: Holdings, shards: readonly number[]): boolean {
+  const { streams, neededStreams, isRestoring } = answer
+  return (
+    !isRestoring &&
+    shards.every((shard) => termOf(answer, shard) !== undefined) &&
+    neededStreams?.every(({ streamName }) => streams.includes(streamName)) === true
+  )
 }
 
 /**

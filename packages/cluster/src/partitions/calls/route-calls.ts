@@ -137,7 +137,7 @@ export class RouteCalls {
       pieces.push(first.subarray(HEADER_BYTES))
       for (let at = pieces[0]!.length; at < size; at += pieces.at(-1)!.length)
         pieces.push(await request('route_piece', headerOf(id, at)))
-      return json.parse(ANSWER, Buffer.concat(pieces))
+      return json.parse(ANSWER, pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces))
     } catch (error) {
       const isUnsent = error instanceof NotDelivered && pieces.length === 0
       const reason = (error as Error).message

@@ -234,8 +234,12 @@ export class Peers {
 
   get others(): Status[] {
     const now = this.#clock.now()
-    for (const [id, { untilMs }] of this.#announced) if (untilMs <= now) this.#announced.delete(id)
-    return Array.from(this.#announced.values(), ({ status }) => status)
+    const others: Status[] = []
+    this.#announced.forEach(({ status, untilMs }, id) => {
+      if (untilMs <= now) this.#announced.delete(id)
+      else others.push(status)
+    })
+    return others
   }
 
   /** The last announcement of another node; undefined if that node has fallen silent. */

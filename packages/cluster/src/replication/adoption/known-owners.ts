@@ -19,16 +19,20 @@ export class KnownOwners {
   }
 
   get all(): KnownOwner[] {
-    return [...this.#owners].flatMap(([streamName, owner]) =>
-      owner === undefined ? [] : [{ streamName, address: owner.http }],
-    )
+    const all: KnownOwner[] = []
+    this.#owners.forEach((owner, streamName) => {
+      if (owner !== undefined) all.push({ streamName, address: owner.http })
+    })
+    return all
   }
 
   /** Like {@link all}, and the streams whose owner is not known yet, with an empty address. Undefined before the first listing. */
   get possible(): KnownOwner[] | undefined {
     if (this.#listed === undefined) return undefined
-    const unread = [...this.#listed].filter((streamName) => !this.#owners.has(streamName))
-    return [...this.all, ...unread.map((streamName) => ({ streamName, address: '' }))]
+    const possible = this.all
+    for (const streamName of this.#listed)
+      if (!this.#owners.has(streamName)) possible.push({ streamName, address: '' })
+    return possible
   }
 
   /** Reads the owners of new streams, and that of one known stream again. @param views of the other nodes' streams. */

@@ -38,5 +38,5 @@ export async function callRoute(
 }
 
 function responseOf({ status, body }: HttpReply): HttpResponse {
-  return { status, text: Buffer.from(body).toString() }
+  return { status, text: typeof body === 'string' ? body : Buffer.from(body).toString() }
 }

@@ -58,11 +58,20 @@ export class Inquiry {
       url: `${path}?${query.toString()}`,
       body: route === undefined ? request.body.toString() : '',
     })
-    return {
-      member,
-      answer,
-      isChange: method !== 'GET' && parseBoolean(query.get('dry_run') ?? '') !== true,
+    return { member, answer, isChange: changes(method!, query.get('dry_run')) }
+  }
+
+  /** Like {@link ask} with the caller's own route and parameters, but without the request's body. */
+  async forward(member: Member, route: string): Promise<Outcome> {
+    const { method, query } = this.request
+    let url = route.slice(method.length + 1)
+    let separator = '?'
+    for (const name of query.names()) {
+      url += `${separator}${encodeURIComponent(name)}=${encodeURIComponent(query.get(name)!)}`
+      separator = '&'
     }
+    const answer = await member.run({ method, url, body: '' })
+    return { member, answer, isChange: changes(method, query.get('dry_run')) }
   }
 
   /**
@@ -92,6 +101,10 @@ export class Inquiry {
   given(...names: string[]): Params {
     return Object.fromEntries(names.map((name) => [name, this.request.query.get(name)]))
   }
+}
+
+function changes(method: string, dryRun: string | null | undefined): boolean {
+  return method !== 'GET' && parseBoolean(dryRun ?? '') !== true
 }
 
 /** The fields by which a response says what it covers. */

@@ -4,7 +4,7 @@
 // secret.
 
 import { heldThroughout, type Holdings, type NoAnswer, type RouteCall } from '@tsq/cluster'
-import { callRoute, HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+import { callRoute, HttpError, type HttpRequest, parseQuery, type Route } from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
 
 import type { HttpHost } from '../host.ts'
@@ -80,10 +80,10 @@ export function joinMembers(
   }
 
   async function answer(call: RouteCall, caller?: HttpRequest): Promise<Required<Answer>> {
-    const topic = new URLSearchParams(call.url.split('?')[1]).get('topic') || undefined
+    const topic = parseQuery(call.url).get('topic') || undefined
     const before = replication!.holdingsOf(topic)
-    const response = await runHere(call, caller)
-    return { ...response, holdings: heldThroughout(before, replication!.holdingsOf(topic)) }
+    const { status, text } = await runHere(call, caller)
+    return { status, text, holdings: heldThroughout(before, replication!.holdingsOf(topic)) }
   }
 
   function others(): Member[] {
@@ -101,8 +101,13 @@ export function joinMembers(
   function homeOf(topic: string | undefined, publishId: string): Home | undefined {
     const coordinator = replication?.coordinator
     const shards = coordinator?.routing.routers.get(topic as TopicName)?.shardsOfId(publishId)
-    const nodes = shards?.flatMap((shard) => coordinator!.peers.leaderOf(shard)?.node.address ?? [])
-    return shards && { shards, nodes: nodes! }
+    if (shards === undefined) return undefined
+    const nodes: string[] = []
+    for (const shard of shards) {
+      const leader = coordinator!.peers.leaderOf(shard)
+      if (leader !== undefined) nodes.push(leader.node.address)
+    }
+    return { shards, nodes }
   }
 
   async function outsiders(topic: string | undefined): Promise<string[]> {

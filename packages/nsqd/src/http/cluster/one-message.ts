@@ -3,7 +3,7 @@
 
 import type { ResponseBody } from '@tsq/admin/responses'
 import * as calls from '@tsq/admin/search'
-import { hostPort, HttpReply, JSON_TYPE } from '@tsq/daemon'
+import { goJson, hostPort, HttpReply, JSON_TYPE } from '@tsq/daemon'
 
 import type { HttpHost } from '../host.ts'
 import { grantOf } from '../middleware/require-auth.ts'
@@ -12,7 +12,7 @@ import { withHeadersJson } from '../peek-routes.ts'
 import { incomplete, type Inquiry } from './inquiry.ts'
 import type { Member } from './members.ts'
 import type { WithRawHeaders } from './raw-headers.ts'
-import { Search } from './search.ts'
+import { type PendingAtHome, Search } from './search.ts'
 
 type Status = WithRawHeaders<ResponseBody<'MessageStatus'>>
 
@@ -20,18 +20,26 @@ const replacing = paramsOf('POST /message/replace')
 
 export async function find(inquiry: Inquiry): Promise<HttpReply> {
   const search = new Search(inquiry)
-  const verdict = await calls.find(search, search.params)
+  const pending = await search.askHome('GET /message')
+  // An error may have to be hidden from the caller.
+  if (pending?.body.channels.every(({ error }) => error === undefined)) return passOn(pending)
+  return findAnywhere(inquiry, search)
+}
+
+async function findAnywhere(inquiry: Inquiry, search: Search): Promise<HttpReply> {
+  const { params } = search
+  const verdict = await calls.find(search, params)
   // Prefer a message that is not running. A replacement that came too late to stop a run may be in
   // another partition, and the id now belongs to that replacement.
   const idle = verdict.replies.filter((one) =>
     one.body.channels.every(({ state }) => state !== 'in_flight'),
   )
-  const replies = idle.length > 0 && 'publish_id' in search.params ? idle : verdict.replies
+  const replies = idle.length > 0 && 'publish_id' in params ? idle : verdict.replies
   const { node, body } = search.require({ ...verdict, replies })
   // Hide the errors of channels that the caller may not subscribe to, since a handler's error may
   // quote the message. The other nodes could not do so, because they do not know the caller.
   const mayRead = (channel: string): boolean =>
-    grantOf(inquiry.request)?.allows('subscribe', search.params['topic']!, channel) ?? true
+    grantOf(inquiry.request)?.allows('subscribe', params['topic']!, channel) ?? true
   const channels = replies
     .flatMap((one) => one.body.channels)
     .map((one) => (mayRead(one.channel) ? one : { ...one, error: undefined }))
@@ -46,10 +54,18 @@ export async function find(inquiry: Inquiry): Promise<HttpReply> {
   return new HttpReply({ contentType: JSON_TYPE, body: withHeadersJson(merged) })
 }
 
-export async function cancel(inquiry: Inquiry): Promise<ResponseBody<'Cancelled'>> {
+export async function cancel(inquiry: Inquiry): Promise<ResponseBody<'Cancelled'> | HttpReply> {
   const search = new Search(inquiry)
+  const pending = await search.askHome('POST /message/cancel')
+  if (pending !== undefined) return passOn(pending)
   const verdict = await calls.cancel(search, search.params)
   return { ...verdict.total, node: search.require(verdict).node, ...search.marks }
+}
+
+/** A leader's response as the response of the cluster. */
+function passOn({ node, text }: PendingAtHome<unknown>): HttpReply {
+  const body = `${text.slice(0, -1)},"node":${goJson(node)},"scope":"cluster"}`
+  return new HttpReply({ contentType: JSON_TYPE, body })
 }
 
 export async function promote(inquiry: Inquiry): Promise<ResponseBody<'Promoted'>> {
