@@ -22,14 +22,7 @@ import { typographyHint } from '@tsq/protocol/values'
 import type { AdminHost } from './params.ts'
 
 type Values = Readonly<Record<string, RawValue>>
-type Feature =
-  | 'fair_by'
-  | 'when_expired'
-  | 'jobs'
-  | 'dead_limits'
-  | 'job_options'
-  | 'keep_finished'
-  | 'filter'
+type Feature = 'fair_by' | NonNullable<ReturnType<typeof featureFor>>
 
 const FAIRNESS = ['fair_by', 'max_per_key', 'fair_weights']
 
@@ -96,17 +89,11 @@ export function warningsAfter(
   const needed: [setting: string, feature: Feature][] = []
   if (FAIRNESS.some((one) => one in values) && channels.some(({ fairBy }) => fairBy !== 'off'))
     needed.push(['fair_by', 'fair_by'])
-  if (values['when_expired'] === 'dead_letter') needed.push(['when_expired', 'when_expired'])
   for (const [setting, value] of Object.entries(values)) {
-    const feature = value !== null && featureFor(setting, value, flags)
-    if (
-      feature === 'jobs' ||
-      feature === 'dead_limits' ||
-      feature === 'job_options' ||
-      feature === 'filter' ||
-      feature === 'keep_finished'
-    )
-      needed.push([setting, feature])
+    // A node that ignores `when_expired` drops expired messages, as its other value asks.
+    if (value === null || (setting === 'when_expired' && value !== 'dead_letter')) continue
+    const feature = featureFor(setting, value, flags)
+    if (feature !== undefined) needed.push([setting, feature])
   }
   const peers = isReplicated ? replication?.coordinator?.peers : undefined
   return [
