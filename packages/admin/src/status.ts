@@ -130,10 +130,36 @@ function unaskedMemberFindings(nodes: readonly NodeReport[], askedCount: number)
   ]
 }
 
+interface Known {
+  report: NodeReport
+  readonly topics: TopicSummary[]
+  /** When its statistics and its diagnosis arrived. */
+  readonly statsAtMs: number
+  diagnosisAtMs: number
+}
+
+/** A node gives ages as of its response, and the report may have waited many seconds for other nodes since. */
+function aged({ report, statsAtMs, diagnosisAtMs }: Known, nowMs: number): NodeReport {
+  if (report.replication === undefined) return report
+  const { nats, diagnosis } = report.replication
+  const since = (atMs: number): number => Math.round(nowMs - atMs)
+  const replication = {
+    ...report.replication,
+    ...(nats &&
+      nats.streams_age_ms !== null && {
+        nats: { ...nats, streams_age_ms: nats.streams_age_ms + since(statsAtMs) },
+      }),
+    ...(diagnosis && {
+      diagnosis: { ...diagnosis, age_ms: diagnosis.age_ms + since(diagnosisAtMs) },
+    }),
+  }
+  return { ...report, replication }
+}
+
 /** What the nodes that have been asked so far report of themselves and of others. */
 class Reports {
   readonly #survey: Survey
-  readonly #nodes = new Map<string, { report: NodeReport; topics: TopicSummary[] }>()
+  readonly #nodes = new Map<string, Known>()
 
   readonly #patientApi: Api
   readonly #diagnoses: Promise<void>[] = []
@@ -151,7 +177,9 @@ class Reports {
     await survey.stats(addresses, STATS_PARAMS, (stats, address, times) => {
       // A replicated node is named by the address that the other nodes use for it.
       const report = reportOf(stats.replication?.address || address, stats, times)
-      this.#nodes.set(report.address, { report, topics: (stats.topics ?? []).map(summaryOf) })
+      const topics = (stats.topics ?? []).map(summaryOf)
+      const atMs = performance.now()
+      this.#nodes.set(report.address, { report, topics, statsAtMs: atMs, diagnosisAtMs: atMs })
       if (stats.replication !== undefined) this.#diagnoses.push(this.#diagnose(address, report))
     })
   }
@@ -176,6 +204,7 @@ class Reports {
       )
       const known = this.#nodes.get(report.address)!
       known.report = { ...report, replication: { ...report.replication!, diagnosis } }
+      known.diagnosisAtMs = performance.now()
     } catch (error) {
       const { status, message } = error as SourceError
       this.#undiagnosed.set(
@@ -187,6 +216,8 @@ class Reports {
 
   async diagnosed(): Promise<void> {
     await Promise.all(this.#diagnoses)
+    const nowMs = performance.now()
+    for (const known of this.#nodes.values()) known.report = aged(known, nowMs)
   }
 
   get #reports(): NodeReport[] {

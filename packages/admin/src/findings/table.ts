@@ -479,6 +479,13 @@ export const FINDINGS = {
         'If that is not intended, add consumers or change the limit: see "tsq {kind} show {target}".',
       ephemeral:
         'If that is not intended, add consumers or change the limit: see "tsq {kind} show {target}" and nsqd\'s --mem-queue-size.',
+      ttl: 'If that is not intended, consume them sooner, or raise the ttl of the messages or the one in "tsq {kind} show {target}".',
+      sampling: 'If that is not intended, remove the sample rate from its consumers.',
+      attempts:
+        'Correct the handler, or use a channel that is not ephemeral, which keeps such messages as dead letters.',
+      dead: 'If that is not intended, return dead letters sooner, or raise max_dead or keep_dead_for on the channel that they come from.',
+      disk: "Check that node's disk. nsqd's log names the damaged file.",
+      ...NONE,
     },
   },
   CLIENT_GAVE_UP: {
@@ -717,6 +724,8 @@ export const FINDINGS = {
     entry: ONE_MACHINE,
     advice: {
       network: 'Check {what} between them, in both directions. Both ends can keep running.',
+      machine:
+        'Check that {machine} is up. If it is, check {what} between them, in both directions, and leave both running.',
     },
   },
   NAME_UNRESOLVED: {

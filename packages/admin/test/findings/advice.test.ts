@@ -33,6 +33,7 @@ const FAULTS: [AdviceId, Fault][] = [
   ['MACHINE_CUT_OFF.running', between((from, to) => from !== 'desk' && [from, to].includes('ant'))],
   ['MACHINE_CUT_OFF.several', between((_, to) => to !== 'cat')],
   ['LINK_FAULT.network', between((from, to) => [from, to].toSorted().join() === 'ant,bee')],
+  ['LINK_FAULT.machine', between((from, to) => from !== 'cat' && to === 'ant')],
   [
     'NAME_UNRESOLVED.resolver',
     between((from, _, port) => from === 'ant' && port < 6000, { result: 'unresolved' }),

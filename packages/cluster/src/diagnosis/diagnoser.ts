@@ -74,11 +74,13 @@ export class Diagnoser {
   }
 
   async #all(tested: Tested): Promise<Results> {
+    const startMs = performance.now()
     const [results, catchUp] = await Promise.all([
       this.#confirmed(tested),
       tested.access && testCatchUp(tested.access),
     ])
-    return { ...results, ...(catchUp && { catch_up: catchUp }) }
+    const tookMs = Math.round(performance.now() - startMs)
+    return { ...results, took_ms: tookMs, ...(catchUp && { catch_up: catchUp }) }
   }
 
   /** A fault counts only if a second test finds it too, since a busy process can fail one. */

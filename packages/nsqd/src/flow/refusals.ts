@@ -85,13 +85,18 @@ export class Refusals {
    * publish.
    */
   denied(code: DenialCode, error: string, host: string): void {
+    // The client has done nothing wrong, and counting it here would hide one that has.
+    if (code === 'E_SUB_FAILED') {
+      this.turnedAway('subscription', host === '' ? error : `${error} from ${host}`)
+      return
+    }
     this.#denials.run.add(1, this.#broker.clock.now())
     this.#denials.error = shortened(error)
     this.#denials.code = code
     this.#denials.host = host
   }
 
-  /** A connection was refused or closed, regardless of what it asked for. */
+  /** A connection was refused or closed, for a reason that lies with nsqd or the protocol. */
   turnedAway(reason: ConnectionRefusalReason, error: string): void {
     const run = this.#connections.get(reason)?.run ?? new Run()
     run.add(1, this.#broker.clock.now())

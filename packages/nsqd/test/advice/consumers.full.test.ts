@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 
 import { testAdvice } from '@tsq/admin/testing'
-import type { Consumer } from '@tsq/broker/testing'
+import { type Consumer, MemoryBroker } from '@tsq/broker/testing'
 
 import { monitored } from '../flow/support.ts'
 import { findingsOf } from '../support/status.ts'
@@ -185,6 +185,63 @@ for (const [id, channel] of [
     )
   })
 }
+
+testAdvice('MESSAGES_DISCARDED.ttl', async (follow) => {
+  const node = monitored({ ttl: '5s' })
+  node.broker.channel('t', 'c')
+  node.broker.pub('m')
+  node.pass(120)
+  await follow(lookAt(node), () =>
+    work(node, node.broker.consume(), 3_610, () => node.broker.pub('m')),
+  )
+})
+
+testAdvice('MESSAGES_DISCARDED.sampling', async (follow) => {
+  const node = monitored()
+  const sampler = node.broker.consume('c', { sampleRate: 10 })
+  work(node, sampler, 10, () => node.broker.mpub(many(10)))
+  assert.match(node.status(), /^notice MESSAGES_DISCARDED .*sample rate has skipped them.*$/)
+  await follow(lookAt(node), () => {
+    sampler.leave()
+    work(node, node.broker.consume(), 3_610, () => node.broker.pub('m'))
+  })
+})
+
+testAdvice('MESSAGES_DISCARDED.attempts', async (follow) => {
+  const node = monitored({ max_attempts: 1 })
+  const consumer = node.broker.consume('c#ephemeral')
+  node.broker.pub('m')
+  node.pass(5, () => consumer.take().forEach((one) => consumer.requeue(one, 0)))
+  await follow(lookAt(node), () => work(node, consumer, 3_610, () => node.broker.pub('m')))
+})
+
+testAdvice('MESSAGES_DISCARDED.dead', async (follow) => {
+  const node = monitored({ max_attempts: 1, max_dead: 1 })
+  const consumer = node.broker.consume()
+  const fail = (): void => {
+    node.broker.pub('m')
+    for (const one of consumer.take()) consumer.requeue(one, 0)
+  }
+  node.pass(40, fail)
+  await follow(lookAt(node), () => {
+    node.broker.t.changeSettings({ max_dead: 1_000 })
+    node.pass(120, fail)
+  })
+})
+
+testAdvice('MESSAGES_DISCARDED.disk', async (follow) => {
+  const before = new MemoryBroker({ maxBytesPerFile: 4_096 })
+  before.consume()
+  while (before.segments().length < 3) before.pub('x'.repeat(500))
+  await before.close()
+  const { files } = before
+  const file = files.allFiles().find((one) => one.endsWith('.log'))!
+  files.put(file, Buffer.from(files.readWhole(file)!).fill(0, 300, 310))
+  const node = monitored({}, 'a', new MemoryBroker({}, files))
+  const consumer = node.broker.consume()
+  work(node, consumer)
+  await follow(lookAt(node), () => work(node, consumer, 3_610, () => node.broker.pub('m')))
+})
 
 testAdvice('ORDER_AT_RISK.prefetch', async (follow) => {
   const node = monitored(KEYED)

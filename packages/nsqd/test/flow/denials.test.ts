@@ -45,6 +45,18 @@ for (const [commands, error] of [
   })
 }
 
+test('a subscription that nsqd cannot serve is no denial of access, and does not hide one', async (t) => {
+  const nsqd = await runNsqd(t, { autoCreateTopics: false })
+  await statusAfter(nsqd, (client) => client.send('SUB t a:b\n'))
+  const status = await statusAfter(nsqd, (client) => client.send('SUB t c\n'))
+  assert.match(
+    status,
+    /^CLIENTS_DENIED .* turned away 1 connection, .*: E_SUB_FAILED for SUB from 127\.0\.0\.1\. nsqd could not serve/m,
+  )
+  assert.match(status, /^CLIENTS_DENIED .* turned away 1 connection, .*: E_BAD_CHANNEL for SUB/m)
+  assert.doesNotMatch(status, /denied access/)
+})
+
 test('consumers and producers without TLS are told to turn it on', async (t) => {
   const nsqd = await runNsqd(t, tlsRequired)
   await statusAfter(nsqd, (client) => client.send('SUB t c\n'))

@@ -40,6 +40,19 @@ for (const hasChannel of [true, false]) {
   })
 }
 
+test('each cause has its own finding, and emptying a channel calls for no consumers', () => {
+  const { broker, pass, status } = monitored({ max_depth: 2, when_full: 'drop_oldest' })
+  const channel = broker.channel('t', 'c')
+  pass(5, () => broker.pub('m'))
+  channel.own.admin.empty()
+  pass(20)
+  assert.match(status(), /discarded 3 messages .*: they were dropped by max_depth.* add consumers/)
+  assert.match(
+    status(),
+    /discarded 2 messages .*: an operator has emptied or moved the channel\. $/m,
+  )
+})
+
 test('a cancelled message is not a discard', () => {
   const { broker, pass, status } = monitored({})
   const channel = broker.channel('t', 'c')

@@ -5,6 +5,8 @@ import {
   type ClusterStatus,
   type Finding,
   laggingServerOf,
+  catchUpOf,
+  unreachedServersOf,
   listed,
   natsServersOf,
   type NodeReport,
@@ -57,6 +59,12 @@ export interface NatsStatus {
   /** The fewest servers, of three, that can acknowledge the writes to a node's stream, a shard or the catalog. Null if no node knows. */
   readonly availableServers: number | null
   readonly unavailableServers: readonly string[]
+  /** The time since NATS last listed its replicas to a node. NATS itself takes some seconds to miss a server. Null if unknown. */
+  readonly ageMs: number | null
+  /** Whether the tests of this report have left it open which servers are available now. */
+  readonly isUnconfirmed: boolean
+  /** The addresses of the servers that have responded to no node in those tests. */
+  readonly unreachedServers: readonly string[]
   /** Whether every node that responded can write. */
   readonly isWritable: boolean
   readonly servers: readonly NatsServerStatus[]
@@ -184,9 +192,14 @@ function natsStatus(nodes: readonly NodeReport[]): NatsStatus | null {
     ...(lagging === undefined ? [] : [{ available_replicas: 2, unavailable_servers: [lagging] }]),
   ]
   const available = streams.flatMap((one) => one.available_replicas ?? [])
+  const ages = all.flatMap(({ nats }) => nats?.streams_age_ms ?? [])
+  const { behind = [], error } = catchUpOf(nodes) ?? {}
   return {
     availableServers: available.length === 0 ? null : Math.min(...available),
     unavailableServers: [...new Set(streams.flatMap((one) => one.unavailable_servers))],
+    ageMs: ages.length === 0 ? null : Math.min(...ages),
+    isUnconfirmed: error !== undefined || behind.length > 1,
+    unreachedServers: unreachedServersOf(nodes),
     isWritable: all.every(({ state }) => state === 'open' || state === 'stating'),
     servers: natsServersOf(nodes).map((server) => ({
       name: server.name,

@@ -142,17 +142,37 @@ function clockText(ms: number): string {
   return `${tenths < 0 ? '-' : '+'}${(Math.abs(tenths) / 10).toFixed(1)}s`
 }
 
-function natsLine({ availableServers, unavailableServers, isWritable }: NatsStatus): string {
+function natsLine(nats: NatsStatus): string {
+  const { availableServers, unavailableServers, isWritable } = nats
   // A node takes a few seconds to notice that its writes have stopped.
   if (isWritable && availableServers === null && unavailableServers.length === 0)
     return 'NATS: writable a moment ago, but it has not said which servers are available'
   const writable = (availableServers ?? 3) < 2 ? 'not writable for every stream' : 'writable'
   const parts = [
     isWritable ? writable : 'not writable for every node',
-    ...(availableServers === null ? [] : [`${availableServers} of 3 servers available`]),
+    ...(availableServers === null
+      ? []
+      : [`${availableServers} of 3 servers available${doubtOf(nats)}`]),
     ...(unavailableServers.length === 0 ? [] : [`missing ${unavailableServers.join(', ')}`]),
   ]
   return `NATS: ${parts.join(', ')}`
+}
+
+/**
+ * The count comes from the nodes' polls, which lag a loss by many seconds. The report's own tests
+ * are newer, but cannot correct the count: a server that no node reaches may still replicate.
+ */
+function doubtOf({ availableServers, ageMs, isUnconfirmed, unreachedServers }: NatsStatus): string {
+  const when = ageMs === null ? ' at the last poll' : ` ${agoText(ageMs)}`
+  if (unreachedServers.length > 3 - (availableServers ?? 0))
+    return `${when}, but no node reaches ${listed(unreachedServers)} now`
+  return isUnconfirmed && availableServers === 3
+    ? `${when}, but NATS does not confirm that now`
+    : ''
+}
+
+function agoText(ms: number): string {
+  return `${formatDuration(Math.ceil(ms / 1_000) * 1_000)} ago`
 }
 
 function serverTable({ servers }: NatsStatus): string[] {
@@ -162,7 +182,7 @@ function serverTable({ servers }: NatsStatus): string[] {
     version ?? unknown,
     isSynced === null ? unknown : isSynced ? 'yes' : 'no',
     storageFreeBytes === null ? unknown : formatSize(storageFreeBytes),
-    ageMs === null ? '-' : `${formatDuration(Math.ceil(ageMs / 1_000) * 1_000)} ago`,
+    ageMs === null ? '-' : agoText(ageMs),
   ])
   return alignColumns([['SERVER', 'VERSION', 'SYNCS', 'STORAGE-FREE', 'CHECKED'], ...rows])
 }

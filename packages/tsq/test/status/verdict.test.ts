@@ -284,6 +284,37 @@ test('a server that is still copying does not count as available', () => {
   assert.ok(linesOf(behind('n3')).includes('NATS: writable, 2 of 3 servers available, missing n3'))
 })
 
+const serverTests = (result: string) => [
+  { address: 'a:4222', name: 'n1', result: 'ok' },
+  { address: 'c:4222', result },
+]
+const natsLineOf = (diagnosis: object, changes: object = {}) =>
+  linesOf(onAll({ nats: { servers: SERVERS, streams_age_ms: 6_500 }, diagnosis, ...changes })).find(
+    (line) => line.startsWith('NATS: '),
+  )
+
+test("a count of servers that the report's own tests put in doubt is given with its age", () => {
+  const all = 'NATS: writable, 3 of 3 servers available'
+  for (const result of ['unreachable', 'unresolved', 'refused', 'silent'])
+    assert.equal(
+      natsLineOf({ servers: serverTests(result) }),
+      `${all} 7s ago, but no node reaches c:4222 now`,
+    )
+  assert.equal(
+    natsLineOf({ catch_up: { behind: [], error: 'Stream s has no leader' } }),
+    `${all} 7s ago, but NATS does not confirm that now`,
+  )
+  for (const result of ['ok', 'rejected'])
+    assert.equal(natsLineOf({ servers: serverTests(result) }), all)
+  assert.equal(
+    natsLineOf(
+      { servers: serverTests('unreachable') },
+      { available_replicas: 2, unavailable_servers: ['n3'] },
+    ),
+    'NATS: writable, 2 of 3 servers available, missing n3',
+  )
+})
+
 test('partitions are not said to be delivered without a quorum, or to wait for a stopped node', () => {
   const silent = [{ home: 'd', from: 'd:4151', why: 'stopped', due_ms: 1 }]
   const text = linesOf(onOne({ state: 'no quorum', silent }, partitioned())).join('\n')

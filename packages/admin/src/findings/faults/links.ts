@@ -1,6 +1,7 @@
 // Puts the nodes' tests of their links into one list, and says which machine each end is on.
 
 import type { Diagnosis, LinkOutcome } from '../../responses/stats/index.ts'
+import { groupBy } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 
 export type Diagnosed = Pick<NodeReport, 'address' | 'replication'>
@@ -23,6 +24,8 @@ export interface Link extends LinkOutcome {
   readonly to: End
   /** Such as `NATS's routes` or `nsqd's port 4150`. */
   readonly path: string
+  /** The time since the tester began its tests, at any moment of which it may have found this. */
+  readonly ageMs: number
 }
 
 export function hostOf(address: string): string {
@@ -59,16 +62,16 @@ export function linksOf(nodes: readonly Diagnosed[]): Link[] {
     return { ...end, server: name }
   }
   const routes = views.flatMap((view) =>
-    view.routes.map((one) => link(server(one.from), server(one.to), "NATS's routes", one)),
+    view.routes.map((one) => link(server(one.from), server(one.to), "NATS's routes", one, view)),
   )
   const pairOf = ({ from, to }: Link): string => [from.address, to.address].toSorted().join()
   return [
     ...views.flatMap(({ address: from, ...view }) => [
       ...view.servers.map((one) =>
-        link(node(from), server(one.address), `NATS's port ${portOf(one.address)}`, one),
+        link(node(from), server(one.address), `NATS's port ${portOf(one.address)}`, one, view),
       ),
       ...view.nodes.map((one) =>
-        link(node(from), node(one.node), `nsqd's port ${portOf(one.address)}`, one),
+        link(node(from), node(one.node), `nsqd's port ${portOf(one.address)}`, one, view),
       ),
     ]),
     // Every node tests the same routes, and one that has seen a route work is right.
@@ -76,8 +79,28 @@ export function linksOf(nodes: readonly Diagnosed[]): Link[] {
   ]
 }
 
-function link(from: End, to: End, path: string, { result, ms, error }: LinkOutcome): Link {
-  return { from, to, path, result, ms, error }
+function link(
+  from: End,
+  to: End,
+  path: string,
+  { result, ms, error }: LinkOutcome,
+  { age_ms: ageMs, took_ms: tookMs = 0 }: Diagnosis,
+): Link {
+  return { from, to, path, result, ms, error, ageMs: ageMs + tookMs }
+}
+
+/** A server that rejects a login is running. */
+function hasResponded({ to, result }: Link): boolean {
+  return to.server !== undefined || ['ok', 'only small', 'rejected'].includes(result)
+}
+
+/** The addresses of the NATS servers that have responded to no node's test. */
+export function unreachedServersOf(nodes: readonly Diagnosed[]): string[] {
+  const tests = linksOf(nodes).filter(({ from, to }) => from.kind === 'nsqd' && to.kind === 'nats')
+  return [...groupBy(tests, ({ to }) => to.address)]
+    .filter(([, some]) => !some.some(hasResponded))
+    .map(([address]) => address)
+    .toSorted()
 }
 
 /** The best comes last. */

@@ -14,6 +14,7 @@ import {
   MAX_NAMED,
   nodeLink,
   notChecked,
+  waitText,
 } from '../finding.ts'
 import { flappingFindings } from './flapping.ts'
 import { type Diagnosed, hostOf, type Link, linksOf } from './links.ts'
@@ -178,14 +179,18 @@ function networkFaults(all: readonly Link[], reached: ReadonlySet<string>): Netw
   // A link that is slow or closed by design must not hide a machine that has failed.
   const found =
     machineFault([...severe, ...minor], links, reached) ?? machineFault(severe, links, reached)
-  const rest = [...severe, ...minor].filter(
-    (one) => !machinesOf(one).includes(found?.machine ?? ''),
+  // A link is at fault only if something shows that its far end is up. A lost machine may be left
+  // with one tester: another may fail already at the lookup of its name, or may not have reported.
+  const [toSilent, rest] = split(
+    [...severe, ...minor].filter((one) => !machinesOf(one).includes(found?.machine ?? '')),
+    ({ to }) => lost.includes(to.machine),
   )
+  const unexplained = [...toLost, ...toSilent]
   const pairs = [...groupBy(rest, (one) => machinesOf(one).join()).values()]
   return [
-    ...(toLost.length > 0 ? [lostFault(lost, toLost)] : []),
+    ...(unexplained.length > 0 ? [lostFault(lost, unexplained)] : []),
     ...(found ? [found] : []),
-    ...pairs.slice(0, MAX_NAMED).map(linkFault),
+    ...pairs.slice(0, MAX_NAMED).map((faults) => linkFault(faults, links, reached)),
   ]
 }
 
@@ -205,22 +210,48 @@ function lostFault(lost: readonly string[], faults: readonly Link[]): NetworkFau
   const found = finding('MACHINE_CUT_OFF', {
     level: levelOf(faults),
     cause: `Tests fail on the links of ${testers} to ${machines}: ${describe(faults)}. This report has no response from ${machines} either.`,
-    advice: 'several',
-    machines,
-    testers,
+    ...(lost.length > 1
+      ? { advice: 'several', machines, testers }
+      : { advice: 'network', machine: machines, what: remedyOf(faults), clients: '' }),
   })
-  return { ...found, part: `${machines}, or the links to them,`, machines: lost }
+  const part = `${machines}, or the links to ${lost.length > 1 ? 'them' : 'it'},`
+  return { ...found, part, machines: lost }
 }
 
-function linkFault(faults: readonly Link[]): NetworkFault {
+/**
+ * Nodes test at different moments, and a test that passes ends seconds before one that fails. So a
+ * machine that has just been lost can look like one with a broken link. Unless it has responded to
+ * the reader, the finding says how old the evidence is that it is up.
+ */
+function linkFault(
+  faults: readonly Link[],
+  links: readonly Link[],
+  reached: ReadonlySet<string>,
+): NetworkFault {
   const { from, to } = faults[0]!
   const ends = from.machine === to.machine ? [from.name, to.name] : machinesOf(faults[0]!)
   const part = `the link between ${listed(ends)}`
+  const unheard = faults.find(
+    (one) =>
+      one.to.kind === 'nsqd' &&
+      one.result === 'unreachable' &&
+      !reached.has(hostOf(one.to.address)),
+  )?.to.machine
+  const [witness] = links
+    .filter((one) => one.from.kind === 'nsqd' && one.to.machine === unheard && isAnswered(one))
+    .filter((one) => !machinesOf(faults[0]!).includes(one.from.machine))
+    .toSorted((a, b) => a.ageMs - b.ageMs)
+  const cause = `Tests fail on ${part}: ${describe(faults)}.`
   const found = finding('LINK_FAULT', {
     level: levelOf(faults),
-    cause: `Tests fail on ${part}: ${describe(faults)}.`,
-    advice: 'network',
     what: remedyOf(faults),
+    ...(witness === undefined
+      ? { cause, advice: 'network' }
+      : {
+          cause: `${cause} This report has no response from ${witness.to.machine}, which may have failed since it passed a test that began ${waitText(witness.ageMs)} ago.`,
+          advice: 'machine',
+          machine: witness.to.machine,
+        }),
   })
   return { ...found, part, machines: machinesOf(faults[0]!) }
 }

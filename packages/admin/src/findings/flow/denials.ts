@@ -20,6 +20,7 @@ const KINDS: Readonly<Record<ConnectionRefusalReason, Kind>> = {
   waiting_receives: { level: 'error', advice: 'none' },
   // One client that does not read can cause it, and is then the one that is closed.
   memory: { level: 'notice', advice: 'none' },
+  subscription: { level: 'notice', advice: 'subscription' },
   bad_protocol: { harmless: 'The peer is no NSQ client, but a port scanner or a health check.' },
 }
 const UNKNOWN_KIND: Kind = { level: 'notice', advice: 'none' }
@@ -32,6 +33,7 @@ const DENIAL_ADVICE: Readonly<Record<DenialCode, Advice>> = {
   E_AUTH_FAILED: 'secret',
   E_AUTH_FIRST: 'secret',
   E_UNAUTHORIZED: 'secret',
+  // An nsqd up to 0.7.0 counts this among its denials.
   E_SUB_FAILED: 'subscription',
   E_BAD_BODY: 'settings',
   E_BAD_CHANNEL: 'settings',
@@ -53,7 +55,7 @@ const DENIAL_ADVICE: Readonly<Record<DenialCode, Advice>> = {
   E_TOUCH_FAILED: 'none',
 }
 
-/** The connections that nodes have refused regardless of what they asked for. */
+/** The connections that nodes have refused for reasons of their own. */
 export function connectionFindings(nodes: readonly NodeReport[]): Finding[] {
   const all = nodes
     .flatMap((node) =>
@@ -85,12 +87,14 @@ export function denialFindings(nodes: readonly NodeReport[]): Finding[] {
   const lastMs = lastAgeOf(all)
   const last = all.find((one) => one.last_age_ms === lastMs)
   if (last === undefined) return []
+  const advice = denialAdvice(codeOf(last))
+  const verb = advice === 'secret' ? 'denied access to' : 'turned away'
   const from = last.host === '' ? '' : ` from ${last.host}`
   return [
     finding('CLIENTS_DENIED', {
-      cause: `${nodesOf(all)} denied access to ${totalOf(all, 'connection')}, the last ${waitText(lastMs)} ago${from}: ${last.error}`,
+      cause: `${nodesOf(all)} ${verb} ${totalOf(all, 'connection')}, the last ${waitText(lastMs)} ago${from}: ${last.error}`,
       isOngoing: all.some(keepsRecurring),
-      advice: denialAdvice(codeOf(last)),
+      advice,
     }),
   ]
 }

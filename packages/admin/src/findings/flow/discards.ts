@@ -1,7 +1,7 @@
 // Was anything discarded?
 
-import type { DiscardSnapshot } from '../../responses/stats/flow.ts'
-import { finding, type Finding, groupBy, waitText } from '../finding.ts'
+import type { DiscardSnapshot, DropCause } from '../../responses/stats/flow.ts'
+import { type AdviceFor, finding, type Finding, groupBy, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   targetOf,
@@ -19,12 +19,25 @@ import {
 /** After this long a loss is a notice, until the node restarts. */
 const RECENT_LOSS_MS = 3_600_000
 
+interface Explanation {
+  readonly why: string
+  readonly advice: AdviceFor<'MESSAGES_DISCARDED'>['advice']
+}
+
+const DROPS: Readonly<Record<DropCause, Explanation>> = {
+  limit: { why: 'they were dropped by max_depth or an ephemeral limit', advice: 'limit' },
+  sampling: { why: "a consumer's sample rate has skipped them", advice: 'sampling' },
+  operator: { why: 'an operator has emptied or moved the channel', advice: 'none' },
+  attempts: { why: 'they were rejected or have used up their attempts', advice: 'attempts' },
+  unreadable: { why: 'they could not be read from the disk', advice: 'disk' },
+}
+
 export function discardFindings(nodes: readonly NodeReport[]): TopicFinding[] {
   const groups = groupBy(
     observed(nodes, (flow) => flow.discards).filter(
       (one) => !isDeadLetterDrop(one) || keepsRecurring(one),
     ),
-    ({ topic, channel, reason }) => `${topic} ${channel} ${reason}`,
+    ({ topic, channel, reason, cause }) => `${topic} ${channel} ${reason} ${cause}`,
   )
   return Array.from(groups.values(), (group) => ({ ...findingOf(group), topic: group[0]!.topic }))
 }
@@ -36,7 +49,7 @@ function isDeadLetterDrop({ topic, channel, reason }: Observed<DiscardSnapshot>)
 
 function findingOf(group: readonly Observed<DiscardSnapshot>[]): Finding {
   const first = group[0]!
-  const { topic, reason } = first
+  const { reason } = first
   const ageMs = lastAgeOf(group)
   const name = nameOf(first)
   const messages = `${totalOf(group, 'message')} on ${nodesOf(group)}, the last ${waitText(ageMs)} ago`
@@ -49,18 +62,36 @@ function findingOf(group: readonly Observed<DiscardSnapshot>[]): Finding {
       advice: 'disk',
     })
   }
-  const isInMemory =
-    reason === 'dropped' && [topic, first.channel].some((one) => one.endsWith('#ephemeral'))
-  const why =
-    reason === 'expired'
-      ? 'they expired by their ttl'
-      : 'they were dropped by max_depth, an ephemeral limit, sampling or an operator, or a restart found their segment deleted'
+  const { why, advice } = explanationOf(first)
   return finding('MESSAGES_DISCARDED', {
     link,
     cause: `${name} has discarded ${messages}: ${why}`,
     // Losing messages is what an ephemeral channel is for.
-    isOngoing: !isInMemory && group.some(keepsRecurring),
-    advice: isInMemory ? 'ephemeral' : 'limit',
+    isOngoing: !(reason === 'dropped' && isInMemory(first)) && group.some(keepsRecurring),
+    advice,
     ...targetOf(first),
   })
+}
+
+function isInMemory({ topic, channel }: Observed<DiscardSnapshot>): boolean {
+  return topic.endsWith('#ephemeral') || channel.endsWith('#ephemeral')
+}
+
+function explanationOf(discard: Observed<DiscardSnapshot>): Explanation {
+  const { topic, reason, cause = '' } = discard
+  if (reason === 'expired') return { why: 'they expired by their ttl', advice: 'ttl' }
+  // An ephemeral topic has no disk. It lacks a message only because of its limit.
+  const isEvicted = cause === 'unreadable' && topic.endsWith('#ephemeral')
+  const known = Object.hasOwn(DROPS, cause) && DROPS[isEvicted ? 'limit' : (cause as DropCause)]
+  if (known && known !== DROPS.limit) return known
+  if (isDeadLetterDrop(discard))
+    return {
+      why: 'they were dropped by a limit on dead letters, or by an operator',
+      advice: 'dead',
+    }
+  // An nsqd up to 0.7.0 reports no cause.
+  const why = known
+    ? known.why
+    : 'that nsqd does not say whether by a limit, sampling or an operator'
+  return { why, advice: isInMemory(discard) ? 'ephemeral' : 'limit' }
 }

@@ -81,6 +81,7 @@ export const DIAGNOSIS = object(
     ),
   },
   {
+    took_ms: integer('How long the tests took. A result can be this much older than `age_ms`.'),
     catch_up: CATCH_UP,
     disk_ms: integer('How long three synced writes to the data path took at least.'),
     probations: list(

@@ -42,8 +42,10 @@ const CONNECTION_REFUSAL_REASONS = [
   'waiting_receives',
   'memory',
   'bad_protocol',
+  'subscription',
 ] as const
 export const DISCARD_REASONS = ['dropped', 'expired', 'lost'] as const
+const DROP_CAUSES = ['limit', 'sampling', 'operator', 'attempts', 'unreadable'] as const
 export const RISK_REASONS = ['given_up', 'order_timeout'] as const
 
 export type HandoverCause = (typeof HANDOVER_CAUSES)[number]
@@ -53,6 +55,7 @@ export type SettingSource = 'application' | 'operator' | 'configuration'
 export type RiskReason = (typeof RISK_REASONS)[number]
 export type RefusalReason = (typeof REFUSAL_REASONS)[number]
 export type StallReason = (typeof STALL_REASONS)[number]
+export type DropCause = (typeof DROP_CAUSES)[number]
 export type DiscardReason = (typeof DISCARD_REASONS)[number]
 
 const oneOf = (reasons: readonly string[]): ReturnType<typeof text> =>
@@ -88,7 +91,15 @@ const REFUSAL = object(
     ),
   },
 )
-const DISCARD = object({ channel, reason: oneOf(DISCARD_REASONS), ...run }, earlierRuns)
+const DISCARD = object(
+  { channel, reason: oneOf(DISCARD_REASONS), ...run },
+  {
+    ...earlierRuns,
+    cause: text(
+      `Why messages were \`dropped\`: one of ${DROP_CAUSES.map((one) => `\`${one}\``).join(', ')}.`,
+    ),
+  },
+)
 const RISK = object({ channel: text(), reason: oneOf(RISK_REASONS), ...run }, earlierRuns)
 const STALL = object(
   {
@@ -207,7 +218,7 @@ export const DENIALS = object(
   },
   {
     description:
-      "The latest series of failed TLS handshakes and failed IDENTIFY, AUTH, SUB or RDY commands or requests to `/receive`, with the last `error` and that client's `host`. Present for an hour after the last failure.",
+      "The latest series of failed TLS handshakes and failed IDENTIFY, AUTH, SUB or RDY commands or requests to `/receive`, with the last `error` and that client's `host`. Present for an hour after the last failure. A valid subscription that nsqd could not serve is in `refused_connections` instead.",
   },
 )
 

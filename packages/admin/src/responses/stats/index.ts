@@ -55,6 +55,7 @@ export type {
   DenialCode,
   DenialsSnapshot,
   DiscardReason,
+  DropCause,
   DiscardSnapshot,
   FlowSnapshot,
   HandoverCause,

@@ -268,6 +268,33 @@ function causesOf(diagnoses: Record<string, object>): string[] {
   return verdictOf(nodes).findings.map(({ code, cause }) => `${code} ${cause}`)
 }
 
+test('a lost machine whose name only one node still resolves is not taken for a broken link', () => {
+  const findings = findingsUnder(
+    {
+      connect: (from, to) => {
+        if (to !== 'ant') return undefined
+        return from === 'cat' ? { result: 'unresolved', error: 'ENOTFOUND' } : CUT
+      },
+    },
+    'desk',
+  )
+  const advice = findings.map(({ next }) => next).join('\n')
+  assert.match(advice, /^Check that ant is up/)
+  assert.ok(!findings.some(({ code }) => code === 'LINK_FAULT'), advice)
+})
+
+test('a machine that only an earlier test has reached may have failed since', () => {
+  const ant = { node: 'ant:4151', address: 'ant:4151' }
+  const causes = causesOf({
+    'bee:4151': { nodes: [{ ...ant, ...CUT }] },
+    'cat:4151': { age_ms: 6_000, took_ms: 5_000, nodes: [{ ...ant, result: 'ok' }] },
+  })
+  assert.match(
+    causes.join('\n'),
+    /^LINK_FAULT .* no response from ant, which may have failed since it passed a test that began 11 s ago\.$/,
+  )
+})
+
 test('on one host, a node that reaches no server is named by its port', () => {
   const causes = causesOf({
     '127.0.0.1:1': { servers: [{ address: '127.0.0.1:8', result: 'ok' }] },
@@ -289,7 +316,7 @@ test('a server that is listed by address is on the machine whose name resolves t
       nodes: [{ node: 'bee:4151', address: 'bee:4150', ip: '10.0.0.2', ...CUT }],
     },
   })
-  assert.match(causes.join('\n'), /^LINK_FAULT Tests fail on the link between ant and bee: .*$/)
+  assert.match(causes.join('\n'), /^MACHINE_CUT_OFF Tests fail on the links of ant to bee: .*$/)
 })
 
 test("NATS's limit on connections is no fault of a link", () => {

@@ -498,6 +498,7 @@ export class Delivery {
 
   #dropLost(sequence: number): void {
     this.#messages.settle(sequence, 'dropped')
+    this.#counts.unreadable += 1
     this.#lost ??= { count: 0, from: sequence, to: sequence }
     this.#lost.count += 1
     this.#lost.from = Math.min(this.#lost.from, sequence)

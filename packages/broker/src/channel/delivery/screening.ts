@@ -118,6 +118,7 @@ export class Screening {
   reject(sequence: number, rejection: Rejection): void {
     if (rejection === 'expire') this.#expiry.expire(sequence)
     else this.#state.messages.settle(sequence, rejection === 'filter' ? 'filtered' : 'dropped')
+    if (rejection === 'skip') this.#state.counts.sampled += 1
     if (rejection === 'filter') this.#state.messages.filterHistory?.addRemoved(sequence)
     this.#onChanged()
   }
@@ -128,6 +129,7 @@ export class Screening {
   rejectNext(count: number, rejection: Rejection): void {
     if (rejection === 'expire') this.#expiry.expireNext(count)
     else this.#state.messages.discardNext(count, 'dropped')
+    if (rejection === 'skip') this.#state.counts.sampled += count
     this.#onChanged()
   }
 

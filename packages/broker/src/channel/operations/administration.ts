@@ -137,8 +137,10 @@ export class Administration {
 
   /** Drops all messages: waiting, in flight and deferred. */
   empty(outcome: Outcome = 'dropped'): void {
-    const { window, messages, redelivery, deferral } = this.#state
-    messages.countSettled(this.#channel.pendingCount, outcome)
+    const { window, messages, redelivery, deferral, counts } = this.#state
+    const { pendingCount } = this.#channel
+    messages.countSettled(pendingCount, outcome)
+    if (outcome === 'dropped') counts.emptied += pendingCount
     messages.reset(Math.max(this.#released, window.cursor))
     redelivery.clear()
     deferral.clear(this.#released)

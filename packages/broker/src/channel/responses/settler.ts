@@ -19,6 +19,7 @@ export class Settler {
   /** Called when a message's dead letter is stored, or the message turns out to be lost. */
   settleDead(sequence: number, isLost: boolean): void {
     this.#state.messages.settle(sequence, isLost ? 'dropped' : 'dead')
+    if (isLost) this.#state.counts.unreadable += 1
     this.#state.messages.unsavedResponses?.deadLetterStored(sequence)
     this.#onChanged()
     // Expired messages may be waiting for their turn to be dead-lettered.

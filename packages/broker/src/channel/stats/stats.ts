@@ -9,6 +9,12 @@ export class ChannelCounts {
   abandoned = 0
   dropped = 0
   cancelled = 0
+  /** Those of `dropped` that sampling has skipped. */
+  sampled = 0
+  /** Those of `dropped` that an operator has removed, by emptying or moving the channel. */
+  emptied = 0
+  /** Those of `dropped` that the log no longer had. */
+  unreadable = 0
   /** Messages that used up their attempts. */
   dead = 0
   expired = 0
@@ -39,6 +45,9 @@ export class ChannelCounts {
     this.abandoned += other.abandoned
     this.dropped += other.dropped
     this.cancelled += other.cancelled
+    this.sampled += other.sampled
+    this.emptied += other.emptied
+    this.unreadable += other.unreadable
     this.dead += other.dead
     this.expired += other.expired
     this.filtered += other.filtered
@@ -72,6 +81,12 @@ export interface ChannelStats {
   readonly droppedCount: number
   /** Cancelled or replaced by their id. Part of `droppedCount`. */
   readonly cancelledCount: number
+  /** Skipped by a consumer's sample rate. Part of `droppedCount`. */
+  readonly sampledCount: number
+  /** Removed by emptying or moving the channel. Part of `droppedCount`. */
+  readonly emptiedCount: number
+  /** No longer in the log when they were due for delivery. Part of `droppedCount`. */
+  readonly unreadableCount: number
   /** Dead-lettered. An ephemeral channel discards these messages instead. */
   readonly deadCount: number
   /** Expired by the `ttl` setting or a per-message TTL. */
