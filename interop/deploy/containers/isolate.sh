@@ -50,7 +50,7 @@ remove() {
 }
 
 inside() {
-  local pid mount path
+  local pid mount path address
   # Until /proc is mounted again, it has the host's process ids.
   read -r pid _ </proc/self/stat
   echo "$pid" >"$folder/pid"
@@ -61,7 +61,12 @@ inside() {
   mount -o remount,bind,ro /proc/sys
   while read -r mount path; do mount --bind "$path" "$mount"; done <"$folder/cgroups"
 
-  echo 'nameserver 127.0.0.1' >"$folder/resolv.conf"
+  # Podman would replace a name server on 127.0.0.1 with public ones, for which a container then waits in vain.
+  # These addresses belong to this namespace, which refuses a query.
+  for address in 192.0.2.53 192.0.2.54; do
+    ip address add $address/32 dev lo
+    echo "nameserver $address"
+  done >"$folder/resolv.conf"
   mount --bind "$folder/resolv.conf" /etc/resolv.conf
   # Podman writes to these whatever its configuration says.
   for path in /run /dev/shm /var/lib/containers; do mount --mkdir -t tmpfs tmpfs $path; done
