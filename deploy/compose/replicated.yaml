@@ -41,6 +41,9 @@ x-nats: &nats
       export MAX_FILE_STORE=$$(( ($${stored:?} + $${free:?} / 5) * 1024 ))
       export GOMAXPROCS=16
       exec nats-server --config /etc/nats/nats.conf
+  # NATS does not exit while it looks up another server's name. By default, unanswered queries can outlast the grace period.
+  # NATS repeats a failed lookup every second.
+  dns_opt: ['timeout:1', 'attempts:1']
   restart: unless-stopped
   stop_grace_period: 30s
   healthcheck:
