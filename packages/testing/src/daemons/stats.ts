@@ -32,5 +32,5 @@ export interface TopicStats {
   readonly channels: readonly ChannelStats[]
   /** Only from tsq, and only if there are any. */
   readonly duplicate_count?: number
-  readonly partitions?: readonly { readonly leader: string | null }[]
+  readonly partitions?: readonly { readonly shard: number; readonly leader: string | null }[]
 }
