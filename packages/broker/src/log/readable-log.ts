@@ -381,16 +381,19 @@ export abstract class ReadableLog {
   }
 
   /**
-   * One message's due time as it is stored: Unix ms, the marker of a single channel, or 0. It is 0
-   * too if the message cannot be read now. May block on a read.
+   * One message's due time as it is stored: Unix ms, the marker of a single channel, or 0. May block
+   * on a read.
+   *
+   * @throws if its segment cannot be read now.
    */
   dueMsOf(sequence: number): number {
     const isOnlyOnDisk = sequence < this.tail.firstSequence && this.exists(sequence)
     const listed = isOnlyOnDisk && !this.isClosed ? this.#lookups?.dueMsOf(sequence) : undefined
     if (listed !== undefined) return listed
     let found = 0
-    this.forEachDeferred(sequence, (_, dueMs) => (found = dueMs), sequence + 1)
-    return found
+    if (this.forEachDeferred(sequence, (_, dueMs) => (found = dueMs), sequence + 1)) return found
+    const segment = this.segments!.find(sequence)!
+    throw unreadable(segment.file, this.readFailures!.errorOf(segment)!)
   }
 
   /** Reads one message from disk without a scan. If that returns undefined, {@link scanFrom} must decide. */

@@ -15,7 +15,8 @@ export function recordUnreleased(
     if (recorder === undefined) continue
     for (const sequence of sequences) {
       if (filter?.excludes(sequence) === true) continue
-      const due = log.dueMsOf(sequence)
+      let due = 0
+      log.forEachDeferred(sequence, (_, dueMs) => (due = dueMs), sequence + 1)
       if (!isForAnother(due, singleChannelMarkerOf(name))) recorder.add(sequence, ending)
     }
     recorder.flush()

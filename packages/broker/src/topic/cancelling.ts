@@ -28,7 +28,7 @@ export interface Cancelled {
  * durable. Resolves to undefined if there is no such message, or if every channel's filter has
  * skipped the message.
  *
- * @throws {NotDurable}
+ * @throws {NotDurable}, or the error of a read, in which case nothing has changed.
  */
 export async function cancelMessage(
   topic: Topic,

@@ -8,6 +8,7 @@ import type { FrameDirectories } from '../../src/log/memory/frame-directory.ts'
 import { locateMessage } from '../../src/peek/locate.ts'
 import { readContent } from '../../src/peek/publish-id.ts'
 import type { BrokerOptions } from '../../src/settings/options.ts'
+import { cancelMessage } from '../../src/topic/cancelling.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { inputOutput } from '../support/faulty-files.ts'
 import { freshFiles, ManualBroker } from '../support/manual-broker.ts'
@@ -124,6 +125,20 @@ test('a read error is reported, with or without a directory', async (t) => {
   assert.throws(() => stored.find(COUNT), /EIO/)
   t.mock.restoreAll()
   stored.assertFinds(2)
+})
+
+test('a due time that cannot be read is an error, and never counts as none', async (t) => {
+  const stored = await Stored.of()
+  const topic = stored.broker.topic('t')
+  const id = topic.intake.idOf(10)
+  t.mock.method(stored.files, 'read', () => {
+    throw inputOutput()
+  })
+  assert.throws(() => locateMessage(topic, id, stored.clock.wallMs()), /EIO/)
+  await assert.rejects(cancelMessage(topic, id, true), /EIO/)
+  t.mock.restoreAll()
+  stored.broker.advance(1_000)
+  assert.deepEqual(await cancelMessage(topic, id, true), { cancelled: ['c'], late: [] })
 })
 
 test('a block that has grown is read again', async () => {

@@ -80,6 +80,11 @@ export class ReadFailures {
     return this.#failures.get(segment)?.isWaiting === true
   }
 
+  /** The last error of a segment that has failed recently. */
+  errorOf(segment: Segment): Error | undefined {
+    return this.#failures.get(segment)?.error
+  }
+
   failed(segment: Segment, error: Error): void {
     const failure = this.#failures.get(segment) ?? this.#firstFailure(segment, error)
     if (!isShortage(error)) this.#events.onSuspect(segment)
