@@ -7,8 +7,9 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { DaemonProcess, NatsCluster, TempFolder, until } from '@tsq/testing'
+import { type DaemonProcess, NatsCluster, TempFolder, until } from '@tsq/testing'
 
+import { lookupdFlag, startLookupd, untilRegistered } from './lookupd.ts'
 import {
   deleteStream,
   lastMessage,
@@ -30,7 +31,6 @@ import {
 import { assertRunsOnce, interruptRun, KILL_POINTS } from './parts/schedule-runs.ts'
 import {
   CLUSTER_WAIT,
-  commandOf,
   createChannel,
   drain,
   getJson,
@@ -58,26 +58,6 @@ function startNode(
   mkdirSync(dataPath, { recursive: true })
   const all = ['--broadcast-address=127.0.0.1', natsFlag(nats), ...flags]
   return startNsqd(checkout, dataPath, all, nodeFlags)
-}
-
-async function startLookupd(checkout: string): Promise<DaemonProcess> {
-  const flags = [
-    '--tcp-address=127.0.0.1:0',
-    '--http-address=127.0.0.1:0',
-    '--broadcast-address=127.0.0.1',
-  ]
-  const lookupd = new DaemonProcess([process.execPath, commandOf(checkout), 'nsqlookupd', ...flags])
-  await lookupd.listening()
-  return lookupd
-}
-
-const lookupdFlag = (lookupd: DaemonProcess): string =>
-  `--lookupd-tcp-address=${lookupd.tcpAddress}`
-
-async function untilRegistered(lookupd: DaemonProcess, topic: string): Promise<void> {
-  const isListed = async (): Promise<boolean> =>
-    (await lookupd.get(`/lookup?topic=${topic}`)).includes('tcp_port')
-  await until(`nsqlookupd lists ${topic}`, isListed, CLUSTER_WAIT)
 }
 
 async function resizeOf(nsqd: DaemonProcess): Promise<Record<string, number> | undefined> {

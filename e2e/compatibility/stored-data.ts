@@ -13,9 +13,11 @@ import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
 import { readFixtures } from './archives/fixture.ts'
 import { checkCheckpoints } from './parts/checkpoints.ts'
 import { checkConfiguration } from './parts/configuration.ts'
+import { checkConfirmations } from './parts/confirmations.ts'
 import { checkDeletedChannels } from './parts/deleted-channels.ts'
 import { checkDelivery } from './parts/delivery.ts'
 import { checkDiskFaults } from './parts/disk-faults.ts'
+import { checkFallbackIds } from './parts/fallback-ids.ts'
 import { checkFeedsIntents } from './parts/feeds-intents.ts'
 import { checkFeedsMigration } from './parts/feeds-migration.ts'
 import { checkFilters } from './parts/filters.ts'
@@ -37,8 +39,11 @@ import { checkOutbox } from './parts/outbox.ts'
 import { checkPadding } from './parts/padding.ts'
 import { checkRemovals } from './parts/removals.ts'
 import { checkReplayState } from './parts/replay-state.ts'
+import { checkScheduleIds } from './parts/schedule-ids.ts'
 import { checkScheduleRuns } from './parts/schedule-runs.ts'
 import { checkSchedules } from './parts/schedules.ts'
+import { checkSharedNames } from './parts/shared-names.ts'
+import { checkSparedChannels } from './parts/spared-channels.ts'
 import { checkSplitSegments } from './parts/split-segments.ts'
 import { checkTenants } from './parts/tenants.ts'
 import { checkTopicState } from './parts/topic-state.ts'
@@ -67,6 +72,9 @@ const NEED_NATS = [
   'replicated-jobs',
   'grown',
   'implied-settings',
+  'drained',
+  'joined-numbers',
+  'replicated-confirmations',
 ]
 const NEED_POSTGRES = [
   'feeds-postgres',
@@ -154,9 +162,11 @@ const CHECKS: Record<string, (folder: string, release: string) => Promise<void> 
   settings: checkSettings,
   checkpoints: checkCheckpoints,
   configuration: checkConfiguration,
+  confirmations: checkConfirmations,
   'deleted-channels': checkDeletedChannels,
   delivery: checkDelivery,
   'disk-faults': checkDiskFaults,
+  'fallback-ids': checkFallbackIds,
   'feeds-intents': checkFeedsIntents,
   'feeds-migration': checkFeedsMigration,
   filters: checkFilters,
@@ -178,8 +188,11 @@ const CHECKS: Record<string, (folder: string, release: string) => Promise<void> 
   padding: checkPadding,
   removals: checkRemovals,
   'replay-state': checkReplayState,
+  'schedule-ids': checkScheduleIds,
   'schedule-runs': checkScheduleRuns,
   schedules: checkSchedules,
+  'shared-names': checkSharedNames,
+  'spared-channels': checkSparedChannels,
   'split-segments': checkSplitSegments,
   tenants: checkTenants,
   'topic-state': checkTopicState,

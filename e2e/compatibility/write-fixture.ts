@@ -19,9 +19,12 @@ import { writeCluster } from './cluster.ts'
 import { writePartitions } from './partitions.ts'
 import { writeCheckpoints } from './parts/checkpoints.ts'
 import { writeConfiguration } from './parts/configuration.ts'
+import { writeConfirmations } from './parts/confirmations.ts'
 import { writeDeletedChannels } from './parts/deleted-channels.ts'
 import { writeDelivery } from './parts/delivery.ts'
 import { writeDiskFaults } from './parts/disk-faults.ts'
+import { writeDrained } from './parts/drained.ts'
+import { writeFallbackIds } from './parts/fallback-ids.ts'
 import { writeFeedsIntents } from './parts/feeds-intents.ts'
 import { writeFeedsMigration } from './parts/feeds-migration.ts'
 import { writeFilters } from './parts/filters.ts'
@@ -35,6 +38,7 @@ import { writeImported } from './parts/imported.ts'
 import { writeInterruptions } from './parts/interruptions.ts'
 import { writeJobOptions } from './parts/job-options.ts'
 import { writeJobs } from './parts/jobs.ts'
+import { writeJoinedNumbers } from './parts/joined-numbers.ts'
 import { writeLargeChannels } from './parts/large-channels.ts'
 import { writeLeases } from './parts/leases.ts'
 import { writeMachines } from './parts/machines.ts'
@@ -45,9 +49,13 @@ import { writeOutbox } from './parts/outbox.ts'
 import { writePadding } from './parts/padding.ts'
 import { writeRemovals } from './parts/removals.ts'
 import { writeReplayState } from './parts/replay-state.ts'
+import { writeReplicatedConfirmations } from './parts/replicated-confirmations.ts'
 import { writeReplicatedJobs } from './parts/replicated-jobs.ts'
+import { writeScheduleIds } from './parts/schedule-ids.ts'
 import { writeScheduleRuns } from './parts/schedule-runs.ts'
 import { writeSchedules } from './parts/schedules.ts'
+import { writeSharedNames } from './parts/shared-names.ts'
+import { writeSparedChannels } from './parts/spared-channels.ts'
 import { writeSplitSegments } from './parts/split-segments.ts'
 import { writeStranded } from './parts/stranded.ts'
 import { writeTenants } from './parts/tenants.ts'
@@ -92,6 +100,8 @@ const hasLeases = existsSync(path.join(release, 'packages/broker/src/channel/lea
 const hasRecords = existsSync(path.join(release, 'packages/broker/src/finished'))
 /** Whether it is later than 0.6.0. */
 const hasFilters = existsSync(path.join(release, 'packages/broker/src/channel/filter'))
+/** Whether it is later than 0.7.0. */
+const hasSharedNames = existsSync(path.join(release, 'packages/nsqd/src/shared-topics'))
 
 function folder(part: string): string {
   mkdirSync(work.at(part), { recursive: true })
@@ -257,7 +267,7 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   jobs: [hasClusterPackage, (into) => writeJobs(release, into)],
   'outbox-jobs': [hasClusterPackage, (into) => writeOutboxJobs(release, into)],
   'split-segments': [hasClusterPackage, (into) => writeSplitSegments(release, into)],
-  machines: [hasClusterPackage, (into) => writeMachines(release, into)],
+  machines: [hasClusterPackage, (into) => writeMachines(release, into, hasSharedNames)],
   stranded: [hasClusterPackage, async (into) => writeStranded(release, into, await natsProgram())],
   'deleted-channels': [
     existsSync(path.join(release, 'packages/broker/src/storage/deleted-channels.ts')),
@@ -284,6 +294,20 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   'implied-settings': [
     hasFilters,
     async (into) => writeImpliedSettings(release, into, await natsProgram()),
+  ],
+  confirmations: [hasSharedNames, (into) => writeConfirmations(release, into)],
+  'fallback-ids': [hasSharedNames, (into) => writeFallbackIds(release, into)],
+  'schedule-ids': [hasSharedNames, (into) => writeScheduleIds(release, into)],
+  'shared-names': [hasSharedNames, (into) => writeSharedNames(release, into)],
+  'spared-channels': [hasSharedNames, (into) => writeSparedChannels(release, into)],
+  drained: [hasSharedNames, async (into) => writeDrained(release, into, await natsProgram())],
+  'joined-numbers': [
+    hasSharedNames,
+    async (into) => writeJoinedNumbers(release, into, await natsProgram()),
+  ],
+  'replicated-confirmations': [
+    hasSharedNames,
+    async (into) => writeReplicatedConfirmations(release, into, await natsProgram()),
   ],
 }
 

@@ -7,8 +7,11 @@ import { TempFolder } from '@tsq/testing'
 import type * as Fixtures from '../../e2e/compatibility/archives/fixture.ts'
 import type * as Cluster from '../../e2e/compatibility/cluster.ts'
 import type * as Partitions from '../../e2e/compatibility/partitions.ts'
+import type * as Drained from '../../e2e/compatibility/parts/drained.ts'
 import type * as Grown from '../../e2e/compatibility/parts/grown.ts'
 import type * as Implied from '../../e2e/compatibility/parts/implied-settings.ts'
+import type * as JoinedNumbers from '../../e2e/compatibility/parts/joined-numbers.ts'
+import type * as ReplicatedConfirmations from '../../e2e/compatibility/parts/replicated-confirmations.ts'
 import type * as ReplicatedJobs from '../../e2e/compatibility/parts/replicated-jobs.ts'
 import type * as Stranded from '../../e2e/compatibility/parts/stranded.ts'
 import { buildNatsServer } from '../build.ts'
@@ -94,6 +97,45 @@ describe('fixtures in NATS', { concurrency: 4 }, () => {
       using copy = new TempFolder('compatibility')
       fixture.unpack('replicated-jobs', copy.path)
       await checkReplicatedJobs(copy.path, natsServer)
+    })
+  }
+
+  for (const fixture of fixturesWith('drained')) {
+    test(`the stream of a drained node of ${fixture.name} is reported as drained`, async (t) => {
+      const natsServer = await prepareOrSkip(t, buildNatsServer)
+      if (natsServer === undefined) return
+      const { checkDrained } = (await import(
+        join(MODULES, 'parts', 'drained.js')
+      )) as typeof Drained
+      using copy = new TempFolder('compatibility')
+      fixture.unpack('drained', copy.path)
+      await checkDrained(copy.path, natsServer)
+    })
+  }
+
+  for (const fixture of fixturesWith('joined-numbers')) {
+    test(`both forms of a key in ${fixture.name} keep one partition`, async (t) => {
+      const natsServer = await prepareOrSkip(t, buildNatsServer)
+      if (natsServer === undefined) return
+      const { checkJoinedNumbers } = (await import(
+        join(MODULES, 'parts', 'joined-numbers.js')
+      )) as typeof JoinedNumbers
+      using copy = new TempFolder('compatibility')
+      fixture.unpack('joined-numbers', copy.path)
+      await checkJoinedNumbers(copy.path, natsServer)
+    })
+  }
+
+  for (const fixture of fixturesWith('replicated-confirmations')) {
+    test(`the confirmed responses and schedule ids of ${fixture.name} apply on an empty disk`, async (t) => {
+      const natsServer = await prepareOrSkip(t, buildNatsServer)
+      if (natsServer === undefined) return
+      const { checkReplicatedConfirmations } = (await import(
+        join(MODULES, 'parts', 'replicated-confirmations.js')
+      )) as typeof ReplicatedConfirmations
+      using copy = new TempFolder('compatibility')
+      fixture.unpack('replicated-confirmations', copy.path)
+      await checkReplicatedConfirmations(copy.path, natsServer)
     })
   }
 })

@@ -1,7 +1,7 @@
 // The plan of `tsq cluster`, its users and its connection files. Keys and certificates are left out, and the check makes its own.
 
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
 
@@ -14,6 +14,8 @@ const USERS = ['admin', 'app', 'prometheus']
 const SOURCES = ['cluster.json', 'users.toml', 'nsqd.extra.cfg']
 const CONNECTIONS = ['admin/connection.toml', 'app/connection.toml']
 const EXTRA = 'max_msg_size = 65536\n'
+const RELAY_FILE = 'outbox-relay.cfg'
+const RELAY = 'postgres_url = "postgres://relay@db.example/shop"\n'
 
 /** Keeps the secrets that it finds, so they are fixed ones. */
 function init(checkout: string, into: TempFolder, args: readonly string[]): void {
@@ -31,11 +33,14 @@ function init(checkout: string, into: TempFolder, args: readonly string[]): void
   ])
 }
 
-export function writeMachines(release: string, folder: string): void {
+/** @param hasRelay whether the release's machines can run an outbox relay. */
+export function writeMachines(release: string, folder: string, hasRelay: boolean): void {
   using cluster = new TempFolder('fixture')
   writeFileSync(cluster.at('nsqd.extra.cfg'), EXTRA)
+  if (hasRelay) writeFileSync(cluster.at(RELAY_FILE), RELAY)
   init(release, cluster, ['--disk=100GB', '--alias=queue.example', ...HOSTS])
-  for (const file of [...SOURCES, ...CONNECTIONS]) cpSync(cluster.at(file), path.join(folder, file))
+  const files = [...SOURCES, ...CONNECTIONS, ...(hasRelay ? [RELAY_FILE] : [])]
+  for (const file of files) cpSync(cluster.at(file), path.join(folder, file))
 }
 
 export async function checkMachines(folder: string): Promise<void> {
@@ -44,12 +49,15 @@ export async function checkMachines(folder: string): Promise<void> {
   // Another cluster provides the keys.
   init(THIS_CHECKOUT, cluster, ['--disk=20GB', 'a.example', 'b.example', 'c.example'])
   for (const file of SOURCES) cpSync(path.join(folder, file), cluster.at(file))
+  const hasRelay = existsSync(path.join(folder, RELAY_FILE))
+  if (hasRelay) cpSync(path.join(folder, RELAY_FILE), cluster.at(RELAY_FILE))
   tsq(THIS_CHECKOUT, ['cluster', 'add', `--dir=${cluster.path}`, '192.0.2.4'])
   for (const [i, host] of HOSTS.entries()) {
     assert.ok(read(`machines/${host}/nsqd.cfg`).includes(`\nid = ${i + 1}\n`))
     assert.ok(read(`machines/${host}/nats.conf`).includes(`server_name: nats-${i + 1}\n`))
   }
   assert.ok(read('machines/192.0.2.4/nsqd.cfg').includes(EXTRA))
+  if (hasRelay) assert.ok(read('machines/192.0.2.4/outbox/relay.cfg').includes(RELAY))
   assert.match(read('machines/192.0.2.4/machine.env'), /^disk_kib=104857600$/m)
   assert.match(read('app/connection.toml'), /queue\.example:4150/)
 
