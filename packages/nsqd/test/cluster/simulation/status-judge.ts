@@ -40,6 +40,7 @@ interface Progress {
 const isHealed = (all: Finding[]) => all.every(({ level }) => level !== 'error')
 const hasAlarm = (all: Finding[]) =>
   all.some(({ level }) => level === 'error' || level === 'warning')
+const isResizeWarning = ({ code, level }: Finding) => code === 'RESIZING' && level === 'warning'
 
 export class StatusJudge {
   /** How many of each were checked. */
@@ -49,6 +50,8 @@ export class StatusJudge {
   readonly #leaders = new WeakSet<object>()
   readonly #refusing = new WeakMap<object, { firstMs: number; lastMs: number }>()
   #movedMs = 0
+  /** Whether the previous check saw a warning of a change of the partition count. */
+  #wasResizing = false
 
   constructor(cluster: SimulatedCluster) {
     this.#cluster = cluster
@@ -65,14 +68,17 @@ export class StatusJudge {
   #check(): void {
     const { timeline, listening, history } = this.#cluster
     timeline.after(CHECK_MS, () => this.#check())
-    for (const node of listening.filter((one) => history.refusers.delete(one))) {
+    const refusers = listening.filter((one) => history.refusers.delete(one))
+    for (const node of refusers) {
       this.judged.refusals += 1
       const isNamed = (one: Finding) =>
         one.code === 'PUBLISHES_REFUSED' && namesTopic(one, TOPIC) && one.cause.includes(node.name)
       this.#expect(`a refusal by ${node.name} is not named`, (all) => all.some(isNamed))
-      if (this.#noteRefusal(node) > REFUSING_MS)
+      // The refusal came after the previous check. If a pause has ended since, its warning has too.
+      if (this.#noteRefusal(node) > REFUSING_MS && !this.#wasResizing)
         this.#expect(`${node.name} keeps refusing, and is called healthy`, hasAlarm)
     }
+    this.#wasResizing = refusers.length > 0 && this.#findings().some(isResizeWarning)
     this.#noteMoves()
     for (const [channel, deliveries] of history.deliveries) {
       const last = this.#channels.get(channel)
