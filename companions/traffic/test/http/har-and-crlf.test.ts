@@ -111,6 +111,23 @@ test("a browser's HAR is read with its habits", async () => {
   )
 })
 
+test('a request in a HAR has ended before the one that the page sent after its response', async () => {
+  const at = (ms: number, wait: number, receive: number) => ({
+    startedDateTime: new Date(Date.UTC(2026, 2, 1) + ms).toISOString(),
+    timings: { wait, receive },
+  })
+  // Chromium's times for three calls of fetch, each of which was awaited.
+  const entries = [
+    entry('http://shop/a', { method: 'POST' }, { status: 201 }, at(0, 13.753, 57.497)),
+    entry('http://shop/a', { method: 'DELETE' }, { status: 204 }, at(71, 24.935, 49.327)),
+    entry('http://shop/a', {}, {}, at(103, 2, 3)),
+  ]
+  const { exchanges } = await read(readHar, Buffer.from(JSON.stringify({ log: { entries } })))
+  const [added, deleted, listed] = exchanges
+  assert.ok(added!.response!.endedAt <= deleted!.request.beganAt)
+  assert.ok(deleted!.response!.endedAt <= listed!.request.beganAt)
+})
+
 test('a .gor file with CRLF has its bodies restored, or they are not used', async () => {
   const bodies = fc.array(bytesOf('a', '\n', '\r\n'), { minLength: 1, maxLength: 3 })
   await fc.assert(

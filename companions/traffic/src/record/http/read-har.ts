@@ -26,6 +26,8 @@ const URL_PARTS = /^(?:http|ws)(s?):\/\/(?:[^/?#]*@)?([^/?#]+)([^#]*)/i
 /** A connection that reappears after this many others gets a new number. */
 const MAX_CONNECTIONS = 100_000
 const MAX_HOSTS = 5
+/** Start times are rounded to milliseconds. */
+const ROUNDING_US = 1_000
 const EMPTY_UPLOAD = /filename="[^"\r\n]+"\r\n(?:[^\r\n]+\r\n){0,9}\r\n\r\n--/
 
 export function isHar(start: Buffer): boolean {
@@ -74,7 +76,8 @@ function exchangeOf(entry: Fields, connections: Connections): Exchange | undefin
   const [, secure, host, path = ''] = URL_PARTS.exec(url) ?? []
   const isCached = Boolean(entry['_fromCache']) || /Cache/.test(textOf(entry['_fetchType']))
   if (host === undefined || isCached) return undefined
-  const [beganAt, sentAt, firstByteAt, endedAt] = timesOf(entry)
+  const status = Number(answered['status'] ?? 0)
+  const [beganAt, sentAt, firstByteAt, endedAt] = timesOf(entry, hasBody(method, status))
   const sent = headersOf(asked['headers'])
   const headers = method === 'GET' || method === 'HEAD' ? withoutRevalidation(sent, answered) : sent
   if (headerOf(headers, 'host') === undefined) headers.unshift(['Host', asBytes(host)])
@@ -101,7 +104,6 @@ function exchangeOf(entry: Fields, connections: Connections): Exchange | undefin
   const isTls = secure !== ''
   const server = /:\d+$/.test(host) ? host : `${host}:${isTls ? 443 : 80}`
   const connection = connections.of(String(entry['connection']), server, isTls, beganAt, endedAt)
-  const status = Number(answered['status'] ?? 0)
   if (status <= 0) return { connection, request, response: undefined }
   if (!/^[1-9]\d\d$/.test(String(status)))
     throw new Error('"response.status" must have three digits')
@@ -129,8 +131,14 @@ function withoutRevalidation(headers: Header[], response: Fields): Header[] {
 
 const us = (value: unknown): number => Math.round(Math.max(0, Number(value) || 0) * 1_000)
 
-/** When the request began and ended, and when the response did. */
-function timesOf(entry: Fields): [number, number, number, number] {
+/**
+ * When the request began and ended, and when the response did.
+ *
+ * A replay keeps two requests in order only if the first has ended before the second began, so the
+ * end must not be too late. A browser reports the end of a response without a body only after the
+ * page has gone on to its next request. And that request's start time is rounded down.
+ */
+function timesOf(entry: Fields, mayHaveBody: boolean): [number, number, number, number] {
   const text = textOf(entry['startedDateTime'])
   const startedMs = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN
   if (!(startedMs > 0))
@@ -140,8 +148,8 @@ function timesOf(entry: Fields): [number, number, number, number] {
     phases.reduce((sum, phase) => sum + us(timings[phase]), from)
   const beganAt = after(startedMs * 1_000, 'blocked', 'dns', 'connect')
   const firstByteAt = after(beganAt, 'send', 'wait')
-  const endedAt =
-    'wait' in timings ? after(firstByteAt, 'receive') : firstByteAt + us(entry['time'])
+  const receivingUs = mayHaveBody ? Math.max(0, us(timings['receive']) - ROUNDING_US) : 0
+  const endedAt = firstByteAt + ('wait' in timings ? receivingUs : us(entry['time']))
   return [beganAt, after(beganAt, 'send'), firstByteAt, endedAt]
 }
 
@@ -296,8 +304,7 @@ class Connections {
   of(id: string, server: string, isTls: boolean, from: number, to: number): HttpConnection {
     const lanes = this.#lanes.get(`${id} ${server}`) ?? []
     this.#lanes.set(`${id} ${server}`, lanes)
-    // Start times are rounded to milliseconds.
-    let lane = lanes.find(({ busyUntil }) => busyUntil <= from + 1_000)
+    let lane = lanes.find(({ busyUntil }) => busyUntil <= from + ROUNDING_US)
     if (lane === undefined) {
       const connection = {
         number: ++this.#count,
