@@ -81,13 +81,14 @@ export async function diagnose(
 
 /** Begins a row's fault, and records what that fault may do to the faulty machine's local topic. */
 function inject(stage: Stage, row: Row, roles: Roles): Promise<Repair> {
+  const losesUnsynced = row === POWER_CUT || /disk:(?:nsqd|both):read-only/.test(row.name)
   const begin = (): Promise<Repair> =>
     row.inject(roles, stage.site, () => {
       log('THE FAULT BEGINS AGAIN')
+      if (losesUnsynced) void stage.loseUnsynced(roles.faulty, () => Promise.resolve())
       stage.workload.publishAll()
     })
-  if (row === POWER_CUT || /disk:(?:nsqd|both):read-only/.test(row.name))
-    return stage.loseUnsynced(roles.faulty, begin)
+  if (losesUnsynced) return stage.loseUnsynced(roles.faulty, begin)
   if (/(?:disk|process):(?:nsqd|both):/.test(row.name)) stage.disrupt(roles.faulty)
   return begin()
 }
