@@ -25,18 +25,23 @@ export function tsq(...words: string[]): Promise<{ code: unknown; output: string
   })
 }
 
-/** Resolves once the program has printed something that matches. */
+/**
+ * Resolves once the program has printed something that matches.
+ *
+ * @param signal stops the program.
+ */
 export async function start(
   [program = '', ...words]: readonly string[],
   ready: RegExp,
   cwd?: string,
+  signal: NodeJS.Signals = 'SIGINT',
 ) {
   const child = spawn(program, words, { cwd })
   const closed = once(child, 'close')
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (bytes) => (output += bytes))
   const stop = async () => {
-    child.kill('SIGINT')
+    child.kill(signal)
     await closed
   }
   await until(program, () => ready.test(output) || child.exitCode !== null, {

@@ -77,13 +77,9 @@ export async function gitea(snapshot: string): Promise<Site> {
     async serve(folder) {
       cpSync(snapshot, folder, { recursive: true })
       const port = await findFreePort()
-      return {
-        ...(await start(
-          ['setpriv', ...(await prepare(folder, port)), 'web'],
-          /Starting new Web server/,
-        )),
-        port,
-      }
+      const words = ['setpriv', ...(await prepare(folder, port)), 'web']
+      // Gitea can hang in its graceful shutdown, and nothing reads this copy afterwards.
+      return { ...(await start(words, /Starting new Web server/, undefined, 'SIGKILL')), port }
     },
     logIn,
     async browse(page) {
