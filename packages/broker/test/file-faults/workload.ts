@@ -13,6 +13,7 @@ import { ChunkPool } from '../../src/log/memory/chunk-pool.ts'
 import type { BrokerOptions } from '../../src/settings/options.ts'
 import { PublishFailure } from '../../src/log/outcomes.ts'
 import { doAll } from '../../src/base/steps.ts'
+import type { LeaseOutcome } from '../../src/window/outcomes.ts'
 import { Worker } from '../channel/leases/worker.ts'
 import type { Consumer } from '../support/consumer.ts'
 import { DATA_PATH, ManualBroker } from '../support/manual-broker.ts'
@@ -23,6 +24,8 @@ export const LEVELS = ['write', 'fsync'] as const satisfies readonly AckAfter[]
 export type Level = (typeof LEVELS)[number]
 
 const LATER_MS = 1_800_000
+/** How often a worker sends one answer. */
+const MAX_ANSWERS = 20
 const TRACKED = { dedupe_by: 'id', dedupe_for: '1s', track_ids: true, max_attempts: 1 }
 const TOPICS = [
   { match: 'jobs', ...TRACKED },
@@ -143,22 +146,26 @@ export class Clients {
     worker.setReady(0)
     const jobs = new Map(worker.takeLeased().map((job) => [nameIn(job.body), job]))
     for (const group of groups) {
-      const answered = Object.keys(group).filter((name) => jobs.has(name))
-      for (const name of answered) {
-        const answer = group[name]
-        if (answer !== 'reject') this.#ledger.mayBeGone(name)
-        if (answer === 'finish') worker.fin(jobs.get(name)!)
-        else if (answer === 'postpone') worker.req(jobs.get(name)!, 'postponed', 100 * DRAIN_MS)
-        else worker.req(jobs.get(name)!, { isRejected: true, error: undefined })
+      let open = Object.keys(group).filter((name) => jobs.has(name))
+      for (const name of open) if (group[name] !== 'reject') this.#ledger.mayBeGone(name)
+      // A slow disk outlasts nsqd's wait. The worker then repeats its answers until their leases are lost.
+      for (let round = 0; round < MAX_ANSWERS && open.length > 0; round++) {
+        if (round > 0) await this.pass(1_000)
+        const atOnce = new Map(
+          open.map((name) => [name, sendAnswer(worker, jobs.get(name)!, group[name]!)]),
+        )
+        const renewal = { isAnswered: false }
+        worker.confirm((refused) => {
+          renewal.isAnswered = true
+          const outcomeOf = (name: string) => refused.get(jobs.get(name)!.lease) ?? atOnce.get(name)
+          const confirmation = round === 0 ? 'done' : 'lost'
+          for (const name of open)
+            if (outcomeOf(name) === confirmation) this.#ledger.confirmed(name)
+          open = open.filter((name) => outcomeOf(name) === 'unsaved')
+          this.onConfirmed()
+        })
+        while (!renewal.isAnswered) await this.pass(50)
       }
-      const renewal = { isAnswered: false }
-      worker.confirm((refused) => {
-        renewal.isAnswered = true
-        for (const name of answered)
-          if (!refused.has(jobs.get(name)!.lease)) this.#ledger.confirmed(name)
-        this.onConfirmed()
-      })
-      while (!renewal.isAnswered) await this.pass(50)
     }
     worker.leave()
   }
@@ -183,6 +190,12 @@ export class Clients {
     await this.pass(10)
     await this.pass(10)
   }
+}
+
+function sendAnswer(worker: Worker, job: { readonly lease: string }, answer: Answer): LeaseOutcome {
+  if (answer === 'finish') return worker.fin(job)
+  if (answer === 'postpone') return worker.req(job, 'postponed', 100 * DRAIN_MS)
+  return worker.req(job, { isRejected: true, error: undefined })
 }
 
 function expectDiskError(error: Error): void {
