@@ -65,9 +65,22 @@ export async function addJobs(
         { ids },
       )
       for (const id of ids) results.push({ id, status: 'added' })
-    } else results.push(...(await Promise.all(round.map(addOne))))
+    } else results.push(...(await allEnded(round.map(addOne))))
   }
   return results
+}
+
+/**
+ * Like `Promise.all`, but rejects only once every add has ended. The producer retries the publishes
+ * that followed a refused one, which could otherwise be stored after the caller's next call.
+ */
+async function allEnded(adds: readonly Promise<AddResult>[]): Promise<AddResult[]> {
+  try {
+    return await Promise.all(adds)
+  } catch (error) {
+    await Promise.allSettled(adds)
+    throw error
+  }
 }
 
 /** Whether a job can be part of one batch publish, which has no result or options per job. */

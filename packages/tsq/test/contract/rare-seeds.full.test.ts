@@ -37,3 +37,6 @@ void test('an operator has removed a declared setting, and a new node learns of 
 
 void test("the topic of a grown queue gets the queue's order for its other channels", () =>
   expectNoDifference(10620521, 1, 'growing'))
+
+void test('a bulk is refused at its first job, and the workers then make room for the others', () =>
+  expectNoDifference(80400011, 1, 'embedded'))
