@@ -103,8 +103,17 @@ export async function recordFreedIds(part: EmptiedPart, freed: readonly Range[])
   await whenRecorded(part, from, log.endSequence)
 }
 
-/** Resolves to whether the records `from`…`to` (exclusive) of cancellations or freed ids are stored. */
-export async function whenRecorded(part: EmptiedPart, from: number, to: number): Promise<boolean> {
+/**
+ * Resolves to whether the records `from`…`to` (exclusive) of cancellations or freed ids are stored.
+ *
+ * @param freed the messages whose ids are free only by these records.
+ */
+export async function whenRecorded(
+  part: EmptiedPart,
+  from: number,
+  to: number,
+  freed: readonly Range[] = [],
+): Promise<boolean> {
   if (from === to) return true
   try {
     await whenStored(part.intake, from, to)
@@ -112,9 +121,10 @@ export async function whenRecorded(part: EmptiedPart, from: number, to: number):
     if (!(error instanceof PublishFailure)) throw error
     return false
   }
-  // They would count in the depth of a topic that is paused or has no channel. The deduplication
-  // window is restored from dropped messages too.
+  // Drop the records, which would count in the depth of a topic that is paused or has no channel.
+  // Compaction removes dropped messages, so `topic.json` must list the freed ids from now on.
   if (to > part.releasedSequence && part.kind === 'own' && !part.isExiting) {
+    part.removals.free(freed)
     part.log.holes.add(Math.max(from, part.releasedSequence), to)
     part.moves.whenSynced(() => part.saver.saveState())
   }

@@ -122,9 +122,9 @@ async function removeByRecord(
     () => false,
   )
   // The record is enough if it is stored and released. If the topic has been paused meanwhile,
-  // emptying the topic would drop the record, so the checkpoints must be saved too.
+  // emptying the topic would drop the record, so the id and the checkpoints must be saved too.
   if (isStored && record < owner.releasedSequence && owner.log.exists(record)) return
-  if (!isStored) freeWithoutRecord(owner, sequence)
+  freeWithoutRecord(owner, sequence)
   await confirmChannels(owner, channels)
 }
 
@@ -228,7 +228,8 @@ async function confirmFreed(
   sequence: number,
   record: number | undefined,
 ): Promise<void> {
-  if (record !== undefined && (await whenRecorded(owner, record, record + 1))) return
+  const freed = [[sequence, sequence + 1]] as const
+  if (record !== undefined && (await whenRecorded(owner, record, record + 1, freed))) return
   freeWithoutRecord(owner, sequence)
   await owner.durability.confirm()
 }

@@ -40,3 +40,6 @@ void test("the topic of a grown queue gets the queue's order for its other chann
 
 void test('a bulk is refused at its first job, and the workers then make room for the others', () =>
   expectNoDifference(80400011, 1, 'embedded'))
+
+void test('a job is cancelled in a paused topic, whose stream is compacted before a handover', () =>
+  expectNoDifference(80400017, 1, 'growing'))
