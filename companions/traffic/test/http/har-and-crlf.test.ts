@@ -111,11 +111,12 @@ test("a browser's HAR is read with its habits", async () => {
   )
 })
 
+const at = (ms: number, wait: number, receive: number) => ({
+  startedDateTime: new Date(Date.UTC(2026, 2, 1) + ms).toISOString(),
+  timings: { wait, receive },
+})
+
 test('a request in a HAR has ended before the one that the page sent after its response', async () => {
-  const at = (ms: number, wait: number, receive: number) => ({
-    startedDateTime: new Date(Date.UTC(2026, 2, 1) + ms).toISOString(),
-    timings: { wait, receive },
-  })
   // Chromium's times for three calls of fetch, each of which was awaited.
   const entries = [
     entry('http://shop/a', { method: 'POST' }, { status: 201 }, at(0, 13.753, 57.497)),
