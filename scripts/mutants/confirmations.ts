@@ -22,8 +22,8 @@ export const CONFIRMATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'confirmations: takes a failed record for a stored one',
     file: 'broker/dist/src/topic/cancelling.js',
-    text: 'if (!isStored)',
-    replacement: 'if (!isStored) return; else if (false)',
+    text: 'if (isStored && record <',
+    replacement: 'if (!isStored || record <',
     caughtBy: CASES,
   },
   {

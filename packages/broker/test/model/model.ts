@@ -39,6 +39,7 @@ export class ModelChannel {
   abandonedCount = 0
   droppedCount = 0
   cancelledCount = 0
+  emptiedCount = 0
 
   constructor(name: string) {
     this.name = name
@@ -109,6 +110,7 @@ export class ModelChannel {
 
   empty(): void {
     this.droppedCount += this.messages.size
+    this.emptiedCount += this.messages.size
     this.messages.clear()
   }
 
@@ -125,6 +127,7 @@ export class ModelChannel {
     this.abandonedCount = 0
     this.droppedCount = 0
     this.cancelledCount = 0
+    this.emptiedCount = 0
   }
 
   assertStats(stats: ChannelStats): void {
@@ -146,6 +149,9 @@ export class ModelChannel {
         abandonedCount: this.abandonedCount,
         droppedCount: this.droppedCount,
         cancelledCount: this.cancelledCount,
+        emptiedCount: this.emptiedCount,
+        sampledCount: 0,
+        unreadableCount: 0,
         deadCount: 0,
         expiredCount: 0,
         heldCount: 0,

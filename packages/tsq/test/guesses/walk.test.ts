@@ -47,7 +47,7 @@ const ALSO_TAKES: Readonly<Record<string, string>> = {
   'Outbox tracing': 'NaN',
   'Consumer onGiveUp': 'NaN',
   ...Object.fromEntries(
-    'backoffStrategy deadLetter discoveryFilter holdQueue inject onGiveUp onProgress postpone meta acceptsMember acceptsMerge isRestartOf ackPayload'
+    'backoffStrategy deadLetter discoveryFilter holdQueue inject onGiveUp onProgress onWait postpone meta acceptsMember acceptsMerge isRestartOf ackPayload'
       .split(' ')
       .map((name) => [name, 'a function']),
   ),

@@ -161,7 +161,7 @@ test('a message lost in a crash does not block its key', () => {
   // The checkpoint is written before the message.
   broker.advance(1_100)
   const next = kill(broker)
-  assert.equal(next.c.stats().depth, 1)
+  assert.equal(next.c.stats().depth, 0)
   const consumer = next.consume()
   publish(next, 'x2')
   assert.equal(received(next, consumer), 'x2')
