@@ -43,3 +43,6 @@ void test('a bulk is refused at its first job, and the workers then make room fo
 
 void test('a job is cancelled in a paused topic, whose stream is compacted before a handover', () =>
   expectNoDifference(80400017, 1, 'growing'))
+
+void test('a seek to a message id does not fit, and only one node has that message', () =>
+  expectNoDifference(80400213, 1, 'discovered'))

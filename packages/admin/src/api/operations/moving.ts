@@ -101,6 +101,7 @@ async function tryOnEach(
   parse: Parse,
 ): Promise<{ readonly counted: OnNode<ChannelStart>[]; readonly post: Post }> {
   const counted = await moveOnEach(operation, states, true, post, parse)
+  excuseOthersIfFull(operation)
   const time = counted.find((one) => one.time !== null)?.time ?? undefined
   const lacking = time === undefined ? [] : operation.takeFailed('MESSAGE_NOT_FOUND')
   if (lacking.length === 0) return { counted, post }
@@ -149,6 +150,7 @@ async function movePartitions(
   const count = (nodes: readonly string[], time?: string): Promise<OnNode<ChannelStart>[]> =>
     operation.each(nodes, async (node) => parse(await post(node, { dry_run: 'true' }, time), node))
   const counted = await count(addresses)
+  excuseOthersIfFull(operation)
   // Only its leader knows a message id. The other partitions move to the time of that message.
   const time = counted[0]?.time
   const others = time ? await count(operation.takeFailed('MESSAGE_NOT_FOUND'), time) : []
@@ -165,6 +167,12 @@ async function movePartitions(
   for (const { node, message } of move.failed)
     operation.warnings.push(`all partitions were moved, although ${node} failed: ${message}`)
   return all
+}
+
+/** A node that refuses a move for lack of room has found the message, so the others need not have it. */
+function excuseOthersIfFull(operation: Operation): void {
+  if (operation.failed.some(({ code }) => code === 'CHANNEL_FULL'))
+    operation.takeFailed('MESSAGE_NOT_FOUND')
 }
 
 function byNode(a: { node: string }, b: { node: string }): number {
