@@ -57,6 +57,8 @@ export abstract class ReadableLog {
   readonly #lookups: Lookups | undefined
   readonly #times: LogTimes | undefined
   readonly #random: RandomReads | undefined
+  /** Whether recovery has found damage in a copy, which is then made again and has lost nothing. */
+  #isDamagedCopy = false
   /** Messages that could not be read. */
   lostCount = 0
   readonly #events: LogEvents
@@ -74,6 +76,7 @@ export abstract class ReadableLog {
       const { openFiles } = context
       const recovered = this.#recover(folder)
       for (const note of recovered.notes) {
+        this.#isDamagedCopy = events.onDamagedCopy !== undefined
         if (events.onDamagedCopy) events.onDamagedCopy(note.file)
         else events.logger[note.what === 'cut' ? 'warn' : 'error'](describeNote(note))
       }
@@ -178,7 +181,7 @@ export abstract class ReadableLog {
    */
   reportLostTail(unfinished: readonly Range[], hasCrashed: boolean): void {
     const lost = this.#countAccepted(unfinished)
-    if (lost === 0) return
+    if (lost === 0 || this.#isDamagedCopy) return
     const [from] = unfinished[0]!
     const last = unfinished.at(-1)![1] - 1
     const which = from === last ? `message ${from}` : `${lost} messages from ${from} to ${last}`

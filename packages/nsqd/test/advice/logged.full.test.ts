@@ -115,10 +115,10 @@ test('clients that disconnect rudely or speak another protocol cause no finding'
   assert.equal(await statusOf(nsqd), '')
 })
 
-test('a refused request to /receive is a denial', async (t) => {
+test('a refused request to /receive is a notice', async (t) => {
   const nsqd = await runNsqd(t, { autoCreateTopics: false })
   await request(nsqd, '/receive?topic=t&channel=c')
-  assert.match(await statusOf(nsqd), /^notice .*: TOPIC_NOT_FOUND for \/receive$/)
+  assert.match(await statusOf(nsqd), /^notice .*: TOPIC_NOT_FOUND for \/receive from 127\.0\.0\.1$/)
 })
 
 test('a parameter that is accepted and ignored is a notice', async (t) => {
