@@ -13,7 +13,8 @@ import {
 } from '@tsq/protocol'
 
 import type { ChannelLog } from '../channel/channel-log.ts'
-import { findOne, type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
+import type { FoundFrame } from '../log/reading/found-frame.ts'
+import { findOne, LogReader } from '../log/reading/log-reader.ts'
 import type { Steps } from '../base/steps.ts'
 import type { PartSet, PartState } from '../part/part-state.ts'
 import { countUnreadBelow, countUnreadMissingFrom } from './unread.ts'

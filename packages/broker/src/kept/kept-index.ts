@@ -4,7 +4,8 @@ import type { ChannelLog } from '../channel/channel-log.ts'
 import { RECORD_ID } from '../channel/finished/format.ts'
 import { IdTable } from '../dedupe/id-table.ts'
 import { ValueFinder } from '../json/value-finder.ts'
-import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
+import type { FoundFrame } from '../log/reading/found-frame.ts'
+import { LogReader } from '../log/reading/log-reader.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 
 /** How many entries are read per step. */

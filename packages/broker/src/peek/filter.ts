@@ -13,7 +13,7 @@ import { pointerMeantBy } from '@tsq/protocol/values'
 import { type Failure, FAILURES } from '../channel/responses/failures.ts'
 import { Matcher } from '../channel/filter/matcher.ts'
 import { JsonValue } from '../json/json-value.ts'
-import type { FoundFrame } from '../log/reading/log-reader.ts'
+import type { FoundFrame } from '../log/reading/found-frame.ts'
 import {
   type Filter,
   filterOrProblem,

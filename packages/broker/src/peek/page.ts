@@ -15,7 +15,8 @@ import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import type { Listed, PeekState } from './listing.ts'
 import { whereabouts } from './locate.ts'
-import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
+import type { FoundFrame } from '../log/reading/found-frame.ts'
+import { LogReader } from '../log/reading/log-reader.ts'
 import { isFilteredOut, type PeekedMessage, type PeekLimits, showMessage } from './peek.ts'
 
 const MIB = 1024 * 1024

@@ -15,7 +15,8 @@ import type { TopicLog } from '../log/topic-log.ts'
 import type { Steps } from '../base/steps.ts'
 import { listByKey } from './delivery-order.ts'
 import { type Listed, listUnsettled, type PeekState } from './listing.ts'
-import { type Found, type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
+import type { FoundFrame } from '../log/reading/found-frame.ts'
+import { type Found, LogReader } from '../log/reading/log-reader.ts'
 
 export interface PeekLimits {
   /** The maximum number of messages. */

@@ -13,7 +13,8 @@ import { checkedSequenceOf } from '../history/positions.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { EXACT_TO_MS, publishedMsAt } from '../log/reading/frame-time.ts'
-import { findOne, type FoundFrame } from '../log/reading/log-reader.ts'
+import type { FoundFrame } from '../log/reading/found-frame.ts'
+import { findOne } from '../log/reading/log-reader.ts'
 
 /**
  * The ids of the pending messages with a publish id, at most one per log and key. If there is none, those within `dedupe_for`.

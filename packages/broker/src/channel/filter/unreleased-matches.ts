@@ -1,6 +1,7 @@
 import { frameBytesAt } from '@tsq/protocol'
 
-import { type FoundFrame, LogReader } from '../../log/reading/log-reader.ts'
+import type { FoundFrame } from '../../log/reading/found-frame.ts'
+import { LogReader } from '../../log/reading/log-reader.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 
 /** When a message is cancelled, the block of this many around it is counted again. */

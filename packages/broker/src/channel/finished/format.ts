@@ -20,7 +20,7 @@ import {
   MESSAGE_ID_BYTES,
 } from '@tsq/protocol'
 
-import type { FoundFrame } from '../../log/reading/log-reader.ts'
+import type { FoundFrame } from '../../log/reading/found-frame.ts'
 import {
   ADDED,
   addedMsAt,

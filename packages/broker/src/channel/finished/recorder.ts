@@ -1,6 +1,7 @@
 import type { Logger } from '../../base/logger.ts'
 import { PublishFailure } from '../../log/outcomes.ts'
-import { type FoundFrame, LogReader } from '../../log/reading/log-reader.ts'
+import type { FoundFrame } from '../../log/reading/found-frame.ts'
+import { LogReader } from '../../log/reading/log-reader.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { Moves } from '../../storage/moves.ts'
 import type { Clock } from '../../time/clock.ts'

@@ -1,6 +1,6 @@
 import type { Clock } from '../../time/clock.ts'
 import type { ChannelHistory } from './channel-history.ts'
-import type { FoundFrame } from '../../log/reading/log-reader.ts'
+import type { FoundFrame } from '../../log/reading/found-frame.ts'
 import type { Expiry } from '../delivery/expiry.ts'
 import type { Outcome } from '../messages.ts'
 import type { Backlog } from '../sizes/backlog.ts'

@@ -1,7 +1,8 @@
 import { frameBytesAt } from '@tsq/protocol'
 
 import type { TopicLog } from '../../log/topic-log.ts'
-import { type FoundFrame, LogReader } from '../../log/reading/log-reader.ts'
+import type { FoundFrame } from '../../log/reading/found-frame.ts'
+import { LogReader } from '../../log/reading/log-reader.ts'
 
 /**
  * Finds the frame of a message whose delivery has failed, and blocks on the disk if it must. The

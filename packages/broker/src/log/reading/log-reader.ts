@@ -2,20 +2,9 @@
 
 import { frameBytesAt } from '@tsq/protocol'
 
+import type { FoundFrame } from './found-frame.ts'
 import type { BatchScanner } from './scan.ts'
 import type { TopicLog } from '../topic-log.ts'
-
-/** Where a message's frame is. */
-export interface FoundFrame {
-  readonly kind: 'frame'
-  /** Borrowed until the next pause. */
-  readonly bytes: Buffer
-  readonly start: number
-  readonly isDeferred: boolean
-  /** As stored: Unix ms, the marker of a single channel, or 0. */
-  readonly dueMs: number
-  readonly hasHeaders: boolean
-}
 
 /** A frame, or where to continue if the message cannot be read. */
 export type Found =

@@ -7,7 +7,7 @@ import type { OpenFiles } from '../disk/open-files.ts'
 import type { Segment } from '../disk/segment.ts'
 import type { Segments } from '../disk/segments.ts'
 import { type FrameDirectories, FrameDirectory } from '../memory/frame-directory.ts'
-import type { FoundFrame } from './log-reader.ts'
+import type { FoundFrame } from './found-frame.ts'
 import type { ReadFailures } from './read-failures.ts'
 
 /** A message's entry in the directory of its index block. */
