@@ -1,4 +1,4 @@
-// Tells the repeated deliveries that docs/guarantees.md allows from those that it does not.
+// Finds the repeated deliveries that docs/guarantees.md does not allow.
 //
 // On an overloaded machine, a cluster repeats messages although no process has ended. It does so in
 // two ways, and nsqd logs both. A repeat counts as explained only if such a line concerns that message.

@@ -1,4 +1,4 @@
-// The replica stream of a node that has left by a complete drain. Its owner record tells that from any other stop.
+// The replica stream of a node that has left by a complete drain. Its owner record distinguishes the drain from any other stop.
 
 import assert from 'node:assert/strict'
 import path from 'node:path'
