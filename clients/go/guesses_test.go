@@ -124,6 +124,14 @@ func TestAnOptionThatNoChannelActsOnWarnsOnce(t *testing.T) {
 	equal(t, []int{s.sent("/topic/settings"), s.log.count("level="), s.log.count("message_retries")}, []int{1, 1, 1})
 }
 
+func TestAPriorityOutOfRangeIsAddedAndWarnsOnce(t *testing.T) {
+	s := newStage(t, nil)
+	for range 2 {
+		equal(t, s.client.Publish(background, "t", []byte("1"), &tsq.PublishOptions{Priority: 1 << 30}), nil)
+	}
+	equal(t, s.log.count("counts as 0"), 1)
+}
+
 func TestAKeyThatTheFirstJobLacksWarnsOnce(t *testing.T) {
 	for source, want := range map[string]string{
 		"json:/User":         "no string or number",

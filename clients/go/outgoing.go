@@ -46,14 +46,14 @@ func (c *Client) checkOptions(options *PublishOptions) error {
 		return errors.New("tsq: give either Delay or At")
 	case options.Attempts < 0 || options.Attempts > math.MaxUint16:
 		return fmt.Errorf("tsq: Attempts must be from 1, for no retry, to %d, but is %d", math.MaxUint16, options.Attempts)
-	// nsqd would accept the message, and ignore the invalid header.
-	case options.Priority < -maxPriority || options.Priority > maxPriority:
-		return fmt.Errorf("tsq: Priority must be from %d, which runs first, to %d, but is %d", -maxPriority, maxPriority, options.Priority)
 	case options.MaxRunTime != 0 && (options.MaxRunTime < minRunTime || options.MaxRunTime > maxRunTime):
 		return fmt.Errorf("tsq: MaxRunTime must be from 1s to 7 days, but is %s", shown(options.MaxRunTime))
 	// Its bytes would be replaced, so that different ids could become the same.
 	case !utf8.ValidString(options.ID):
 		return fmt.Errorf("tsq: ID must be text in UTF-8, but is %.64q; encode bytes with hex.EncodeToString", options.ID)
+	}
+	if options.Priority < -maxPriority || options.Priority > maxPriority {
+		c.warnOnce(fmt.Sprintf("a Priority that is not from %d, which runs first, to %d counts as 0", -maxPriority, maxPriority), "priority", options.Priority)
 	}
 	c.warnIfBare("Delay", options.Delay)
 	c.warnIfFarOff(options)

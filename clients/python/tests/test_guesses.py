@@ -50,14 +50,8 @@ def server():
         (lambda q: q.add(DATA, maxRunTime=5), "write max_run_time="),
         (lambda q: q.add(DATA, max_run_time=0), "1 second to 7 days"),
         (lambda q: q.add(DATA, max_run_time="8d"), "1 second to 7 days"),
-        (lambda q: q.add(DATA, priority=-1.5), "priority=-1"),
-        (lambda q: q.add(DATA, priority="high"), "priority=-1"),
-        (lambda q: q.add(DATA, priority=True), "priority=-1"),
-        (lambda q: q.add(DATA, priority=2**22), "2097152"),
-        (lambda q: q.add(DATA, retry="exponential"), "10s..1h"),
-        (lambda q: q.add(DATA, retry="1h..1s"), "10s..1h"),
-        (lambda q: q.add(DATA, retry=[10, 30, 60]), "10s..1h"),
-        (lambda q: q.add(DATA, retry=0.001), "10 ms"),
+        (lambda q: Queue("mail", retry="exponential"), "10s..1h"),
+        (lambda q: Queue("mail", schedules={"a": Schedule(1, every=5, priority=True)}), "=-1"),
         (lambda q: q.add_bulk("ab"), "NewJob(data)"),
         (lambda q: q.add_bulk([NewJob(1), NewJob(2, timeout=5)]), "write max_run_time="),
         (lambda q: q.find(tsq.Added("a", False)), ".id"),
@@ -110,6 +104,27 @@ def test_a_harmless_guess_works_and_is_logged_once(server, caplog, options, advi
     for _ in range(2):
         Queue("mail").add(DATA, **options)
     assert len(server.jobs("mail")) == 2
+    assert [advice in message for message in caplog.messages] == [True]
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ({"priority": -1.5}, "priority=-1"),
+        ({"priority": "high"}, "priority=-1"),
+        ({"priority": True}, "priority=-1"),
+        ({"priority": 2**22}, "2097152"),
+        ({"retry": "exponential"}, "10s..1h"),
+        ({"retry": "1h..1s"}, "10s..1h"),
+        ({"retry": [10, 30, 60]}, "10s..1h"),
+        ({"retry": 0.001}, "10 ms"),
+    ],
+)
+def test_a_job_is_added_without_an_option_that_nsqd_would_ignore(server, caplog, options, advice):
+    for _ in range(2):
+        Queue("mail").add(DATA, **options)
+    headers = [{"##priority", "##retry"} & set(job.headers) for job in server.jobs("mail")]
+    assert headers == [set(), set()]
     assert [advice in message for message in caplog.messages] == [True]
 
 

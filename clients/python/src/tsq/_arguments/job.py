@@ -20,6 +20,7 @@ _RETRY_RULE = (
     'retry must be a delay from 10 ms such as "30s", or the first and the longest such as '
     '"10s..1h"; attempts= sets the number of runs'
 )
+_PRIORITY_ADVICE = "; the lowest runs first, so write priority=-1 for an urgent job"
 
 
 def attempts_of(attempts: object) -> int:
@@ -44,11 +45,19 @@ def warns_if_attempts_is_none(cls: C) -> C:
 
 
 def priority_of(priority: object) -> int:
-    """nsqd counts anything but an integer in its range as 0."""
-    advice = "; the lowest runs first, so write priority=-1 for an urgent job"
     if priority is True:
-        raise ValueError(f"priority must be an integer, not True{advice}")
-    return integer_of(priority or 0, "priority", -_MAX_PRIORITY, _MAX_PRIORITY, advice)
+        raise ValueError(f"priority must be an integer, not True{_PRIORITY_ADVICE}")
+    return integer_of(priority or 0, "priority", -_MAX_PRIORITY, _MAX_PRIORITY, _PRIORITY_ADVICE)
+
+
+def job_priority_of(priority: object) -> int:
+    """nsqd runs a job whose priority is invalid, so a program that gives one must not fail."""
+    try:
+        return priority_of(priority)
+    except ValueError:
+        rule = f"an integer from {-_MAX_PRIORITY} to {_MAX_PRIORITY}"
+        warn_once(f"a priority that is not {rule} counts as 0{_PRIORITY_ADVICE}")
+        return 0
 
 
 def check_job_name(name: object) -> None:
@@ -84,7 +93,25 @@ def check_retry_intent(retry: object, attempts: object) -> None:
 
 
 def format_retry(retry: object) -> str:
-    """Invalid text is refused here, since nsqd would ignore it in a job's header."""
+    text = _retry_range(retry)
+    if text is None:
+        raise ValueError(f"{_RETRY_RULE}. It is {retry!r}")
+    return text
+
+
+def format_job_retry(retry: object) -> str | None:
+    """nsqd runs a job whose retry is invalid, so a program that gives one must not fail."""
+    if retry in ("", [], ()):  # As from an environment variable that is not set.
+        warn_once("an empty retry keeps the queue's delay; write retry=None")
+        return None
+    text = _retry_range(retry)
+    if text is None:
+        warn_once(f"an invalid retry keeps the queue's delay; {_RETRY_RULE}")
+    return text
+
+
+def _retry_range(retry: object) -> str | None:
+    """In nsqd's syntax, or None if nsqd could not use it."""
     if _is_off(retry):
         return "off"
     if retry is True:
@@ -102,7 +129,7 @@ def format_retry(retry: object) -> str:
     except TypeError:
         raise TypeError(f"{_RETRY_RULE}. It is {describe(retry)}") from None
     if len(delays) not in (1, 2) or not _MIN_RETRY <= delays[0] <= delays[-1] <= MAX_DELAY:
-        raise ValueError(f"{_RETRY_RULE}. It is {retry!r}")
+        return None
     if isinstance(retry, list) and delays[0] != delays[-1]:
         warn_once(
             "a list for retry is not one interval for each retry: the delay starts at the first"
