@@ -24,6 +24,7 @@ test('a filter is stored in one form, however it is typed', () => {
     [`json:'/a b' in 'New York'*,"",*`, 'json:"/a b" in "New York"*,"",*'],
     ['json:/state in OR,and,Zürich', 'json:/state in OR,and,Zürich'],
     ['name in a* and name not in ab', 'name in a* and name not in ab'],
+    [`name in a,${' '.repeat(100_000)}b`, 'name in a,b'],
     ['OFF', 'off'],
   ]
   for (const [typed, stored] of cases) assert.equal(canonical(typed), stored)
@@ -50,6 +51,7 @@ test('a bad filter is refused with its position', () => {
     ),
     [Array(9).fill('name != a').join(' and '), /at most 8 conditions/],
     [`name in ${'a'.repeat(1_000)}`, /limit is 1000/],
+    [`name in "${' '.repeat(2e7)}"`, /limit is 1000/],
     [{ type: 'a' }, /must be off, or conditions/],
   ] as const
   for (const [typed, problem] of cases) assert.throws(() => canonical(typed), problem)

@@ -44,7 +44,8 @@ type Path = readonly string[]
 
 /** The start of a `from` that names another channel. */
 export const COPY_OF = 'channel:'
-const MAX_FILE_BYTES = 16 * 1024 * 1024
+/** Node cannot hold a longer string. */
+const MAX_FILE_BYTES = 512 * 1024 * 1024
 /** An error lists this many problems, each in up to `MAX_PROBLEM_LENGTH` characters. */
 const MAX_PROBLEMS = 100
 const MAX_PROBLEM_LENGTH = 2_000

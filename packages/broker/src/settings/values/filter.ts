@@ -43,13 +43,13 @@ const JOB_NAME = `${HEADER_FIELD}name`
 const MAX_CONDITIONS = 8
 /** Commands and the web UI truncate longer values. */
 const MAX_LENGTH = 1_000
-/** Longer text is not parsed. It leaves room for the spaces and escapes that the canonical form lacks. */
+/** Longer text is not parsed. Spaces do not count, and it leaves room for escapes, so no valid filter reaches it. */
 const MAX_TEXT_LENGTH = 16 * MAX_LENGTH
 
 /** It excludes the wildcards and operators of other languages, which would silently match nothing. */
 const WORD = /^[\p{L}\p{M}\p{N}_.:/@+~-]+/u
 const PLAIN_POINTER = /^[^\s\p{C}=!"'<>]+/u
-const QUOTED = /^(?:"(?:[^"\\]|\\.)*"|'[^']*')/
+const QUOTED = /^(?:"[^"\\]*(?:\\.[^"\\]*)*"|'[^']*')/
 
 export class FilterSyntaxError extends Error {
   override readonly name = 'FilterSyntaxError'
@@ -57,7 +57,7 @@ export class FilterSyntaxError extends Error {
 
 /** @throws {FilterSyntaxError} with the position of the mistake. */
 export function parseFilter(text: string): Filter {
-  if (text.length > MAX_TEXT_LENGTH) throw tooLong(text)
+  if (text.replace(/\s+/g, '').length > MAX_TEXT_LENGTH) throw tooLong(text)
   const conditions = new Parser(text).filter()
   const canonical = formatFilter(conditions)
   if (canonical.length > MAX_LENGTH) throw tooLong(canonical)
