@@ -1,4 +1,4 @@
-import { type Cells, DEFERRED, IN_FLIGHT } from '../window/cells.ts'
+import { type Cells, DEAD_LETTERING, DEFERRED, IN_FLIGHT, NO_OWNER } from '../window/cells.ts'
 import type { WindowChanges } from '../window/changes.ts'
 import type { SequenceSet } from '../window/sequence-set.ts'
 import { PAGE_SPAN } from '../window/straggler-page.ts'
@@ -150,7 +150,7 @@ export class Snapshot {
     if (slot === -1) return
     const { cells } = source
     const dueMs = this.#dueMsOf(cells, slot)
-    const uncounted = !this.#countsInFlight && cells.state[slot] === IN_FLIGHT ? 1 : 0
+    const uncounted = !this.#countsInFlight && isRunRepeated(cells, slot) ? 1 : 0
     encoder.add(sequence, dueMs, cells.attempts[slot]! - uncounted, cells.deliveredAt[slot] !== 0)
     this.messageCount += 1
   }
@@ -163,6 +163,14 @@ export class Snapshot {
     // Rounding must not defer it again.
     return Math.min(dueMs, this.position.writtenMs ?? dueMs)
   }
+}
+
+/**
+ * Whether a restart repeats the message's last delivery. That includes a last failure whose dead
+ * letter is not stored yet, because a checkpoint lists such a message as waiting.
+ */
+function isRunRepeated({ state, owner }: Cells, slot: number): boolean {
+  return state[slot] === IN_FLIGHT || (state[slot] === DEAD_LETTERING && owner[slot] !== NO_OWNER)
 }
 
 /** The runs of the members of `held` that are in `changed`. */

@@ -21,6 +21,9 @@ export const DEAD_LETTERING = 7
  */
 export const SUSPECT = -1
 
+/** A message that is `DEAD_LETTERING` keeps the owner of its last delivery. It has this one if it has expired instead. */
+export const NO_OWNER = 0
+
 /** The ids of grants count down from here. Those of subscribers are higher. */
 export const FIRST_GRANT = -(2 ** 30) - 2
 

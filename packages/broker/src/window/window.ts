@@ -11,6 +11,7 @@ import {
   IN_FLIGHT,
   makeCells,
   NO_CELLS,
+  NO_OWNER,
   SETTLED,
   SUSPECT,
   WAITING,
@@ -257,6 +258,11 @@ export class Window {
   /** Marks a message that may have crashed its consumer. The mark lasts until its next delivery. */
   markSuspect(sequence: number): void {
     this.#cellsOf(sequence).owner[this.#slotOf(sequence)] = SUSPECT
+  }
+
+  /** Marks a message whose dead letter does not follow from a delivery. */
+  markExpired(sequence: number): void {
+    this.#cellsOf(sequence).owner[this.#slotOf(sequence)] = NO_OWNER
   }
 
   isSuspect(sequence: number): boolean {

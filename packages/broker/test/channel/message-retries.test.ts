@@ -3,6 +3,7 @@ import { test } from 'node:test'
 
 import { withHeaders } from '@tsq/protocol'
 
+import { DEAD_LETTERING } from '../../src/window/cells.ts'
 import { deadLetters, type MemoryBroker, withSettings } from '../support/memory-broker.ts'
 import { GRACE_MS, holderOf, Worker } from './leases/worker.ts'
 
@@ -85,6 +86,33 @@ test('turning the setting on does not take a suspect past its limit', () => {
   const consumer = broker.consume()
   broker.pass(120_000)
   assert.equal(consumer.take()[0]?.attempts, 1)
+})
+
+/** Kills nsqd while the only message waits for its dead letter. Returns the attempts that the message has after the restart. */
+function attemptsAfterKill(broker: MemoryBroker): number {
+  const sequence = broker.t.endSequence - 1
+  assert.equal(broker.c.own.view().window.stateOf(sequence), DEAD_LETTERING)
+  // A pause writes a checkpoint at once.
+  broker.t.setChannelPaused(broker.c, true)
+  return broker.afterKill().c.own.view().window.attemptsOf(sequence)
+}
+
+test('a kill before the dead letter is stored repeats the last attempt', () => {
+  const broker = withSettings(SETTINGS)
+  const consumer = broker.consume()
+  publish(broker, 'm', { '##max_attempts': '1' })
+  consumer.requeue(consumer.take()[0]!, 0)
+  assert.equal(attemptsAfterKill(broker), 0)
+})
+
+test('such a kill takes no attempt from a message that has expired', () => {
+  const broker = withSettings({ ...SETTINGS, ttl: '500ms', when_expired: 'dead_letter' })
+  const consumer = broker.consume()
+  publish(broker, 'm', { '##retry': 'off' })
+  consumer.requeue(consumer.take()[0]!, 0)
+  broker.clock.stall(2_000)
+  broker.c.dispatch()
+  assert.equal(attemptsAfterKill(broker), 1)
 })
 
 test("force_retry follows a message's own retry instead of the channel's", () => {

@@ -372,6 +372,7 @@ export class Retries<C extends RetryingLog> {
 
   expired(sequence: number): void {
     this.#deadLetter(sequence, 'expired', undefined)
+    if (this.#window.stateOf(sequence) === DEAD_LETTERING) this.#window.markExpired(sequence)
   }
 
   #deadLetter(sequence: number, why: Failure, consumer: Owner | undefined, report?: Report): void {
