@@ -21,12 +21,16 @@ export const HTTP_MUTANTS: readonly Mutant[] = [
     '!(Number(length) >= 0)',
   ),
   mutant('keeps HTTP/1.0 alive', 'recognise', "line[4] === '1'", 'true'),
-  mutant(
-    'takes the request after one without a body for that body',
-    'fast-connection',
-    'at < bytes.length && this.#missingBytes > 0 &&',
-    'at < bytes.length &&',
-  ),
+  {
+    ...mutant(
+      'takes the request after one without a body for that body',
+      'fast-connection',
+      'at < bytes.length && this.#missingBytes > 0 &&',
+      'at < bytes.length &&',
+    ),
+    // Only a real socket takes a response at once, which ends the request within its own read.
+    caughtBy: 'packages/daemon/test/http/fast-path/fast-connection.full.test.ts',
+  },
   mutant(
     'reads a refused body as the next request',
     'fast-connection',

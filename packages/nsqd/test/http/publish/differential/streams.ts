@@ -105,6 +105,7 @@ const ODD_LINES = [
   'POST /pub?topic=a',
   '\r\nPOST /pub?topic=a HTTP/1.1',
 ]
+const OTHER_ROUTES = ['GET /message', 'POST /message/cancel', 'PUT /topic/settings']
 /** A body that a parser would run if it got the length wrong. */
 const SMUGGLED = 'POST /pub?topic=b HTTP/1.1\r\nHost: x\r\nContent-Length: 8\r\n\r\nsmuggled'
 
@@ -122,6 +123,25 @@ const CHANGES: readonly ((draft: Draft, random: Random) => void)[] = [
     draft.body = `${draft.body.length.toString(16)}\r\n${draft.body}\r\n0\r\n\r\n`
   },
 ]
+
+/** Each odd line, header and length once, in an otherwise ordinary request that another follows at once. */
+export function listedStreams(): Buffer[] {
+  const [line, length, body] = ['POST /pub?topic=a HTTP/1.1', 'Content-Length: 2', 'ab']
+  const drafts: Draft[] = [
+    ...ODD_LINES.map((odd) => ({ line: odd, headers: [length], body })),
+    ...ODD_HEADERS.map((odd) => ({ line, headers: [length, odd], body })),
+    ...ODD_LENGTHS.map((odd) => ({
+      line,
+      headers: [`Content-Length: ${odd.split('$').join('2')}`],
+      body,
+    })),
+    ...OTHER_ROUTES.map((route) => ({ line: `${route}?topic=a HTTP/1.1`, headers: [], body: '' })),
+  ]
+  return drafts.map((one) => {
+    const head = [one.line, 'Host: x', ...one.headers].join('\r\n')
+    return Buffer.from(`${head}\r\n\r\n${one.body}${SMUGGLED}`, 'latin1')
+  })
+}
 
 /** One to four requests, in the pieces in which they arrive. */
 export function randomStream(random: Random): Buffer[] {
@@ -181,7 +201,7 @@ function ordinaryRequest(random: Random): Draft {
 
 /** A request to another route, usually without a body. */
 function otherRequest(random: Random): Draft {
-  const route = random.pick(['GET /message', 'POST /message/cancel', 'PUT /topic/settings'])
+  const route = random.pick(OTHER_ROUTES)
   const body = random.chance(0.2) ? random.pick(['{}', SMUGGLED]) : ''
   const headers = ['Host: example.com:4151', `Authorization: Bearer s${random.below(4)}`]
   if (body !== '' || random.chance(0.5)) insert(headers, `Content-Length: ${body.length}`, random)
