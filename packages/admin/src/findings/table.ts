@@ -140,7 +140,8 @@ export const FINDINGS = {
         'It accepts connections, but does not answer. Check for {disk}a stopped or overloaded process, or no free file descriptors.',
       certificate:
         'It is running, but its certificate is not accepted here. Renew a certificate that has expired or lacks this name, check the clocks, or give its authority with --nsqd-tls-root-ca-file.',
-      elsewhere: 'It answers {witnesses}, so it is running. Check the way to it from here.',
+      elsewhere:
+        'It answered {witnesses} in the last test. Unless it has just stopped, check the way to it from here.',
     },
   },
   UNAUTHORIZED: {

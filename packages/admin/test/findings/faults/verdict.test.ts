@@ -218,7 +218,7 @@ test('a node that only status cannot reach is said to be running', () => {
   )
   assert.equal(
     first!.next,
-    'It answers bee:4151 and cat:4151, so it is running. Check the way to it from here.',
+    'It answered bee:4151 and cat:4151 in the last test. Unless it has just stopped, check the way to it from here.',
   )
   assert.ok(others.every(({ level }) => level === 'notice'))
 })
