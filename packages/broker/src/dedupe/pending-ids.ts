@@ -60,6 +60,7 @@ export interface TrackedPart extends PartState {
   readonly moves: Moves
   readonly replica: TopicReplica | undefined
   readonly isExiting: boolean
+  readonly isWithholding: boolean
   readonly pins: Set<Pin>
   readonly reusedIds: { usedElsewhere(id: JsonValue): void } | undefined
   /** Stops the channels' deliveries while a replacement from another log is pending. */

@@ -90,6 +90,11 @@ export class TrackedPublishes {
    * finished record at the commit.
    */
   #unsent: number[] = []
+  /**
+   * The uncommitted replacements and cancellations that a paused topic will withhold, each with the
+   * messages from which it takes its id. See {@link #listFreedIds}.
+   */
+  #withheld: { readonly sequence: number; readonly holders: readonly number[] }[] = []
 
   constructor(pending: PendingIds, duplicates: Duplicates, intake: Appender) {
     this.pending = pending
@@ -209,6 +214,10 @@ export class TrackedPublishes {
       if (recent === 0 || isSet(REUSE, source, headers, body)) this.#unsent.push(sequence)
     }
     if (cancels) pending.part.removals.omit(sequence)
+    if (supersedes && pending.part.isWithholding) {
+      const holders = duplicates.findAll(Buffer.from(id.bytes.subarray(id.start, id.end)))
+      this.#withheld.push({ sequence, holders })
+    }
     if (supersedes) duplicates.releaseUnderAllKeys()
     if (cancels) duplicates.release(recent)
     else duplicates.stored(sequence)
@@ -297,9 +306,22 @@ export class TrackedPublishes {
     )
   }
 
+  /**
+   * Saves in `topic.json` that the earlier messages have lost their ids. Usually the directive in the
+   * log is enough for that, but a paused topic may drop what it withholds.
+   */
+  #listFreedIds(): void {
+    const { log, removals } = this.pending.part
+    const stored = this.#withheld.filter(({ sequence }) => log.exists(sequence))
+    this.#withheld = []
+    const freed = new Set(stored.flatMap(({ holders }) => holders))
+    removals.free([...freed].toSorted((a, b) => a - b).map((one) => [one, one + 1]))
+  }
+
   /** Removes the messages that this turn has superseded. Runs after the write and before any delivery. */
   committed(): void {
     if (this.#unsent.length > 0) this.#recordUnsent()
+    if (this.#withheld.length > 0) this.#listFreedIds()
     if (this.#uncommitted.length === 0) return
     const { pending } = this
     const all = this.#uncommitted

@@ -67,6 +67,26 @@ test('a cancellation counts neither in the depth of a paused topic nor towards m
     assert.deepEqual([one.t.stats().depth, add(one, 'b', 'new')], [0, true])
 })
 
+for (const directive of ['##cancel', '##replace']) {
+  test(`an id stays free if a paused topic has dropped its ${directive}`, () => {
+    const broker = withSettings({ ...TRACKED, dedupe_for: '1h' }, { maxBytesPerFile: 600 })
+    const large = 'x'.repeat(600)
+    broker.channel('t', 'c')
+    add(broker, 'a', large)
+    broker.run()
+    broker.t.setPaused(true)
+    add(broker, 'a', large, 0, { [directive]: '1' })
+    broker.run()
+    add(broker, 'b', large)
+    broker.run()
+    broker.t.empty()
+    broker.pass(10_000)
+    // The compaction of a replica stream leaves out dropped messages, as the loss of this segment does.
+    broker.files.remove(broker.files.allFiles().filter((file) => file.endsWith('.log'))[1]!)
+    assert.equal(add(broker.afterKill(), 'a', 'new'), true)
+  })
+}
+
 test('a paused topic drops down to max_depth at once, past a cancellation', () => {
   const broker = withSettings({ ...TRACKED, max_depth: 2, when_full: 'drop_oldest' })
   broker.channel('t', 'c')
