@@ -33,7 +33,13 @@ export const COMMAND_MUTANTS: readonly Mutant[] = [
     ';',
   ),
   repaired(
-    'names a node that it has retired',
+    'names a node that has drained',
+    'nsqd/dist/src/nsqd.js',
+    'await this.#discovery.announceDrained();',
+    ';',
+  ),
+  repaired(
+    'names an older node that it has retired',
     'admin/dist/src/api/operations/drain.js',
     'await announceRetirement(operation, address, others);',
     ';',
