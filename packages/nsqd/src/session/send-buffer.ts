@@ -40,7 +40,9 @@ export interface SendBufferEvents {
    * Called for the connection's first failed publish. No more commands may run, and the connection
    * must close after the last response.
    */
-  onPublishFailed(topic: Publisher, failure: PublishFailure): void
+  onPublishFailed(): void
+  /** The client is sent a topic's failure. Of several that are sent together, only each topic's last is reported. */
+  onRefused(topic: Publisher, failure: PublishFailure): void
   /** One write has been handed to the operating system. Later writes may still be pending. */
   onFlushed(): void
 }
@@ -77,6 +79,8 @@ export class SendBuffer {
   #canMerge = false
   /** Defined after a failed publish: the later responses, which are sent only if an `OK` follows. */
   #withheld: Buffer[] | undefined
+  /** The failures among those responses. */
+  #withheldFailures: Map<Publisher, PublishFailure> | undefined
   /** The failure that pending publishes get, once {@link stopWaiting} has been called. */
   #abandonment: PublishFailure | undefined
   /** The last `OK` frame that was built with a partition tag, kept for reuse. */
@@ -199,6 +203,8 @@ export class SendBuffer {
     if (this.#withheld !== undefined) {
       for (const frame of this.#withheld) this.#responses.push(frame)
       this.#withheld = []
+      this.#withheldFailures?.forEach((failure, failed) => this.#events.onRefused(failed, failure))
+      this.#withheldFailures = undefined
     }
     const tag = this.sendsPartitionTags ? topic.partitionTag : undefined
     if (tag !== undefined) this.#pushTagged(reply, tag)
@@ -211,9 +217,14 @@ export class SendBuffer {
     const isFirst = this.#withheld === undefined
     this.#withheld ??= []
     for (let i = isFirst ? 1 : 0; i < count; i++) this.#withheld.push(frame)
-    if (!isFirst) return
-    this.#responses.push(frame)
-    this.#events.onPublishFailed(topic, failure)
+    if (isFirst) {
+      this.#responses.push(frame)
+      this.#events.onRefused(topic, failure)
+      this.#events.onPublishFailed()
+    } else if (failure !== this.#abandonment) {
+      this.#withheldFailures ??= new Map()
+      this.#withheldFailures.set(topic, failure)
+    }
   }
 
   #pushOks(count: number): void {

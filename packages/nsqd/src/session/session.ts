@@ -219,10 +219,8 @@ export class Session
     this.subscriber = new SessionSubscriber(id, this, host.clock)
     this.auth = host.auth && new SessionAuth(host.auth, transport, () => this.#reader.retry())
     this.#sendBuffer = new SendBuffer(transport, {
-      onPublishFailed: ({ name }, failure) => {
-        host.refusals?.failed(name, failure)
-        this.#stopCommands()
-      },
+      onPublishFailed: () => void this.#stopCommands(),
+      onRefused: ({ name }, failure) => host.refusals?.failed(name, failure),
       onFlushed: () => this.#flushed(),
     })
     this.#reader = this.#makeReader()

@@ -13,6 +13,7 @@ test('messages queued behind an unfinished write are released once, after they a
   const sendBuffer = new SendBuffer(transport, {
     onFlushed: () => undefined,
     onPublishFailed: () => undefined,
+    onRefused: () => undefined,
   })
   sendBuffer.reply(OK_FRAME)
   sendBuffer.flush()

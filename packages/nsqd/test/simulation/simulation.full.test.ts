@@ -12,3 +12,7 @@ test('the invariants hold for 1,000 seeds', async () => {
     assert.equal(problem, undefined, problem)
   }
 })
+
+test('status names a topic whose publish fails behind that of another topic', async () => {
+  assert.equal(await problemOf(scenarioOf(80402064)), undefined)
+})
