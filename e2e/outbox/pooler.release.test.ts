@@ -72,9 +72,14 @@ test('one relay stays active, and is replaced when it dies or freezes', { skip }
   first.signal('SIGSTOP')
   await until('the second is active', async () => (await metric(second, 'outbox_active')) === 1)
   first.signal('SIGCONT')
-  await until('the first stands by', async () => (await metric(first, 'outbox_active')) === 0)
-  await second.end('SIGKILL')
-  await until('the first is active', async () => (await metric(first, 'outbox_active')) === 1)
+  // A relay that was frozen between two transactions may get the lock back between two of the other's.
+  let [active, standby] = [second, first]
+  await until('one of them stands by', async () => {
+    if ((await metric(second, 'outbox_active')) === 0) [active, standby] = [first, second]
+    return (await metric(standby, 'outbox_active')) === 0
+  })
+  await active.end('SIGKILL')
+  await until('the other is active', async () => (await metric(standby, 'outbox_active')) === 1)
 })
 
 test(
