@@ -49,6 +49,7 @@ export const FEATURES = [
   'preview_settings',
   'replace_existing',
   'announces_drain',
+  'durability',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {
