@@ -26,7 +26,6 @@ import { type Growth, growthOf } from './conversion/growth.ts'
 import { shareTopic } from './conversion/sharing.ts'
 import { Deadline } from './deadline.ts'
 import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
-import { featureFor } from './peers/setting-features.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
 import { NO_LOG, SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
@@ -96,8 +95,6 @@ export class Operations {
     const { requestId = this.#newRequestId(), maxPauseMs = PAUSE_MS.default } = options
     const { catalog, clock, quorumTimeoutMs, signal } = this.#context
     const values = change.kind === 'set' ? change.values : {}
-    this.#checkSupported(values)
-    if ('initial' in change) change.initial?.forEach((one) => this.#checkSupported(one))
     let before = catalog.get(name)?.layout
     let prepared: Prepared | undefined
     if (before === undefined && values['partitions']) {
@@ -192,7 +189,6 @@ export class Operations {
    */
   checkSettings(name: TopicName, values: Partitioning['values']): void {
     const { catalog, topics } = this.#context
-    this.#checkSupported(values)
     if (!values['partitions'] || catalog.get(name)?.layout !== undefined) return
     const { settings, channels } = topics.describe(name)
     checkChannelOrders({ ...settings, ...values }, channels)
@@ -209,7 +205,7 @@ export class Operations {
 
   /**
    * Asks the leader of every partition whether a seek fits. Once it is in the catalog, none can
-   * refuse it. A leader of 0.6.0 or earlier does not check.
+   * refuse it.
    *
    * @throws {TopicFull}
    */
@@ -234,17 +230,6 @@ export class Operations {
     if (!exists && !hasApplied(entry, requestId)) throw new TopicFull(refusal.toString())
   }
 
-  /** An older node would ignore such a setting, and may apply no further settings of the topic. */
-  #checkSupported(values: Partitioning['values']): void {
-    const { peers, broker } = this.#context
-    for (const [name, value] of Object.entries(values)) {
-      const feature = featureFor(name, value, broker.topicRules.limits)
-      const nodes = feature === undefined ? '' : peers.lacking(feature).join(', ')
-      if (nodes !== '')
-        throw new ChangeRefused(`${name}: upgrade every nsqd first; too old: ${nodes}`)
-    }
-  }
-
   #newRequestId(): string {
     return Math.floor(this.#context.random() * 2 ** 52).toString(36)
   }
@@ -254,14 +239,8 @@ export class Operations {
     values: Partitioning['values'],
     { local, outside }: Prepared,
   ): Promise<Partitioning> {
-    const old = (await liveOwners(this.#context)).filter(({ catalog }) => catalog === undefined)
-    if (old.length > 0) {
-      const nodes = old.map(({ node }) => node).join(', ')
-      throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
-    }
     const requiredShard = (await this.#mayHaveScheduleLog(name)) ? SCHEDULES_SHARD : undefined
     const placed = await placement(this.#context, name)
-    for (const { settings } of [local, ...local.channels]) this.#checkSupported(settings)
     const count = Number(values['partitions'])
     const prepared = await withStreams(this.#context, { ...placed, requiredShard }, count)
     const mayJoinNumbers = this.#context.peers.lacking('number_keys').length === 0

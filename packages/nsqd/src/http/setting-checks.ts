@@ -14,7 +14,6 @@ import {
   SettingsError,
   type Topic,
 } from '@tsq/broker'
-import { featureFor } from '@tsq/cluster'
 import { HttpError, nearest } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 import { typographyHint } from '@tsq/protocol/values'
@@ -22,9 +21,6 @@ import { typographyHint } from '@tsq/protocol/values'
 import type { AdminHost } from './params.ts'
 
 type Values = Readonly<Record<string, RawValue>>
-type Feature = 'fair_by' | NonNullable<ReturnType<typeof featureFor>>
-
-const FAIRNESS = ['fair_by', 'max_per_key', 'fair_weights']
 
 interface Target {
   readonly topic: string
@@ -68,12 +64,12 @@ export function settingsUnder(topic: Topic, channel: ChannelName | undefined): C
 }
 
 /**
- * Names the values of an applied change that lack their effect, here or on an older node.
+ * Names the values of an applied change that lack their effect.
  *
  * @param knowsNodeCount whether the sender keeps `rate_nodes` up to date.
  */
 export function warningsAfter(
-  { broker, replication }: AdminHost,
+  { broker }: AdminHost,
   topic: Topic,
   channel: ChannelName | undefined,
   values: Values,
@@ -86,31 +82,14 @@ export function warningsAfter(
     const { own, from } = settings.view(one)
     return 'rate_nodes' in own || 'rate_nodes' in from
   }
-  const needed: [setting: string, feature: Feature][] = []
-  if (FAIRNESS.some((one) => one in values) && channels.some(({ fairBy }) => fairBy !== 'off'))
-    needed.push(['fair_by', 'fair_by'])
-  for (const [setting, value] of Object.entries(values)) {
-    // A node that ignores `when_expired` drops expired messages, as its other value asks.
-    if (value === null || (setting === 'when_expired' && value !== 'dead_letter')) continue
-    const feature = featureFor(setting, value, flags)
-    if (feature !== undefined) needed.push([setting, feature])
-  }
-  const peers = isReplicated ? replication?.coordinator?.peers : undefined
-  return [
-    ...effectWarnings(values, {
-      name,
-      topic: settings.forTopic(),
-      channels,
-      flags,
-      knowsNodeCount:
-        knowsNodeCount || isReplicated || channelsUnder(topic, channel).every(hasNodeCount),
-    }),
-    ...needed.flatMap(([setting, feature]) =>
-      (peers?.lacking(feature) ?? []).map(
-        (address) => `${address} ignores ${setting} until it is upgraded`,
-      ),
-    ),
-  ]
+  return effectWarnings(values, {
+    name,
+    topic: settings.forTopic(),
+    channels,
+    flags,
+    knowsNodeCount:
+      knowsNodeCount || isReplicated || channelsUnder(topic, channel).every(hasNodeCount),
+  })
 }
 
 export function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {

@@ -3,8 +3,6 @@ import { test } from 'node:test'
 
 import { DeadLetterQueue, doAll } from '@tsq/broker'
 
-import type { AdminHost } from '../../src/http/params.ts'
-import { warningsAfter } from '../../src/http/setting-checks.ts'
 import { TOPIC } from './simulation/clients.ts'
 import type { SimulatedCluster } from './simulation/cluster.ts'
 import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from './support.ts'
@@ -71,40 +69,3 @@ for (const end of ['stop', 'kill'] as const) {
     assert.deepEqual(idsOf(deliveries), [1, 1, 1])
   })
 }
-
-test('when_expired is refused while a node is too old for it', async () => {
-  const cluster = await clusterWith({})
-  const { coordinator, link } = cluster.listening[0]!
-  const old = { ...coordinator.peers.self, id: 'old', address: 'old:4151', features: ['resize'] }
-  link.cluster.transport!.bus.publish('status', Buffer.from(JSON.stringify(old)))
-  await cluster.timeline.pass(200)
-  await assert.rejects(
-    cluster.change({ kind: 'set', values: { when_expired: 'dead_letter' } }),
-    /upgrade every nsqd first; too old: old:4151$/,
-  )
-})
-
-test('a change on one node names the older nodes that would ignore it after an adoption', async () => {
-  const cluster = await clusterWith({})
-  const { broker, coordinator, link } = cluster.listening[0]!
-  const old = { ...coordinator.peers.self, id: 'old', address: 'old:4151', features: ['resize'] }
-  link.cluster.transport!.bus.publish('status', Buffer.from(JSON.stringify(old)))
-  await cluster.timeline.pass(200)
-  const host = { broker, replication: { coordinator } } as unknown as AdminHost
-  for (const [setting, value, isIgnored] of [
-    ['alert_after', '5m', true],
-    ['alert_after', null, false],
-    ['protected', 'yes', true],
-    ['protected', 'no', false],
-    ['when_expired', 'dead_letter', true],
-    ['when_expired', 'drop', false],
-    ['max_dead', 10, true],
-    ['max_depth', 10, false],
-  ] as const) {
-    const warnings = warningsAfter(host, broker.find(TOPIC)!, undefined, { [setting]: value })
-    assert.deepEqual(
-      warnings.filter((text) => text.startsWith('old:4151')),
-      isIgnored ? [`old:4151 ignores ${setting} until it is upgraded`] : [],
-    )
-  }
-})

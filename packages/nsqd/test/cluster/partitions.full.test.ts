@@ -4,8 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { MemoryBroker } from '@tsq/broker/testing'
-import { ChangeRefused } from '@tsq/cluster'
-import { MemoryCatalog, TestNode } from '@tsq/cluster/testing'
+import { MemoryCatalog } from '@tsq/cluster/testing'
 import type { ChannelName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
@@ -271,18 +270,6 @@ test('a leader keeps its local copy of a shard whose stream was deleted, and log
   const rescue = new MemoryBroker({ dataPath: folder! }, leader.files.afterKill())
   assert.equal(rescue.channel(TOPIC, channel).stats().depth, 3)
   await publish(cluster, 3, 4)
-})
-
-test('partitions are refused while a node runs a version without them', async () => {
-  const cluster = await SimulatedCluster.start(SEED, 1)
-  const old = new TestNode(9, cluster.nats.nodes)
-  await cluster.timeline.pass(100)
-  assert.equal(old.replication.state, 'open')
-  await assert.rejects(cluster.change({ kind: 'set', values: { partitions: 2 } }), (error) => {
-    assert.ok(error instanceof ChangeRefused)
-    assert.match(error.message, /too old: b9:4150$/)
-    return true
-  })
 })
 
 test('a tombstone spares a topic that took publishes while replication was off', async () => {

@@ -55,16 +55,6 @@ test('a protected partitioned topic survives every change and a restore, and a n
   await assert.rejects(cluster.change({ kind: 'delete' }), /is protected/)
 })
 
-test('protection is not promised while a node would not enforce it, but can be lifted', async (t) => {
-  const cluster = await clusterWith({ protected: 'yes' })
-  t.mock.method(cluster.listening[0]!.coordinator.peers, 'lacking', () => ['old:4151'])
-  await cluster.change({ kind: 'set', values: { protected: 'no' } })
-  await assert.rejects(
-    cluster.change({ kind: 'set', values: { protected: 'yes' } }),
-    /too old: old:4151/,
-  )
-})
-
 test('a node that may not create topics takes those of the catalog, and none that was deleted', async () => {
   const cluster = await clusterWith({})
   const node = cluster.listening[0]!
