@@ -2,8 +2,6 @@
 
 import { randomUUID } from 'node:crypto'
 
-import { AdminError } from '@tsq/admin/api'
-
 import { withJobOptionNames } from './arguments/option-names.ts'
 import { replaceJob } from './by-id.ts'
 import type { Clients, QueueConnector } from './connector.ts'
@@ -45,8 +43,6 @@ export async function addJobs(
     // job that was cancelled after the first attempt.
     options.headers = { ...job.headers, '##once': randomUUID() }
     const stored = await producer.publishForId(topic, body, options)
-    if (stored === undefined && '##reuse' in options.headers && !connector.knowsReuse)
-      throw new AdminError('NOT_SUPPORTED', `job ${id} was not added: upgrade nsqd to use reuseId`)
     return { id, status: stored === undefined ? 'duplicate' : 'added' }
   }
   const addOne = (job: NewJob): Promise<AddResult> => {

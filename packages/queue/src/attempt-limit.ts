@@ -1,6 +1,6 @@
 // A queue's `max_attempts`, as this instance knows it. An operator or another instance may change
-// it at any time. nsqd then reports it before the next lease. For workers without leases, and for nsqd
-// up to 0.6.0, it is also read again while handlers depend on it.
+// it at any time. nsqd then reports it before the next lease. For workers without leases, it is also
+// read again while handlers depend on it.
 
 /** The setting is read at most this often. */
 const FRESH_MS = 1_000

@@ -203,16 +203,12 @@ export async function cancelJob(
     if (result?.failed.some(mayHaveArrived)) doubtful.push(result)
   }
   const attempt = async (admin: Admin): Promise<CancelResult> => {
-    const result = await byEitherId(id, async (target) => {
-      // Up to nsqd 0.6.0, cancelling by message id needs the permission `manage`, which a queue
-      // usually lacks. Check first that the message exists, so that an unknown id gives "not found"
-      // and not a permission error.
-      if (typeof target === 'string') await admin.findMessage(topic, target, { channel })
-      return admin.cancel(topic, target).catch((error: unknown) => {
+    const result = await byEitherId(id, (target) =>
+      admin.cancel(topic, target).catch((error: unknown) => {
         if (error instanceof AdminError) note(error.result)
         throw error
-      })
-    })
+      }),
+    )
     if (result?.cancelled.includes(channel)) return 'cancelled'
     note(result)
     if (result?.ok === false) throw failureOf(result)

@@ -11,7 +11,6 @@ import {
   QueueTimeoutError,
   ServerError,
 } from '@tsq/client'
-import type { ConnectedServers } from '@tsq/admin'
 import {
   Admin,
   AdminError,
@@ -37,7 +36,8 @@ import {
   stateAfter,
 } from './declaration-state.ts'
 import type { EmbeddedBroker } from './embedded-broker.ts'
-import { declarationOf, DEFAULT_ADDRESS, DEFAULT_CHANNEL, refuse } from './options.ts'
+import { declarationOf, DEFAULT_ADDRESS, DEFAULT_CHANNEL } from './options.ts'
+import type { Servers } from './servers.ts'
 import type { QueueOptions } from './types.ts'
 
 const DEFAULT_TIMEOUT_MS = 30_000
@@ -154,7 +154,8 @@ export class QueueConnector {
   #nodes: TopicNodes | undefined
   /** Set if the queue began on one nsqd without replication. */
   #single: { readonly admin: Admin; readonly options: AdminOptions } | undefined
-  #recheck: ConnectedServers['recheck']
+  /** Undefined with an embedded broker. */
+  #servers: Servers | undefined
   /** Why the last attempt to declare the queue has failed. */
   #problem: Error | undefined
   #attempt: Promise<unknown> = Promise.resolve()
@@ -248,32 +249,9 @@ export class QueueConnector {
     return this.orderBy !== undefined || this.fairBy !== undefined
   }
 
-  /**
-   * Refuses a call that does not name its job's key, if nsqd is known to need the key. While a node
-   * runs 0.6.0 or earlier, an ordered queue looks for an id only in the partition of the given key.
-   */
-  checkWithoutKey(refusal: string): void {
-    const needsKey = this.#declared?.nodes.some(
-      ({ settings, idsAcrossKeys }) => Number(settings['partitions']) > 0 && !idsAcrossKeys,
-    )
-    if (needsKey !== true) return
-    // Declare the queue again. The last old node may have been upgraded since, and only a new
-    // declaration shows that.
-    this.#on('doubt')
-    refuse(`${refusal} while a node runs 0.6.0 or earlier`)
-  }
-
   /** False until the queue is declared. */
   get isPartitioned(): boolean {
     return Number(this.#declared?.settings['partitions']) > 0
-  }
-
-  /**
-   * Whether every nsqd understands the header `##reuse`. The header came in the same release as the
-   * setting `max_dead`, so the setting shows support.
-   */
-  get knowsReuse(): boolean {
-    return this.#declared?.nodes.every(({ settings }) => 'max_dead' in settings) !== false
   }
 
   /**
@@ -424,7 +402,7 @@ export class QueueConnector {
   watch(client: Producer | ProducerPool | Consumer, subscribes = false): void {
     const seen = new Set<string>()
     const follow = (error: NsqError): void => {
-      this.#recheck?.((nsqd) => this.#moveTo(nsqd))
+      this.#servers?.recheck?.((nsqd) => this.#moveTo(nsqd))
       if (client instanceof Consumer) this.#followNode(client, error.address)
     }
     ;(client as EventEmitter).on(STILL_FAILING, follow)
@@ -456,7 +434,7 @@ export class QueueConnector {
    */
   #followNode(consumer: Consumer, failedAt: string | undefined): void {
     const nsqd = this.#clients?.consumerOptions.nsqd
-    if (this.#recheck === undefined || failedAt === undefined || failedAt === nsqd) return
+    if (this.#servers?.recheck === undefined || failedAt === undefined || failedAt === nsqd) return
     // The rejection can be ignored. Either the consumer has moved already, or it has failed to
     // connect, which it reports itself while it keeps trying.
     consumer.addNsqd(nsqd as string).catch(() => {})
@@ -521,6 +499,7 @@ export class QueueConnector {
       ? this.#bus.declaration
       : await declarationOf(this.#topic, this.#options, this.broker !== undefined)
     const clients = (this.#clients ??= await this.#connect())
+    await this.#servers?.checkRelease()
     if (declaration === undefined) {
       this.#on('accept')
       for (const waiter of this.#waiters) waiter.resolve(clients)
@@ -605,7 +584,7 @@ export class QueueConnector {
       this.watch(this.#producer)
       return this.#producer
     }
-    this.#recheck = servers?.recheck
+    this.#servers = servers
     if (this.#bus?.declaration === undefined) openProducer()
     return {
       admin,

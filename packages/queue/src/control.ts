@@ -61,7 +61,7 @@ export async function holdUntil(
   needsAll: boolean,
 ): Promise<void> {
   const time = untilMs === null ? null : new Date(untilMs).toISOString()
-  const { settings, warnings } = await connector.amend(() => {
+  const { settings } = await connector.amend(() => {
     const leftMs = Math.ceil((untilMs ?? 0) - connector.nowMs)
     const isCorrected = isDuration && leftMs <= MAX_CORRECTED_HOLD_MS
     return {
@@ -70,10 +70,8 @@ export async function holdUntil(
     }
   }, needsAll)
   const effective = settings['hold_until']!
-  // Only nsqd 0.5.0 declines a hold. For the others, an earlier time means that their clock differs.
-  const isDeclined = warnings.some((text) => text.includes(`hold_until=${time} is not applied`))
-  const endMs = Date.parse(effective) || 0
-  if (untilMs === null ? endMs > connector.nowMs : isDeclined && endMs < untilMs)
+  // A longer hold always applies, but only an operator can end an operator's hold.
+  if (untilMs === null && Date.parse(effective) > connector.nowMs)
     throw new Error(`the hold is not changed: an operator has set hold_until=${effective}`)
 }
 

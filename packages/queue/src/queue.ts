@@ -113,7 +113,7 @@ export class Queue<Input = unknown, Output = Input>
   readonly #closedAtOnce = new ClosedAtOnce()
   readonly #drains: DrainWatcher
   readonly #ended: EndedRuns
-  readonly #ownRunTime: OwnRunTimeCheck
+  readonly #ownRunTime = new OwnRunTimeCheck()
   readonly #missingKey = new MissingKeyCheck()
   readonly #releaseClock: (() => void) | undefined
   /** Resolves when the latest add has reached the producer, or has failed before reaching it. */
@@ -145,7 +145,6 @@ export class Queue<Input = unknown, Output = Input>
     })
     this.#drains = new DrainWatcher()
     this.#ended = new EndedRuns(this.#connector, name)
-    this.#ownRunTime = new OwnRunTimeCheck(this.#connector)
     this.#releaseClock = this.#connector.broker?.clock?.waitFor?.({
       name: `queue ${name}`,
       waitMs: CLOCK_WAIT_MS,
@@ -289,11 +288,6 @@ export class Queue<Input = unknown, Output = Input>
     checkNames(options, ['transaction', 'key'])
     const { transaction, key } = options
     if (transaction !== undefined) {
-      const { orderBy } = this.#connector
-      if (orderBy && (orderBy !== 'key' || key === undefined))
-        this.#connector.checkWithoutKey(
-          `with orderBy, a cancellation in a transaction needs orderBy: 'key' and the job's key`,
-        )
       await this.#track(() => this.#write(transaction, [{ action: 'cancel', id, key }]))
       return 'outbox'
     }
@@ -353,7 +347,8 @@ export class Queue<Input = unknown, Output = Input>
         return stateOf(await this.#despiteCancellation(id)) as UpdateResult
       if (result !== undefined) return result
       await this.#enable([changed])
-      await this.#ownRunTime.check([changed])
+      await this.#connector.ready()
+      this.#ownRunTime.check(this.#connector, [changed])
       return updateJob(this.#connector, this.name, update)
     })
   }
@@ -539,11 +534,7 @@ export class Queue<Input = unknown, Output = Input>
     const diverted = await this.#divert(jobs)
     const direct = diverted.size > 0 ? jobs.filter((job) => !diverted.has(job)) : jobs
     const clients = direct.length > 0 && (await this.#connector.ready())
-    const checking = this.#ownRunTime.check(direct)
-    if (checking !== undefined) await checking
-    // Check the keys again, because the queue may not have been declared yet when the jobs were
-    // validated.
-    this.#checkKeys(direct)
+    this.#ownRunTime.check(this.#connector, direct)
     warnOfIdleKeys(this.#connector, direct)
     this.#missingKey.check(this.#connector, direct[0])
     await turn
@@ -573,18 +564,8 @@ export class Queue<Input = unknown, Output = Input>
     if (enabling !== undefined) this.#keep(enabling).catch((error: Error) => this.#onError(error))
   }
 
-  #checkKeys(jobs: readonly NewJob[]): void {
-    if (this.#connector.orderBy !== 'key') return
-    if (jobs.some(({ action, key }) => action === 'replace' && key === undefined))
-      this.#connector.checkWithoutKey(`with orderBy: 'key', a replacement needs the job's key`)
-  }
-
-  /**
-   * Checks the jobs' keys, and checks their data against the schema. Returns undefined if the jobs
-   * pass without an await.
-   */
+  /** Checks the jobs' data against the schema. Returns undefined if they pass without an await. */
   #validate(jobs: readonly NewJob[]): Promise<unknown> | undefined {
-    this.#checkKeys(jobs)
     if (!hasSchema(this.#options)) return undefined
     const schemas = jobs.map(({ headers }) => schemaFor(this.#options, headers?.['name'])!)
     const results = jobs.map(({ body }, i) => schemas[i]!['~standard'].validate(JSON.parse(body)))

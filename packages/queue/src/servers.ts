@@ -3,10 +3,21 @@
 
 import { type ConnectedServers, type RemoteConnection, serversAt } from '@tsq/admin'
 
+import { checkRelease } from './release-check.ts'
+
 /** Shorter intervals than the client's, so that a new or restarted node is used within seconds. */
 const PROMPT = { reconnectMaxMs: 2_000, lookupdPollIntervalMs: 5_000 }
 
-export async function serversOf(connection: RemoteConnection): Promise<ConnectedServers> {
+export interface Servers extends ConnectedServers {
+  /** Rejects if an nsqd is too old for this library. */
+  checkRelease(): Promise<void>
+}
+
+export async function serversOf(connection: RemoteConnection): Promise<Servers> {
   const servers = await serversAt(connection)
-  return { ...servers, client: { ...servers.client, ...PROMPT } }
+  return {
+    ...servers,
+    client: { ...servers.client, ...PROMPT },
+    checkRelease: () => checkRelease(servers.admin),
+  }
 }

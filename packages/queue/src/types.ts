@@ -83,10 +83,7 @@ export interface QueueOptions<Input = unknown, Output = Input> {
   readonly fairBy?: 'key' | `json:/${string}` | null | undefined
   /** The most jobs that start in the whole queue: a number per second, or a quota such as `100/h` or `10/5s`. */
   readonly rate?: number | string | null | undefined
-  /**
-   * Whether `rate` applies to all nsqd together, as by default, or to each of them. A queue that
-   * got its rate from nsqd 0.7.0 or earlier keeps `node` until this is given.
-   */
+  /** Whether `rate` applies to all nsqd together, as by default, or to each of them. */
   readonly rateScope?: 'node' | 'cluster' | null | undefined
   /**
    * An integer that rises with each release of your code, such as the time of its build. An instance
@@ -229,8 +226,8 @@ export interface CancelOptions {
   /** Cancels the job only if this transaction commits. */
   readonly transaction?: OutboxTransaction | undefined
   /**
-   * The job's key. With `transaction`, it is needed while a cluster has a node of 0.6.0 or earlier,
-   * and if the relay cannot ask several nodes without partitions which of them has the job.
+   * The job's key. With `transaction`, it is needed if the relay cannot ask several nodes without
+   * partitions which of them has the job.
    */
   readonly key?: string | undefined
 }

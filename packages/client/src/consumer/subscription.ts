@@ -496,7 +496,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     if (limitMs > 0) lease.ownRunMs = limitMs
     else
       this.#events.onWarning(
-        `a job's own max_run_time has no effect: it needs a later nsqd than 0.7.0, and ${RUN_TIME_RULE}`,
+        `a job's own max_run_time has no effect: it must be ${RUN_TIME_RULE}, and every nsqd must support it`,
       )
   }
 

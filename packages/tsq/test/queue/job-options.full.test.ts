@@ -309,29 +309,3 @@ test('invalid options of a job are refused with their cause', async (t) => {
   for (const handlers of [{}, { concurrency: 2 }, null])
     assert.throws(() => queue.work(handlers as never), /the handler comes first/)
 })
-
-test("a job's own limit is refused while nsqd would ignore it, and taken after an upgrade", async (t) => {
-  const { broker, open } = await setUp(t)
-  let isOld = true
-  const connection = {
-    address: broker.address,
-    connect: () => broker.connect(),
-    close: () => broker.close(),
-    [Symbol.asyncDispose]: () => broker.close(),
-    async request(...given: Parameters<typeof broker.request>) {
-      const response = await broker.request(...given)
-      if (!isOld || !given[1].startsWith('/channel/declare')) return response
-      const declared = JSON.parse(response.text)
-      delete declared.limits.max_own_run_time
-      return { ...response, text: JSON.stringify(declared) }
-    },
-  }
-  const queue = open({ connection })
-  await queue.add(1, { id: 'plain' })
-  const refusal = { code: 'NOT_SUPPORTED', message: /maxRunTime on a job needs a later nsqd/ }
-  await assert.rejects(queue.addBulk([{ data: 2 }, { data: 3, maxRunTime: '5m' }]), refusal)
-  await assert.rejects(queue.update('plain', { maxRunTime: '5m' }), refusal)
-  assert.equal((await queue.counts()).waiting, 1)
-  isOld = false
-  assert.equal((await queue.add(4, { maxRunTime: '5m' })).status, 'added')
-})

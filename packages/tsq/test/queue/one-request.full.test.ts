@@ -87,7 +87,7 @@ test('a call asks anew what the node is, if that refuses what was assumed', asyn
     assert.equal((await admin.cancel('mail', { publishId })).cancelled.length, 1)
   }
   assert.equal(await proxy.pathsOf(cancel('first')), '/stats /info /message/cancel')
-  // It has restarted with replication, or as an earlier release.
+  // It has restarted with replication, or is no longer tsq's nsqd.
   for (const refusal of [
     [409, 'NOT_STANDALONE'],
     [400, 'UNSUPPORTED_ARG'],

@@ -49,32 +49,6 @@ test('a job is updated, replaced and cancelled whatever its orderBy value', () =
     assert.equal((await queue.counts()).waiting, 0)
   }))
 
-test('calls without the key are refused until the last node of 0.6.0 is upgraded', (t) =>
-  inCluster(async ({ queue: connection, outbox }, { cluster, loop }) => {
-    for (const { coordinator } of cluster.listening) {
-      t.mock.method(coordinator.peers, 'lacking', (feature: string) =>
-        feature === 'id_locks' ? ['old:4151'] : [],
-      )
-      coordinator.idRequests.statusChanged()
-    }
-    await using queue = new Queue('jobs', { connection, outbox: { db: outbox }, orderBy: 'key' })
-    const replacement = { id: 'a', replace: true }
-    const refusal = /the job's key while a node runs 0\.6\.0/
-    await assert.rejects(queue.add(1, replacement), refusal)
-    await assert.rejects(queue.add(1, { ...replacement, transaction: outbox }), refusal)
-    await assert.rejects(queue.cancel('a', { transaction: outbox }), refusal)
-    assert.equal((await queue.add(1, { ...replacement, key: 'k' })).status, 'added')
-    assert.equal(await queue.cancel('b', { transaction: outbox, key: 'k' }), 'outbox')
-
-    await loop.sleep(1_000)
-    t.mock.restoreAll()
-    await loop.sleep(5_000)
-    // No connection has ended, so only a refusal makes the queue ask again.
-    await assert.rejects(queue.add(2, replacement), refusal)
-    await loop.sleep(1_000)
-    assert.equal((await queue.add(2, replacement)).status, 'replaced')
-  }))
-
 for (const topic of ['jobs.workers.dead', 'jobs.workers._tsq_finished']) {
   test(`emptying ${topic} is incomplete while a partition has no leader, although all nodes run`, () =>
     inCluster(async (setup, { cluster, loop }) => {

@@ -44,20 +44,6 @@ test('the dead job of an earlier use of an id does not hide the latest one', asy
   }
 })
 
-test('an nsqd that ignores reuseId does not get to call the job a duplicate', async (t) => {
-  const broker = await openBroker({ inMemory: true })
-  const request = broker.request.bind(broker)
-  broker.request = async (...args) => {
-    const { status, text } = await request(...args)
-    return { status, text: text.replace('"max_dead":0,', '') }
-  }
-  const queue = new Queue('mail', { connection: broker })
-  t.after(() => queue.close().then(() => broker.close()))
-  const sync = { id: 'sync', reuseId: true }
-  assert.equal((await queue.add(1, sync)).status, 'added')
-  await assert.rejects(queue.add(2, sync), { code: 'NOT_SUPPORTED' })
-})
-
 test("with replace: 'after', the last change runs after the running job", async (t) => {
   const { broker, queue, reaches, idsOf } = await setUp(t)
   const events: string[] = []
