@@ -68,13 +68,12 @@ export async function serversAt(
             ],
     }
   }
-  const { nsqdHttp, nsqdTcp, hasPeers, isReplicated, answersForCluster } = located
-  const alone = `${nsqdHttp} is one node of a cluster, and the queue uses no other; give the address of nsqlookupd`
+  const { nsqdHttp, nsqdTcp, isReplicated } = located
   const askAgain = (): Promise<string> => tcpAddressOf(nsqdHttp, options)
   return {
     admin: { authSecret, tls, nsqd: nsqdHttp, wholeCluster: isReplicated },
     client: { authSecret, tls, nsqd: tcpAddress ?? nsqdTcp },
-    warnings: hasPeers && !answersForCluster ? [alone] : [],
+    warnings: [],
     ...(tcpAddress === undefined && { recheck: rechecking(nsqdTcp, askAgain) }),
   }
 }

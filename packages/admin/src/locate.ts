@@ -14,10 +14,7 @@ type Located =
   | {
       readonly nsqdHttp: string
       readonly nsqdTcp: string
-      readonly hasPeers: boolean
       readonly isReplicated: boolean
-      /** Whether it is replicated, and has `cluster=true`. */
-      readonly answersForCluster: boolean
       /** Whether it gossips, and is the whole cluster. */
       readonly isLone: boolean
     }
@@ -70,7 +67,7 @@ async function ask(
 ): Promise<Located> {
   if (await listsNodes(api, address)) {
     const one = prefersOne && all.length === 1 ? await describe(api, address) : undefined
-    return one !== undefined && (one.answersForCluster || one.isLone) ? one : { lookupd: all }
+    return one !== undefined && (one.isReplicated || one.isLone) ? one : { lookupd: all }
   }
   if (all.length > 1)
     throw new Error(
@@ -97,15 +94,12 @@ async function describe(
   const {
     tcp_port: port,
     peers,
-    features,
     lone,
   } = await api.get(address, '/info', {}, (json) => readAs(INFO, json))
   return {
     nsqdHttp: address,
     nsqdTcp: hostPort(host, port),
-    hasPeers: Boolean(peers?.length),
     isReplicated: peers !== undefined,
-    answersForCluster: peers !== undefined && features.includes('cluster'),
     isLone: lone === true,
   }
 }

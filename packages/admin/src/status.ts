@@ -2,13 +2,14 @@
 
 import { advertisedPortFindings } from './advertised-ports.ts'
 import type { Servers } from './api/arguments.ts'
+import { AdminError } from './api/error.ts'
 import { missedNodes, withoutDrained } from './api/missed-nodes.ts'
 import { summaryOf, totalsOf } from './api/operations/stats.ts'
 import type { NodeFailure, TopicSummary } from './api/types.ts'
 import { duplicateSchedules } from './duplicate-schedules.ts'
 import { withServerNames } from './findings/faults/server-names.ts'
 import { finding, type Finding, groupBy, listed, notChecked } from './findings/finding.ts'
-import { loggedBy, loggedFindings, unreportedLogFindings } from './findings/flow/logged.ts'
+import { loggedBy, loggedFindings } from './findings/flow/logged.ts'
 import { clusterFindings } from './findings/index.ts'
 import { registrationFindings } from './findings/registrations.ts'
 import { missingServers } from './findings/replication.ts'
@@ -18,6 +19,7 @@ import type { SourceError } from './http/upstream-error.ts'
 import { localCluster } from './local-cluster.ts'
 import { lookupdTraces } from './lookupd-traces.ts'
 import { httpAddressOf } from './node-info.ts'
+import { tooOldAmong } from './oldest-release.ts'
 import { otherNodes } from './other-nodes.ts'
 import { readAs } from './responses/fields.ts'
 import { DIAGNOSIS } from './responses/stats/diagnosis.ts'
@@ -51,7 +53,11 @@ export interface ClusterStatus {
   readonly findings: readonly Finding[]
 }
 
-/** A server that does not respond is a finding. @throws {AdminError} `NO_CLUSTER` if none is given and this machine has none. */
+/**
+ * A server that does not respond is a finding.
+ *
+ * @throws {AdminError} `NO_CLUSTER` if none is given and this machine has none, `NOT_SUPPORTED` if a node is too old.
+ */
 export async function clusterStatus(options: StatusOptions): Promise<ClusterStatus> {
   const { servers, isWholeCluster, maxUnconsumedMs = Infinity, ...login } = options
   const common = { ...login, lookupds: servers?.lookupds, quotesErrors: true }
@@ -76,6 +82,8 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
     if (isWholeCluster || servers === undefined || lookupds.length > 0)
       await reports.askPeers(new Survey(api))
     await reports.diagnosed()
+    const tooOld = await tooOldAmong(api, reports.tsqNodes)
+    if (tooOld !== undefined) throw new AdminError('NOT_SUPPORTED', tooOld)
     const status = reports.result(lookupds, traces.topics, maxUnconsumedMs)
     const named = new Set([
       ...registered,
@@ -103,7 +111,6 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
         lists.flatMap(({ value }) => value.nodes),
         REQUEST_TIMEOUT_MS,
       )),
-      ...unreportedLogFindings(status.nodes),
     ]
     findings.push(...loggedFindings([...loggedBy(status.nodes), ...traces.logged], findings))
     return { ...status, departed: [...departed.keys()], findings }
@@ -158,6 +165,8 @@ function aged({ report, statsAtMs, diagnosisAtMs }: Known, nowMs: number): NodeR
 
 /** What the nodes that have been asked so far report of themselves and of others. */
 class Reports {
+  /** The addresses at which tsq's nsqd has responded, as opposed to NSQ's. */
+  readonly tsqNodes: string[] = []
   readonly #survey: Survey
   readonly #nodes = new Map<string, Known>()
 
@@ -179,6 +188,7 @@ class Reports {
       const report = reportOf(stats.replication?.address || address, stats, times)
       const topics = (stats.topics ?? []).map(summaryOf)
       const atMs = performance.now()
+      if (stats.node !== undefined) this.tsqNodes.push(address)
       this.#nodes.set(report.address, { report, topics, statsAtMs: atMs, diagnosisAtMs: atMs })
       if (stats.replication !== undefined) this.#diagnoses.push(this.#diagnose(address, report))
     })
@@ -206,11 +216,7 @@ class Reports {
       known.report = { ...report, replication: { ...report.replication!, diagnosis } }
       known.diagnosisAtMs = performance.now()
     } catch (error) {
-      const { status, message } = error as SourceError
-      this.#undiagnosed.set(
-        report.address,
-        status === 404 ? 'This version of nsqd does not test them.' : message,
-      )
+      this.#undiagnosed.set(report.address, (error as SourceError).message)
     }
   }
 

@@ -104,6 +104,7 @@ const DECLARE_OPTIONS = [
   'version',
   'appliedOn',
   'holdForMs',
+  'events',
 ] as const
 const PAGE_OPTIONS = [
   'state',
@@ -369,7 +370,7 @@ export class Admin implements Disposable {
     )
   }
 
-  /** Restarts the channel at a position. Older unfinished messages are skipped unless `keepUnread` is set. */
+  /** Restarts the channel at a position. A seek into the past keeps older unfinished messages, unless `keepUnread` is false. */
   seek(
     topic: string,
     channel: string,
@@ -478,7 +479,7 @@ export class Admin implements Disposable {
 
   /**
    * Counts what a change of an existing topic and its `channels` would discard, and changes nothing. A
-   * channel that is missing counts as created. Needs an nsqd later than 0.7.0.
+   * channel that is missing counts as created.
    */
   previewSettings(
     topic: string,
@@ -512,7 +513,7 @@ export class Admin implements Disposable {
   /**
    * What has become of a message in each channel of its topic.
    *
-   * @param id as from `publishForId`, or `message.id`. Or `{ publishId }`, on a topic with `dedupe_by`.
+   * @param id as from `publishForId`, or `message.id`. Or `{ publishId }`, unless the topic has `dedupe_by=off`.
    * @param options `channel` limits the search to that one, so that the permission for it is enough. `maxBytes` adds the body.
    * @throws {AdminError} `MESSAGE_NOT_FOUND` if no nsqd knows the id, or `UNREACHABLE` if one that may have it was not searched.
    */

@@ -1,7 +1,7 @@
 // Checks arguments at run time: in plain JavaScript, a misspelled `dryRun` must not delete anything.
 
 import { isValidName, parseTime } from '@tsq/protocol'
-import { isOptions, kindOf, unknownOption, warnOnce } from '@tsq/protocol/calls'
+import { isOptions, kindOf, unknownOption } from '@tsq/protocol/calls'
 import { LOOKUPD_HTTP } from '@tsq/protocol/values'
 
 import { httpAddressesOf, isAddresses } from './addresses.ts'
@@ -65,6 +65,7 @@ const RULES = {
   dryRun: BOOLEAN,
   keepUnread: BOOLEAN,
   force: BOOLEAN,
+  events: BOOLEAN,
   afterRun: BOOLEAN,
   ifId: TEXT,
   checkDeparted: BOOLEAN,
@@ -137,20 +138,20 @@ export function checkArguments(given: Arguments, allowed: readonly ArgumentName[
 function check(name: ArgumentName, value: unknown): void {
   const [expected, test] = RULES[name]
   if (test(value)) {
-    if (RULES[name] === OBJECT) warnOfLostValues(name, value as object)
+    if (RULES[name] === OBJECT) refuseLostValues(name, value as object)
     return
   }
   const shown = typeof value === 'string' ? ` ${JSON.stringify(value)}` : ''
   invalid(`invalid ${name}${shown}: must be ${expected}`)
 }
 
-/** Warns of what JSON would drop, or turn into the `null` that restores a setting's default. */
-function warnOfLostValues(name: ArgumentName, given: object): void {
-  if (!isOptions(given)) warnOnce(name, `${name} must be a plain object, not ${kindOf(given)}`)
+/** Refuses what JSON would drop, or turn into the `null` that restores a setting's default. */
+function refuseLostValues(name: ArgumentName, given: object): void {
+  if (!isOptions(given)) invalid(`${name} must be a plain object, not ${kindOf(given)}`)
   if (name !== 'settings' && name !== 'defaults' && name !== 'definition') return
-  for (const [field, value] of Object.entries(given) as [string, unknown][]) {
+  for (const [field, value] of Object.entries(given)) {
     if (typeof value === 'function' || (typeof value === 'number' && !Number.isFinite(value)))
-      warnOnce(name, `${field} cannot be ${kindOf(value)}, so that value is not applied`)
+      invalid(`invalid ${name}: ${field} cannot be ${kindOf(value)}`)
   }
 }
 

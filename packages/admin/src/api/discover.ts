@@ -1,6 +1,7 @@
 // Finds the nodes that an operation of Admin must reach.
 
 import { httpAddressOf, type NodeInfo, registeredNodesIn } from '../node-info.ts'
+import { tooOldAmong } from '../oldest-release.ts'
 import { readAs } from '../responses/fields.ts'
 import { DEPARTED } from '../responses/nodes.ts'
 import { type Getter, Survey, valuesOf } from '../survey.ts'
@@ -13,7 +14,7 @@ import { describeFailures, type Discovered, statsParams } from './transport.ts'
 /** A name that no topic can have. With it, `/stats` reports on the node alone. */
 export const NO_TOPIC = '*'
 
-/** The nsqds that have the topic, or all of them. @throws {AdminError} `UNREACHABLE` */
+/** The nsqds that have the topic, or all of them. @throws {AdminError} `UNREACHABLE`, `NOT_SUPPORTED` */
 export async function discover(
   api: Getter,
   { lookupds, nsqds }: Servers,
@@ -26,10 +27,11 @@ export async function discover(
     : { nodes: [], warnings: [] }
   const asked = hasLookupds ? [...new Set(nodes.map(httpAddressOf))] : nsqds
   // Each node is asked, because nsqlookupd hides tombstoned nodes and learns of new topics late.
-  // Every call begins with this, so it asks for no channels and no other topics. Older servers send them all the same.
+  // Every call begins with this, so it asks for no channels and no other topics. NSQ's nsqd ignores the first.
   const params = { ...statsParams(topic ?? NO_TOPIC), include_channels: 'false' }
   const answers = await survey.stats(asked, params, (stats) => ({
     found: stats.topics?.find((one) => one.topic_name === topic),
+    isTsq: stats.node !== undefined,
     replication: stats.replication,
     reconnected: stats.reconnected_lookupds ?? 0,
     down: hasLookupds ? (stats.gossip?.absent ?? []) : [],
@@ -75,6 +77,11 @@ export async function discover(
   }
 
   const wanted = answers.filter(({ value }) => topic === undefined || value.found !== undefined)
+  const tooOld = await tooOldAmong(
+    api,
+    wanted.filter(({ value }) => value.isTsq).map(({ source }) => source),
+  )
+  if (tooOld !== undefined) throw new AdminError('NOT_SUPPORTED', tooOld)
   const addresses = wanted.map(({ source }) => source)
   const unlisted = wanted.filter(({ value }) => value.found?.unlisted).map(({ source }) => source)
   const replicated = answers.filter(({ value }) => value.replication).map(({ source }) => source)

@@ -11,11 +11,13 @@ export interface Declaration {
   readonly defaults?: SettingsChange | undefined
   /** By name, with the fields of `PUT /schedule`. If given, those that were declared earlier and are missing are deleted. */
   readonly schedules?: Readonly<Record<string, Readonly<Record<string, unknown>>>> | undefined
+  /** Also gives the channel nsqd's defaults for the consumers of events: limited attempts, with growing delays. */
+  readonly events?: boolean | undefined
   /** Where the channel starts if it is new. An existing channel does not move. */
   readonly from?: Position | undefined
   /** The version of the application; 0 by default. What a higher one has declared is not changed. */
   readonly version?: number | undefined
-  /** The time left until `settings.hold_until`, with which nsqd corrects that for a wrong clock. nsqd 0.5.0 does not. */
+  /** The time left until `settings.hold_until`, with which nsqd corrects that for a wrong clock. */
   readonly holdForMs?: number | undefined
   /** For a repeat: by node, the `incarnation` that took this declaration earlier. That keeps whichever it has now. */
   readonly appliedOn?: Readonly<Record<string, string>> | undefined
@@ -34,7 +36,7 @@ export interface Declared {
     readonly maxDelayMs: number
     readonly maxRequeueDelayMs: number
     readonly maxRunTimeMs: number
-    /** The ceiling of a job's own limit. Absent if a node runs 0.7.0 or earlier, which ignores that. */
+    /** The ceiling of a job's own limit. */
     readonly maxOwnRunTimeMs?: number
   }
 }
@@ -68,7 +70,7 @@ export interface ReplaceOptions {
   readonly afterRun?: boolean | undefined
   /** Replace only the message with this message id. If it is no longer waiting or deferred, the result is `changed`. */
   readonly ifId?: string | undefined
-  /** Fail with `CHANNEL_NOT_FOUND`, and store nothing, if the topic lacks this channel. An nsqd of 0.7.0 or earlier does not check that. */
+  /** Fail with `CHANNEL_NOT_FOUND`, and store nothing, if the topic lacks this channel. */
   readonly channel?: string | undefined
   /**
    * Without replication, a replacement that adds a message asks discovery for stopped nodes, which may

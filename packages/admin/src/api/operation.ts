@@ -120,7 +120,7 @@ export class Operation {
   }
 
   /**
-   * The nodes that have a feature. Older nodes ignore unknown parameters, so this check must precede any request that
+   * The nodes that have a feature. NSQ's nsqd ignores unknown parameters, so this check must precede any request that
    * relies on one.
    *
    * @param lacking where to record the other nodes.

@@ -145,7 +145,7 @@ export interface ChannelSummary {
 export interface TopicSettingsOptions {
   /** Creates those that are missing, with their settings, in the same step. No client then finds a new topic without them. Not with `dryRun`. */
   readonly channels?: Readonly<Record<string, SettingsChange>> | undefined
-  /** Only check that every nsqd accepts the values. Those that cannot check, up to 0.6.0, are in `absent`. */
+  /** Only check that every nsqd accepts the values. NSQ's nsqd has no settings, and is in `absent`. */
   readonly dryRun?: boolean | undefined
   /** How long a change of `partitions` may pause publishes: 1 s to 1 h, 5 s by default. If you set `requestTimeoutMs`, it must be longer. */
   readonly maxPauseMs?: number | undefined
@@ -207,7 +207,7 @@ export interface EffectiveSettings {
   readonly settings: Readonly<Record<string, string>>
   /** The overrides on this topic or channel itself. */
   readonly own: Readonly<Record<string, string>>
-  /** The names in `own` whose values an application has declared. Absent if there are none, and up to nsqd 0.6.0. */
+  /** The names in `own` whose values an application has declared. Absent if there are none. */
   readonly declared?: readonly string[]
   /** The source of each inherited value. */
   readonly from: Readonly<Record<string, string>>
@@ -227,14 +227,17 @@ export type Position = string | Date
 export interface CreateChannelOptions extends DryRunOptions {
   /** Where the channel starts. With it, the topic must exist and the channel must not. */
   readonly from?: Position | undefined
-  /** A new channel has these from its first moment. An existing one keeps its own. Needs an nsqd later than 0.6.0. */
+  /** A new channel has these from its first moment. An existing one keeps its own. */
   readonly settings?: SettingsChange | undefined
   /** Further channels, with their settings, that begin with the same message. As a topic's first, all get its backlog. Not with `from`. */
   readonly together?: Readonly<Record<string, SettingsChange>> | undefined
 }
 
 export interface SeekOptions extends DryRunOptions {
-  /** Keep unfinished messages that are older than the position, so that nothing is skipped. */
+  /**
+   * Whether unfinished messages that are older than the position are kept. By default they are, unless the position is
+   * `end` or `channel:<name>`, which ask to skip them.
+   */
   readonly keepUnread?: boolean | undefined
 }
 
@@ -249,8 +252,8 @@ export interface ChannelStart {
   readonly orderedSince?: string
   /** The channel's backlog at its new position. */
   readonly messages: number
-  /** Unfinished messages that the channel loses. `null` if an nsqd is too old to report it. */
-  readonly skipped: number | null
+  /** Unfinished messages that the channel loses. */
+  readonly skipped: number
   /** The id of the first message at the position; `null` if there is none. */
   readonly from: string | null
   /** When that message was published, in ISO 8601. */

@@ -58,14 +58,10 @@ export function natsFindings(nodes: readonly NodeReport[]): Finding[] {
   const servers = natsServersOf(nodes)
   const found: Finding[] = []
   const unsynced = servers.filter(({ synced }) => synced === false)
-  // Earlier releases do not say which server.
-  if (
-    unsynced.length > 0 ||
-    nodes.some(({ replication }) => replication?.synced === false && !replication.nats)
-  ) {
+  if (unsynced.length > 0) {
     found.push(
       finding('NATS_NOT_SYNCING', {
-        cause: `NATS does not sync before it acknowledges on ${namesOf(unsynced) || 'some server'}, so a power cut can lose acknowledged messages.`,
+        cause: `NATS does not sync before it acknowledges on ${namesOf(unsynced)}, so a power cut can lose acknowledged messages.`,
         advice: 'sync',
       }),
     )
@@ -122,14 +118,7 @@ function uncheckedFindings(nodes: Nodes, servers: readonly NatsServerSnapshot[])
   const replicating = nodes.flatMap(({ replication }) => replication ?? [])
   if (replicating.length === 0) return []
   const reports = replicating.flatMap(({ nats }) => nats ?? [])
-  if (reports.length === 0) {
-    const isConnecting = replicating.every(({ state }) => state === 'connecting')
-    return [
-      isConnecting
-        ? notChecked('the NATS servers', 'No nsqd is connected to them.')
-        : notChecked('the NATS servers', 'This version of nsqd does not report them.', 'upgrade'),
-    ]
-  }
+  if (reports.length === 0) return [notChecked('the NATS servers', 'No nsqd is connected to them.')]
   const found: Finding[] = []
   const unmonitored = servers.filter(({ synced }) => synced === undefined)
   if (unmonitored.length > 0) {

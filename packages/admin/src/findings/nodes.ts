@@ -2,7 +2,7 @@
 
 import { formatSize, isRecordTopic } from '@tsq/protocol'
 
-import { diskAdvice, lacksInodes, NO_SPACE, PER_FILE_CODES } from './disk-advice.ts'
+import { diskAdvice, lacksInodes, PER_FILE_CODES } from './disk-advice.ts'
 import {
   countText,
   type Details,
@@ -85,8 +85,7 @@ export function nodeFindings(report: NodeReport): Finding[] {
   const size = node?.disk_size_bytes ?? 0
   const free = node?.disk_free_bytes ?? Infinity
   const isFailing = health !== 'OK' && health !== ''
-  // An nsqd up to 0.4.0 reports only whether its disk is full.
-  const errorCode = node?.disk_error_code ?? (node?.disk_full === true ? NO_SPACE : '')
+  const errorCode = node?.disk_error_code ?? ''
   if (isFailing) {
     add('DISK_FAILING', {
       cause: `${address} refuses publishes: ${health.replace(/^NOK - /, '')}.`,

@@ -32,7 +32,7 @@ const STARTING_MS = 20_000
 const REPLICAS = 3
 /** Nodes notice an outage of NATS up to a heartbeat apart, and report it after 5 s. */
 const WRITING_MS = 4_000
-/** How NATS refuses a new stream while a server is missing. Every release of nsqd quotes it. */
+/** How NATS refuses a new stream while a server is missing. nsqd quotes it. */
 const LACKS_SERVER = /no suitable peers for placement(, peer offline)?(, miscellaneous issue)?:/
 
 /**

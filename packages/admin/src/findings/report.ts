@@ -62,7 +62,7 @@ export function reportOf(
   return {
     ...others,
     address,
-    // NSQ and earlier releases report only their start time.
+    // NSQ's nsqd reports only its start time.
     upMs: stats.node?.up_ms ?? Math.max(0, receivedMs - stats.start_time * 1_000),
     clock: timeMs === undefined ? undefined : { aheadMs: timeMs - sentMs - errorMs, errorMs },
     topics: new Map(topics?.map((topic) => [topic.topic_name, topicReportOf(topic)])),

@@ -173,7 +173,7 @@ export const FINDINGS = {
     entry: OTHER,
     advice: {
       free_space: 'Check it there with df.',
-      upgrade: 'Upgrade nsqd to have them checked.',
+      upgrade: "Replace it with tsq's nsqd to have them checked.",
       monitor:
         'Check that each server is running, and that its monitoring port is in --replicate-monitor of some nsqd.',
       connections: "Raise NATS's limit on connections.",

@@ -1,7 +1,7 @@
 // Declares the shape of a JSON body. One declaration gives the type that its writer must produce,
 // the function that checks what another server has sent, and its JSON Schema.
 //
-// Readers are lenient about what is absent, since NSQ and earlier releases lack many fields: a
+// Readers are lenient about what is absent, since NSQ lacks many fields: a
 // required field then gets its zero value. `whenAbsent` and `essential` change that for one field.
 
 import { isValidName } from '@tsq/protocol'
@@ -122,7 +122,7 @@ export function nullable<T>(shape: Shape<T>): Shape<T | null> {
   return annotated(whenAbsent(shape, null), { type: [String(shape.schema.type), 'null'] })
 }
 
-/** A field that an older server omits, and whose zero value would then be wrong. */
+/** A field that NSQ's nsqd omits, and whose zero value would then be wrong. */
 export function whenAbsent<T, const V>(shape: Shape<T>, assumed: V): Shape<T | V> {
   return {
     schema: shape.schema,

@@ -53,11 +53,7 @@ export function hasGuaranteedBacklog(responses: readonly Pick<StatsSnapshot, 'to
       ({ depth, channels }) =>
         depth || channels.some((one) => one.depth || one.in_flight_count || one.deferred_count),
     )
-  // An older node reports that it has settings, but not which.
-  return pending.some(
-    ({ setting_hashes: hashes, settings_fingerprint: fingerprint }) =>
-      hashes?.some((one) => ORDER_OR_IDS.test(one)) ?? fingerprint !== undefined,
-  )
+  return pending.some(({ setting_hashes: hashes }) => hashes?.some((one) => ORDER_OR_IDS.test(one)))
 }
 
 export { mergePreviews } from './previews.ts'

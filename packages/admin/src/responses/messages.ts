@@ -264,12 +264,8 @@ export const POSITION = object(
     from: nullable(textLike(MESSAGE_ID, 'The id of the first message at the position.')),
     time: nullable(textLike(ISO_TIME, 'When the first message at the position was published.')),
     messages: integer("The channel's backlog at the new position."),
-    // Null if the nsqd is too old to count them.
-    skipped: whenAbsent(
-      integer(
-        "How many unfinished messages the channel loses. For a topic's first channel, this counts the skipped messages that the topic had kept for it.",
-      ),
-      null,
+    skipped: integer(
+      "How many unfinished messages the channel loses. For a topic's first channel, this counts the skipped messages that the topic had kept for it.",
     ),
   },
   {

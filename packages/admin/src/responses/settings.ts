@@ -150,9 +150,7 @@ export const DECLARED = object(
       object(
         { max_delay: integer(), max_requeue_delay: integer(), max_run_time: integer() },
         {
-          max_own_run_time: integer(
-            "The ceiling of a message's header `##max_run_time`. Absent while a node runs 0.7.0 or earlier, which ignores that header.",
-          ),
+          max_own_run_time: integer("The ceiling of a message's header `##max_run_time`."),
         },
         {
           description:
@@ -168,7 +166,7 @@ export const DECLARED = object(
   {
     widens_filter: widensFilter,
     ids_across_keys: boolean(
-      'For a partitioned topic: true if `track_ids` finds an id whatever its key. False or absent while a node runs 0.6.0 or earlier.',
+      'For a partitioned topic: true if `track_ids` finds an id whatever its key.',
     ),
     ...scoped,
   },

@@ -81,12 +81,7 @@ async function changeTopic(
   let created: readonly EffectiveSettings[] | undefined
   await inTurn(ofTopic, async (change) => {
     // Publishers and consumers may be waiting for a new topic, and must find it with its channels.
-    if (
-      change.action === 'create' &&
-      !isLate &&
-      channels.length > 0 &&
-      (await cluster.createsWithSettings(topic))
-    ) {
+    if (change.action === 'create' && !isLate && channels.length > 0) {
       const byName = Object.fromEntries(channels.map((one) => [one.channel, settingsOf(one)]))
       const request = admin.setTopicSettings(topic, settingsOf(change), { channels: byName })
       created = (await cluster.complete(request)).nodes
@@ -104,10 +99,7 @@ async function changeTopic(
   const missing = channels
     .filter(({ action }) => action === 'create')
     .map((one) => (isLate ? { ...one, from: 'beginning' } : one))
-  if (missing.length > 0 && created === undefined) {
-    const create = (await cluster.createsWithSettings(topic)) ? createChannels : createOnOlderNodes
-    await create(cluster, missing, running)
-  }
+  if (missing.length > 0 && created === undefined) await createChannels(cluster, missing, running)
   // Also for new channels, since some nodes may have had them already.
   const isPending = ({ channel, values }: ChangeOf<'channel'>): boolean =>
     values.some(
@@ -217,43 +209,6 @@ async function startsByDefault(
     ({ node, skipped, messages }) =>
       skipped === 0 && messages <= (usual.nodes.find((one) => one.node === node)?.messages ?? 0),
   )
-}
-
-/** For nsqd 0.6.0 and earlier. Further first channels copy the first, and each gets its settings afterwards. */
-async function createOnOlderNodes(
-  cluster: RunningCluster,
-  changes: readonly ChangeOf<'channel'>[],
-  running: TopicSummary | undefined,
-): Promise<void> {
-  const { admin } = cluster
-  const areFirst = !running?.channels.length
-  let backlog: string | undefined
-  await inTurn(changes, async (change) => {
-    const { topic, channel, from = backlog } = change
-    const created =
-      from !== undefined &&
-      (await cluster.complete(admin.createChannel(topic, channel, { from }), 'CHANNEL_EXISTS'))
-    const { messages } = await cluster.complete(admin.createChannel(topic, channel))
-    if (areFirst && change === changes[0] && messages > 0) backlog = COPY_OF + channel
-    if (created && created.ok && !from.startsWith(COPY_OF))
-      await restoreExpired(cluster, change, from)
-  })
-}
-
-/** The topic's ttl may have removed history that the new channel's own would keep. */
-async function restoreExpired(
-  cluster: RunningCluster,
-  change: ChangeOf<'channel'>,
-  from: string,
-): Promise<void> {
-  const { admin } = cluster
-  const { topic, channel } = change
-  const { ttl } = settingsOf(change)
-  if (ttl === undefined) return
-  const inherited = (await cluster.settings(topic, channel)).nodes[0]?.settings['ttl']
-  if (!inherited || inherited === 'off') return
-  await cluster.complete(admin.setChannelSettings(topic, channel, { ttl }))
-  await cluster.complete(admin.seek(topic, channel, from, { keepUnread: true }))
 }
 
 async function inTurn<C extends Change>(

@@ -33,6 +33,7 @@ export async function checkPlan(
   topology: Topology,
   plan: Plan,
 ): Promise<void> {
+  await refuseNsq(cluster, plan)
   const problems: string[] = []
   for (const topic of topology.topics)
     problems.push(
@@ -67,6 +68,17 @@ export async function checkPlan(
   if (problems.length > 0) throw new TopologyError('the cluster cannot take the file', problems)
 }
 
+/** NSQ's nsqd has no settings, and cannot say what a change would discard. */
+async function refuseNsq({ admin }: RunningCluster, { changes }: Plan): Promise<void> {
+  const first = changes.find((one) => one.kind !== 'schedule')
+  if (first === undefined) return
+  const { absent } = await admin.setTopicSettings(first.topic, {}, { dryRun: true })
+  const problems = absent
+    .filter(({ code }) => code === 'NOT_SUPPORTED')
+    .map(({ node }) => `${node} is NSQ's nsqd, which has no settings; replace it with tsq's first`)
+  if (problems.length > 0) throw new TopologyError('the cluster cannot take the file', problems)
+}
+
 async function scheduleRefusals(
   cluster: RunningCluster,
   { schedules }: Topology,
@@ -96,16 +108,11 @@ async function refusalsOf(
 ): Promise<string[]> {
   if (change.values.length === 0) return []
   // The channel may not exist yet. Its topic takes the same settings, apart from the filter.
-  const { filter, ...settings } = settingsOf(change)
-  const { failed, absent } = await cluster.admin.setTopicSettings(change.topic, settings, {
+  const { filter: _, ...settings } = settingsOf(change)
+  const { failed } = await cluster.admin.setTopicSettings(change.topic, settings, {
     dryRun: true,
   })
-  // Filters and this dry run came with the same release.
-  const older = !filter ? [] : absent.filter(({ code }) => code === 'NOT_SUPPORTED')
-  return [
-    ...failed.map(({ node, message }) => `${node}: ${message}`),
-    ...older.map(({ node }) => `${node} does not support filters; upgrade it first`),
-  ]
+  return failed.map(({ node, message }) => `${node}: ${message}`)
 }
 
 async function creationDenials(
@@ -113,7 +120,6 @@ async function creationDenials(
   change: ChangeOf<'topic' | 'channel'>,
 ): Promise<string[]> {
   if (change.kind !== 'channel' || change.action !== 'create' || !cluster.hasLogin) return []
-  if (!(await cluster.createsWithSettings(change.topic))) return []
   const { failed } = await cluster.admin.createChannel(change.topic, change.channel, {
     settings: {},
     dryRun: true,

@@ -1,11 +1,10 @@
 // Asks nsqd which stored messages a plan would discard or reorder, so that the user can be asked.
 
-import { AdminError, describeFilterPreview, type SettingsPreview } from '@tsq/admin/api'
+import { describeFilterPreview, type SettingsPreview } from '@tsq/admin/api'
 import { coversFilter, filterOf, formatFilter, uniteFilters } from '@tsq/broker'
 
 import { counted } from '../common/output.ts'
 import { KEEPING } from './changes.ts'
-import { estimatedLosses } from './estimated-losses.ts'
 import type { Loss } from './loss.ts'
 import { type ChangeOf, changesByTopic, labelOf, type Plan, settingsOf } from './plan.ts'
 import type { RunningCluster } from './running.ts'
@@ -24,21 +23,14 @@ const LIMITS: Readonly<Record<string, readonly [noun: string, ...keys: string[]]
   keep_dead_for: ['dead letter', 'keep_dead_for'],
   keep_finished: ['record', 'keep_finished'],
 }
-/** How nsqd 0.7.0 and earlier refuse a preview, when asked directly or through another node. */
-const TOO_OLD = new Set(['NOT_SUPPORTED', 'INVALID_ARG_PREVIEW'])
 
 export async function lossesOf(cluster: RunningCluster, plan: Plan): Promise<Loss[]> {
   const losses: Loss[] = []
   for (const [topic, changes] of changesByTopic(plan)) {
     if (!plan.running.has(topic)) continue
     const preview = await previewOf(cluster, topic, changes)
-    if (preview === undefined) {
-      cluster.notes.add('an nsqd is too old to count what a change discards, so that is estimated')
-      losses.push(...(await estimatedLosses(cluster, changes, plan)))
-    } else {
-      losses.push(...preview.discards.flatMap((one) => lossOf(one, changes)))
-      noteIdleFilters(cluster, topic, preview)
-    }
+    losses.push(...preview.discards.flatMap((one) => lossOf(one, changes)))
+    noteIdleFilters(cluster, topic, preview)
     const channels = changes.filter((one) => one.kind === 'channel')
     for (const change of channels)
       losses.push(
@@ -49,12 +41,12 @@ export async function lossesOf(cluster: RunningCluster, plan: Plan): Promise<Los
   return losses
 }
 
-/** Previews the changes of a topic and its channels together, since one may exempt a channel from another. Undefined if a node is too old. */
+/** Previews the changes of a topic and its channels together, since one may exempt a channel from another. */
 async function previewOf(
   cluster: RunningCluster,
   topic: string,
   changes: readonly Change[],
-): Promise<SettingsPreview | undefined> {
+): Promise<SettingsPreview> {
   const ofTopic = changes.find(({ kind }) => kind === 'topic')
   // Partitioning moves the messages and discards none.
   const { partitions: _, ...settings } = ofTopic === undefined ? {} : settingsOf(ofTopic)
@@ -68,16 +60,10 @@ async function previewOf(
       })
     return cluster.admin.previewSettings(topic, settings, { channels: Object.fromEntries(entries) })
   }
-  try {
-    let result = await ask(true)
-    if (result.failed.some(({ code }) => TOO_OLD.has(code))) return undefined
-    // Changing a filter takes less permission than trying it. `filterLosses` reports what that leaves unknown.
-    if (result.failed.some(({ isDenied }) => isDenied)) result = await ask(false)
-    return await cluster.complete(Promise.resolve(result))
-  } catch (error) {
-    if (error instanceof AdminError && TOO_OLD.has(error.code)) return undefined
-    throw error
-  }
+  const result = await ask(true)
+  // Changing a filter takes less permission than trying it. `filterLosses` reports what that leaves unknown.
+  const isDenied = result.failed.some((one) => one.isDenied)
+  return cluster.complete(isDenied ? ask(false) : Promise.resolve(result))
 }
 
 function lossOf(
@@ -167,9 +153,7 @@ async function startLosses(
 ): Promise<Loss[]> {
   const { topic, channel, from } = change
   if (from === undefined || from.startsWith(COPY_OF)) return []
-  const settings = (await cluster.createsWithSettings(topic))
-    ? { ...newLimitsOf(firstOfTopic), ...settingsOf(change) }
-    : undefined
+  const settings = { ...newLimitsOf(firstOfTopic), ...settingsOf(change) }
   const { skipped, orderedSince, time, failed } = await cluster.complete(
     cluster.admin.createChannel(topic, channel, { from, settings, dryRun: true }),
     'CHANNEL_EXISTS',

@@ -35,7 +35,6 @@ export async function warnOfLateStarts(
     const positioned = channels.filter(
       ({ name, from }) => existing.has(name) && from?.startsWith(COPY_OF) === false,
     )
-    if (positioned.length === 0 || !(await cluster.createsWithSettings(topic))) continue
     for (const { name, from } of positioned) {
       const { failed } = await cluster.admin.createChannel(topic, name, {
         from,
@@ -44,7 +43,7 @@ export async function warnOfLateStarts(
       })
       if (!failed.some(({ code }) => code === 'CHANNEL_STARTED_LATER')) continue
       cluster.warnings.add(
-        `channel ${topic}/${name}: from=${from} has no effect, because the channel was created without it. To get the earlier messages once the file is applied, run "tsq channel seek --keep-unread ${topic} ${name} ${from}"`,
+        `channel ${topic}/${name}: from=${from} has no effect, because the channel was created without it. To get the earlier messages once the file is applied, run "tsq channel seek ${topic} ${name} ${from}"`,
       )
     }
   }

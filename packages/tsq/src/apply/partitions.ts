@@ -1,6 +1,6 @@
 // Changes the partitions of a topic that exists, unless new messages could then overtake its backlog.
 
-import { AdminError, type TopicSummary } from '@tsq/admin/api'
+import { type TopicSummary } from '@tsq/admin/api'
 
 import { type ChangeOf, settingsOf } from './plan.ts'
 import type { RunningCluster } from './running.ts'
@@ -40,7 +40,7 @@ export async function repartition(
   return undefined
 }
 
-/** Growing needs the permission `manage`, which a pipeline may lack, and nsqd 0.7.0 or later. */
+/** Growing needs the permission `manage`, which a pipeline may lack. */
 const UNAVAILABLE = Symbol('unavailable')
 
 async function grow(
@@ -49,15 +49,10 @@ async function grow(
   partitions: number,
   maxPauseMs: number | undefined,
 ): Promise<string | typeof UNAVAILABLE | undefined> {
-  try {
-    const result = await admin.growTopic(topic, { partitions, maxPauseMs })
-    for (const text of result.warnings) warnings.add(`topic ${topic}: ${text}`)
-    const [failure] = result.failed
-    return failure?.isDenied ? UNAVAILABLE : failure?.message
-  } catch (error) {
-    if (error instanceof AdminError && error.code === 'NOT_SUPPORTED') return UNAVAILABLE
-    throw error
-  }
+  const result = await admin.growTopic(topic, { partitions, maxPauseMs })
+  for (const text of result.warnings) warnings.add(`topic ${topic}: ${text}`)
+  const [failure] = result.failed
+  return failure?.isDenied ? UNAVAILABLE : failure?.message
 }
 
 function hasBacklog({ depth, channels }: TopicSummary): boolean {

@@ -30,7 +30,6 @@ export class RunningCluster {
   readonly notes = new Set<string>()
   /** Without a login, a node that answers at all has no permissions to check. */
   readonly hasLogin: boolean
-  #createsWithSettings: boolean | undefined
 
   /** @param admin with `allowPartial`. */
   constructor(admin: Admin, hasLogin = true) {
@@ -86,14 +85,6 @@ export class RunningCluster {
     const damaged = result.nodes.find((one) => one.damaged)
     if (damaged === undefined) return result
     throw new Error(`${damaged.node}: topic ${topic}: ${damaged.warnings.join('; ')}`)
-  }
-
-  /** False while a node runs 0.6.0 or earlier. Dry runs of settings came with the same release. */
-  async createsWithSettings(topic: string): Promise<boolean> {
-    if (this.#createsWithSettings !== undefined) return this.#createsWithSettings
-    const { absent } = await this.admin.setTopicSettings(topic, {}, { dryRun: true })
-    this.#createsWithSettings = absent.every(({ code }) => code !== 'NOT_SUPPORTED')
-    return this.#createsWithSettings
   }
 
   async schedules(): Promise<readonly Schedule[]> {

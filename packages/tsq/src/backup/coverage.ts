@@ -46,7 +46,7 @@ export async function coverageNotes(
     ...(partial.length === 0
       ? []
       : [
-          `messages from before a topic was partitioned by tsq 0.6.0 or earlier are only on their nodes, until "tsq cluster grow" moves them; that may apply to ${partial.join(', ')}`,
+          `messages that a partitioned topic has outside its partitions are only on their nodes, until "tsq cluster grow" moves them; that may apply to ${partial.join(', ')}`,
         ]),
     ...(missing.length === 0 ? [] : [`not covered: ${missing.join(', ')}`]),
     ...doubts.map((reason) => `cannot name every topic that is not covered: ${reason}`),

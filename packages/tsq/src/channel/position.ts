@@ -51,25 +51,28 @@ export const seek = defineVerb({
   options: {
     keepUnread: boolean({
       flag: 'keep-unread',
-      default: false,
-      doc: 'keep unread messages that are older than the position, so that nothing is skipped',
+      default: true,
+      doc: 'keep unread messages that are older than the position; --keep-unread=false skips them. The positions end and channel:<name> skip them unless this flag is given',
     }),
     ...destructiveOptions,
   },
   args: { ...channelArgs, position: positionArgument },
   isDestructive: true,
-  examples: ['orders billing 2h --keep-unread', 'orders billing end --dry-run'],
+  examples: [
+    'orders billing 2h',
+    'orders billing 2h --keep-unread=false',
+    'orders billing end --dry-run',
+  ],
   notes: [
-    'The channel receives every message from the position on. Older messages that it has not finished are skipped, unless `--keep-unread` is given. See [the replay guide](../../guides/build/replay.md).',
+    'The channel receives every message from the position on. A seek into the past also keeps the older messages that the channel has not finished. See [the replay guide](../../guides/build/replay.md).',
   ],
   run(call) {
     const { topic, channel, position } = call.args
-    const { keepUnread } = call.options
+    const keepUnread = call.isGiven('keepUnread') ? call.options.keepUnread : undefined
     reportTime(call, position)
     return destroyOnCluster(call, {
       operation: (admin, dryRun) => admin.seek(topic, channel, position, { dryRun, keepUnread }),
-      question: ({ skipped }) =>
-        skipped !== 0 && `Skip ${unread(skipped)} (--keep-unread keeps them)`,
+      question: ({ skipped }) => skipped !== 0 && `Skip ${unread(skipped)}`,
       describe: (start) => describe(start, 'skipped'),
     })
   },
@@ -109,7 +112,7 @@ function reportTime({ warn }: ClusterCall, position: Position | undefined): void
 
 function describe(start: ChannelStart, fate: string): string {
   // Scripts find the backlog by the word "messages", so it must not appear twice.
-  const lost = `${start.skipped ?? 'an unknown number of'} unread ${fate}`
+  const lost = `${start.skipped} unread ${fate}`
   return backlogOf(start) + (start.skipped === 0 ? '' : `; ${lost}`)
 }
 
@@ -117,6 +120,6 @@ function backlogOf({ messages, time, from }: ChannelStart): string {
   return counted(messages, 'message') + (time === null ? '' : `, from ${time} on (${from})`)
 }
 
-function unread(count: number | null): string {
-  return count === null ? 'an unknown number of unread messages' : counted(count, 'unread message')
+function unread(count: number): string {
+  return counted(count, 'unread message')
 }

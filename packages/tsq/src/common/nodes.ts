@@ -115,15 +115,11 @@ export function destroyOnCluster<R extends AdminResult>(
   const { dryRun, yes } = call.options
   const confirmed = async (admin: Admin): Promise<R> => {
     if (!dryRun && !yes && isInteractive()) {
-      // An older nsqd may support the operation but not its dry run.
-      const preview = await steps.operation(admin, true).catch((error: unknown) => {
-        if (!(error instanceof AdminError) || error.code !== 'NOT_SUPPORTED') throw error
-        return confirm(`${error.message}. Try anyway?`)
-      })
-      if (preview?.nodes.length === 0) return preview
+      const preview = await steps.operation(admin, true)
+      if (preview.nodes.length === 0) return preview
       // A node that missed the dry run may have more to lose.
-      const question = preview && (steps.question(preview) || (!preview.ok && 'Continue'))
-      if (preview && question) {
+      const question = steps.question(preview) || (!preview.ok && 'Continue')
+      if (question) {
         problemsOf(preview).forEach(call.warn)
         await confirm(printable(`${question} on ${nodeNames(preview)}?`))
       }

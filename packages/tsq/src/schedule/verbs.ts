@@ -99,7 +99,7 @@ export const set = defineVerb({
       throw new UsageError('give either --cron or --every')
     }
     const missed = call.options.missed as ScheduleDefinition['missed']
-    // An older nsqd refuses the field.
+    // 0 is the flag's default, and is not stored.
     const priority = call.options.priority || undefined
     const job = { id, jobName, priority, maxAttempts, retry, maxRunTime }
     return onCluster(

@@ -111,10 +111,9 @@ function natsReasons(all: readonly NodeReport[]): string[] {
   if (nodes.length === 0) return []
   const closed = nodes.filter(({ replication }) => replication!.state !== 'open')
   if (closed.length > 0) return [`replication is not open on ${addressesOf(closed)}`]
-  // Each node tests all streams, so one is enough while releases are mixed.
+  // Each node tests all streams, so one is enough.
   const catchUp = catchUpOf(nodes)
-  if (catchUp === undefined)
-    return ['no node has tested whether NATS has caught up, which needs a release after 0.5.0']
+  if (catchUp === undefined) return ['no node has tested whether NATS has caught up']
   return [
     ...(catchUp.behind.length > 0 ? [`NATS has not caught up on ${listed(catchUp.behind)}`] : []),
     ...(catchUp.error === undefined ? [] : [catchUp.error]),

@@ -22,7 +22,7 @@ import {
   UsageError,
   type Verb,
 } from '@tsq/daemon/command'
-import { CHANNEL_SETTINGS, problemsOfSettings, SETTINGS, warningsOfSettings } from '@tsq/nsqd'
+import { CHANNEL_SETTINGS, problemsOfSettings, SETTINGS } from '@tsq/nsqd'
 import { formatDuration } from '@tsq/protocol'
 
 import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
@@ -165,11 +165,7 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
         if (result.failed.some(({ code }) => code === 'CHANNEL_NOT_FOUND'))
           call.warn(`the channel is missing on some nodes; ${advice}`)
         for (const note of listingNotes(topic, result)) call.warn(note)
-        // An older nsqd sends no warnings.
-        return {
-          ...result,
-          warnings: [...new Set([...result.warnings, ...warningsOfSettings(change)])],
-        }
+        return result
       }
       return onCluster(call, set, coverageLines)
     },
@@ -253,10 +249,8 @@ async function withKeys(
   channel: string,
 ): Promise<AdminResult<EffectiveSettings> & { keys?: readonly KeyBacklog[] }> {
   const result = await admin.channelSettings(topic, channel)
-  // A node without the setting fair_by is too old to list keys.
   const hasKeys = result.nodes.some(
-    ({ settings: { fair_by: fairBy, order_by: orderBy } }) =>
-      fairBy !== undefined && (fairBy !== 'off' || orderBy !== 'off'),
+    ({ settings: { fair_by: fairBy, order_by: orderBy } }) => fairBy !== 'off' || orderBy !== 'off',
   )
   if (!hasKeys) return result
   const { keys, failed, absent } = await admin.channelKeys(topic, channel)

@@ -1,5 +1,5 @@
 // Chooses how an operation reaches a cluster: by one node that answers for all, or node by node.
-// The latter remains for nodes that do not replicate or are older, and for partial results.
+// The latter remains for nodes that do not replicate, and for partial results.
 // See docs/dev/calls-across-nodes.md#any-node-answers-for-the-cluster.
 
 import { hostPort } from '@tsq/daemon'
@@ -11,7 +11,6 @@ import { statsIn } from '../../responses/stats/index.ts'
 import type { Getter } from '../../survey.ts'
 import type { Servers } from '../arguments.ts'
 import { discover } from '../discover.ts'
-import { AdminError } from '../error.ts'
 import { withReason } from '../missed-nodes.ts'
 import { type Discovered, type Reach, statsParams, type Transport } from '../transport.ts'
 import { ClusterTransport, Declined } from './cluster-transport.ts'
@@ -42,26 +41,12 @@ export class ClusterAccess {
     this.#hasOneAddress = lookupds.length === 0 && nsqds.length === 1
   }
 
-  async run<R>(reach: Reach, work: (transport: Transport) => Promise<R>): Promise<R> {
-    const known = this.#known
-    try {
-      return await this.#run(reach, work)
-    } catch (error) {
-      if (known === undefined || !(error instanceof AdminError) || error.code !== 'NOT_SUPPORTED')
-        throw error
-      // Nothing was changed, and the verdict may rest on what a node reported before its upgrade.
-      await this.#learn(reach.topic)
-      if (this.#known?.info.features.join() === known.info.features.join()) throw error
-      return this.#run(reach, work)
-    }
-  }
-
-  /** After a failure, a node may have restarted with other features or peers. The next operation asks again. */
+  /** After a failure, a node may have restarted with other peers. The next operation asks again. */
   #doubt(): void {
     this.#learnedMs = -Infinity
   }
 
-  async #run<R>(
+  async run<R>(
     { topic, isPerNode, needsEachNode }: Reach,
     work: (transport: Transport) => Promise<R>,
   ): Promise<R> {
@@ -74,7 +59,7 @@ export class ClusterAccess {
     const known = this.#known
     if (known !== undefined && needsEachNode !== undefined)
       return this.#change(known, { topic, isPerNode, needsEachNode }, work, discovered)
-    if (known?.info.features.includes('cluster') === true) {
+    if (known !== undefined) {
       try {
         return await work(this.#asOneNode(known))
       } catch (error) {
@@ -103,7 +88,7 @@ export class ClusterAccess {
     let direct = isPartitioned ? undefined : await this.#toAdvertised(given, topic, true)
     const actsForAll =
       isPartitioned || (needsEachNode === 'if reachable' && direct?.isReachable === false)
-    if (actsForAll && known.info.features.includes('cluster')) {
+    if (actsForAll) {
       try {
         return await work(this.#asOneNode(known))
       } catch (error) {

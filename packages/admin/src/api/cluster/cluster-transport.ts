@@ -6,8 +6,8 @@ import type { Json } from '../../shapes.ts'
 import { AdminError } from '../error.ts'
 import type { AdminRequest, Discovered, Transport } from '../transport.ts'
 
-/** With these, a node has changed nothing. The last two come from an older one behind a load balancer. */
-const DECLINED = new Set(['INCOMPLETE', 'UPGRADE_PENDING', 'UNSUPPORTED_ARG', 'NOT_FOUND'])
+/** With these, a node has changed nothing. The last two come from a node that lacks a parameter or route, as during an upgrade. */
+const DECLINED = new Set(['INCOMPLETE', 'UNSUPPORTED_ARG', 'NOT_FOUND'])
 const NO_NODES = { ok: true, nodes: [], failed: [], absent: [], warnings: [] }
 
 /** The node cannot answer for the cluster now, and the operation can safely begin again without it. */

@@ -41,7 +41,7 @@ export function watchPartitions(
 
 /**
  * Says which absent nodes have messages of a partitioned topic outside its partitions. Only the other
- * nodes know that. Nodes before 0.6.0 do not, and ignore or refuse the question.
+ * nodes know that.
  */
 export async function outsideGaps(
   { transport, discovered }: Operation,
@@ -55,8 +55,7 @@ export async function outsideGaps(
     return [...(readAs(SCOPE, json).missing ?? [])]
   } catch (error) {
     if (!(error instanceof SourceError)) throw error
-    const isOld = error.status === 400 || error.serverCode === 'UPGRADE_PENDING'
-    return isOld ? [] : [`${node} cannot say what the absent nodes have: ${error.message}`]
+    return [`${node} cannot say what the absent nodes have: ${error.message}`]
   }
 }
 

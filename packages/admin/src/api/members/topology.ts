@@ -19,8 +19,6 @@ export interface Described {
   /** The HTTP address that it advertises. */
   readonly http: string
   readonly knowsPublishIds: boolean
-  /** Whether it takes the parameter `existing` for a replacement. An older node refuses it. */
-  readonly checksChannels: boolean
   readonly isDraining: boolean
   /** The other replicated nodes that this node is in contact with. */
   readonly peers: readonly string[] | undefined
@@ -78,14 +76,14 @@ export async function topologyOf(operation: Operation, topic: string): Promise<T
   const known = new Set([...discovered, ...nodes.map(({ http }) => http)])
   const others = new Set(nodes.flatMap(({ peers = [] }) => peers).filter((one) => !known.has(one)))
   nodes.push(...(await describe(operation, [...others])))
-  const old = nodes
+  const ofNsq = nodes
     .filter(({ knowsPublishIds }) => !knowsPublishIds)
     .map(({ node }) => node)
     .join(', ')
-  if (old !== '')
+  if (ofNsq !== '')
     throw new AdminError(
       'NOT_SUPPORTED',
-      `a message id has 16 hexadecimal digits, and these nodes support no other ids: ${old}`,
+      `a message id has 16 hexadecimal digits, and these nodes support no other ids: ${ofNsq}`,
     )
   const addresses = nodes.map(({ node }) => node)
   const replicated = nodes.filter(({ peers }) => peers !== undefined).map(({ node }) => node)
@@ -122,7 +120,6 @@ function describe(
       address: hostPort(info.broadcast_address, info.tcp_port),
       http: hostPort(info.broadcast_address, info.http_port),
       knowsPublishIds: info.features.includes('jobs'),
-      checksChannels: info.features.includes('replace_existing'),
       isDraining: info.draining === true,
       peers: info.peers,
     }

@@ -45,7 +45,7 @@ async function askOneNode(
 }
 
 /**
- * Builds each node's answer from the routes that earlier releases have too. A node that fails is not
+ * Builds each node's answer from its statistics and lists, which NSQ's nsqd has in part. A node that fails is not
  * among the gaps: the result names it, and its counts are then lower bounds.
  */
 async function askEachNode(

@@ -35,7 +35,7 @@ import type {
 
 /** Dead letters per request: few enough for a response within the timeout. */
 const BATCH = 5_000
-/** A request also ends after this much, for the same reason. Older nodes ignore it. */
+/** A request also ends after this much, for the same reason. */
 const BATCH_BYTES = 64 * 1024 * 1024
 const MAX_LISTED = 100
 

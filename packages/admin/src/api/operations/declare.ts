@@ -4,21 +4,21 @@ import { DECLARED } from '../../responses/settings.ts'
 import { statsIn } from '../../responses/stats/index.ts'
 import type { Declaration, Declared } from '../job-types.ts'
 import type { Operation } from '../operation.ts'
-import { statsParams } from '../transport.ts'
+import { type Params, statsParams } from '../transport.ts'
 import type { AdminResult, TotalResult } from '../types.ts'
 import { excuseAbsent } from './absent-nodes.ts'
 import { divideRate, isInCatalog } from './divide-rate.ts'
 import { refusePartialWidening } from './filters.ts'
 import { createChannel } from './positions.ts'
 import { requireOnAll, takeRefusals } from './refusals.ts'
-import { checkFieldsKnown, nodesForSchedules } from './schedules.ts'
+import { nodesForSchedules } from './schedules.ts'
 import { portableSettings } from './settings.ts'
 
 export async function declare(
   operation: Operation,
   topic: string,
   channel: string,
-  { schedules, appliedOn = {}, holdForMs, ...given }: Declaration,
+  { schedules, appliedOn = {}, holdForMs, events, ...given }: Declaration,
   mayWait: boolean,
 ): Promise<TotalResult<Declared>> {
   const values = {
@@ -43,10 +43,9 @@ export async function declare(
     'filter' in { ...values.defaults, ...values.settings } &&
     Object.keys(appliedOn).length === 0
   ) {
-    await requireOnAll(operation, able, 'filter', 'filter')
     const change = {
       path: '/channel/declare',
-      params: { topic, channel },
+      params: targetOf(topic, channel, events),
       body: JSON.stringify(values),
     }
     await refusePartialWidening(operation, able, change)
@@ -59,31 +58,31 @@ export async function declare(
   // A queue that has run without replication has jobs on a node that may not have joined yet.
   const hasRunAlone = Object.values(appliedOn).some((one) => one.startsWith('node.'))
   const defaults = isInUse || hasRunAlone ? unpartitioned : values.defaults
-  const features = holdForMs === undefined ? undefined : await operation.features(able)
-  const nodes = await operation.each(features ? [...features.keys()] : able, async (node) => {
+  const hold = holdForMs !== undefined && { hold_for: `${holdForMs}ms` }
+  const nodes = await operation.each(able, async (node) => {
     const names = scheduling?.get(node)
     const own = names && Object.fromEntries(names.map((name) => [name, schedules![name]]))
     const repeat =
       appliedOn[node] ?? Object.values(appliedOn).find((one) => one.startsWith('catalog.'))
-    const hold = features?.get(node)?.includes('hold_for') && { hold_for: `${holdForMs}ms` }
     const json = await operation.transport.request(node, {
       method: 'PUT',
       path: '/channel/declare',
-      params: { topic, channel, ...(repeat !== undefined && { repeat }), ...hold },
+      params: {
+        ...targetOf(topic, channel, events),
+        ...(repeat !== undefined && { repeat }),
+        ...hold,
+      },
       body: JSON.stringify({ ...values, defaults, schedules: own }),
     })
     const declared = readAs(DECLARED, json)
     operation.warnings.push(...declared.warnings)
     return declaredOf(declared)
   })
-  checkFieldsKnown(operation)
   await divideRate(operation, { topic, channel }, nodes)
   if (nodes.length > 0 && nodes.every(isInCatalog)) excuseAbsent(operation)
   if (nodes.some(({ settings }) => Number(settings['partitions']) > 0)) operation.excuseMissed()
   const lowest = (name: keyof Declared['limits']): number =>
     Math.min(...nodes.map(({ limits }) => limits[name] ?? 0))
-  const hasOwnRunTime =
-    nodes.length > 0 && nodes.every(({ limits }) => limits.maxOwnRunTimeMs !== undefined)
   return {
     ...operation.result(nodes),
     changed: nodes.some(({ changed }) => changed),
@@ -92,7 +91,7 @@ export async function declare(
       maxDelayMs: lowest('maxDelayMs'),
       maxRequeueDelayMs: lowest('maxRequeueDelayMs'),
       maxRunTimeMs: lowest('maxRunTimeMs'),
-      ...(hasOwnRunTime && { maxOwnRunTimeMs: lowest('maxOwnRunTimeMs') }),
+      maxOwnRunTimeMs: lowest('maxOwnRunTimeMs'),
     },
   }
 }
@@ -105,7 +104,7 @@ export async function startDeclared(
   operation: Operation,
   topic: string,
   channel: string,
-  { from, settings, defaults, schedules, version }: Declaration,
+  { from, settings, defaults, schedules, version, events }: Declaration,
 ): Promise<AdminResult> {
   const all = await statsOf(operation, await operation.discover(topic), topic)
   const hasChannel = all.flatMap(({ topics }) =>
@@ -117,16 +116,12 @@ export async function startDeclared(
   if (!hasChannel.includes(false)) return step.result([])
 
   const trial = operation.nextStep()
-  const features = await trial.features(await trial.discover(topic))
-  if ('filter' in { ...defaults, ...settings })
-    await requireOnAll(trial, [...features.keys()], 'filter', 'filter')
-  const able = [...features.keys()].filter((node) =>
-    features.get(node)!.includes('declare_dry_run'),
-  )
+  const having = await trial.discover(topic)
+  await requireOnAll(trial, having, 'jobs', 'declarations')
   const request = {
     method: 'PUT',
     path: '/channel/declare',
-    params: { topic, channel, dry_run: 'true' },
+    params: { ...targetOf(topic, channel, events), dry_run: 'true' },
     body: JSON.stringify({
       settings: settings && portableSettings(settings),
       defaults: defaults && portableSettings(defaults),
@@ -134,16 +129,18 @@ export async function startDeclared(
       version,
     }),
   } as const
-  await trial.each(able, (node) => trial.transport.request(node, request))
-  checkFieldsKnown(trial)
+  await trial.each(having, (node) => trial.transport.request(node, request))
   if (takeRefusals(step, trial)) return step.result([])
 
-  const isSupported = [...features.values()].every((list) => list.includes('create_with'))
-  const initial = isSupported ? ({ kind: 'declaration', body: request.body } as const) : undefined
+  const initial = { kind: 'declaration', body: request.body, events } as const
   const { nodes } = await createChannel(step, topic, channel, { from }, initial)
   // Another instance of the application was faster there.
   step.takeFailed('CHANNEL_EXISTS')
   return step.result(nodes)
+}
+
+function targetOf(topic: string, channel: string, events: boolean | undefined): Params {
+  return events === true ? { topic, channel, events: 'true' } : { topic, channel }
 }
 
 async function statsOf(

@@ -9,10 +9,9 @@ import { type ChannelSnapshot, statsIn, type TopicSnapshot } from '../../respons
 import { SourceError } from '../../http/upstream-error.ts'
 import { nodeNamed } from '../addresses.ts'
 import { AdminError } from '../error.ts'
-import { type OnNode, Operation } from '../operation.ts'
+import type { OnNode, Operation } from '../operation.ts'
 import { describeFailures, statsParams, targetParams } from '../transport.ts'
 import type { Drained, DryRunOptions, TotalResult } from '../types.ts'
-import { tellDiscovery } from './forget.ts'
 import { describeHoldings, holdingsOf } from './holdings.ts'
 import { type LocalSchedule, localSchedules, moveSchedule } from './move-schedules.ts'
 import { summaryOf, unfinished } from './stats.ts'
@@ -31,8 +30,6 @@ type NodeState = OnNode<{
   /** Whether it can take over settings and schedules. */
   readonly isAble: boolean
   readonly isDraining: boolean
-  /** Whether it tells discovery when it leaves empty, and understands that of a gossiping node. */
-  readonly announcesDrain: boolean
 }>
 
 /** One thing to move, with its name for the operator. Each can be repeated after a failure. */
@@ -80,14 +77,9 @@ export async function drainNode(
     drained = { ...drained, messages: readAs(DRAINING, json).messages_left }
     return drained
   })
-  if (nodes.length > 0) {
-    // Only the node knows whether its drain has ended. If it stops before that, discovery must
-    // remember it, or its messages would be reported as not found.
-    const hasOlderNode = states.some(({ announcesDrain }) => !announcesDrain)
-    if (!dryRun && !operation.hasReplication && hasOlderNode)
-      await announceRetirement(operation, address, others)
-    return { ...operation.result(nodes), ...drained }
-  }
+  // The node itself tells discovery when it leaves empty. If it stops before that, discovery must
+  // remember it, or its messages would be reported as not found.
+  if (nodes.length > 0) return { ...operation.result(nodes), ...drained }
   const code = operation.failed.findLast(({ node }) => node === address)?.code ?? ''
   const message = [
     `failed on ${describeFailures(operation.failed)}`,
@@ -95,28 +87,6 @@ export async function drainNode(
     REMEDIES.get(code) ?? `repeat the command to drain ${address}`,
   ].join('; ')
   throw new AdminError('INCOMPLETE', message, operation.result([]))
-}
-
-/**
- * Makes discovery forget the node in advance, for nodes of 0.7.0 or earlier. The drain has begun, so a
- * server that misses this only causes a warning.
- */
-async function announceRetirement(
-  operation: Operation,
-  address: string,
-  others: readonly NodeState[],
-): Promise<void> {
-  const step = new Operation(operation.transport, true)
-  await tellDiscovery(
-    step,
-    address,
-    others.map(({ node }) => node),
-  )
-  operation.warnings.push(...step.warnings)
-  if (step.failed.length === 0) return
-  operation.warnings.push(
-    `discovery may still remember ${address} (${describeFailures(step.failed)}); once it has exited, run "tsq forget ${address}"`,
-  )
 }
 
 async function stateOf(operation: Operation, node: string): Promise<Omit<NodeState, 'node'>> {
@@ -128,16 +98,14 @@ async function stateOf(operation: Operation, node: string): Promise<Omit<NodeSta
   const stats = await transport.request(node, {
     method: 'GET',
     path: '/stats',
-    // Release 0.4.0 reports a drain only among the memory statistics.
-    params: { ...statsParams(), include_mem: 'true' },
+    params: statsParams(),
   })
-  const { topics, node: own } = statsIn(stats)
+  const { topics } = statsIn(stats)
   return {
     topics: (topics ?? []).filter(({ topic_name: name }) => !isEphemeralName(name)),
     schedules: info.features.includes('schedules') ? await localSchedules(operation, node) : [],
     isAble: info.features.includes('settings_copy'),
-    announcesDrain: info.features.includes('announces_drain'),
-    isDraining: info.draining === true || own?.draining === true,
+    isDraining: info.draining === true,
   }
 }
 

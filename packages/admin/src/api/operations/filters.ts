@@ -45,16 +45,12 @@ export async function refusePartialWidening(
   change: { readonly path: string; readonly params: Params; readonly body: string },
 ): Promise<void> {
   const trial = new Operation(operation.transport, operation.isWholeCluster)
-  const features = await trial.features(nodes)
   const request = {
     ...change,
     method: 'PUT',
     params: { ...change.params, dry_run: 'true' },
   } as const
-  const answers = await trial.each(
-    nodes.filter((node) => features.get(node)?.includes('filter')),
-    (node) => trial.transport.request(node, request),
-  )
+  const answers = await trial.each(nodes, (node) => trial.transport.request(node, request))
   if (!answers.some((one) => one['widens_filter'] === true)) return
   const silent = [...operation.failed, ...trial.failed].filter(
     ({ kind, code }) => kind === 'nsqd' && (code === 'UNREACHABLE' || code === 'EXITING'),

@@ -28,7 +28,7 @@ export async function forgetNode(operation: Operation, given: string): Promise<A
  * Tells the nsqlookupds that Admin knows, and the other nodes. These may gossip, and pass it on to
  * the rest of the nsqlookupds. Returns for each server whether it knew the node.
  */
-export async function tellDiscovery(
+async function tellDiscovery(
   operation: Operation,
   address: string,
   nodes: readonly string[],

@@ -73,7 +73,7 @@ export async function growTopic(
     }
     const { code, node } = step.failed[0]!
     if (code === 'NOT_FOUND')
-      throw new AdminError('NOT_SUPPORTED', `upgrade every nsqd first; too old: ${node}`)
+      throw new AdminError('NOT_SUPPORTED', `${node} does not support partitions`)
     const isTooLate = dryRun || performance.now() - answeredMs > MAX_OUTAGE_MS
     if (!TRANSIENT.has(code) || isTooLate) return step.result([])
     addresses.push(addresses.shift()!)

@@ -7,7 +7,7 @@ import { SETTINGS } from '../../responses/settings.ts'
 import type { TopicSnapshot } from '../../responses/stats/index.ts'
 import type { Operation } from '../operation.ts'
 
-const OFF = new Set<unknown>(['', 0, '0', '0s', 'off'])
+const OFF = new Set<unknown>(['', 0, '0', '0s', 'off', 'no'])
 
 export interface Holdings {
   readonly channels: readonly string[]
@@ -59,7 +59,8 @@ export async function holdingsOf(
       ),
     ],
     hasHistory: isOn('retain_for'),
-    hasIds: isOn('dedupe_by'),
+    // By default ids are kept for minutes, which is not worth naming.
+    hasIds: isOn('track_ids') || (isOn('dedupe_by') && 'dedupe_by' in view!.from),
     isUnknown: hasSettings && view === undefined,
   }
 }

@@ -11,6 +11,8 @@ import { portableByChannel } from './settings.ts'
 export interface Initial {
   readonly kind: 'settings' | 'declaration'
   readonly body: string
+  /** As in `Declaration`. */
+  readonly events?: boolean | undefined
 }
 
 export function initialOf(
@@ -33,7 +35,7 @@ export function postCreate(
   if (initial === undefined) return transport.request(node, request)
   return transport.request(node, {
     ...request,
-    params: { ...params, with: initial.kind },
+    params: { ...params, with: initial.kind, ...(initial.events === true && { events: 'true' }) },
     body: initial.body,
   })
 }

@@ -25,13 +25,13 @@ export async function inEveryShard<R extends AdminResult>(
     return change()
   const step = new Operation(operation.transport, true)
   const nodes = await step.discover()
-  const before = step.hasReplication ? await readLeaders(step, nodes, topic) : undefined
-  if (before === undefined) return change()
+  if (!step.hasReplication) return change()
+  const before = await readLeaders(step, nodes, topic)
 
   const findMissed = async (): Promise<NodeFailure[]> => {
     const after = await readLeaders(step, nodes, topic)
     const missed = [...before].filter(
-      ([shard, leader]) => leader === '' || leader !== after?.get(shard),
+      ([shard, leader]) => leader === '' || leader !== after.get(shard),
     )
     if (missed.length === 0) return []
     const message = `${missed.length} of ${before.size} partitions were not reached, because their leader is changing or was not asked; repeat the command`
@@ -53,19 +53,17 @@ export async function inEveryShard<R extends AdminResult>(
   }
 }
 
-/** Undefined if a node does not tell, as those of 0.6.0 and earlier. */
 async function readLeaders(
   step: Operation,
   nodes: readonly string[],
   topic: string,
-): Promise<Leaders | undefined> {
+): Promise<Leaders> {
   const reports = await step.read(nodes, '/stats', statsParams(topic), (json) => {
     const { replication } = statsIn(json)
-    return { shards: replication === undefined ? [] : replication.shards }
+    return { shards: replication?.shards ?? [] }
   })
   const leaders: Leaders = new Map()
   for (const { node, shards } of reports) {
-    if (shards === undefined) return undefined
     for (const { shard, term } of shards)
       leaders.set(shard, term > 0 ? `${node} ${term}` : (leaders.get(shard) ?? ''))
   }

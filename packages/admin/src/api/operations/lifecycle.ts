@@ -59,7 +59,7 @@ async function warnIfNotFollowed(operation: Operation, node: string, topic: stri
   )
 }
 
-/** Counts with `/stats`, so a dry run sends nothing that an older node could carry out. */
+/** Counts with `/stats`, so a dry run sends nothing that NSQ's nsqd would carry out. */
 export async function discard(
   operation: Operation,
   verb: 'empty' | 'delete',

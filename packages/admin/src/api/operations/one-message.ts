@@ -75,7 +75,7 @@ export async function cancel(
 ): Promise<TotalResult<Cancellation>> {
   const members =
     typeof id === 'string'
-      ? await membersToCancel(operation, topic, id, { dryRun, node })
+      ? await membersToCancel(operation, topic, id, { node })
       : await membersOf(operation, topic)
   const params = paramsOf(topic, id)
   const verdict = await search.cancel(members, dryRun ? { ...params, dry_run: 'true' } : params)
@@ -89,27 +89,19 @@ export async function cancel(
 
 /**
  * The nodes to which a cancellation by message id goes. A dry run finds the one node that has the
- * message. Nodes that are too old for a dry run are included too, since any of them may have the
  * message.
  */
 async function membersToCancel(
   operation: Operation,
   topic: string,
   id: string,
-  { dryRun, node: preferred }: DryRunOptions & OnOneNode,
+  { node: preferred }: OnOneNode,
 ): Promise<HttpMembers> {
   const having = await operation.topicNodes(topic)
-  const able = dryRun
-    ? await operation.supporting(having, 'dry_run', 'a dry run of cancel')
-    : await operation.supporting(having, 'dead', 'cancelling messages', operation.absent)
-  const features = await operation.features(able)
-  const older = able.filter((node) => features.get(node)?.includes('dry_run') === false)
-  const current = able.filter((node) => features.get(node)?.includes('dry_run'))
+  const able = await operation.supporting(having, 'dead', 'cancelling messages', operation.absent)
   const members = membersAmong(operation, able, topic)
-  const { replies } = await members
-    .only(current)
-    .ask('POST /message/cancel', { topic, id, dry_run: 'true' })
-  return members.only([...onlyOne(id, replies, preferred), ...older].toSorted())
+  const { replies } = await members.ask('POST /message/cancel', { topic, id, dry_run: 'true' })
+  return members.only(onlyOne(id, replies, preferred).toSorted())
 }
 
 export async function promote(

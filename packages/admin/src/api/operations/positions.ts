@@ -149,14 +149,12 @@ export async function seek(
   topic: string,
   channel: string,
   position: Position,
-  { dryRun = false, keepUnread = false }: SeekOptions,
+  { dryRun = false, keepUnread = !asksToSkip(position) }: SeekOptions,
 ): Promise<Started> {
   const having = await operation.topicNodes(topic)
-  const able = keepUnread
-    ? await operation.supporting(having, 'keep_unread', 'keeping unread messages in a seek')
-    : await operation.supporting(having, 'replay', 'replay')
+  const able = await operation.supporting(having, 'replay', 'replay')
   const to = await positionOf(operation, topic, position)
-  const target = { topic, channel, ...flag('keep_unread', keepUnread) }
+  const target = { topic, channel, keep_unread: String(keepUnread) }
   const states = await readStates(operation, able, topic)
   if (!dryRun && !keepUnread && to !== 'beginning')
     refuseIfProtected(
@@ -310,8 +308,10 @@ function createdIn(json: Json, node: string, channel: string, from: string): Cha
   return maySkip ? startIn(json) : { ...startIn(json), skipped: 0 }
 }
 
-function flag(name: string, isSet: boolean): Params {
-  return isSet ? { [name]: 'true' } : {}
+/** Whether a position can only be meant to replace the channel's backlog. Nothing is older than `beginning`. */
+function asksToSkip(position: Position): boolean {
+  if (position instanceof Date) return false
+  return position === 'end' || position === 'beginning' || sourceOf(position) !== undefined
 }
 
 function sourceOf(position: string): string | undefined {
@@ -331,16 +331,14 @@ function startIn(json: Json): ChannelStart {
 
 function total(operation: Operation, nodes: readonly OnNode<ChannelStart>[]): Started {
   let first = EMPTY
-  let skipped: number | null = 0
   for (const node of nodes) {
     if (node.time !== null && (first.time === null || node.time < first.time)) first = node
-    skipped = skipped === null || node.skipped === null ? null : skipped + node.skipped
   }
   const { from, time, orderedSince } = first
   return {
     ...operation.result(nodes),
     messages: sum(nodes, 'messages'),
-    skipped,
+    skipped: sum(nodes, 'skipped'),
     from,
     time,
     ...(orderedSince && { orderedSince }),

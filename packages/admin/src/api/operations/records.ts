@@ -19,7 +19,7 @@ export async function countRecords(
   return recordCounts(totalRecords(await recordsOn(operation, nodes, topic, channel)))
 }
 
-/** Nodes that are too old to keep records are left out. */
+/** NSQ's nsqd keeps no records, and is left out. */
 export async function recordsOn(
   operation: Operation,
   nodes: readonly string[],

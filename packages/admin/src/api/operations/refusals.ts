@@ -25,7 +25,7 @@ export function takeRefusals(operation: Operation, dryRun: Operation): boolean {
   return refusals.length > 0
 }
 
-/** For a change that an older node would refuse or misread, and has no dry run for. @throws {AdminError} `NOT_SUPPORTED` */
+/** For a change that NSQ's nsqd would misread, and has no dry run for. @throws {AdminError} `NOT_SUPPORTED` */
 export async function requireOnAll(
   { transport, isWholeCluster }: Operation,
   nodes: readonly string[],
@@ -33,10 +33,10 @@ export async function requireOnAll(
   description: string,
 ): Promise<void> {
   const features = await new Operation(transport, isWholeCluster).features(nodes)
-  const older = nodes.filter((node) => features.get(node)?.includes(feature) === false)
-  if (older.length === 0) return
+  const lacking = nodes.filter((node) => features.get(node)?.includes(feature) === false)
+  if (lacking.length === 0) return
   throw new AdminError(
     'NOT_SUPPORTED',
-    `${description}: upgrade every nsqd first; too old: ${older.join(', ')}`,
+    `${description}: not supported by ${lacking.join(', ')}; replace NSQ's nsqd with tsq's first`,
   )
 }

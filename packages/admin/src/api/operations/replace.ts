@@ -20,7 +20,7 @@ export async function replace(
   body: string | Uint8Array,
   { delayMs = 0, key, ttlMs, headers, token, afterRun, ifId, channel }: ReplaceOptions,
 ): Promise<TotalResult<Replaced>> {
-  const { node, checksChannels } = await nodeFor(lookup, topic, publishId, key ?? publishId)
+  const { node } = await nodeFor(lookup, topic, publishId, key ?? publishId)
   // Once the node is chosen, the result depends on it alone.
   const operation = lookup.nextStep()
   const request = {
@@ -30,10 +30,9 @@ export async function replace(
       topic,
       publish_id: publishId,
       token,
-      // An older nsqd refuses this parameter, whereas it would silently ignore a header.
       after_run: afterRun === true ? 'true' : undefined,
       if_id: ifId,
-      existing: checksChannels ? channel : undefined,
+      existing: channel,
       key,
       defer: Math.ceil(delayMs),
       ttl: ttlMs,

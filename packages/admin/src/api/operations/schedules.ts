@@ -17,9 +17,6 @@ const FIELDS =
     ' ',
   )
 
-/** How nsqd 0.7.0 and earlier refuse the fields that came later. */
-const NEWER_FIELD = /unknown field "(id|max_run_time)"/
-
 /** A set of schedules: a node's own, or its cluster's. */
 interface Store {
   readonly node: string
@@ -294,21 +291,10 @@ async function send<T extends object>(
     const store = byNode.get(node)!
     return parse(await operation.transport.request(node, requestOf(store)), store)
   })
-  checkFieldsKnown(operation)
   const result = operation.result(nodes)
   if (nodes.length === 0) throw errorOf(result.failed[0]!, result)
   const { node: _, ...total } = nodes[0]!
   return { ...(total as T), ...result }
-}
-
-/** @throws {AdminError} `NOT_SUPPORTED` if a node has refused a schedule because it is too old for a field. */
-export function checkFieldsKnown({ failed }: Operation): void {
-  for (const { node, code, message } of failed) {
-    const field = code === 'INVALID_SCHEDULE' ? NEWER_FIELD.exec(message)?.[1] : undefined
-    if (field === undefined) continue
-    const text = `nsqd ${node} lacks the schedule option ${field}: upgrade it to a release after 0.7.0`
-    throw new AdminError('NOT_SUPPORTED', text)
-  }
 }
 
 function errorOf({ node, code, message }: NodeFailure, result: AdminResult): AdminError {

@@ -17,12 +17,10 @@ import type {
 import { excuseIfInCatalog } from './absent-nodes.ts'
 import { divideOperatorsRate } from './divide-rate.ts'
 import { refusePartialWidening } from './filters.ts'
-import { isRefusal, requireOnAll, takeRefusals } from './refusals.ts'
+import { isRefusal, takeRefusals } from './refusals.ts'
 import { listIfHidden, spreadSettings } from './spread-settings.ts'
 
 const PATH = '/topic/settings'
-/** Release 0.7.0 has this warning without a code. Its wording there cannot change any more. */
-const UNSAVED_WITHOUT_CODE = 'the settings are in effect but not saved'
 /**
  * How long nsqd may need to set `partitions`, apart from the pause. It copies the topic's messages for up to 45 s.
  * Then it waits up to `--quorum-timeout` until every node has the change, or has been adopted.
@@ -67,7 +65,6 @@ export async function changeSettings(
     ...pause,
     ...(channels && { with_channels: 'true' }),
   }
-  if (channels !== undefined) await requireOnAll(operation, able, 'create_with', 'channels')
   if ('filter' in change) await refusePartialWidening(operation, able, { path: PATH, params, body })
   const workMs = Number(change['partitions']) > 0 ? PARTITIONING_MS + (maxPauseMs ?? 0) : undefined
   const request = { method: 'PUT', path: PATH, params, body, workMs } as const
@@ -111,35 +108,25 @@ export async function trySettings(
   const features = await operation.features(await operation.allNodes())
   operation.absentCodes.add('NOT_SUPPORTED')
   const nodes = await operation.each([...features.keys()], async (node) => {
-    if (!features.get(node)!.includes('settings_dry_run'))
-      throw refusal(node, 'NOT_SUPPORTED', `${node} does not support a dry run of settings`)
+    if (!features.get(node)!.includes('settings'))
+      throw refusal(node, 'NOT_SUPPORTED', `${node} does not support settings`)
     return settingsIn(await operation.transport.request(node, request), operation)
   })
   return operation.result(nodes)
 }
 
-/**
- * Nodes can differ in what they accept, by their flags, users and release. Those that have no dry run
- * get the change first, since an older release is the one to refuse a setting.
- */
+/** Nodes can differ in what they accept, by their flags, users and release. */
 async function putUnlessRefused(
   operation: Operation,
   nodes: readonly string[],
   change: AdminRequest,
 ): Promise<OnNode<EffectiveSettings>[]> {
-  const put = (step: Operation, some: readonly string[], request = change) =>
-    step.each(some, async (node) => settingsIn(await step.transport.request(node, request), step))
-  if (nodes.length < 2) return put(operation, nodes)
+  const put = (step: Operation, request = change) =>
+    step.each(nodes, async (node) => settingsIn(await step.transport.request(node, request), step))
+  if (nodes.length < 2) return put(operation)
   const trial = new Operation(operation.transport, operation.isWholeCluster)
-  const features = await trial.features(nodes)
-  const newer = nodes.filter((node) => features.get(node)?.includes('settings_dry_run'))
-  const older = nodes.filter((node) => !newer.includes(node))
-  const params = { ...change.params, dry_run: 'true' }
-  await put(trial, newer, { ...change, params, workMs: undefined })
-  if (takeRefusals(operation, trial)) return []
-  const first = await put(operation, older)
-  if (first.length === 0 && operation.failed.some(isRefusal)) return []
-  return [...first, ...(await put(operation, newer))].toSorted((a, b) => (a.node < b.node ? -1 : 1))
+  await put(trial, { ...change, params: { ...change.params, dry_run: 'true' }, workMs: undefined })
+  return takeRefusals(operation, trial) ? [] : put(operation)
 }
 
 /** Returns the values in a form that means the same on every node. */
@@ -169,11 +156,9 @@ function settingsIn(json: Json, operation: Operation): EffectiveSettings {
     channels,
     damaged = false,
     warnings,
-    warning_codes: codes,
+    warning_codes: warningCodes,
   } = readAs(SETTINGS, json)
   operation.warnings.push(...warnings)
-  const isUnsaved = warnings.some((one) => one.startsWith(UNSAVED_WITHOUT_CODE))
-  const warningCodes = codes ?? (isUnsaved ? ['SETTINGS_UNSAVED'] : undefined)
   const names = Object.keys(channels).filter(isValidName)
   return {
     settings: asText(settings),

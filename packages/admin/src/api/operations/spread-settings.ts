@@ -61,12 +61,12 @@ export async function spreadSettings(
     if (operation.failed.some((one) => one.node === node)) continue
     operation.warnings.push(`${node} may lack the settings of ${topic}: ${message}`)
   }
-  const old = others.filter(
+  const ofNsq = others.filter(
     (node) => !ableOthers.includes(node) && !step.failed.some((one) => one.node === node),
   )
-  if (old.length > 0) {
+  if (ofNsq.length > 0) {
     operation.warnings.push(
-      `${old.join(', ')} cannot keep settings for later: repeat the command when ${topic} is there, or upgrade`,
+      `${ofNsq.join(', ')} does not support settings, and would run ${topic} without them`,
     )
   }
   const hasLookupd = operation.transport.lookupds.length > 0
@@ -81,7 +81,7 @@ export async function spreadSettings(
 
 /**
  * Lists a topic on these nodes if it is unlisted on all that have it, because no consumer could find
- * it. That happens after `tsq tail`, when its listed nodes are gone, and for new topics of 0.4.0.
+ * it. That happens after `tsq tail`, and when its listed nodes are gone.
  *
  * @returns the nodes that it has listed.
  */

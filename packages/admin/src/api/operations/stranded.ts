@@ -95,7 +95,7 @@ async function findCopies(operation: Operation, name?: string): Promise<Found[]>
     copies: readAs(STRANDED_COPIES, json).copies.map((one) => foundOn(node, one)),
   }))
   for (const node of operation.takeFailed('NOT_FOUND')) {
-    const message = `${node} is too old to list its stranded copies`
+    const message = `${node} does not support stranded copies`
     operation.failed.push({ node, kind: 'nsqd', code: 'NOT_SUPPORTED', message })
   }
   const found = nodes

@@ -1,28 +1,25 @@
 // After a restart, NATS knows a server that has not returned only by an id, which tells an operator nothing.
 
-import { serverName, UNNAMED_SERVER } from '../../responses/stats/index.ts'
+import { UNNAMED_SERVER } from '../../responses/stats/index.ts'
 import type { NodeReport } from '../report.ts'
 import { linksOf } from './links.ts'
 
 /** Names such a server by its address, if it is the only one and only one address of NATS answers no node. */
 export function withServerNames(nodes: readonly NodeReport[]): NodeReport[] {
   const unnamed = new Set<string>()
-  const plain = nodes.map((node) =>
-    renamed(node, (reported) => {
-      // An nsqd up to 0.5.0 passes NATS's placeholder on.
-      const name = serverName(reported)
+  for (const node of nodes)
+    renamed(node, (name) => {
       if (name.startsWith(UNNAMED_SERVER)) unnamed.add(name)
       return name
-    }),
-  )
-  if (unnamed.size !== 1) return plain
+    })
+  if (unnamed.size !== 1) return [...nodes]
   const [address, ...others] = new Set(
     linksOf(nodes).flatMap(({ to }) =>
       to.kind === 'nats' && to.server === undefined ? to.address : [],
     ),
   )
-  if (address === undefined || others.length > 0) return plain
-  return plain.map((node) => renamed(node, (name) => (unnamed.has(name) ? address : name)))
+  if (address === undefined || others.length > 0) return [...nodes]
+  return nodes.map((node) => renamed(node, (name) => (unnamed.has(name) ? address : name)))
 }
 
 function renamed(node: NodeReport, nameOf: (name: string) => string): NodeReport {

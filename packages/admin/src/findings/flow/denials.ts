@@ -3,7 +3,6 @@
 import type { ConnectionRefusalReason, DenialCode } from '../../responses/stats/flow.ts'
 import { type AdviceFor, finding, type Finding, groupBy, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
-import { codeOf } from './cause-code.ts'
 import { keepsRecurring, lastAgeOf, nodesOf, totalOf } from './observed.ts'
 
 /** NSQ's consumers connect again after up to 78 s, so a limit that still refuses them stays an error. */
@@ -33,7 +32,6 @@ const DENIAL_ADVICE: Readonly<Record<DenialCode, Advice>> = {
   E_AUTH_FAILED: 'secret',
   E_AUTH_FIRST: 'secret',
   E_UNAUTHORIZED: 'secret',
-  // An nsqd up to 0.7.0 counts this among its denials.
   E_SUB_FAILED: 'subscription',
   E_BAD_BODY: 'settings',
   E_BAD_CHANNEL: 'settings',
@@ -87,7 +85,7 @@ export function denialFindings(nodes: readonly NodeReport[]): Finding[] {
   const lastMs = lastAgeOf(all)
   const last = all.find((one) => one.last_age_ms === lastMs)
   if (last === undefined) return []
-  const advice = denialAdvice(codeOf(last))
+  const advice = denialAdvice(last.code ?? '')
   const verb = advice === 'secret' ? 'denied access to' : 'turned away'
   const from = last.host === '' ? '' : ` from ${last.host}`
   return [

@@ -89,9 +89,6 @@ function explanationOf(discard: Observed<DiscardSnapshot>): Explanation {
       why: 'they were dropped by a limit on dead letters, or by an operator',
       advice: 'dead',
     }
-  // An nsqd up to 0.7.0 reports no cause.
-  const why = known
-    ? known.why
-    : 'that nsqd does not say whether by a limit, sampling or an operator'
-  return { why, advice: isInMemory(discard) ? 'ephemeral' : 'limit' }
+  if (!known) return { why: `their node reports the cause "${cause}"`, advice: 'none' }
+  return { why: known.why, advice: isInMemory(discard) ? 'ephemeral' : 'limit' }
 }

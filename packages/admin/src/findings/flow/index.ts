@@ -43,5 +43,5 @@ export function flowFindings(
   const unchecked = nodes.filter(({ flow }) => flow === undefined).map(({ address }) => address)
   if (unchecked.length === 0) return found
   const what = `refusals, stalls, discards and JSON pointers on ${listed(unchecked)}`
-  return [...found, notChecked(what, 'NSQ, and tsq up to 0.3.0, do not report them.', 'upgrade')]
+  return [...found, notChecked(what, "NSQ's nsqd does not report them.", 'upgrade')]
 }

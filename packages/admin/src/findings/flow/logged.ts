@@ -10,7 +10,6 @@ import {
   groupBy,
   limited,
   listed,
-  notChecked,
   waitText,
 } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
@@ -111,14 +110,6 @@ export function loggedFindings(
         ].join(),
   )
   return limited(bySeverity(Array.from(groups.values(), findingOf)))
-}
-
-/** The nodes that report no `flow` either are named with that. */
-export function unreportedLogFindings(nodes: readonly NodeReport[]): Finding[] {
-  const older = nodes.filter(({ flow, node }) => flow && node && node.logged === undefined)
-  if (older.length === 0) return []
-  const what = `the warnings, holds and refused connections of ${listed(older.map(({ address }) => address))}`
-  return [notChecked(what, 'tsq up to 0.5.0 does not report them.', 'upgrade')]
 }
 
 /** Undefined for a line without a subject, or with one from a later release. */

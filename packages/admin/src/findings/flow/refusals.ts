@@ -13,7 +13,6 @@ import {
   type TopicFinding,
   totalOf,
 } from './observed.ts'
-import { codeOf } from './cause-code.ts'
 
 /** A refusal is an error for this long, and then a notice. */
 const RECENT_MS = 60_000
@@ -33,7 +32,7 @@ interface Kind {
 
 const KINDS: Readonly<Record<RefusalReason, Kind>> = {
   max_depth: { adviceFor: ({ topic }) => ({ advice: 'max_depth', topic }) },
-  disk: { isShared: true, adviceFor: (refusal) => diskAdvice(codeOf(refusal), refusal.node) },
+  disk: { isShared: true, adviceFor: (refusal) => diskAdvice(refusal.code ?? '', refusal.node) },
   replication: { isShared: true, adviceFor: () => ({ advice: 'replication' }) },
   no_topic: { adviceFor: () => ({ advice: 'no_topic' }) },
   other: { adviceFor: () => ({ advice: 'none' }) },
@@ -43,7 +42,7 @@ const KINDS: Readonly<Record<RefusalReason, Kind>> = {
   unauthorized: {
     isExpected: true,
     adviceFor: (refusal) => {
-      const code = codeOf(refusal)
+      const code = refusal.code ?? ''
       if (code === 'TLS_REQUIRED') return { advice: 'tls' }
       return {
         advice: code === 'AUTH_FAILED' || code === 'E_AUTH_FAILED' ? 'login' : 'permissions',

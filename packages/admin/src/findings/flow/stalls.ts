@@ -90,7 +90,7 @@ const KINDS: Readonly<Record<Exclude<StallReason, OwnReason>, Kind>> = {
     errorAfterMs: STALLED_MS,
     advice: 'none',
   },
-  // An nsqd up to 0.5.0 does not tell the causes apart.
+  // For a cause that `HANDOVER_KINDS` lacks.
   handover: {
     why: 'the partition is being handed over, or its leader cannot reach NATS',
     advice: 'handover',
