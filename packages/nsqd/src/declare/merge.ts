@@ -17,6 +17,8 @@ export interface Wanted {
   readonly settings: Values
   /** Only for what has no value. */
   readonly defaults: Values
+  /** nsqd's own defaults, below the others. The application has not asked for them, so another value causes no warning. */
+  readonly implied?: Values | undefined
 }
 
 /** A topic or a channel. */
@@ -31,14 +33,14 @@ export interface Scope {
 
 /** `change` is empty if there is nothing to write. */
 export function merge(
-  { settings, defaults }: Wanted,
+  { settings, defaults, implied = {} }: Wanted,
   scope: Scope,
 ): { change: Values; warnings: string[] } {
   const { own } = scope
   const declared = { ...decodeDeclared(own[DECLARED]) }
   const change: Record<string, RawValue> = {}
   const warnings: string[] = []
-  for (const name of Object.keys({ ...defaults, ...settings })) {
+  for (const name of Object.keys({ ...implied, ...defaults, ...settings })) {
     const isDeclared = own[name] !== undefined && own[name] === declared[name]
     const override = isDeclared ? undefined : own[name]
     if (name === HOLD_UNTIL && holdEndOf(settings[name]) > 0) {
@@ -54,12 +56,13 @@ export function merge(
       continue
     }
     const earlier = isDeclared && settings[name] !== null ? own[name] : undefined
-    const wanted = settings[name] ?? earlier ?? defaults[name] ?? null
+    const wanted = settings[name] ?? earlier ?? defaults[name] ?? implied[name] ?? null
     const fixed = scope.fixed(name)
     const kept = fixed ?? override ?? scope.inherited(name)
     // A queue that has grown from one node rightly has another count than the default.
     const isDefaultCount = name === 'partitions' && fixed !== undefined && !settings[name]
-    if (kept !== undefined && wanted !== null && kept !== wanted && !isDefaultCount) {
+    const isAsked = wanted !== null && (name in settings || name in defaults)
+    if (kept !== undefined && isAsked && kept !== wanted && !isDefaultCount) {
       const reason =
         fixed === undefined
           ? `an operator has set ${name}=${kept}`

@@ -14,10 +14,10 @@ export function isForTopic(name: string): boolean {
 }
 
 export function select(
-  { settings, defaults }: Wanted,
+  { settings, defaults, implied = {} }: Wanted,
   isSelected: (name: string) => boolean,
 ): Wanted {
   const of = (values: Values): Values =>
     Object.fromEntries(Object.entries(values).filter(([name]) => isSelected(name)))
-  return { settings: of(settings), defaults: of(defaults) }
+  return { settings: of(settings), defaults: of(defaults), implied: of(implied) }
 }

@@ -15,6 +15,7 @@ import { initialValuesIn } from '../jobs/declare-route.ts'
 import { grantOf } from '../middleware/require-auth.ts'
 import { type AdminHost, paramsOf } from '../params.ts'
 import { checkChange, settingsIn } from '../setting-checks.ts'
+import { invalidArg } from '../spec/parameter.ts'
 
 const params = paramsOf('POST /channel/create')
 
@@ -28,6 +29,8 @@ export function initialSettingsIn(
   topic: Topic,
 ): InitialSettings | undefined {
   const kind = params.with(request)
+  if (params.events(request) && kind !== 'declaration')
+    throw invalidArg('events', 'false without with=declaration')
   if (kind === undefined) return undefined
   const { settings } = topic
   if (settings.isDamaged) throw new HttpError(409, `SETTINGS_DAMAGED ${settings.damageReport}`)

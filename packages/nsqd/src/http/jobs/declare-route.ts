@@ -24,6 +24,7 @@ import {
 } from '@tsq/protocol'
 
 import { Declaration } from '../../declare/declaration.ts'
+import { FOR_EVENTS } from '../../declare/implied.ts'
 import type { Values } from '../../declare/merge.ts'
 import { areOfQueue } from '../../declare/rate-scope.ts'
 import type { WantedSchedules } from '../../declare/schedules.ts'
@@ -35,6 +36,7 @@ import { httpErrorOf } from '../admin/schedule-routes.ts'
 import { grantOf } from '../middleware/require-auth.ts'
 import { type AdminHost, paramsOf, topicOf } from '../params.ts'
 import { checkChange, settingsIn, warningsAfter } from '../setting-checks.ts'
+import { invalidArg } from '../spec/parameter.ts'
 
 const MAX_BODY_BYTES = 1024 * 1024
 const FIELDS = ['settings', 'defaults', 'schedules', 'version']
@@ -87,6 +89,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   const stated = valuesOf(check, fields.settings, flags, warnings)
   const settings = withHold(stated, params.hold_for(request), host.broker.clock.wallMs())
   const defaults = valuesOf(check, fields.defaults, flags, [])
+  const implied = valuesOf(check, fields.implied, flags, [])
   const schedules = fields.schedules && (await host.schedules.open())
   // Before anything is changed.
   for (const [name, given] of Object.entries(fields.schedules ?? {}))
@@ -102,7 +105,8 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     // An instance that repeats its declaration, as on a new node, has had the warning.
     const mayWarn = areOfQueue(settings) && repeat === undefined && !isDryRun
     const queues = mayWarn ? queuesBesideNew(declaration.topic, channel) : []
-    const apply = (): Promise<void> => declaration.applySettings({ settings, defaults }, isDryRun)
+    const apply = (): Promise<void> =>
+      declaration.applySettings({ settings, defaults, implied }, isDryRun)
     await (isDryRun ? apply() : changeLogs(host, [topic], apply))
     warnings.push(...secondChannelWarning(declaration.topic, channel, queues))
     if (schedules !== undefined && !isDryRun)
@@ -146,11 +150,15 @@ function readsOwnRunTime({ replication }: DeclareHost, topic: TopicName): boolea
 
 /** The overrides with which a channel is created ahead of the declaration in the request's body. */
 export function initialValuesIn(host: AdminHost, request: HttpRequest): Values {
-  const { settings, defaults, version } = declarationIn(request)
+  const { settings, defaults, implied, version } = declarationIn(request)
   const read = (given: Fields | undefined): Values =>
     valuesOf(checkerFor(request), given, host.broker.topicRules.limits, [])
   const declaration = new Declaration(host, params.topic(request), params.channel(request), version)
-  return declaration.initialValues({ settings: read(settings), defaults: read(defaults) })
+  return declaration.initialValues({
+    settings: read(settings),
+    defaults: read(defaults),
+    implied: read(implied),
+  })
 }
 
 function checkerFor(request: HttpRequest): (given: Fields) => Values {
@@ -181,10 +189,11 @@ function checkCreation(host: DeclareHost, topic: TopicName, channel: ChannelName
   throw new HttpError(403, 'UNAUTHORIZED', {}, detail)
 }
 
-/** The body of a declaration, with what `queue=true` adds. @throws {HttpError} 400 */
+/** The body of a declaration, with what `queue=true` or `events=true` adds. @throws {HttpError} 400 */
 export function declarationIn(request: HttpRequest): {
   settings?: Fields
   defaults?: Fields
+  implied?: Fields
   schedules?: WantedSchedules
   version?: number
 } {
@@ -200,7 +209,9 @@ export function declarationIn(request: HttpRequest): {
     const detail = `schedule ${name} must be an object with a string as its body, and without a topic`
     throw new HttpError(400, 'INVALID_SCHEDULE', {}, detail)
   }
-  if (!params.queue(request)) return fields
+  const isForEvents = params.events(request)
+  if (!params.queue(request)) return isForEvents ? { ...fields, implied: FOR_EVENTS } : fields
+  if (isForEvents) throw invalidArg('events', 'false for a queue')
   const settings = (fields['settings'] ?? {}) as Fields
   for (const name of Object.keys(settings))
     if (Object.hasOwn(REQUIRED, name.replaceAll('-', '_')))

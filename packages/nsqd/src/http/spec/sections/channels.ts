@@ -1,7 +1,7 @@
 // The routes that manage channels.
 
 import type { Section } from '../endpoint.ts'
-import { duration, flag, matching, textIfAny } from '../parameter.ts'
+import { duration, flag, matching, textIfAny, yesOrNo } from '../parameter.ts'
 import { dryRun, except, inCluster, position, requiredPosition } from '../parameters.ts'
 import {
   discarding,
@@ -46,6 +46,7 @@ export const CHANNELS = {
         /^(settings|declaration)$/,
         'settings or declaration',
       ),
+      events: flag('With `with=declaration`: as for `PUT /channel/declare`.'),
     },
     declaresWith: 'with',
     body: 'application/json',
@@ -69,6 +70,9 @@ export const CHANNELS = {
       ),
       queue: flag(
         "Declare a job queue: adds `dedupe_by=id` and `track_ids=yes` to `settings`, and uses a `Queue`'s `defaults` if the body has none. Needs the feature `queues`.",
+      ),
+      events: flag(
+        'Declare a consumer of events: unless it has other values, the channel gets `max_attempts=5`, `retry=10s..1h`, `retry_jitter=0.25` and `max_run_time=1d`.',
       ),
       dry_run: flag(
         'Check that this node accepts the declaration, and return the unchanged settings. The topic must exist. Needs the feature `declare_dry_run`.',
@@ -120,13 +124,13 @@ export const CHANNELS = {
   'POST /channel/seek': {
     summary: 'Restart a channel at a position',
     notes:
-      'Unfinished messages before the position are discarded and counted in `skipped`. `cluster` matters only for a partitioned topic.',
+      'Unfinished messages before the position are kept, unless the request asks to skip them: with `to=end`, `to=channel:name` or `keep_unread=false`. They are then discarded and counted in `skipped`. `cluster` matters only for a partitioned topic.',
     ...positioning,
     errors: { ...positioning.errors, ...PROTECTED },
     required: { ...topicAndChannel, to: requiredPosition },
     optional: {
-      keep_unread: flag(
-        'Keep the unfinished messages before the position instead of discarding them. This cannot be combined with `to=channel:name`.',
+      keep_unread: yesOrNo(
+        'Whether to keep the unfinished messages before the position. The default is true for a time or a message, and false for `end`. It cannot be true with `to=channel:name`.',
       ),
       except,
       ...dryRun,

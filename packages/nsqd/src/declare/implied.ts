@@ -1,0 +1,13 @@
+// The defaults that nsqd adds to a declaration, so that they are the same for every language.
+
+import { DEFAULTS } from '@tsq/admin/queue-settings'
+
+import type { Values } from './merge.ts'
+
+/** A queue's defaults that concern one channel. The topic belongs to all services, so a consumer leaves it alone. */
+export const FOR_EVENTS: Values = {
+  max_attempts: DEFAULTS.max_attempts,
+  retry: DEFAULTS.retry,
+  retry_jitter: DEFAULTS.retry_jitter,
+  max_run_time: DEFAULTS.max_run_time,
+}
