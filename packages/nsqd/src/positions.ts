@@ -92,7 +92,7 @@ export function hasMissedStart(topic: Topic, channel: ChannelName, from: Positio
 export function checkMissedStart(topic: Topic, channel: ChannelName, from: Position): boolean {
   if (!hasMissedStart(topic, channel, from)) return false
   topic.logger.warn(
-    `channel(${channel}): a consumer's "from" has no effect, because the channel was created without it. To deliver the earlier messages, run "tsq channel seek --keep-unread ${topic.name} ${channel} <position>"`,
+    `channel(${channel}): a consumer's "from" has no effect, because the channel was created without it. To deliver the earlier messages, run "tsq channel seek ${topic.name} ${channel} <position>"`,
     { about: 'input' },
   )
   return true

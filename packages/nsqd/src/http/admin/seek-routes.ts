@@ -88,7 +88,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const position = positionInTopic(topic, given)
     const params = param === 'to' ? seeking : creating
     const isDryRun = params.dry_run(request)
-    const keepsUnread = param === 'to' && seeking.keep_unread(request)
+    const keepsUnread = param === 'to' && keepsUnreadIn(request, given)
     const except = params.except(request)
     if (keepsUnread && position.kind === 'channel')
       throw invalidArg('keep_unread', 'false when the position is another channel')
@@ -149,6 +149,21 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
         : changeTopic(nsqd, request, param === 'to' ? seek : create, locally)
     return respondAfter(moved, view)
   }
+}
+
+/** Whether a seek keeps the unfinished messages before its position. */
+export function keepsUnreadIn(request: HttpRequest, { kind }: GivenPosition): boolean {
+  // The end and another channel ask to skip, and nothing is before the beginning.
+  return seeking.keep_unread(request) ?? !['end', 'channel', 'beginning'].includes(kind)
+}
+
+/**
+ * The parameters that state this node's reading of a request, for the nodes that it is forwarded to.
+ * They get another position in place of a message id.
+ */
+export function forwardedSeekParams(request: HttpRequest, nowMs: number): Record<string, string> {
+  if (!request.query.has('to')) return {}
+  return { keep_unread: String(keepsUnreadIn(request, seeking.to(request)(nowMs))) }
 }
 
 /** A new count moves keys to other partitions, and nothing orders a replay across those. */

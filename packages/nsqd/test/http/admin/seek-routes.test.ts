@@ -14,6 +14,7 @@ interface SeekResponse {
   readonly from: string | null
   readonly time: string | null
   readonly messages: number
+  readonly skipped: number
 }
 
 async function postJson(nsqd: Nsqd, target: string): Promise<SeekResponse> {
@@ -50,6 +51,24 @@ void test('a channel seeks back to a position, and the response describes it', a
   const end = await postJson(nsqd, `/channel/seek?${CHANNEL}&to=end`)
   assert.deepEqual(end, { from: null, time: null, messages: 0, skipped: 3 })
   assert.equal(await depth(nsqd), 0)
+})
+
+void test('a seek keeps older unfinished messages, unless it asks to skip them', async (t) => {
+  const nsqd = await runNsqd(t)
+  await post(nsqd, '/topic/create?topic=t')
+  await post(nsqd, `/channel/create?${CHANNEL}`)
+  for (const body of ['m1', 'm2']) await post(nsqd, '/pub?topic=t', body)
+  await post(nsqd, '/pub?topic=t&defer=600000', 'reminder')
+  await post(nsqd, '/pub?topic=t', 'm3')
+  const seek = async (query: string) => {
+    const { messages, skipped } = await postJson(nsqd, `/channel/seek?${CHANNEL}&${query}`)
+    return [messages, skipped, await depth(nsqd)]
+  }
+  const { from } = await postJson(nsqd, `/channel/seek?${CHANNEL}&to=beginning&dry_run=true`)
+  const last = (BigInt(`0x${from}`) + 3n).toString(16).padStart(16, '0')
+  const afterAll = new Date(Date.now() + 1_000).toISOString()
+  for (const to of [last, afterAll]) assert.deepEqual(await seek(`to=${to}`), [4, 0, 3], to)
+  assert.deepEqual(await seek(`to=${last}&keep_unread=false`), [1, 3, 1])
 })
 
 void test('a new channel starts at an earlier position, and an existing one does not move', async (t) => {
