@@ -34,7 +34,7 @@ export type CommandBody =
   | {
       readonly op: 'replace'
       readonly activity: Activity
-      /** The field `to` is not replaced. It has a copy of the stored one, for the writer of an older release. */
+      /** The stored field `to` stays, whatever `activity` has. */
       readonly keepsTargets?: boolean
       readonly intent?: Placement
     }

@@ -77,7 +77,7 @@ export class Ownership {
     return this.#hasAppliedFirst ? { store: this.id } : { store: this.id, first: true }
   }
 
-  /** Whether the store is known to accept a message. Those of releases up to 0.5.0 name no store. */
+  /** Whether the store is known to accept a message. Any store accepts one that names no store. */
   accepts({ store, first = false }: Owner): boolean {
     if (store === undefined) return true
     if (first) this.#accepted.add(store)

@@ -5,7 +5,7 @@
 import type { CommandBody } from '../commands/command.ts'
 import type { FeedId } from '../feed-id.ts'
 
-/** A command that changes no feed, so the writer of an older release can apply it. */
+/** A command that changes no feed. */
 export const PROBE = { op: 'visit', feed: 'tsq:probe' as FeedId } as const
 
 export function isProbe(command: CommandBody): boolean {

@@ -38,12 +38,10 @@ const CREATE = `
   SELECT pg_advisory_xact_lock(hashtext('${TABLE}'), 0);
   CREATE TABLE IF NOT EXISTS ${TABLE} (key text COLLATE "C" PRIMARY KEY, value text NOT NULL)
   WITH (autovacuum_vacuum_scale_factor = 0.02, autovacuum_analyze_scale_factor = 0.1)`
-/** A process of format 1 takes the first lock exclusively, and knows nothing of fencing. The second shows presence. */
-const JOIN = `SELECT pg_try_advisory_lock_shared(hashtext('${TABLE}')) AS "isAdmitted",
-  pg_advisory_lock_shared(hashtext('${TABLE}'), $1)`
+/** A process is present while its session holds this lock. */
+const JOIN = `SELECT pg_advisory_lock_shared(hashtext('${TABLE}'), $1)`
 const POLL = `SELECT NOT pg_try_advisory_xact_lock(hashtext('${TABLE}'), $1) AS "isPresent",
-  pg_try_advisory_xact_lock_shared(hashtext('${TABLE}')) AS "isAdmitted", row_security_active('${TABLE}') AS "hasPolicies"`
-const OLDER_RELEASE = `an older tsq feeds is using the table ${TABLE}; stop it first`
+  row_security_active('${TABLE}') AS "hasPolicies"`
 const GET = `SELECT key, value FROM ${TABLE} WHERE key = ANY($1)`
 const range = (direction: Direction): string =>
   `SELECT key, value FROM ${TABLE} WHERE key > $1 AND key < $2 ORDER BY key ${direction} LIMIT $3`
@@ -91,7 +89,6 @@ interface ListedRow extends Row {
 
 interface PollRow {
   readonly isPresent: boolean
-  readonly isAdmitted: boolean
   readonly hasPolicies: boolean
 }
 
@@ -210,7 +207,6 @@ export class PostgresStore implements SharedStore {
   async isPresent(processId: number): Promise<boolean | undefined> {
     await expectWritable(this.#session)
     const [row] = await this.#session.query<PollRow>({ text: POLL, values: [processId] })
-    if (!row!.isAdmitted) throw new Error(OLDER_RELEASE)
     await this.#policies.inspect(this.#session, row!.hasPolicies)
     if (processId === this.processId || row!.isPresent) return true
     // The other processes probably use the pooler too, and so hold no lock.
@@ -291,8 +287,7 @@ export class PostgresStore implements SharedStore {
   }
 
   async #join(client: Postgres.ClientBase): Promise<void> {
-    const { rows } = await client.query<{ isAdmitted: boolean }>(JOIN, [this.processId])
-    if (!rows[0]!.isAdmitted) throw new Error(OLDER_RELEASE)
+    await client.query(JOIN, [this.processId])
     client.on('notification', () => this.#onWake?.())
     await client.query(`LISTEN ${TABLE}`)
   }

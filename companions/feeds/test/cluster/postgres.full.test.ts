@@ -39,18 +39,10 @@ async function withClient(url: string, use: (client: Client) => Promise<unknown>
   }
 }
 
-test(
-  'a database that is not UTF-8, or that an older release is using, is refused',
-  { skip },
-  async () => {
-    const latin = await createDatabase('latin', "ENCODING 'LATIN1' TEMPLATE template0")
-    await assert.rejects(PostgresStore.open(latin), /has the encoding LATIN1/)
-    await withClient(postgres!.url, async (older) => {
-      await older.query("SELECT pg_advisory_lock(hashtext('tsq_feeds'))")
-      await assert.rejects(PostgresStore.open(postgres!.url), /an older tsq feeds/)
-    })
-  },
-)
+test('a database that is not UTF-8 is refused', { skip }, async () => {
+  const latin = await createDatabase('latin', "ENCODING 'LATIN1' TEMPLATE template0")
+  await assert.rejects(PostgresStore.open(latin), /has the encoding LATIN1/)
+})
 
 test(
   'a swap changes everything or nothing, and presence ends with the connection',

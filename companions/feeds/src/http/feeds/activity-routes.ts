@@ -141,7 +141,9 @@ async function replace(context: Context, { request }: Call): Promise<string> {
       if (targets.some((feed) => !to.includes(feed))) {
         refuse(`activities[${at}]: an update cannot add feeds to "to"; use activity_to_targets`)
       }
-      return { op: 'replace', activity: parseNow(context, { ...fields, to }), keepsTargets: true }
+      // The stored targets stay, and so count towards the size.
+      const { to: _stored, ...activity } = parseNow(context, { ...fields, to })
+      return { op: 'replace', activity, keepsTargets: true }
     })
   })
   await queue.submit(commands)
