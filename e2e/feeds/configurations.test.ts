@@ -8,7 +8,6 @@ import { parse } from 'smol-toml'
 import { blocksOf, GuideFeeds, GUIDES, KEY, SECRET } from './guide.ts'
 
 interface Configuration {
-  readonly permissions?: string
   readonly groups: readonly { readonly name: string; readonly ranking?: object }[]
 }
 
@@ -19,8 +18,8 @@ test('every configuration in the feeds guides runs, and its rankings score a pla
     .flatMap((page) => blocksOf(page, 'toml'))
     .entries()) {
     await using feeds = await service.run(text)
-    const { permissions, groups } = parse(text) as unknown as Configuration
-    assert.equal(feeds.output.includes('ACCESS: '), permissions !== 'strict', text)
+    const { groups } = parse(text) as unknown as Configuration
+    assert.doesNotMatch(feeds.output, /ACCESS: /, text)
     const client = connect(KEY, SECRET, 'app', {
       urlOverride: { api: `http://${feeds.httpAddress}/api/` },
     })

@@ -2,7 +2,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { ProducerOptions } from '@tsq/client'
 import {
-  claimPort,
   ConnectionMemory,
   HttpServer,
   type Logger,
@@ -227,7 +226,6 @@ export class Feeds implements AsyncDisposable {
       isWriter: () => this.#coordinator.isWriter,
       realtimeClients: () => this.#realtime?.clients ?? 0,
     })
-    await claimPort(httpAddress)
     this.#http = await HttpServer.start({
       address: httpAddress,
       routes: [
@@ -245,17 +243,7 @@ export class Feeds implements AsyncDisposable {
       this.#warming = setInterval(() => ranked.warm(), rankGranularityMs / 2).unref()
     }
     if (secrets.size === 0) {
-      logger.warn(
-        'ACCESS: anyone can read and write all feeds; set --api-secret-file and --permissions=strict',
-      )
-    } else if (groups.mode === 'open') {
-      logger.warn(
-        "ACCESS: a user token can read other users' timelines and notifications; set --permissions=stream or strict",
-      )
-    } else if (groups.exposesTimelines) {
-      logger.warn(
-        "ACCESS: a user token can read what is added or sent to another user's timeline, by following it; set --permissions=strict, or permissions.follow of the group timeline",
-      )
+      logger.warn('ACCESS: anyone can read and write all feeds; set --api-secret-file')
     }
     logger.info(`HTTP: listening on ${this.httpAddress}`)
   }

@@ -49,7 +49,7 @@ export class Groups {
   readonly #groups: ReadonlyMap<string, Group>
 
   /** @throws {Error} for an invalid configuration */
-  constructor(tables: readonly ConfigTable[] = [], mode: PermissionMode = 'open') {
+  constructor(tables: readonly ConfigTable[] = [], mode: PermissionMode = 'strict') {
     this.mode = mode
     this.#groups = new Map(tables.map((table) => parseGroup(withNumbers(table) as ConfigTable)))
     const names = tables.map(({ name }) => String(name))
@@ -67,13 +67,6 @@ export class Groups {
     const { type, permissions } = this.of(feed)
     const all = permissionsOf(this.mode, slugOf(feed), type === 'notification', permissions)
     return all[action] === 'anyone' || (all[action] === 'owner' && userOf(feed) === user)
-  }
-
-  /** Whether the defaults let a user follow a timeline that the user may not read. */
-  get exposesTimelines(): boolean {
-    const { type, permissions } = this.#groups.get('timeline') ?? FLAT
-    const { read, follow } = permissionsOf(this.mode, 'timeline', false, permissions)
-    return type === 'flat' && follow !== read && permissions.follow === undefined
   }
 
   /** The ranking methods by group, for the groups that have any. */

@@ -11,7 +11,7 @@ export const feedsCommand: Service = {
   options: feedsOptions,
   hasConfig: true,
   hasVersion: true,
-  examples: ['--config=feeds.toml --api-secret-file=secrets --permissions=strict'],
+  examples: ['--config=feeds.toml --api-secret-file=secrets'],
   notes: [
     "It implements version 1.0 of Stream's feeds API (getstream.io), for use with Stream's clients; see [the feeds guide](../../guides/companions/feeds.md) and [the HTTP reference](../feeds-http.md). Feeds are stored in LevelDB, in `feeds.level` under the data path, or with `--postgres-url` in the table `tsq_feeds`.",
     'SIGINT and SIGTERM complete current requests and in-flight messages, then close the store. Messages left in nsqd are processed after the next start.',

@@ -77,9 +77,9 @@ export const feedsOptions = defineOptions({
     flag: 'permissions',
     restricts: true,
     choices: PERMISSION_MODES,
-    default: 'open',
+    default: 'strict',
     group: ACCESS,
-    doc: 'default rules for user tokens: strict keeps timelines, notifications and follow lists private to their owner; stream also lets users follow any timeline, and read any activity or reaction by its id; open lets every user read every feed',
+    doc: 'rules for user tokens, unless a group has its own: strict keeps timelines, notifications and follow lists private to their owner; stream also lets users follow any timeline, and read any activity or reaction by its id; open lets every user read every feed',
   }),
   corsOrigins: textList({
     flag: 'cors-origin',

@@ -43,7 +43,7 @@ export function permissionsOf(
     read,
     add: 'owner',
     remove: 'owner',
-    // Stream opens only the group of this name. The other modes were released with every group of the type open.
+    // Stream opens only the group of this name. The laxer modes open every group of that type.
     target: slug === 'notification' || (isNotification && mode !== 'strict') ? 'anyone' : 'owner',
     // A follower sees what is added or sent to the feed. Stream nevertheless lets anyone follow a timeline.
     follow: mode !== 'strict' && slug === 'timeline' && own.read === undefined ? 'anyone' : read,

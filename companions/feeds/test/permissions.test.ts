@@ -7,7 +7,7 @@ import { readable } from '../src/http/readable.ts'
 import { PERMISSION_MODES } from '../src/permissions.ts'
 import { TestFeeds } from './support/feeds.ts'
 
-test('only the timelines of stream can be followed without reading them, and that is reported', () => {
+test('only the timelines of stream can be followed without reading them', () => {
   for (const mode of PERMISSION_MODES) {
     for (const name of ['user', 'timeline', 'notification', 'other']) {
       for (const read of [undefined, 'anyone', 'owner', 'server']) {
@@ -18,18 +18,16 @@ test('only the timelines of stream can be followed without reading them, and tha
         const mayRead = (user: string): boolean => groups.allows(user, 'read', feed)
         assert.equal(groups.allows('ann', 'follow', feed), mayRead('ann'), what)
         assert.equal(groups.allows('bob', 'follow', feed), isExposed || mayRead('bob'), what)
-        if (name === 'timeline') assert.equal(groups.exposesTimelines, isExposed, what)
       }
     }
   }
 })
 
-test('a group that sets follow gets what it asks for, without a warning', () => {
+test('a group that sets follow gets what it asks for', () => {
   for (const mode of PERMISSION_MODES) {
     for (const follow of ['anyone', 'owner']) {
       const groups = new Groups([{ name: 'timeline', permissions: { follow } }], mode)
       assert.equal(groups.allows('bob', 'follow', 'timeline:ann' as FeedId), follow === 'anyone')
-      assert.equal(groups.exposesTimelines, false)
     }
   }
 })

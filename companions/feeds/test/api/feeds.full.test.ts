@@ -6,6 +6,7 @@ import { ACTIVITY, Api, type Json, SERVER_TOKEN, sign, startWithSecret } from '.
 const ORIGIN = 'https://app.example.com'
 const time = '2026-07-01T12:00:00'
 const service = await startWithSecret({
+  permissions: 'stream',
   corsOrigins: ['https://App.example.com:443/'],
   groups: [
     { name: 'notification', type: 'notification', aggregation: '{{ object }}' },

@@ -13,7 +13,7 @@ import { TestService } from '../support/service.ts'
 const folder = new TempFolder('feeds-secret')
 const apiSecretFile = folder.at('secrets')
 writeFileSync(apiSecretFile, '# applications\nkey:secret\n')
-const service = await TestService.start({ apiSecretFile })
+const service = await TestService.start({ apiSecretFile, permissions: 'open' })
 after(async () => {
   await service[Symbol.asyncDispose]()
   folder[Symbol.dispose]()

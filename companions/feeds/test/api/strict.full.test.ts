@@ -4,7 +4,6 @@ import { test } from 'node:test'
 import { ACTIVITY, Api, type Json, startWithSecret } from '../support/api.ts'
 
 const service = await startWithSecret({
-  permissions: 'strict',
   corsOrigins: ['https://app.example.com'],
 })
 const api = new Api(service.url)
