@@ -25,7 +25,7 @@ async function serve(application: Application, database: string, ...regression: 
 async function record(application: Application, folder: TempFolder): Promise<void> {
   await using server = await serve(application, folder.at('recorded.db'))
   const proxy = `127.0.0.1:${await findFreePort()}`
-  const flags = [`--proxy=${proxy}`, `--proxy-to=${server.address}`, '--redact-secrets']
+  const flags = [`--proxy=${proxy}`, `--proxy-to=${server.address}`]
   await using _ = await start(
     [
       process.execPath,

@@ -26,13 +26,11 @@ const SHOWN_BODY_BYTES = 1 << 20
 export async function httpSniffing(
   request: Request<ExchangeFilter>,
   printer: Printer,
-  warn: (text: string) => void,
 ): Promise<Sniffing> {
   const { verb, files, filter, values } = request
   const routeOf = routesWith(values.routes)
   const showsExchanges = verb !== 'summary' && verb !== 'top'
   const masking = await maskingFor(values, showsExchanges ? files : [], { isStored: false })
-  if (showsExchanges && masking.needsSecondPass) warn(printedTooEarly('tsq record'))
   const view = viewFor(request, routeOf, masking, printer)
   const measured = new Routes(routeOf)
   const shownBytes = showsBodies(request) ? Math.min(SHOWN_BODY_BYTES, values.maxBodyBytes) : 0
@@ -52,7 +50,10 @@ export async function httpSniffing(
     hints(pipeline) {
       if (pipeline.account.messages === 0) return [`no requests: ${pipeline.whyNoMessages()}`]
       if (!hasMatch) return [`no exchange matches the filter ${filter!.text}`]
-      return showsBodies(request) ? masking.report : masking.repeatWarnings
+      return [
+        ...(showsBodies(request) ? masking.report : masking.repeatWarnings),
+        ...printedTooEarly(masking, 'tsq record'),
+      ]
     },
   }
 }

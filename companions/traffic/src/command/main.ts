@@ -23,11 +23,7 @@ export interface Sniffing {
   hints(pipeline: Pipeline): string[]
 }
 
-export type SniffingFor<F> = (
-  request: Request<F>,
-  printer: Printer,
-  warn: (text: string) => void,
-) => Sniffing | Promise<Sniffing>
+export type SniffingFor<F> = (request: Request<F>, printer: Printer) => Sniffing | Promise<Sniffing>
 
 /** Returns false if the command must fail. */
 export async function runSniff<F extends Narrowing>(
@@ -37,7 +33,7 @@ export async function runSniff<F extends Narrowing>(
 ): Promise<boolean> {
   const { values, files, filter } = request
   const printer = new Printer(currentIo().stdout)
-  const sniffing = await sniffingFor(request, printer, warn)
+  const sniffing = await sniffingFor(request, printer)
   const { view, keptBytes, listener } = sniffing
   const pipeline: Pipeline = new Pipeline({
     command: 'tsq sniff',

@@ -4,6 +4,7 @@ import {
   duration,
   integer,
   listenAddress,
+  type Option,
   type OptionsOf,
   textList,
 } from '@tsq/daemon'
@@ -13,19 +14,26 @@ import { addressProblem, captureOptions, HTTP, LIVE } from '../pipeline/options.
 
 const OUTPUT = 'Output'
 
+/** For a switch whose default depends on another. */
+function withoutDefault(option: Option<boolean>): Option<boolean | undefined> {
+  return { ...option, default: undefined, problem: (value) => option.problem(value ?? false) }
+}
+
 export const httpOptions = defineOptions({
   keepsCredentials: boolean({
     flag: 'keep-credentials',
     default: false,
     group: HTTP,
-    doc: 'do not mask Authorization, Proxy-Authorization, Cookie and Set-Cookie',
+    doc: 'do not mask Authorization, Proxy-Authorization, Cookie and Set-Cookie, nor other secrets unless --redact-secrets is given',
   }),
-  redactsSecrets: boolean({
-    flag: 'redact-secrets',
-    default: false,
-    group: HTTP,
-    doc: 'mask fields, parameters and headers with the usual names of secrets, such as password, access_token and X-Api-Key',
-  }),
+  redactsSecrets: withoutDefault(
+    boolean({
+      flag: 'redact-secrets',
+      default: false,
+      group: HTTP,
+      doc: 'mask fields, parameters and headers with the usual names of secrets, such as password, access_token and X-Api-Key. It is on unless --keep-credentials is given; --redact-secrets=false masks only Authorization and cookies',
+    }),
+  ),
   redactedHeaders: textList({
     flag: 'redact-header',
     group: HTTP,

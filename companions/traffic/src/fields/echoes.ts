@@ -88,7 +88,7 @@ export class Echoes {
 
   /** Names the parts of a masked message that still have a value, such as `the field user` or `the URL`. */
   leftIn({ target, headers, trailers, body }: Message): string[] {
-    if (this.#isEmpty) return []
+    if (this.isEmpty) return []
     const hasValue = (text: string): boolean => this.conceal(text) !== text
     const inPart = (part: string, text: string, fields: () => Field[]): string[] => {
       const isInText = hasValue(text)
@@ -113,13 +113,13 @@ export class Echoes {
     ]
   }
 
-  get #isEmpty(): boolean {
+  get isEmpty(): boolean {
     return this.#distinct.isEmpty && this.#ordinary.isEmpty
   }
 
   /** Returns the same object if it has none. @param fingerprintOf returns that of a masked value, if it may have one */
   mask<M extends Message>(message: M, fingerprintOf: (value: string) => string | undefined): M {
-    if (this.#isEmpty && !this.#needsDecoding) return message
+    if (this.isEmpty && !this.#needsDecoding) return message
     const isResponse = message.target === undefined
     const masked = new Set<string>()
     const fingerprints = new Map(message.fingerprints)

@@ -54,7 +54,7 @@ const URL_LOGIN = /:\/\/[^\s/@]{1,320}@/
 const ASSET = /^\s*(?:\w+\/(?:x-)?(?:java|ecma)script|text\/css|(?:image|font|audio|video)\/)/i
 /** Formats in which a secret need not have a readable name. */
 const OPAQUE = /protobuf|grpc|thrift|avro|octet-stream|zip|compressed/i
-/** Without a flag that masks fields, larger bodies are not searched for the warning. */
+/** While secrets are kept, larger bodies are not searched for the tokens that later requests carry. */
 const MAX_SEARCHED_BYTES = 256 << 10
 const MAX_CLEAR_FINGERPRINTS = 32
 const MAX_NAMES = 50
@@ -70,8 +70,8 @@ export interface MaskingOptions {
   readonly redactedHeaders: readonly string[]
   /** Paths of fields in bodies and queries. */
   readonly redacted: readonly string[]
-  /** Whether fields and headers with the usual names of secrets are masked. */
-  readonly redactsSecrets?: boolean
+  /** Whether fields and headers with the usual names of secrets are masked. They are, unless credentials are kept. */
+  readonly redactsSecrets?: boolean | undefined
   readonly routes?: readonly string[]
 }
 
@@ -95,8 +95,6 @@ interface Pass {
   readonly fingerprints: Fingerprint[]
   /** Set while the fields of a header are visited that is masked whole. */
   isAllMasked: boolean
-  /** Whether the report names one of its fields as a secret in clear text. */
-  hasNamedSecret: boolean
 }
 
 export class Masking {
@@ -111,8 +109,7 @@ export class Masking {
   readonly #routeOf: RouteOf
   readonly #isStored: boolean
   readonly #fingerprints: Fingerprints
-  /** The names of fields that look like secrets and were kept, and of those that repeat a masked value. */
-  readonly #clearNames = new Set<string>()
+  /** The names of fields that repeat a masked value. */
   readonly #leaks = new Set<string>()
   /** The headers that have the value of a masked cookie. A second pass does not look for those again. */
   readonly #cookieHeaders = new Set<string>()
@@ -124,22 +121,20 @@ export class Masking {
   readonly #mentions = new Map<string, Set<string>>()
   /** The routes whose path names a secret, and that still have readable values. */
   readonly #secretPaths = new Set<string>()
-  /** Set if a flag asks for more than the default masking, which changes no body. */
+  /** Undefined if at most Authorization and cookies are masked, which changes no body. */
   readonly #echoes: Echoes | undefined
   /** Those that were masked because they look like secrets. */
   readonly #maskedNames = new Set<string>()
   /** The fingerprints of recent Cookie headers, which a client repeats in every request. */
   readonly #cookies = new Map<string, readonly Fingerprint[]>()
-  /** Set with `--redact-secrets`. */
+  /** Set while secrets are masked in exchanges that are stored. */
   #words: GeneratedWords | undefined
   readonly #keepsUsers: boolean
   readonly #passwordInputs = new PasswordInputs()
   #cookieChars = 0
   #assets = 0
-  #largeBodies = 0
   #pagesWithImages = 0
   #wholeBodies = 0
-  #unsearchedBodies = 0
   #opaqueBodies = 0
   #hasSeenCredentials = false
 
@@ -147,7 +142,12 @@ export class Masking {
     options: MaskingOptions,
     { isStored = false, firstPass, hasPipe = false }: MaskingSetup = {},
   ) {
-    const { keepsCredentials, redactedHeaders, redacted, redactsSecrets = false } = options
+    const {
+      keepsCredentials,
+      redactedHeaders,
+      redacted,
+      redactsSecrets = !keepsCredentials,
+    } = options
     const named = redactedHeaders.flatMap((names) => names.toLowerCase().split(','))
     this.#options = { keepsCredentials, redactedHeaders, redacted, redactsSecrets }
     this.#unusedHeaders = new Set(named.map((name) => name.trim()))
@@ -165,6 +165,11 @@ export class Masking {
       (name) => note(this.#leaks, name),
       firstPass && firstPass.#fingerprints,
     )
+  }
+
+  /** Whether it has masked a value that it also looks for in other places. */
+  get hasMaskedValues(): boolean {
+    return this.#echoes?.isEmpty === false
   }
 
   /** The lines of the report that say where a masked value may still be readable. */
@@ -198,23 +203,18 @@ export class Masking {
       'exchanges with masked Authorization or cookies (--keep-credentials keeps them)':
         this.#isStored ? this.credentialCount : 0,
       'bodies masked entirely because their fields cannot be located': this.#wholeBodies,
-      'bodies not searched for secrets because they cannot be decompressed (--redact-secrets masks them)':
-        this.#unsearchedBodies,
       'binary bodies that may still hold secrets (--redact masks them entirely)':
         this.#opaqueBodies,
       'scripts, styles and media not examined for secrets': this.#assets,
       'bodies with embedded images, such as QR codes, that were not examined':
         this.#pagesWithImages,
-      'bodies above 256 KiB not examined for secrets (--redact-secrets examines them)':
-        this.#largeBodies,
     }
     const names = {
-      'fields masked by --redact-secrets': this.#maskedNames,
-      'passwords or other secrets are in clear text (--redact-secrets masks them)':
-        this.#clearNames,
-      'values that are masked elsewhere are in clear text (--redact masks a field)': new Set(
-        [...this.#leaks, ...this.#cookieHeaders].filter((name) => !this.#clearNames.has(name)),
-      ),
+      'secrets that were masked (--keep-credentials keeps them)': this.#maskedNames,
+      'values that are masked elsewhere are in clear text (--redact masks a field)': new Set([
+        ...this.#leaks,
+        ...this.#cookieHeaders,
+      ]),
       'values that look generated, and may be credentials, are in clear text (--redact masks a field)':
         new Set([...this.#keyNames].filter((name) => !this.#leaks.has(name))),
     }
@@ -241,7 +241,7 @@ export class Masking {
   apply(given: Exchange): Exchange {
     const masked = this.#withoutSecrets(given)
     const isReported = this.#isStored || this.#echoes !== undefined
-    if (isReported && mayHoldSecretByPath(masked))
+    if (this.#options.redactsSecrets && mayHoldSecretByPath(masked))
       note(this.#secretPaths, this.#labelOf(masked.request))
     if (!this.#hasSeenCredentials) return masked
     return withoutRepeatedCookies(given, masked, (header) => {
@@ -261,6 +261,7 @@ export class Masking {
     if (this.#hasSeenCredentials) this.credentialCount += 1
     if (this.#echoes === undefined) return masked
     const result = this.#withoutEchoes(masked, this.#echoes)
+    if (!this.#options.redactsSecrets) return result
     this.#nameWordsIn(result)
     for (const message of messagesOf(result)) {
       const body = isAsset(message) ? undefined : decodedBody(message)
@@ -325,6 +326,7 @@ export class Masking {
   }
 
   #nameIfKey(field: Field, looksSecret: boolean, where: Pick<Pass, 'request'>): void {
+    if (!this.#options.redactsSecrets) return
     const isKey = !looksSecret && isKeyLike(field)
     if (isKey) note(this.#keyNames, this.#nameOf(field, where))
     if (isKey || (field.kind !== 'segment' && isPublicName(field.name)))
@@ -378,7 +380,6 @@ export class Masking {
       mayIssueTokens,
       fingerprints: [],
       isAllMasked: false,
-      hasNamedSecret: false,
     }
     const editor = new FieldEditor((field) => this.#visit(field, pass))
     const names: string[] = []
@@ -472,8 +473,6 @@ export class Masking {
       return MASK
     }
     if (!this.#isStored || field.value === '' || this.#echoes?.has(field.value)) return undefined
-    pass.hasNamedSecret ||= looksSecret
-    if (looksSecret) note(this.#clearNames, this.#nameOf(field, pass))
     this.#nameIfKey(field, looksSecret, pass)
     const masksNothing = keepsCredentials && this.#redaction.isEmpty && this.#headers.size === 0
     if (masksNothing && !redactsSecrets) return undefined
@@ -544,17 +543,10 @@ export class Masking {
       this.#assets += Number(redactsSecrets)
       return undefined
     }
-    if (!redactsSecrets && body.length > MAX_SEARCHED_BYTES) {
-      this.#largeBodies += 1
-      return undefined
-    }
+    if (!redactsSecrets && body.length > MAX_SEARCHED_BYTES) return undefined
     const type = headerOf(headers, 'content-type') ?? ''
     const plain = decodedBody(message)
-    if (plain === undefined) {
-      if (redactsSecrets) return this.#maskAll()
-      this.#unsearchedBodies += 1
-      return undefined
-    }
+    if (plain === undefined) return redactsSecrets ? this.#maskAll() : undefined
     const text = searchableText(plain)
     if (/html/i.test(type)) this.#passwordInputs.learn(text)
     const isSearched =
@@ -563,17 +555,11 @@ export class Masking {
       (!this.#passwordInputs.isEmpty && /form/i.test(type))
     if (!isSearched && !SECRET_HINT.test(text) && !URL_LOGIN.test(text)) return undefined
     const edited = editor.body(withBody(message, plain))
-    const name = unlocatedSecret(edited, text, type)
-    if (name === undefined) {
-      if (this.#echoes === undefined && !pass.hasNamedSecret)
-        this.#nameMentionsIn(text, pass.request)
-      if (!redactsSecrets) return undefined
+    // The visit has taken the fingerprints of tokens.
+    if (!redactsSecrets) return undefined
+    if (unlocatedSecret(edited, text, type) === undefined) {
       if (OPAQUE.test(type.split(';', 1)[0]!) || edited.format === 'opaque') this.#opaqueBodies += 1
       return this.#withoutRepeats(edited.body, plain, pass)
-    }
-    if (!redactsSecrets) {
-      note(this.#clearNames, name)
-      return undefined
     }
     editEmbedded(textOf(plain) ?? text, (key, value) => {
       this.#searchFor(value, key, isPasswordName(key))

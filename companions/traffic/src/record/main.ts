@@ -59,7 +59,7 @@ export const record = defineVerb({
   ],
   notes: [
     "It captures like [tsq sniff](tsq-sniff.md) and records PUB, MPUB, DPUB, their forms with headers, and HTTP publishes, together with nsqd's responses.",
-    'With `--protocol=http` it records the [requests and responses of any HTTP/1.x server](../../guides/companions/capturing.md#http-traffic). Authorization and cookies are masked unless `--keep-credentials` is given, and `--redact-secrets` masks passwords, tokens and keys too.',
+    'With `--protocol=http` it records the [requests and responses of any HTTP/1.x server](../../guides/companions/capturing.md#http-traffic). Authorization, cookies and the [passwords, tokens and keys that it recognises](../traffic.md#masking) are masked, unless `--keep-credentials` is given.',
     'Recordings contain message bodies, so only their owner can read the files. Under `sudo`, that is the user who ran it. `--redact` masks a field before anything is written. AUTH secrets are never recorded.',
     'The file is flushed every second or after 1 MiB. The command ends with an [account of the capture](../../guides/companions/capturing.md). Any loss is also noted in the recording, and `tsq replay` reports it.',
   ],

@@ -118,7 +118,7 @@ function recordsIn(fields: Fields, sequence: number): Recorded[] {
   return [publish, { kind: 'outcome', sequence, count: 1, code: response === 'OK' ? '' : response }]
 }
 
-/** Undefined for a line that does not say more than an older recording would. */
+/** Undefined for a line that says nothing about its server. */
 function serverIn({ http, nsqd_aliases: given }: Fields): RecordedServer | undefined {
   const aliases = Array.isArray(given) ? given.map(String) : []
   if (http !== true && aliases.length === 0) return undefined

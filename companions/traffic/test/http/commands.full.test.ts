@@ -102,6 +102,35 @@ test('a recording is masked unless asked, and converts through every format', as
   assert.deepEqual([JSON.parse(har).log.entries.length, har.includes('secret')], [3, false])
 })
 
+test('every command masks the secrets that it recognises, unless it is told to keep them', async () => {
+  using folder = new TempFolder('http')
+  const input = folder.at('login.pcap')
+  const turns = [post('/login', '{"password":"Otter-77-river"}'), reply('{"token":"Otter-9f8e7d"}')]
+  writeFileSync(input, captureOf(conversationOf(turns).close().segments))
+  const cases = [
+    [[], 0],
+    [['--keep-credentials', '--redact-secrets'], 0],
+    [['--keep-credentials'], 2],
+    [['--redact-secrets=false'], 2],
+  ] as const
+  for (const [at, [flags, kept]] of cases.entries()) {
+    const secretsIn = (text: string): number => new Set(text.match(/Otter-\d/g)).size
+    for (const command of [['sniff'], ['sniff', '--json'], ['recording', 'cat']]) {
+      const { stdout } = await runVerb([...command, HTTP, ...flags, input])
+      assert.equal(secretsIn(stdout), kept, `${command.join(' ')} ${flags.join(' ')}`)
+    }
+    for (const [command, name] of [
+      [['record'], 'a.tsqrec'],
+      [['record'], 'a.gor'],
+      [['recording', 'convert'], 'a.har'],
+    ] as const) {
+      const output = folder.at(`${at}-${name}`)
+      await runVerb([...command, HTTP, ...flags, `--output=${output}`, input])
+      assert.equal(secretsIn(readFileSync(output, 'latin1')), kept, `${name} ${flags.join(' ')}`)
+    }
+  }
+})
+
 test('a truncated body is a loss, which the recording keeps', async () => {
   using folder = new TempFolder('http')
   const file = folder.at('a.tsqrec')

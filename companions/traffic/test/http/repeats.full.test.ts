@@ -18,8 +18,8 @@ import { exchange } from '../replay/http/support.ts'
 import { captureOf, conversationOf, get, post, reply } from './support.ts'
 
 const HTTP = '--protocol=http'
-const FLAGS = [HTTP, '--redact-secrets']
-const OPTIONS = { keepsCredentials: false, redactedHeaders: [], redacted: [], redactsSecrets: true }
+const FLAGS = [HTTP]
+const OPTIONS = { keepsCredentials: false, redactedHeaders: [], redacted: [] }
 const TOKEN = 'SECRET9d2e51c7a04b83f6'
 const capture = (...turns: string[]) => captureOf(conversationOf(turns).close().segments)
 const login = (password: string) => [post('/login', JSON.stringify({ password })), reply('')]
@@ -75,7 +75,7 @@ for (const [command, endings] of [
   }
 }
 
-test('what is printed from a file is masked everywhere, and a pipe gets a warning first', async () => {
+test('what is printed from a file is masked everywhere, and a pipe gets a warning', async () => {
   using folder = new TempFolder('repeats')
   const path = folder.at('in.pcap')
   writeFileSync(path, EARLY)
@@ -85,10 +85,11 @@ test('what is printed from a file is masked everywhere, and a pipe gets a warnin
     assert.doesNotMatch(stdout + stderr, /SECRET|readable/)
     for (const inputs of [['-'], [path, '-']]) {
       const piped = await runVerb([...command, ...FLAGS, ...inputs], EARLY)
-      assert.match(piped.stderr, /^.*a secret stays readable.*--output=FILE/)
+      assert.match(piped.stderr, /a secret stays readable.*--output=FILE/)
       assert.doesNotMatch(piped.stderr, /SECRET/)
     }
-    assert.doesNotMatch((await runVerb([...command, HTTP, '-'], EARLY)).stderr, /readable/)
+    const harmless = capture(get('/'), reply('hello'))
+    assert.doesNotMatch((await runVerb([...command, HTTP, '-'], harmless)).stderr, /readable/)
   }
 })
 

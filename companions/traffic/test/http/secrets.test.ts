@@ -99,12 +99,15 @@ const PLACES = {
   'a redirect': { headers: [['Location', '/done#id_token=SECRET']] },
 }
 
-test('the usual secrets are reported, and --redact-secrets masks them', () => {
+test('the usual secrets are masked, unless credentials are kept', () => {
   for (const [name, response] of Object.entries(PLACES)) {
     const given = exchange('GET /', 0, { response })
-    assert.match(mask({}, given).report, /passwords or other secrets are in clear text/, name)
-    const { text, report } = mask({ redactsSecrets: true }, given)
-    assert.doesNotMatch(text + report, /SECRET|clear text/, name)
+    for (const options of [{}, { keepsCredentials: true, redactsSecrets: true }]) {
+      const { text, report } = mask(options, given)
+      assert.doesNotMatch(text + report, /SECRET|clear text/, name)
+    }
+    for (const options of [{ keepsCredentials: true }, { redactsSecrets: false }])
+      assert.match(mask(options, given).text, /SECRET/, name)
   }
 })
 
@@ -114,14 +117,14 @@ test('a field is a password if a page has asked for it as one', () => {
     exchange('GET /in', 0, { response: typed('text/html', page) }),
     exchange('POST /in', 1, { request: typed(FORM, 'nome=ana&senha=Inverno') }),
   ]
-  assert.match(mask({}, ...visit).report, /secrets are in clear text.*: senha/)
-  const [form, login] = mask({ redactsSecrets: true }, ...visit).masked
+  assert.match(mask({}, ...visit).report, /secrets that were masked.*: senha/)
+  const [form, login] = mask({}, ...visit).masked
   assert.equal(String(form!.response!.body), page)
   assert.equal(String(login!.request.body), 'nome=ana&senha=***')
 })
 
 const bodyOf = (response: object) =>
-  mask({ redactsSecrets: true }, exchange('GET /', 0, { response })).masked[0]!.response!.body
+  mask({}, exchange('GET /', 0, { response })).masked[0]!.response!.body
 
 test('a body without fields is masked entirely if it shows a secret, and otherwise kept', () => {
   for (const response of [
@@ -143,7 +146,7 @@ test('a body without fields is masked entirely if it shows a secret, and otherwi
   ]) {
     const name = JSON.stringify(response)
     assert.equal(String(bodyOf(response)), '***', name)
-    assert.match(mask({}, exchange('GET /', 0, { response })).report, /in clear text/, name)
+    assert.match(mask({}, exchange('GET /', 0, { response })).report, /masked entirely.*: 1/, name)
   }
   for (const bytes of [
     Buffer.from('<p class="a">Your password has expired</p>'),
@@ -155,14 +158,14 @@ test('a body without fields is masked entirely if it shows a secret, and otherwi
   assert.equal(String(bodyOf(events)), 'data: {"name":"pin","value":"***","token":"***"}\n\n')
 })
 
-test('a body that cannot be decompressed is reported as not searched', () => {
+test('a body that cannot be decompressed is masked entirely', () => {
   const response = binary(gzipSync('{"pin":"1"}').subarray(0, -4), ['Content-Encoding', 'gzip'])
-  assert.match(mask({}, exchange('GET /', 0, { response })).report, /not searched for secrets.*: 1/)
+  assert.equal(String(bodyOf(response)), '***')
 })
 
 test('a body in a format without names is reported as possibly exposed', () => {
   const request = binary(Buffer.from('\n\x06hunter'), ['Content-Type', 'application/x-protobuf'])
-  const { report } = mask({ redactsSecrets: true }, exchange('POST /', 0, { request }))
+  const { report } = mask({}, exchange('POST /', 0, { request }))
   assert.match(report, /binary bodies that may still hold secrets.*: 1/)
 })
 
@@ -172,25 +175,28 @@ test('a session that is repeated under a harmless name is masked or reported', (
     request: { headers: [['Cookie', `sessionid=${session}`]] },
     response: json({ current: session, text: `You are ${session}.` }),
   })
-  assert.doesNotMatch(mask({ redactsSecrets: true }, echo).text, /SECRET/)
-  assert.match(mask({}, echo).report, /masked elsewhere are in clear text.*: current/)
+  assert.doesNotMatch(mask({}, echo).text, /SECRET/)
+  assert.match(
+    mask({ redactsSecrets: false }, echo).report,
+    /masked elsewhere are in clear text.*: current/,
+  )
   const login = exchange('POST /login', 0, { response: json({ key: session }) })
   const call = exchange('GET /', 1, {
     request: { headers: [['Authorization', `Token ${session}`]] },
   })
-  assert.match(mask({ redactsSecrets: true }, login, call).report, /masked elsewhere.*: key/)
+  assert.match(mask({}, login, call).report, /masked elsewhere.*: key/)
 })
 
 test('masking keeps repeated keys, harmless pairs and lists of names', () => {
   const body = String.raw`{"a":"\":{","a":[{"name":"city","value":"x"}],"b":["pin","c"],"pin":12,"pin":""}`
   const given = exchange('POST /', 0, { request: typed('application/json', body) })
-  const [masked] = mask({ redactsSecrets: true }, given).masked
+  const [masked] = mask({}, given).masked
   assert.equal(String(masked!.request.body), body.replace('12', '"***"'))
 })
 
 test('a password in a name-value pair has no fingerprint', () => {
   const given = exchange('POST /', 0, { request: json({ Name: 'password', Value: 'a' }) })
-  const { request } = mask({ redactsSecrets: true }, given).masked[0]!
+  const { request } = mask({}, given).masked[0]!
   assert.equal(String(request.body), '{"Name":"password","Value":"***"}')
   assert.equal(request.fingerprints, undefined)
 })
@@ -206,26 +212,19 @@ test('a token is masked where a text or a header repeats it', () => {
       ],
     },
   ])
-    assert.doesNotMatch(
-      mask({ redactsSecrets: true }, exchange('GET /', 0, { response })).text,
-      /SECRET/,
-    )
+    assert.doesNotMatch(mask({}, exchange('GET /', 0, { response })).text, /SECRET/)
 })
 
 test('the places of a long path do not repeat it', () => {
   const given = exchange(`GET ${'/a'.repeat(500)}/eyJa.SECRET.1234567890`, 0, {})
-  const [[place]] = mask({ redactsSecrets: true }, given).masked[0]!.request.fingerprints as [
-    [string, string],
-  ]
+  const [[place]] = mask({}, given).masked[0]!.request.fingerprints as [[string, string]]
   assert.ok(place.length < 100)
 })
 
 test('a password has no fingerprint, and those of two recordings are unrelated', () => {
   const request = json({ password: 'a' }, ['Authorization', 'Basic YTpi'], ['Cookie', 'sid=1'])
   const [one, other] = [1, 2].map(
-    () =>
-      mask({ redactsSecrets: true }, exchange('POST /', 0, { request })).masked[0]!.request
-        .fingerprints!,
+    () => mask({}, exchange('POST /', 0, { request })).masked[0]!.request.fingerprints!,
   )
   assert.deepEqual(
     one!.map(([place]) => place),
@@ -246,7 +245,7 @@ test('a masked value is masked wherever a response or a later exchange repeats i
     binary(gzipSync(JSON.stringify([password])), ['Content-Encoding', 'gzip']),
     { headers: [['Location', `/retry?was=${encodeURIComponent(password)}`]] },
   ]) {
-    for (const options of [{ redactsSecrets: true }, { redacted: ['password'] }]) {
+    for (const options of [{}, { redacted: ['password'] }]) {
       const { text } = mask(
         options,
         exchange('POST /', 0, { request, response }),
@@ -261,7 +260,7 @@ test('a password that is an ordinary word is masked in responses, and stays in r
   const response = json({ admin: 'admin', url: '/admin/', text: 'admin, not administer' })
   const request = json({ user: 'admin', password: 'admin' })
   const [own, later] = mask(
-    { redactsSecrets: true },
+    {},
     exchange('POST /', 0, { request, response }),
     exchange('GET /', 1, { response }),
   ).masked
@@ -282,7 +281,7 @@ test('a field that looks like a generated key is named, and an id is not', () =>
     slug: 'ten-best-lamps-of-2026',
   })
   assert.match(
-    mask({ redactsSecrets: true }, exchange('POST /', 0, { response })).report,
+    mask({}, exchange('POST /', 0, { response })).report,
     /look generated.*: key, plain$/,
   )
 })
@@ -311,7 +310,7 @@ test('a token is masked in a reset link, after its name in a page, and after Bea
     exchange('GET /', 0, { response: json({ totp_seed: seed }) }),
     exchange('GET /', 0, { response: json({ extra: `Bearer ${GENERATED}` }) }),
   ]) {
-    const { text, report } = mask({ redactsSecrets: true }, given)
+    const { text, report } = mask({}, given)
     assert.doesNotMatch(text + report, new RegExp(`${GENERATED}|${seed}`))
   }
 })
@@ -326,7 +325,7 @@ test('any other generated word is named, wherever it stands', () => {
     exchange('GET /share', 0, { response: typed('text/csv', `a\n${GENERATED},b`) }),
     exchange('GET /share', 0, { response: { headers: [['Link', `</a/${GENERATED}>`]] } }),
   ]) {
-    const { report } = mask({ redactsSecrets: true }, given)
+    const { report } = mask({}, given)
     assert.match(report, /look generated.* GET \/share/)
     assert.ok(!report.includes(GENERATED))
   }
@@ -334,7 +333,7 @@ test('any other generated word is named, wherever it stands', () => {
 
 test('what was not examined is counted', () => {
   const { report } = mask(
-    { redactsSecrets: true },
+    {},
     exchange('GET /', 0, { response: typed('image/png', 'a') }),
     exchange('GET /', 1, inPage('<img src="data:image/png;base64,AAAA">')),
   )
@@ -343,7 +342,7 @@ test('what was not examined is counted', () => {
 
 test('a switch with the name of a secret stays, and a short password does not', () => {
   const request = typed(FORM, 'usable_password=true&show_token=1&password=true&new_password=1')
-  const [masked] = mask({ redactsSecrets: true }, exchange('POST /', 0, { request })).masked
+  const [masked] = mask({}, exchange('POST /', 0, { request })).masked
   assert.equal(
     String(masked!.request.body),
     'usable_password=true&show_token=1&password=***&new_password=***',
@@ -369,7 +368,7 @@ test('a password is masked in a connection string, and in a GraphQL variable of 
     json([{ query, variables: JSON.stringify(variables) }]),
     typed(FORM, form),
   ]) {
-    const { text } = mask({ redactsSecrets: true }, exchange('POST /a', 0, { request }))
+    const { text } = mask({}, exchange('POST /a', 0, { request }))
     assert.deepEqual([text.includes('SECRET'), text.includes('anna')], [false, true], text)
   }
 })
@@ -396,14 +395,14 @@ test('a secret is masked if a path names it, and in escaped JSON', () => {
     json({ loc: ['body', 'password'], input: 'SECRET', user: 'anna' }),
     ...strings.map((one) => typed('text/html', `<script>self.__next_f.push([1,${one}])</script>`)),
   ]) {
-    const { text } = mask({ redactsSecrets: true }, exchange('GET /a', 0, { response }))
+    const { text } = mask({}, exchange('GET /a', 0, { response }))
     assert.deepEqual([text.includes('SECRET'), text.includes('anna')], [false, true], text)
   }
 })
 
 const isNamed = (path: string, body: object) => {
   const one = exchange(`GET ${path}`, 0, { response: json(body) })
-  return mask({ redactsSecrets: true }, one).report.includes('clear text')
+  return mask({}, one).report.includes('clear text')
 }
 
 test('a UUID in a link is named, unless it is the public id of a row', () => {
@@ -427,10 +426,8 @@ test("a body that has a secret's name without a masked value is named", () => {
     typed(FORM, 'file=name%2Cpassword%0Aanna%2Ca'),
     binary(gzipSync('name;pwd\nanna;a b'), ['Content-Encoding', 'gzip']),
   ]) {
-    for (const redactsSecrets of [true, false]) {
-      const { report } = mask({ redactsSecrets }, exchange('GET /members', 0, { response }))
-      assert.match(report, /mention "(?:p\w+|api_key)": GET \/members/, JSON.stringify(response))
-    }
+    const { report } = mask({}, exchange('GET /members', 0, { response }))
+    assert.match(report, /mention "(?:p\w+|api_key)": GET \/members/, JSON.stringify(response))
   }
 })
 
@@ -441,7 +438,7 @@ test('a body is not named for the secrets that are masked in it', () => {
     typed('text/html', '<input type=hidden name=csrf value=a>'),
     typed('text/xml', '<a><d:token>a</d:token><sync-token/></a>'),
   ]) {
-    const { report } = mask({ redactsSecrets: true }, exchange('GET /', 0, { response }))
+    const { report } = mask({}, exchange('GET /', 0, { response }))
     assert.doesNotMatch(report, /mention/)
   }
 })
@@ -452,7 +449,7 @@ test('a value from XML, or from a body that is masked entirely, is masked where 
     typed('text/plain', 'password=SECRET-77!'),
   ]) {
     const given = exchange('POST /', 0, { request, response: json(['SECRET-77!']) })
-    assert.doesNotMatch(mask({ redactsSecrets: true }, given).text, /SECRET|fingerprints/)
+    assert.doesNotMatch(mask({}, given).text, /SECRET|fingerprints/)
   }
 })
 
@@ -472,7 +469,7 @@ test('a route is named if only its path says that a value is a secret', () => {
     ['POST /oauth/token', { request: json({ user: 'anna', password: 'Winter-9931' }) }, false],
     ['GET /auth/profile', { response: secret }, false],
   ] as const) {
-    const { report } = mask({ redactsSecrets: true }, exchange(request, 0, sides))
+    const { report } = mask({}, exchange(request, 0, sides))
     assert.equal(/paths name a secret.*: [A-Z]+ \//.test(report), expected, request)
   }
 })
@@ -481,15 +478,18 @@ test('a masked cookie or token is masked in every header of its exchange', () =>
   const session = 'Qm7xT2vLp9RkW4sZc8NdY3hF.b1KwAg'
   const uuid = '0b7c1d52-66a3-4f0e-9a51-3c2d8e7f1a90'
   for (const [options, value, repeated] of [
+    [{ redactsSecrets: false }, session, ['X-Set-Cookie', `comment-7=${session}; Path=/`]],
+    [{ redactsSecrets: false }, uuid, ['X-Debug', `sent comment-7=${uuid}`]],
     [{}, session, ['X-Set-Cookie', `comment-7=${session}; Path=/`]],
-    [{}, uuid, ['X-Debug', `sent comment-7=${uuid}`]],
-    [{ redactsSecrets: true }, session, ['X-Set-Cookie', `comment-7=${session}; Path=/`]],
-    [{ redactsSecrets: true }, session, ['X-Old-Cookie', session]],
+    [{}, session, ['X-Old-Cookie', session]],
   ] as const) {
     const response = json(1, ['Set-Cookie', `comment-7=${value}; Path=/`], [...repeated])
     const { text } = mask(options, exchange('POST /new', 0, { response }))
     assert.ok(!text.includes(value), text)
   }
   const request = json(1, ['Cookie', `cart=${uuid}`], ['X-Cart', uuid])
-  assert.match(mask({}, exchange('GET /', 0, { request })).report, /masked elsewhere.*: x-cart/)
+  assert.match(
+    mask({ redactsSecrets: false }, exchange('GET /', 0, { request })).report,
+    /masked elsewhere.*: x-cart/,
+  )
 })

@@ -71,9 +71,9 @@ test('routes beyond the limit are counted together', () => {
   assert.deepEqual([first!.route, first!.count, rest.length], ['(other routes)', 500, 1_000])
 })
 
-test('credentials are masked by default, and nothing else', () => {
+test('with --redact-secrets=false, credentials are masked, and nothing else', () => {
   const options = { keepsCredentials: false, redactedHeaders: [], redacted: [] }
-  const { request, response } = new Masking(options).apply(ORDER)
+  const { request, response } = new Masking({ ...options, redactsSecrets: false }).apply(ORDER)
   assert.deepEqual([request.masked, response!.masked], [['authorization'], ['set-cookie']])
   assert.deepEqual(
     [headerOf(request.headers, 'authorization'), request.body],

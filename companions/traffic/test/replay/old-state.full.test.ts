@@ -12,7 +12,7 @@ import { pcap } from '../support/files.ts'
 import { onEthernet, V4 } from '../support/packets.ts'
 import { runVerb } from '../support/verbs.ts'
 
-test("an earlier version's state file for captures resumes where it stopped", async () => {
+test('a state file with the old numbering of captures resumes where it stopped', async () => {
   await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('replay')
   const address = nsqd.process.tcpAddress

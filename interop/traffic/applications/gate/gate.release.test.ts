@@ -49,7 +49,7 @@ async function record(site: Site, folder: TempFolder): Promise<void> {
   }
   const earlier = await open()
   await site.logIn(earlier, USERS.at(-1)!)
-  const flags = `record --protocol=http -i lo --port=${server.port} --redact-secrets`.split(' ')
+  const flags = `record --protocol=http -i lo --port=${server.port}`.split(' ')
   const output = `--output=${folder.at('all.tsqrec')}`
   await using _recorder = await start([process.execPath, TSQ, ...flags, output], /press Ctrl-C/)
   await Promise.all(USERS.slice(0, -1).map(async (user) => site.use(await open(), user)))

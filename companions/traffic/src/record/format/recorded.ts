@@ -19,7 +19,7 @@ export interface RecordedConnection {
   readonly client: string
   readonly nsqd: string
   readonly clientId: string
-  /** Older recordings lack it. */
+  /** A recording may lack it. */
   readonly server?: RecordedServer | undefined
 }
 

@@ -43,12 +43,12 @@ export async function catExchanges({
 }: ExchangeInput): Promise<void> {
   const printer = new Printer(currentIo().stdout)
   const masking = await maskingFor(values, paths)
-  if (masking.needsSecondPass) warn(printedTooEarly('tsq recording convert'))
   for await (const batch of exchanges) {
     for (const exchange of batch) printer.line(safeJson(exchangeLine(masking.apply(exchange))))
     await printer.flush()
   }
-  for (const line of masking.report) warn(line)
+  for (const line of [...masking.report, ...printedTooEarly(masking, 'tsq recording convert')])
+    warn(line)
 }
 
 export async function describeExchanges(

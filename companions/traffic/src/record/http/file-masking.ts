@@ -16,9 +16,12 @@ import { formatOf } from './exchange-writer.ts'
 export const MASKED_AT_END =
   'masking is completed when this command ends; do not move or share its files before then, or after it was killed'
 
-/** The warning at the start of a command that prints what it can read only once. @param command writes a file instead */
-export function printedTooEarly(command: string): string {
-  return `a secret stays readable in the lines that are printed before a field shows it to be one, and a short one also in later lines; to share this traffic, save it with ${command} --output=FILE and the same masking flags, and print that with tsq recording cat`
+/** The warning, if any, at the end of a command that has printed what it could read only once. @param command writes a file instead */
+export function printedTooEarly(masking: Masking, command: string): string[] {
+  if (!masking.needsSecondPass || !masking.hasMaskedValues) return []
+  return [
+    `a secret stays readable in the lines that are printed before a field shows it to be one, and a short one also in later lines; to share this traffic, save it with ${command} --output=FILE and the same masking flags, and print that with tsq recording cat`,
+  ]
 }
 
 /** Returns a masking that knows the secrets of the input, if all of it can be read twice. @param paths empty for live traffic */

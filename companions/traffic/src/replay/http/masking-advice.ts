@@ -8,7 +8,7 @@ import type { Job } from '../send/sender.ts'
 import { hasMaskedBody, maskedFieldsIn } from './masked-fields.ts'
 import { isParameter } from './supplied-fields.ts'
 
-const UNMASKED = 'a recording made without --redact and --redact-secrets'
+const UNMASKED = 'a recording made with --keep-credentials and without --redact'
 /** A path is printed for a shell, and comes from the traffic. */
 const PRINTABLE_PATH = /^[^'=]{1,200}$/
 

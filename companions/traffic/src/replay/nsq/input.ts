@@ -66,7 +66,7 @@ export class PublishInput extends ReplayInput<PublishOutcome, Source> {
   useOldNumbering(): void {
     this.source.usesOldNumbering = true
     this.warn(
-      '--state is from an earlier version; if a connection began before the capture, a few of its publishes may be repeated',
+      '--state numbers the publishes of each capture by itself; if a connection began before the capture, a few of its publishes may be repeated',
     )
   }
 

@@ -108,7 +108,8 @@ async function openState(
   const plain = JSON.stringify(identity)
   if (!(await Source.hasCapture(files)))
     return new StateFile(values.state, plain, undefined, values.isDryRun)
-  // The publishes in a capture are numbered as they are decoded. Earlier versions had no decoding flag but --port.
+  // The publishes in a capture are numbered as they are decoded. A file whose identity lacks `decoding` has the old
+  // numbering, which allows no decoding flag but --port.
   const decoding = [ports, decapsulate, tlsKeyLog, verifiesChecksums, clocksAhead]
   const hasNewFlags = decapsulate || tlsKeyLog !== '' || verifiesChecksums || clocksAhead.length > 0
   const current = JSON.stringify({ ...identity, decoding })

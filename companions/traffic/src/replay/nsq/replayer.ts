@@ -230,7 +230,7 @@ export class Replayer {
     const { delayDivisor, state, dropAfterMs = Infinity } = this.#options
     const { sequence, command, connection, channel } = publish
     const { topic, messages, bytes = publish.body.length } = selection
-    // Older recordings have the `defer` of an HTTP batch, which nsqd ignored.
+    // A recording may have the `defer` of an HTTP batch, which nsqd ignores.
     const recordedMs = command === 'MPUB' ? undefined : publish.delayMs
     const lateMs = nowMs - dueMs
     const tally = this.account.tally(lane.target, topic)

@@ -27,7 +27,7 @@ export class StateFile implements Disposable {
 
   /**
    * @param replay the identity of this replay. Sequence numbers are meaningless in any other.
-   * @param oldReplay the identity that earlier versions gave this replay, if it differs
+   * @param oldReplay its identity in a file with the old numbering, if it can have one
    * @throws {Error} when the file can't be used
    */
   constructor(path: string, replay: string, oldReplay?: string, isReadOnly = false) {

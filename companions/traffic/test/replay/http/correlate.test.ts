@@ -92,7 +92,7 @@ const LOGIN: readonly Turn[] = [
   ],
 ]
 
-for (const masked of [undefined, {}, { redactsSecrets: true }, { redacted: ['access'] }]) {
+for (const masked of [undefined, {}, { redactsSecrets: false }, { redacted: ['access'] }]) {
   test(`sessions and tokens are followed with masking ${JSON.stringify(masked)}`, () => {
     const { sent, differences, report } = play(LOGIN, masked)
     assert.deepEqual(sent.slice(1), [
