@@ -25,6 +25,8 @@ export {
 export {
   EPHEMERAL_SUFFIX,
   isEphemeralName,
+  isWatchingName,
+  WATCHING_SUFFIX,
   isRecordTopic,
   isValidName,
   MAX_NAME_BYTES,

@@ -34,6 +34,14 @@ export function isEphemeralName(name: string): boolean {
   return name.endsWith(EPHEMERAL_SUFFIX)
 }
 
+/** Ends the name of an ephemeral channel that only watches: it takes no message from its topic. */
+export const WATCHING_SUFFIX = '._tsq_watch#ephemeral'
+
+/** Whether a channel only watches. A topic that has no other keeps its messages for its first channel. */
+export function isWatchingName(name: string): boolean {
+  return name.endsWith(WATCHING_SUFFIX)
+}
+
 /** Ends the name of a topic in which tsq's nsqd keeps the records of `keep_finished`. */
 export const RECORDS_SUFFIX = '._tsq_finished'
 
