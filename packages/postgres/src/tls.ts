@@ -41,7 +41,7 @@ export function planTls(parameters: Parameters, home: string | undefined): TlsPl
   const asked = askedMode(parameters)
   const isKnown = asked === undefined || asked === 'no-verify' || MODES.includes(asked)
   if (!isKnown) warnings.push(`sslmode is not one of ${MODES.join(', ')}`)
-  let mode = isKnown ? (asked ?? 'allow') : 'verify-full'
+  let mode = isKnown ? (asked ?? 'prefer') : 'verify-full'
   const needsTls =
     values.get('channel_binding') === 'require' || values.get('sslnegotiation') === 'direct'
   if (values.get('gssencmode') === 'require') {

@@ -53,8 +53,10 @@ async function session(rest: string): Promise<unknown> {
 test('each sslmode encrypts and verifies as documented', { skip }, async () => {
   const [ca, stranger] = [certificates.ca, certificates.strangerCert]
   for (const [{ port }, rest, expected] of [
-    [tls!, 'postgres', false],
-    [tls!, 'template1', true],
+    [tls!, 'postgres', true],
+    [tls!, 'postgres?sslmode=allow', false],
+    [tls!, 'template1?sslmode=allow', true],
+    [plain!, 'postgres', false],
     [tls!, 'postgres?sslmode=prefer', true],
     [tls!, 'postgres?sslmode=require', true],
     [tls!, `postgres?sslmode=verify-full&sslrootcert=${ca}`, true],
