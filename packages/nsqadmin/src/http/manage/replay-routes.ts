@@ -50,9 +50,11 @@ function seek({ admin, actions }: WriteContext, actor: Actor): Promise<ActionRes
   const topic = topicIn(body['topic'])
   const channel = channelIn(body['channel'])
   const to = positionIn(body['to'])
-  const keepUnread = flagIn(body, 'keep_unread')
+  const keepUnread = body['keep_unread'] === undefined ? undefined : flagIn(body, 'keep_unread')
   const dryRun = flagIn(body, 'dry_run')
-  const detail = `to ${to}${keepUnread ? ', keeping unread messages' : ''}${dryRun ? ' (dry run)' : ''}`
+  const unread =
+    keepUnread === undefined ? '' : `, ${keepUnread ? 'keeping' : 'skipping'} unread messages`
+  const detail = `to ${to}${unread}${dryRun ? ' (dry run)' : ''}`
   const action = { name: 'seek_channel', topic, channel, detail, isPrivate: true }
   return actions.run(actor, action, () =>
     nodeResults(admin.seek(topic, channel, to, { keepUnread, dryRun }), countsOf),
