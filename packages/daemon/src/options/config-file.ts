@@ -5,6 +5,7 @@ import { typographyHint } from '@tsq/protocol/values'
 
 import { readTextFile } from '../files/text-file.ts'
 import { type Ignored, restrictionsMeant } from './near-miss.ts'
+import { isNsqFlag } from './nsq-flags.ts'
 import { OptionValueError, showValue } from './option.ts'
 import type { Option } from './option.ts'
 import { type OptionTable, spellingsOf } from './table.ts'
@@ -38,6 +39,7 @@ export type ReadFile = (path: string) => string
 export function readConfigFile(
   table: OptionTable,
   path: string,
+  program = '',
   readFile: ReadFile = readTextFile,
 ): OptionSource {
   const spellings = spellingsOf(table)
@@ -49,27 +51,27 @@ export function readConfigFile(
   for (const [key, written] of entries) {
     const known = spellings.get(key.replace(/^--?/, '').replaceAll('-', '_'))
     if (known === undefined) source.ignored.push(...unknownKey(table, path, key, written))
-    else readKey(source, known.name, known.option, `${path}: ${key}`, key, written)
+    else readKey(source, known, `${path}: ${key}`, key, written, program)
   }
   return source
 }
 
 function readKey(
   source: OptionSource,
-  name: string,
-  option: Option<unknown>,
+  { name, option }: { readonly name: string; readonly option: Option<unknown> },
   origin: string,
   key: string,
   written: unknown,
+  program: string,
 ): void {
   const { warnings } = source
   const wasSet = Object.hasOwn(source.values, name)
-  // A file in which this key had no effect must not stop working.
-  const mayBeIgnored = key !== option.key || option.isKeyShared === true
+  const isAlias = key !== option.key
+  const mayBeIgnored = option.isKeyShared === true || (isAlias && isNsqFlag(program, option.flag))
   let value: unknown
   try {
     value = convert(option, origin, written)
-    if (mayBeIgnored) checkAlias(source, name, option, origin, value)
+    if (isAlias || mayBeIgnored) checkAlias(source, name, option, origin, value)
   } catch (error) {
     if (!mayBeIgnored || option.restricts) throw error
     warnings.push(`${reasonOf(error)}; it is ignored`)
@@ -83,11 +85,11 @@ function readKey(
   }
   if (option.deprecated !== undefined)
     warnings.push(`${origin} is deprecated: ${option.deprecated}`)
-  if (key !== option.key && !wasSet) source.aliased.push(name)
+  if (isAlias && !wasSet) source.aliased.push(name)
 }
 
 /**
- * NSQ and earlier versions ignored a key in its flag's spelling. Such a key must not hide the data that they stored
+ * NSQ ignores a key in its flag's spelling. Such a key must not hide the data that was stored
  * without it, so it is removed from `file` if there is such data and the key leads to none, or to a store that is empty.
  *
  * @param overrides the values from flags and variables.
@@ -104,8 +106,7 @@ export function keepStoredData(
   for (const name of names) {
     const { findsData, key } = table[name]!
     if (!findsData!(earlier)) continue
-    const cause =
-      'NSQ and earlier versions of tsq ignored this spelling, and there is data that was stored without it'
+    const cause = 'NSQ ignores this spelling, and there is data that was stored without it'
     if (Number(findsData!(current)) >= Number(findsData!(earlier))) {
       file.warnings.push(
         `${file.origins[name]} is read as ${key}. ${cause}. Remove the key to use that data, or write ${key}`,

@@ -67,15 +67,10 @@ export function readEnvironment(
       if (option.restricts === true) source.warnings.push(`${variable} is empty and has no effect`)
       continue
     }
-    try {
-      const value = convert(option, variable, text)
-      if (isAlias) checkAlias(source, name, option, variable, value)
-      source.values[name] = value
-      source.origins[name] = variable
-    } catch (error) {
-      if (!isAlias || option.restricts) throw error
-      source.warnings.push(`${reasonOf(error)}; it is ignored`)
-    }
+    const value = convert(option, variable, text)
+    if (isAlias) checkAlias(source, name, option, variable, value)
+    source.values[name] = value
+    source.origins[name] = variable
     if (option.deprecated !== undefined)
       source.warnings.push(`${variable} is deprecated: ${option.deprecated}`)
   }

@@ -114,7 +114,7 @@ test("a flag's spelling is a key too", () => {
   assert.deepEqual([found.memQueueSize, found.lookupdTcpAddresses, found.nodeId], [5, ['a'], 7])
 })
 
-test("a flag's spelling that is invalid or contradicts the key is a warning", () => {
+test('the spelling of an NSQ flag that is invalid or contradicts the key is a warning', () => {
   const resolution = resolve('mem-queue-size = 5\nmem_queue_size = 6\nmax-deflate-level = 11')
   assert.equal(resolution.kind, 'options')
   assert.equal(resolution.values.memQueueSize, 6)
@@ -122,6 +122,13 @@ test("a flag's spelling that is invalid or contradicts the key is a warning", ()
     'nsqd.toml: mem-queue-size conflicts with nsqd.toml: mem_queue_size, which sets the same option; it is ignored',
     'nsqd.toml: max-deflate-level must be [1,9]; it is ignored',
   ])
+})
+
+test("the same mistakes stop a program if the option is not NSQ's", () => {
+  for (const toml of ['mem-queue-size = 5\nmem_queue_size = 6', 'max-deflate-level = 11']) {
+    const input = { program: 'feeds', argv: ['--config=feeds.toml'], readFile: () => toml }
+    assert.equal(resolveOptions(options, input).kind, 'error', toml)
+  }
 })
 
 test('a missing or invalid file is reported with the reason', () => {

@@ -45,7 +45,7 @@ function resolve(text: string) {
   return resolveOptions(nsqdOptions, { ...input, readFile: () => text })
 }
 
-test('keys that earlier versions ignored harmlessly are still warnings', () => {
+test('keys that are meant for another program are warnings', () => {
   for (const text of [`users = ["ann:admin:${HASH}"]`, 'user = "nsq"']) {
     const resolved = resolve(text)
     assert.ok(resolved.kind === 'options', text)
