@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 
 import { scriptOf, TempFolder } from '@tsq/testing'
@@ -34,7 +34,27 @@ test("tsq up --config gives every nsqd an embedded broker's options", async () =
   }
 })
 
-test('--ack-after overrides the file, even with its default value', async () => {
+test('nsqd syncs by default, in folders that are private', async () => {
+  let data = ''
+  await using cluster = await UpCluster.start((folder) => {
+    data = folder
+    return ['--nsqadmin=false']
+  })
+  assert.match(await get(cluster, 'nsqd-1', '/config/ack_after'), /fsync/)
+  const dataPath = await get(cluster, 'nsqd-1', '/config/data_path')
+  assert.ok(dataPath.startsWith(data), dataPath)
+  assert.equal(statSync(dataPath).mode & 0o077, 0)
+})
+
+test('the file overrides the default of --ack-after', async () => {
+  await using cluster = await UpCluster.start((folder) => {
+    writeFileSync(`${folder}/nsqd.cfg`, 'ack_after = "write"')
+    return [`--config=${folder}/nsqd.cfg`, '--nsqadmin=false']
+  })
+  assert.match(await get(cluster, 'nsqd-1', '/config/ack_after'), /write/)
+})
+
+test('--ack-after overrides the file', async () => {
   await using cluster = await UpCluster.start((folder) => {
     writeFileSync(`${folder}/nsqd.cfg`, 'ack_after = "fsync"')
     return [`--config=${folder}/nsqd.cfg`, '--ack-after=write', '--nsqadmin=false']

@@ -186,7 +186,8 @@ test('a topic that nsqd refuses waits, and holds up no other', { skip }, async (
   allow('open')
   writeFileSync(folder.at('secret'), 'relay:password')
   await using nsqd = await NsqdProcess.start({
-    flags: [`--auth-users-file=${folder.at('users.toml')}`],
+    // The test reads the depths without a login.
+    flags: [`--auth-users-file=${folder.at('users.toml')}`, '--http-auth=false'],
   })
   // More than a batch, ahead of the other topic.
   await db.query(

@@ -46,6 +46,8 @@ test('the lines for nsq-j in the guide for machines consume with TLS and a login
       '--tls-min-version=tls1.2',
       '--https-address=127.0.0.1:0',
       `--auth-users-file=${at('users.toml')}`,
+      // The test publishes without a login.
+      '--http-auth=false',
     ],
   })
   await nsqd.postOk('/pub?topic=orders', 'one')

@@ -60,7 +60,7 @@ export const COMMAND_MUTANTS: readonly Mutant[] = [
     'generates a cluster in which anyone can tombstone',
     'tsq/dist/src/cluster/configs.js',
     'http_auth_tombstones = true',
-    '',
+    'http_auth_tombstones = false',
   ),
   generated(
     "relays a tombstone without the cluster's authority",

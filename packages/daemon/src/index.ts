@@ -72,6 +72,7 @@ export { HttpReply, HttpStream, JSON_TYPE, TEXT_TYPE } from './http/reply.ts'
 export { parseQuery, Query } from './http/query.ts'
 export { HttpRequest } from './http/request.ts'
 export { crossSiteError } from './http/routes/same-site.ts'
+export { allowedHostsOption, KnownHosts } from './http/routes/known-hosts.ts'
 export { callRoute } from './http/routes/call-route.ts'
 export { probeRoutes } from './http/routes/probes.ts'
 export { isSelectorName } from './http/routes/selectors.ts'
@@ -81,6 +82,7 @@ export {
   formatListenAddress,
   hostPort,
   isHostPort,
+  isLoopback,
   listen,
   ListenError,
   parseListenAddress,
@@ -126,7 +128,6 @@ export { ConnectionMemory, connectionBytesOption } from './net/connection-memory
 export type { MemoryHolder } from './net/connection-memory.ts'
 export { descriptorOf, writeGathered } from './net/direct-write.ts'
 export { HostLookups, hostLookups, lookUpHost } from './net/host-lookup.ts'
-export { claimPort, openPortAlias, SHARED_PORT } from './net/port-alias.ts'
 export { ReadBuffer } from './net/read-buffer.ts'
 export { StatusLine } from './process/status-line.ts'
 export {

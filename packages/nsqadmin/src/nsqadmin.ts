@@ -2,6 +2,7 @@ import { ClusterInfo } from '@tsq/admin'
 import {
   ConnectionMemory,
   HttpServer,
+  isLoopback,
   type Logger,
   silentLogger,
   StartupError,
@@ -84,7 +85,7 @@ export class Nsqadmin implements AsyncDisposable {
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
       skipsSilent: true,
       unlistedNodes: (topic) => this.sampler.unlistedNodes(topic),
-      tls: settings.upstreamTls,
+      ...(settings.nsqdTls !== false && { tls: settings.upstreamTls }),
       nsqdSecret: settings.nsqdSecret,
     })
     this.gatekeeper = new Gatekeeper(options, settings.users)
@@ -117,6 +118,8 @@ export class Nsqadmin implements AsyncDisposable {
     const { serverTls } = settings
     this.#http = await HttpServer.start({
       address: options.httpAddress,
+      hasLogins: this.gatekeeper.mode !== 'open',
+      allowedHosts: options.allowedHosts,
       routes: nsqadminRoutes(this),
       logger,
       memory: new ConnectionMemory(options.connectionBytes),
@@ -170,5 +173,5 @@ export class Nsqadmin implements AsyncDisposable {
 
 /** Whether only this machine can connect to an address. */
 function isLocalAddress(address: string): boolean {
-  return /^(?:127\.|\[::1\]|\/)/.test(address)
+  return isLoopback(address) || address.startsWith('/')
 }

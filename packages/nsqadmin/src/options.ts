@@ -1,6 +1,7 @@
 import { nsqdSecretOption } from '@tsq/admin'
 import {
   addressList,
+  allowedHostsOption,
   boolean,
   connectionBytesOption,
   connectionOption,
@@ -24,6 +25,8 @@ const ACCESS_CONTROL = 'Access control'
 const SAMPLES = 'Samples and history'
 const GRAPHITE = 'Graphite'
 
+const EVERY_ADDRESS = '0.0.0.0:4171'
+
 /** Every option of nsqadmin: the flag, the key in the configuration file, the check and the help text. */
 export const nsqadminOptions = defineOptions({
   ...logOptions('nsqadmin'),
@@ -31,10 +34,12 @@ export const nsqadminOptions = defineOptions({
   httpAddress: listenAddress({
     flag: 'http-address',
     restricts: isSpecificAddress,
-    default: '0.0.0.0:4171',
+    default: EVERY_ADDRESS,
+    defaultFrom: (values) => (lendsSecret(values) ? '127.0.0.1:4171' : EVERY_ADDRESS),
     group: LISTENING,
-    doc: 'address for the web UI and its API: host:port, or the path of a Unix socket',
+    doc: 'address for the web UI and its API: host:port, or the path of a Unix socket. With a secret for nsqd and no --user, the default is 127.0.0.1:4171',
   }),
+  allowedHosts: allowedHostsOption(LISTENING),
   basePath: text({
     flag: 'base-path',
     default: '/',
@@ -271,6 +276,11 @@ export const nsqadminRules: OptionRules<typeof nsqadminOptions> = (options) => {
     problems.push('use --user, or --admin-user and --operator-user, not both')
   }
   return problems
+}
+
+/** Whether a visitor acts with nsqadmin's secret without logging in. Anyone can send the header that `--admin-user` relies on. */
+function lendsSecret({ nsqdSecretFile, users }: Readonly<Record<string, unknown>>): boolean {
+  return nsqdSecretFile !== '' && !(Array.isArray(users) && users.length > 0)
 }
 
 function pairProblems(prefix: string, cert: string, key: string): string[] {

@@ -110,6 +110,9 @@ export class Listeners {
     this.http = await HttpServer.start({
       ...shared,
       address: options.httpAddress,
+      hasLogins: options.httpAuth,
+      allowedHosts: options.allowedHosts,
+      ownHost: options.broadcastAddress,
       ...(isTlsRequired ? { gate: plainHttpGate(() => this.httpsPort) } : {}),
     })
     logger.info(`HTTP: listening on ${this.http.address}`)
@@ -179,19 +182,16 @@ export function routesOf(nsqd: HttpHost, { authenticator }: Access): Route[] {
   if (replication !== undefined) routes = awaitSwitchover(routes, nsqd.broker, replication)
   routes = withClusterScope(routes, nsqd)
   if (replication !== undefined) routes = awaitOpening(routes, replication)
-  const needsSecret = nsqd.options.httpAuth && authenticator !== undefined
-  // Tools that take this node for an nsqlookupd send tombstones without a secret, so the guard is
-  // optional. A tombstone affects only partitioned topics, which need replication.
-  const guardsLookups = needsSecret && nsqd.options.httpAuthTombstones
-  const warns = needsSecret && !guardsLookups && replication !== undefined
-  const lookups =
-    gossip === undefined
-      ? []
-      : lookupRoutes(gossip, warns ? nsqd.logger : undefined, () => isLone(nsqd))
-  if (!needsSecret) return [...routes, ...lookups]
-  const auth = new HttpAuth(authenticator)
+  const lookups = gossip === undefined ? [] : lookupRoutes(gossip, () => isLone(nsqd))
+  const { httpAuth, httpAuthLookups, httpAuthTombstones } = nsqd.options
+  if (!httpAuth || authenticator === undefined) return [...routes, ...lookups]
+  const auth = new HttpAuth(authenticator, () => nsqd.httpsPort)
+  // Some of NSQ's clients and tools send no secret to an nsqlookupd.
+  const isGuarded = ({ path }: Route): boolean =>
+    path === '/topic/tombstone' ? httpAuthTombstones : httpAuthLookups
   return [
     ...requireAuth(routes, auth, nsqd.logger, nsqd.broker),
-    ...(guardsLookups ? requireAuth(lookups, auth) : lookups),
+    ...requireAuth(lookups.filter(isGuarded), auth),
+    ...lookups.filter((route) => !isGuarded(route)),
   ]
 }

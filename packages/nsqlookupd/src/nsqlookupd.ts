@@ -167,6 +167,8 @@ export class Nsqlookupd implements AsyncDisposable, Self {
     this.#http = await HttpServer.start({
       ...shared,
       address: options.httpAddress,
+      allowedHosts: options.allowedHosts,
+      ownHost: options.broadcastAddress,
       ...(isTlsRequired ? { gate: plainHttpGate(() => this.httpsPort) } : {}),
     })
   }

@@ -2,6 +2,7 @@ import os from 'node:os'
 
 import { gossipOptions } from '@tsq/gossip'
 import {
+  allowedHostsOption,
   connectionBytesOption,
   defineOptions,
   duration,
@@ -43,6 +44,7 @@ export const nsqlookupdOptions = defineOptions({
     group: LISTENING,
     doc: 'address to listen on for HTTPS clients when --tls-cert is set; empty to disable',
   }),
+  allowedHosts: allowedHostsOption(LISTENING),
   broadcastAddress: hostOption({
     flag: 'broadcast-address',
     default: os.hostname(),

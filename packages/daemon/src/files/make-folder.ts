@@ -6,13 +6,13 @@ import { named } from '@tsq/protocol/system-errors'
 import { StartupError } from '../process/startup-error.ts'
 
 /**
- * Creates a folder and its parents. Node's `recursive` option hangs where folders cannot be created, such as in /proc.
- * It also reports a quota or a read-only volume as `ENOENT`.
+ * Creates a folder and its parents, by default private to their owner. Node's `recursive` option hangs where folders
+ * cannot be created, such as in /proc. It also reports a quota or a read-only volume as `ENOENT`.
  *
  * @returns the outermost folder that was missing, if any.
  * @throws {StartupError} if the folder does not exist afterwards.
  */
-export function makeFolder(folder: string, mode = 0o777): string | undefined {
+export function makeFolder(folder: string, mode = 0o700): string | undefined {
   const missing: string[] = []
   for (let at = path.resolve(folder); !existsSync(at); at = path.dirname(at)) missing.unshift(at)
   try {

@@ -60,6 +60,11 @@ export function plainHost(host: string): string {
   return host.startsWith('::ffff:') && host.includes('.') ? host.slice(7) : host
 }
 
+/** Whether an address, as it is bound, is a TCP port that only this machine can reach. */
+export function isLoopback(bound: string): boolean {
+  return /^(?:127\.[\d.]+|\[::1\]):\d+$/.test(bound)
+}
+
 /** Whether the text is `host:port`, with both parts present. */
 export function isHostPort(text: string): boolean {
   try {

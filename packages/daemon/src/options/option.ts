@@ -3,7 +3,8 @@
 
 import { maskSecrets } from '../log/mask-secrets.ts'
 
-type FindsData = (values: Readonly<Record<string, unknown>>) => boolean | number
+type Values = Readonly<Record<string, unknown>>
+type FindsData = (values: Values) => boolean | number
 
 /** The fields common to options of all kinds. */
 export interface OptionDescription<T> {
@@ -17,6 +18,8 @@ export interface OptionDescription<T> {
   readonly group?: string
   /** What help and reference show instead of a default that differs from machine to machine. */
   readonly defaultText?: string
+  /** For a default that depends on other options, which must have plain defaults. Describe it in `defaultText`. */
+  readonly defaultFrom?: (values: Values) => T
   /** Why it no longer does anything, or what to write instead. Using it gives a warning. */
   readonly deprecated?: string
   /** A rule the type can't express; returns what follows `--flag `, such as `must be post or get`. */
@@ -41,6 +44,7 @@ export interface Option<T> {
   readonly doc: string
   readonly group: string
   readonly defaultText: string
+  readonly defaultFrom?: ((values: Values) => T) | undefined
   readonly deprecated: string | undefined
   /** The word after the flag in the help text; empty for booleans. */
   readonly typeName: string
@@ -104,6 +108,7 @@ export function describe<T>(description: OptionDescription<T>, defaultText: stri
     doc: description.doc,
     group: description.group ?? DEFAULT_GROUP,
     defaultText: description.defaultText ?? defaultText,
+    defaultFrom: description.defaultFrom,
     deprecated: description.deprecated,
     restricts: description.restricts ?? false,
     findsData: description.findsData,

@@ -9,7 +9,7 @@ import { FlagError, flagIn, HELP_REQUESTED, parseFlags } from './flags.ts'
 import type { BuiltInFlags, FlagAdviser } from './flags.ts'
 import { helpText } from './help.ts'
 import { CONFIG, type Ignored, refusalsOf, restrictionsMeant } from './near-miss.ts'
-import { checkValues, freezeValues } from './table.ts'
+import { checkValues, completeValues, freezeValues } from './table.ts'
 import type { OptionRules, OptionsOf, OptionTable } from './table.ts'
 
 interface ResolveInput<T extends OptionTable> {
@@ -87,7 +87,9 @@ export function resolveOptions<T extends OptionTable>(
     )
     const configFile = flags.configFile === '' && builtIn.config ? configVariable : flags.configFile
     const file =
-      configFile === '' ? emptySource() : readConfigFile(table, configFile, input.readFile)
+      configFile === ''
+        ? emptySource()
+        : readConfigFile(table, configFile, input.program, input.readFile)
     const overrides = { ...variables.values, ...flags.values }
     keepStoredData(table, file, defaultsOf(table), overrides)
     const own = { ...file.values, ...overrides }
@@ -106,7 +108,7 @@ export function resolveOptions<T extends OptionTable>(
     if (refusals.length > 0) throw new ConfigError(refusals.join('; '))
 
     applyConnection(table, given, flags.values, env)
-    const values = { ...defaultsOf(table), ...given }
+    const values = completeValues(table, given)
     const origins = { ...shared.origins, ...file.origins, ...variables.origins }
     for (const name of Object.keys(flags.values)) origins[name] = `--${table[name]!.flag}`
     const problems = checkValues(table, values, origins, input.rules)

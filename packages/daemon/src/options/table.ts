@@ -55,6 +55,23 @@ export function spellingsOf(
   ])
 }
 
+/** The value of every option: the given one, or else its default. The given values need not be valid. */
+export function completeValues(
+  table: OptionTable,
+  given: Readonly<Partial<Record<string, unknown>>>,
+): Record<string, unknown> {
+  const options = Object.entries(table)
+  const plain = Object.fromEntries(
+    options.map(([name, option]) => [name, given[name] ?? option.default]),
+  )
+  return Object.fromEntries(
+    options.map(([name, option]) => [
+      name,
+      given[name] ?? option.defaultFrom?.(plain) ?? option.default,
+    ]),
+  )
+}
+
 /**
  * Completes options given in code with the defaults, for programs that embed a daemon.
  *
@@ -68,10 +85,8 @@ export function withDefaults<T extends OptionTable>(
   const problems = Object.keys(partial)
     .filter((name) => !Object.hasOwn(table, name))
     .map((name) => `unknown option ${name}${suggestion(name, Object.keys(table))}`)
-  const given: Partial<Record<string, unknown>> = partial
-  const values: Record<string, unknown> = {}
+  const values = completeValues(table, partial)
   for (const [name, option] of Object.entries(table)) {
-    values[name] = given[name] ?? option.default
     const problem = option.problem(values[name])
     // A list of users may hold passwords.
     const shown = option.restricts ? '' : `, not ${showValue(values[name])}`

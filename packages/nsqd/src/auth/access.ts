@@ -66,7 +66,7 @@ export class Access {
     const accounts = new Users(users, { clock, logger, fallback: servers })
     this.authenticator = this.#users = accounts
     if (!options.httpAuth)
-      logger.warn('AUTH: users apply to TCP only; the HTTP API is open without --http-auth', {
+      logger.warn('AUTH: the HTTP API is open to everyone, because of --http-auth=false', {
         about: 'choice',
       })
     if (file === undefined) return

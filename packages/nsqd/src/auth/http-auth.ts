@@ -22,6 +22,7 @@ interface CachedGrant {
 export class HttpAuth {
   readonly #authenticator: Authenticator
   readonly #rateLimiter: AuthRateLimiter
+  readonly #httpsPort: () => number
   /** Grants by secret and client. An expired one stays until it is used again. */
   readonly #grants = new LRUCache<string, CachedGrant>({ max: MAX_GRANTS })
   /** The secrets whose last query failed, by the same keys. */
@@ -29,7 +30,9 @@ export class HttpAuth {
   /** Queries in progress, so that concurrent requests with the same secret share one. */
   readonly #pending = new Map<string, Promise<Grant>>()
 
-  constructor(authenticator: Authenticator) {
+  /** @param httpsPort returns 0 if there is none. */
+  constructor(authenticator: Authenticator, httpsPort = () => 0) {
+    this.#httpsPort = httpsPort
     this.#authenticator = authenticator
     this.#rateLimiter = new AuthRateLimiter(authenticator.clock)
   }
@@ -47,7 +50,7 @@ export class HttpAuth {
     onPermitted?: (grant: Grant) => void,
   ): void | Promise<void> {
     const credentials = credentialsIn(request.headers.authorization ?? '')
-    if (credentials === undefined) throw unauthorized('AUTH_FIRST')
+    if (credentials === undefined) throw unauthorized('AUTH_FIRST', this.#httpsPort())
     const { secret, basicUser } = credentials
     const client = clientOf(request, basicUser)
     const key = keyOf(secret, client)
@@ -159,6 +162,8 @@ function adviceFor(needed: keyof typeof PERMISSION_WORDS, topic: string, channel
   return `this needs the permission ${PERMISSION_WORDS[needed]} for ${target}`
 }
 
-function unauthorized(code: 'AUTH_FIRST' | 'AUTH_FAILED'): HttpError {
-  return new HttpError(401, code, { 'WWW-Authenticate': NSQD_CHALLENGE })
+/** A client with TLS sends its secret only to the HTTPS port. It cannot look that up, since `/info` needs the secret too. */
+function unauthorized(code: 'AUTH_FIRST' | 'AUTH_FAILED', httpsPort = 0): HttpError {
+  const challenge = httpsPort > 0 ? `${NSQD_CHALLENGE}, https_port=${httpsPort}` : NSQD_CHALLENGE
+  return new HttpError(401, code, { 'WWW-Authenticate': challenge })
 }

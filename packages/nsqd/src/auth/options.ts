@@ -11,7 +11,7 @@ const userTables = tables({
   flag: 'users',
   group: AUTH,
   restricts: (written) => [written].flat().some((one) => typeof one === 'object'),
-  doc: 'accounts for AUTH and --http-auth, one [[users]] table each, with name, password_hash, authorizations and operate. Changes apply without a restart',
+  doc: 'accounts for AUTH and HTTP, one [[users]] table each, with name, password_hash, authorizations and operate. Changes apply without a restart',
   check(users) {
     try {
       parseUsers(users)
@@ -43,18 +43,16 @@ export const userOptions = {
   }),
 }
 
-interface UserOptions {
+/** The values need not be valid yet. */
+export function hasUsers({ users, usersFile }: Readonly<Record<string, unknown>>): boolean {
+  return (Array.isArray(users) && users.length > 0) || usersFile !== ''
+}
+
+export function requiresAuth(options: {
   readonly users: readonly ConfigTable[]
   readonly usersFile: string
-}
-
-function hasUsers(options: UserOptions): boolean {
-  return options.users.length > 0 || options.usersFile !== ''
-}
-
-export function requiresAuth(
-  options: UserOptions & { readonly authHttpAddresses: readonly string[] },
-): boolean {
+  readonly authHttpAddresses: readonly string[]
+}): boolean {
   return options.authHttpAddresses.length > 0 || hasUsers(options)
 }
 

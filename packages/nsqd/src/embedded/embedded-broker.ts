@@ -244,7 +244,7 @@ export class InMemoryBroker extends EmbeddedBroker {
 export async function openDurable(given: Partial<NsqdOptions>): Promise<EmbeddedBroker> {
   const { dataPath = '' } = given
   if (dataPath === '') throw new StartupError('a broker needs a dataPath, or inMemory: true')
-  const options = withDefaults(nsqdOptions, given, nsqdRules)
+  const options = withDefaults(nsqdOptions, { ...given, syncsByDefault: true }, nsqdRules)
   warnOfServerOptions(given)
   const logger = problemLogger()
   const configured = await readConfigured(options, logger)

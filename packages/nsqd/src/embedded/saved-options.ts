@@ -93,7 +93,7 @@ export function warnOfLostOptions(given: NsqdOptions, logger: Logger): void {
   const table = Object.fromEntries(
     Object.entries(nsqdOptions).map(([name, option]) => [
       name,
-      { ...option, default: options[name as keyof NsqdOptions] },
+      { ...option, default: options[name as keyof NsqdOptions], defaultFrom: undefined },
     ]),
   ) as typeof nsqdOptions
   const saved = resolveOptions(table, { program: 'nsqd', argv: [`--config=${file}`], env: {} })

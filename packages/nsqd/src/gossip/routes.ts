@@ -1,12 +1,9 @@
 import { directoryRoutes, type GossipMember } from '@tsq/gossip'
-import { HttpError, type HttpRequest, type Logger, type Route } from '@tsq/daemon'
+import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import { paramsOf } from '../http/params.ts'
 
 type Gossip = Pick<GossipMember, 'change' | 'directory' | 'joined' | 'tombstones'>
-
-const UNGUARDED =
-  'AUTH: /topic/tombstone was used, which needs no secret, so anyone can turn the deletion of a partitioned topic into a handover. Set --http-auth-tombstones once its senders have the permission "manage" (logged once)'
 
 /** As on an nsqlookupd, deleting a name that this node lacks removes it from the cluster-wide registry. */
 const DELETING = ['/topic/delete', '/channel/delete'] as const
@@ -36,24 +33,14 @@ export function withLookupDeletes(routes: readonly Route[], gossip: Gossip): Rou
   })
 }
 
-/**
- * The nsqlookupd routes.
- *
- * @param warnings where to warn that a tombstone was accepted without a secret, if that matters.
- */
-export function lookupRoutes(gossip: Gossip, warnings?: Logger, isLone = () => false): Route[] {
+/** The nsqlookupd routes. */
+export function lookupRoutes(gossip: Gossip, isLone = () => false): Route[] {
   const { directory, tombstones } = gossip
-  let hasWarned = false
   const { topic, node, relayed } = paramsOf('POST /topic/tombstone')
   const tombstone: Route = {
     method: 'POST',
     path: '/topic/tombstone',
-    handle: (request) => {
-      const added = tombstones.add(topic(request), node(request), !relayed(request), request)
-      if (!hasWarned) warnings?.warn(UNGUARDED)
-      hasWarned = true
-      return added
-    },
+    handle: (request) => tombstones.add(topic(request), node(request), !relayed(request), request),
   }
   return [...directoryRoutes(directory, () => gossip.joined, isLone), tombstone]
 }

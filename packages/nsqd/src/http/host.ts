@@ -27,6 +27,8 @@ export interface HttpHost extends MetricsHost {
   readonly startTime: number
   readonly tcpPort: number
   readonly httpPort: number
+  /** 0 without HTTPS. */
+  readonly httpsPort: number
   readonly broadcastTcpPort: number
   readonly broadcastHttpPort: number
   readonly isStopping: boolean

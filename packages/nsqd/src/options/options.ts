@@ -7,6 +7,7 @@ import { replicationOptions, replicationRules } from '@tsq/cluster'
 import { gossipOptions, gossipRules } from '@tsq/gossip'
 import {
   addressList,
+  allowedHostsOption,
   boolean,
   choice,
   connectionBytesOption,
@@ -30,7 +31,7 @@ import { maxDeferOption, maxMsgTimeoutOption, maxReqTimeoutOption } from './time
 import { ignoredOptions } from './ignored-options.ts'
 import { statisticsOptions, statisticsRules } from '../stats/options.ts'
 import { authUrl } from '../auth/auth-url.ts'
-import { AUTH, requiresAuth, userOptions } from '../auth/options.ts'
+import { AUTH, hasUsers, requiresAuth, userOptions } from '../auth/options.ts'
 import { lookupOptions, lookupRules } from '../lookup/options.ts'
 import { schedulesOption } from '../schedules/options.ts'
 import { tlsOptions } from '../tls/options.ts'
@@ -65,6 +66,7 @@ export const nsqdOptions = defineOptions({
     group: LISTENING,
     doc: 'address to listen on for HTTP clients; empty to disable',
   }),
+  allowedHosts: allowedHostsOption(LISTENING),
   broadcastAddress: hostOption({
     flag: 'broadcast-address',
     default: os.hostname(),
@@ -110,8 +112,16 @@ export const nsqdOptions = defineOptions({
     flag: 'ack-after',
     choices: ['memory', 'write', 'fsync'],
     default: BROKER_DEFAULTS.ackAfter,
+    defaultFrom: ({ syncsByDefault, replicateTo }) =>
+      syncsByDefault === true && replicateTo === '' ? 'fsync' : BROKER_DEFAULTS.ackAfter,
     group: STORAGE,
     doc: 'when to acknowledge a publish: once it is in memory, written to the operating system, or synced to disk',
+  }),
+  syncsByDefault: boolean({
+    flag: 'sync-by-default',
+    default: false,
+    group: STORAGE,
+    doc: 'make fsync the default of --ack-after, unless --replicate-to is set. For start scripts that leave the choice to a configuration file; tsq up, the image and the systemd unit set it',
   }),
   blockingSync: boolean({
     flag: 'blocking-sync',
@@ -353,15 +363,21 @@ export const nsqdOptions = defineOptions({
     flag: 'http-auth',
     restricts: true,
     default: false,
+    defaultFrom: hasUsers,
     group: AUTH,
-    doc: 'require a secret for HTTP requests too, as a Basic password or Bearer token; /ping is exempt',
+    doc: 'require a secret for HTTP requests too, as a Basic password or Bearer token; health checks are exempt. It is on with users, unless it is set to false',
+  }),
+  httpAuthLookups: boolean({
+    flag: 'http-auth-lookups',
+    default: true,
+    group: AUTH,
+    doc: 'with --http-auth and gossip: require a secret for /lookup, /nodes and the other lookup routes. Turn it off for consumers that send none, such as nsqjs and pynsq',
   }),
   httpAuthTombstones: boolean({
     flag: 'http-auth-tombstones',
-    restricts: true,
-    default: false,
+    default: true,
     group: AUTH,
-    doc: 'with --http-auth and gossip: require the permission "manage" for /topic/tombstone, which older tools send without a secret',
+    doc: 'with --http-auth and gossip: require the permission "manage" for /topic/tombstone. Turn it off for tools of NSQ that send no secret',
   }),
   ...tlsOptions,
 
@@ -386,9 +402,6 @@ export function nsqdRules(options: NsqdOptions): string[] {
   }
   if (options.httpAuth && !requiresAuth(options)) {
     problems.push('--http-auth needs --auth-http-address, --auth-users-file or [[users]]')
-  }
-  if (options.httpAuthTombstones && !options.httpAuth) {
-    problems.push('--http-auth-tombstones needs --http-auth')
   }
   if (options.users.length > 0 && options.usersFile !== '') {
     problems.push('give [[users]] in the configuration file or in --auth-users-file, not both')

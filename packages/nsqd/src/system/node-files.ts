@@ -26,12 +26,12 @@ function call<T>(run: () => T): T {
  */
 function makeWithParents(folder: string): void {
   try {
-    fs.mkdirSync(folder, { recursive: true })
+    fs.mkdirSync(folder, { recursive: true, mode: 0o700 })
   } catch (error) {
     const parent = path.dirname(folder)
     if (!isMissing(error) || parent === folder) throw named(error)
     makeWithParents(parent)
-    call(() => fs.mkdirSync(folder))
+    call(() => fs.mkdirSync(folder, 0o700))
   }
 }
 

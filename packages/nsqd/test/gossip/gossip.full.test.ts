@@ -208,9 +208,13 @@ void suite('an nsqd that gossips', () => {
     }
   })
 
-  void test('allows lookups without a secret, but not changes', async (t) => {
+  void test('with --http-auth-lookups=false, allows lookups without a secret, but not changes', async (t) => {
     await using auth = await FakeAuthServer.start()
-    const a = await join(t, [], { httpAuth: true, authHttpAddresses: [auth.address] })
+    const a = await join(t, [], {
+      httpAuth: true,
+      httpAuthLookups: false,
+      authHttpAddresses: [auth.address],
+    })
     for (const target of ['/topics', '/nodes', '/channels?topic=x']) {
       assert.equal((await call(a.httpAddress, 'GET', target)).status, 200)
     }

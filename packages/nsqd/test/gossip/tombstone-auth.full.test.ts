@@ -19,7 +19,7 @@ async function replicatedNode(
   const address = `127.0.0.1:${await findFreePort()}`
   const nsqd = await runNsqd(t, {
     httpAuth: true,
-    httpAuthTombstones: isGuarded,
+    ...(!isGuarded && { httpAuthTombstones: false }),
     authHttpAddresses: [auth.address],
     broadcastHttpPort: Number(address.split(':')[1]),
     gossipAddress: '127.0.0.1:0',
@@ -33,7 +33,7 @@ async function replicatedNode(
   return { nsqd, address }
 }
 
-test('with --http-auth-tombstones a tombstone needs manage, also when another node relays it', async (t) => {
+test('a tombstone needs manage, also when another node relays it', async (t) => {
   await using auth = await FakeAuthServer.start()
   auth.onQuery = (response, { url }) => {
     const permissions = [/secret=(\w+)/.exec(url)![1]]
@@ -69,11 +69,10 @@ test('with --http-auth-tombstones a tombstone needs manage, also when another no
   }
 })
 
-test('by default a replicated node takes a tombstone without a secret, as 0.4.0 did, and warns once', async (t) => {
+test('with --http-auth-tombstones=false a tombstone needs no secret', async (t) => {
   await using auth = await FakeAuthServer.start()
   const target = await replicatedNode(t, auth, [], false)
   const other = await replicatedNode(t, auth, [target.nsqd], false)
-  const warn = t.mock.method(target.nsqd.logger, 'warn')
   target.nsqd.broker.topic('t' as never)
   await until('the join', () => other.nsqd.gossip!.directory.listed().length === 2)
   for (const { address } of [target, other]) {
@@ -81,6 +80,4 @@ test('by default a replicated node takes a tombstone without a secret, as 0.4.0 
     const { status } = await fetch(url, { method: 'POST' })
     assert.deepEqual([status, target.nsqd.gossip!.tombstones.take('t')], [200, true])
   }
-  const texts = warn.mock.calls.map((call) => call.arguments[0])
-  assert.equal(texts.filter((text) => text.includes('--http-auth-tombstones')).length, 1)
 })

@@ -8,7 +8,6 @@ import {
   otherOwnerOf,
   type Owner,
   makeFolder,
-  openPortAlias,
   StartupError,
 } from '@tsq/daemon'
 
@@ -33,7 +32,7 @@ import {
   portsOf,
   type UpOptions,
 } from './options.ts'
-import { checkPorts, isListening } from './port-conflicts.ts'
+import { checkPorts } from './port-conflicts.ts'
 import { untilReady } from './readiness.ts'
 import { StateWriter } from './state-writer.ts'
 import { type ProcessEvents, SupervisedProcess } from './supervised.ts'
@@ -103,7 +102,6 @@ export class Cluster {
   readonly #options: ClusterOptions
   readonly #events: ProcessEvents
   readonly #stateWriter: StateWriter
-  #alias: Disposable | undefined
   #closing: Promise<void> | undefined
 
   /**
@@ -191,8 +189,6 @@ export class Cluster {
     }
     await startTogether([...this.#natsServers, ...this.#lookupds])
     stop.throwIfAborted()
-    await this.#aliasNatsPort()
-    stop.throwIfAborted()
     for (let i = 0; i < nsqd; i++) this.#nodes.push(this.#makeNode(i))
     await startTogether(this.#nodes)
     if (replicated) {
@@ -244,6 +240,7 @@ export class Cluster {
       `--data-path=${dataPath}`,
       `--node-id=${index}`,
       `--run-schedules=${index === 0 ? 'yes' : 'no'}`,
+      '--sync-by-default',
       ...this.#options.nsqdFlags,
       ...(this.#options.ackAfter === undefined ? [] : [`--ack-after=${this.#options.ackAfter}`]),
       ...(this.#options.archive === '' ? [] : [`--new-topic-channel=${ARCHIVE_CHANNEL}`]),
@@ -258,19 +255,6 @@ export class Cluster {
         this.#natsServers.map(({ ports }) => ports),
       ),
     ])
-  }
-
-  async #aliasNatsPort(): Promise<void> {
-    for (const [i, server] of this.#natsServers.entries()) {
-      const { tcp: port, alias } = natsPorts(i, this.#options.basePort)
-      if (alias === undefined) continue
-      try {
-        if (await isListening(this.host, alias)) throw new Error(`port ${alias} is already in use`)
-        this.#alias = await openPortAlias(hostPort(this.host, alias), { host: this.host, port })
-      } catch (error) {
-        this.#events.onLine(server, `reachable on port ${port} only: ${asText(error)}`)
-      }
-    }
   }
 
   #makeArchiver(): SupervisedProcess {
@@ -368,7 +352,6 @@ export class Cluster {
     await Promise.all(this.#nodes.map((process) => process.stop()))
     const used = [...this.#lookupds, ...this.#natsServers]
     await Promise.all(used.map((process) => process.stop()))
-    this.#alias?.[Symbol.dispose]()
     this.#stateWriter.remove()
     giveEntriesTo(this.#owner, this.dataFolder, OWN_ENTRIES)
     await this.#lock.release()

@@ -35,7 +35,7 @@ export const up = defineVerb({
   examples: ['', '--nsqd=3 --replicated', '--config=nsqd.cfg', '--topology=topology.toml'],
   notes: [
     'It starts nsqlookupd, nsqd and nsqadmin, restarts them if they crash, and merges their logs, omitting routine polling. Ctrl-C or `tsq down` shuts down gracefully; a second Ctrl-C kills the processes.',
-    'With `--replicated` all replicas are on this machine, so it only demonstrates failover; see `tsq drill`. Each NATS server may grow by a fifth of the free disk space. The first listens on port 4183, and also on 4180 until `tsq feeds` needs that.',
+    'With `--replicated` all replicas are on this machine, so it only demonstrates failover; see `tsq drill`. Each NATS server may grow by a fifth of the free disk space. The first listens on port 4183.',
   ],
   async run({ options, ignore, warn }) {
     if (options.gossip) ignore(['nsqlookupd'], 'with --gossip')
@@ -46,7 +46,8 @@ export const up = defineVerb({
     }
     // The daemons inherit this environment, which could make them join another cluster.
     for (const name of Object.keys(process.env).filter((one) => one.startsWith('TSQ_NSQ'))) {
-      warn(`${name} is not passed to the daemons`)
+      // The image sets this one, and every nsqd gets it as a flag.
+      if (name !== 'TSQ_NSQD_SYNC_BY_DEFAULT') warn(`${name} is not passed to the daemons`)
       delete process.env[name]
     }
     if (process.env['TSQ_CLI_CONNECTION_FILE'])

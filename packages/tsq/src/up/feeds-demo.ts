@@ -21,7 +21,7 @@ export function feedsFlags(dataFolder: string, address: string, nsqd: readonly s
   const folder = path.join(dataFolder, 'feeds')
   const file = path.join(folder, 'feeds.toml')
   makeFolder(folder)
-  if (!exists(file)) putFile(file, CONFIGURATION, { mode: 0o666 })
+  if (!exists(file)) putFile(file, CONFIGURATION)
   return [
     'feeds',
     `--config=${file}`,

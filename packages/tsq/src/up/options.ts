@@ -6,7 +6,6 @@ import {
   integer,
   type Option,
   type OptionsOf,
-  SHARED_PORT,
   text,
 } from '@tsq/daemon'
 
@@ -85,7 +84,8 @@ const clusterOptions = defineOptions({
 const ackAfter = choice({
   flag: 'ack-after',
   choices: ['memory', 'write', 'fsync'],
-  default: 'write',
+  default: 'fsync',
+  defaultText: 'fsync, or write with --replicated',
   group: CLUSTER,
   doc: 'when each nsqd acknowledges a publish',
 }) as Option<string | undefined>
@@ -122,6 +122,7 @@ const GOSSIP_OFFSET = 52
 const NSQLOOKUPD_OFFSET = 60
 const NSQADMIN_OFFSET = 71
 const NATS_OFFSET = 80
+const FEEDS_DEFAULT_PORT = 4180
 const FEEDS_OFFSET = 90
 const DEMO_OFFSET = 91
 const STEP = 100
@@ -143,12 +144,11 @@ export function gossipPort(index: number, basePort: number): number {
 export function natsPorts(
   index: number,
   basePort: number,
-): Required<Ports> & { readonly route: number; readonly alias?: number } {
+): Required<Ports> & { readonly route: number } {
   if (basePort === 0) return { tcp: 0, http: 0, route: 0 }
   const first = basePort + NATS_OFFSET + index * STEP
   // Feeds uses this port by default, and commonly the next for realtime updates.
-  if (first === SHARED_PORT)
-    return { tcp: first + 3, route: first + 4, http: first + 2, alias: first }
+  if (first === FEEDS_DEFAULT_PORT) return { tcp: first + 3, route: first + 4, http: first + 2 }
   return { tcp: first, route: first + 1, http: first + 2 }
 }
 

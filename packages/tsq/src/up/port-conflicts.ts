@@ -6,7 +6,7 @@
 
 import { connect } from 'node:net'
 
-import { hostPort, SHARED_PORT } from '@tsq/daemon'
+import { hostPort } from '@tsq/daemon'
 
 import { NATS_SERVERS } from './nats.ts'
 import {
@@ -54,7 +54,7 @@ export async function checkPorts(layout: Layout, probe: Probe = isListening): Pr
 }
 
 /** A probe that fails for any reason leaves the decision to the bind. */
-export function isListening(host: string, port: number): Promise<boolean> {
+function isListening(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: PROBE_TIMEOUT_MS })
     const end = (isAccepted: boolean): void => {
@@ -83,8 +83,7 @@ function portsByProcess(layout: Layout): (readonly [name: string, port: number])
     add(`nats-${i + 1}`, ports, ports.route)
   }
   if (layout.demo === 'feeds') {
-    // Feeds takes the shared port over from the alias of another cluster.
-    if (feedsPorts(basePort).http !== SHARED_PORT) add('feeds', feedsPorts(basePort))
+    add('feeds', feedsPorts(basePort))
     add('demo', demoPorts(basePort))
   }
   return all

@@ -17,6 +17,7 @@ import {
   recordRoutes,
   revealedBy,
   type Scene,
+  secretOf,
   Stage,
 } from './stage.ts'
 
@@ -194,7 +195,9 @@ class Site {
 async function sceneOf(stage: Stage): Promise<Scene> {
   const scene = await stage.scene()
   await until('the topic is listed', async () =>
-    (await stage.request(undefined, `GET /lookup?topic=${scene.topic}`)).text.includes('"other"'),
+    (await stage.request(secretOf('manage'), `GET /lookup?topic=${scene.topic}`)).text.includes(
+      '"other"',
+    ),
   )
   return scene
 }

@@ -173,13 +173,12 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
   'GET /config/:opt': [row(USERS, '/config/users'), row(USERS, '/config/schedules')],
   'PUT /config/:opt': operating('/config/log_level', { body: 'fatal' }),
 
-  'GET /lookup': [row('anyone', TOPIC)],
-  'GET /departed': [row('anyone')],
-  'GET /nodes': [row('anyone')],
-  'GET /topics': [row('anyone')],
-  'GET /channels': [row('anyone', TOPIC)],
-  // See nsqd's gossip/tombstone-auth test for --http-auth-tombstones.
-  'POST /topic/tombstone': [again('anyone', `${TOPIC}&node=n:1`)],
+  'GET /lookup': [row(USERS, TOPIC)],
+  'GET /departed': [row(USERS)],
+  'GET /nodes': [row(USERS)],
+  'GET /topics': [row(USERS)],
+  'GET /channels': [row(USERS, TOPIC)],
+  'POST /topic/tombstone': [again(MANAGERS, `${TOPIC}&node=n:1`)],
 
   'GET /debug/pprof/': operating(),
   'GET /debug/pprof/profile': operating('', { triesRefusalsOnly: true }),

@@ -1,9 +1,11 @@
 // A node that gossips and is alone, seen from outside its container: the name that it advertises leads nowhere.
 
 import assert from 'node:assert/strict'
+import { connect, createServer } from 'node:net'
+import { pipeline } from 'node:stream'
 import { test, type TestContext } from 'node:test'
 
-import { openPortAlias } from '@tsq/daemon'
+import { formatListenAddress, listen } from '@tsq/daemon'
 import type { Nsqd } from '@tsq/nsqd'
 import { findFreePort, until } from '@tsq/testing'
 
@@ -15,10 +17,16 @@ const HIDDEN = { broadcastAddress: '127.0.0.2', gossipAddress: '127.0.0.1:0' }
 
 /** Forwards a port of `host` to one of the node. */
 async function forward(t: TestContext, port: number, host = '127.0.0.1'): Promise<string> {
-  const address = `${host}:${await findFreePort()}`
-  const alias = await openPortAlias(address, { host: '127.0.0.1', port })
-  t.after(() => alias[Symbol.dispose]())
-  return address
+  const closed = new AbortController()
+  const server = createServer((client) => {
+    const upstream = connect({ host: '127.0.0.1', port, signal: closed.signal })
+    pipeline(client, upstream, client, () => client.destroy())
+  })
+  t.after(() => {
+    server.close()
+    closed.abort()
+  })
+  return formatListenAddress(await listen(server, `${host}:0`))
 }
 
 async function runsJobs(connection: NonNullable<QueueOptions['connection']>): Promise<void> {

@@ -5,7 +5,7 @@ import { Agent as HttpsAgent } from 'node:https'
 import type { LookupFunction } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 
-import { CappedSet } from '../../capped.ts'
+import { CappedMap, CappedSet } from '../../capped.ts'
 import { exchange } from './exchange.ts'
 import { LeanConnections } from './lean-connections.ts'
 import type { RawResponse } from './response-reader.ts'
@@ -17,10 +17,14 @@ const MAX_SOCKETS_PER_HOST = 64
 /** Shorter than the usual idle timeouts of proxies and firewalls, since a change is not sent twice. */
 const FREQUENT_KEEP_ALIVE_MS = 15_000
 const ACCEPT = 'application/vnd.nsq; version=1.0'
-/** The `WWW-Authenticate` challenge of an nsqd that requires a secret. */
+/** The `WWW-Authenticate` challenge of an nsqd that requires a secret. Over plain HTTP, `, https_port=4152` may follow. */
 export const NSQD_CHALLENGE = 'Basic realm="nsqd"'
 /** How many servers that asked for the secret are remembered. */
 const MAX_CHALLENGERS = 10_000
+
+const NOT_REQUIRED = 'it was discovered over HTTPS, but does not run with --tls-required'
+const NO_HTTPS =
+  'it asks for the secret over plain HTTP and names no HTTPS port, but TLS is configured here. Run it with --tls-cert and --tls-required, or give its https:// address'
 
 interface HttpClientOptions {
   readonly connectTimeoutMs: number
@@ -34,7 +38,7 @@ interface HttpClientOptions {
   readonly keepAliveMs?: number
   /** Resolves host names; `dns.lookup` by default. */
   readonly lookup?: LookupFunction
-  /** Sent only to an nsqd that asks for it. */
+  /** Sent only to an nsqd that asks for it. With `tls`, it is sent only over HTTPS. */
   readonly nsqdSecret?: string | undefined
   /** Instead of `nsqdSecret`: the whole `Authorization` header, as another client sent it. */
   readonly nsqdAuthorization?: string | undefined
@@ -82,6 +86,8 @@ export class HttpClient {
   readonly #lean: LeanConnections
   /** Servers that asked for the secret. They get it with every request from then on. */
   readonly #challengers = new CappedSet<string>(MAX_CHALLENGERS)
+  /** By the plain origins of servers that asked for a secret which needs TLS. */
+  readonly #httpsPorts = new CappedMap<string, number>(MAX_CHALLENGERS)
 
   constructor(options: HttpClientOptions) {
     this.#options = options
@@ -109,19 +115,29 @@ export class HttpClient {
   /** Sends a request and returns the response body as bytes. */
   async requestBytes(url: URL, query: HttpQuery): Promise<HttpBytes> {
     const endMs = performance.now() + (query.timeoutMs ?? this.#options.requestTimeoutMs)
-    const isProbe = this.#options.requiresTls === true && url.protocol === 'http:'
-    const response = await (isProbe
+    if (url.protocol !== 'http:') return this.#exchange(url, query, endMs)
+    const knownPort = this.#httpsPorts.get(url.origin)
+    if (knownPort !== undefined) {
+      return this.#exchange(onHttps(url, knownPort), query, endMs).catch((error: unknown) => {
+        // The server may have been restarted with another port.
+        this.#httpsPorts.delete(url.origin)
+        throw error
+      })
+    }
+    const { requiresTls = false, tls, nsqdSecret } = this.#options
+    const withholdsSecret = tls !== undefined && nsqdSecret !== undefined
+    const response = await (requiresTls
       ? this.#send(new URL('/info', url), { method: 'GET', signal: query.signal }, endMs)
-      : this.#exchange(url, query, endMs))
-    const httpsPort =
-      url.protocol === 'http:' && response.status === 403 ? portIn(response) : undefined
-    if (httpsPort === undefined && isProbe)
-      throw new Error('it was discovered over HTTPS, but does not run with --tls-required')
-    if (httpsPort === undefined) return response
-    const secure = new URL(url)
-    secure.protocol = 'https:'
-    secure.port = String(httpsPort)
-    return this.#exchange(secure, query, endMs)
+      : withholdsSecret
+        ? this.#send(url, query, endMs)
+        : this.#exchange(url, query, endMs))
+    const requiredPort = response.status === 403 ? portIn(response) : undefined
+    if (requiredPort !== undefined) return this.#exchange(onHttps(url, requiredPort), query, endMs)
+    if (!requiresTls && !(withholdsSecret && isChallenge(response))) return response
+    const offeredPort = isChallenge(response) ? portInChallenge(response) : undefined
+    if (offeredPort === undefined) throw new Error(requiresTls ? NOT_REQUIRED : NO_HTTPS)
+    this.#httpsPorts.set(url.origin, offeredPort)
+    return this.#exchange(onHttps(url, offeredPort), query, endMs)
   }
 
   async #exchange(url: URL, query: HttpQuery, endMs: number): Promise<HttpBytes> {
@@ -133,8 +149,7 @@ export class HttpClient {
     if (authorization === undefined) return this.#send(url, query, endMs)
     const isKnown = this.#challengers.has(url.origin)
     const response = await this.#send(url, query, endMs, isKnown ? authorization : undefined)
-    const isChallenge = response.status === 401 && response.challenge.startsWith(NSQD_CHALLENGE)
-    if (isKnown || !isChallenge) return response
+    if (isKnown || !isChallenge(response)) return response
     this.#challengers.add(url.origin)
     return this.#send(url, query, endMs, authorization)
   }
@@ -204,6 +219,21 @@ function readAll(response: IncomingMessage, maxBytes: number): Promise<Buffer> {
   })
 }
 
+function onHttps(url: URL, port: number): URL {
+  const secure = new URL(url)
+  secure.protocol = 'https:'
+  secure.port = String(port)
+  return secure
+}
+
+function isChallenge({ status, challenge }: HttpBytes): boolean {
+  return status === 401 && challenge.startsWith(NSQD_CHALLENGE)
+}
+
+function portInChallenge({ challenge }: HttpBytes): number | undefined {
+  return validPort(Number(/, https_port=(\d+)/.exec(challenge)?.[1]))
+}
+
 function portIn({ bytes }: HttpBytes): number | undefined {
   let parsed: unknown
   try {
@@ -212,7 +242,10 @@ function portIn({ bytes }: HttpBytes): number | undefined {
     return undefined
   }
   if (typeof parsed !== 'object' || parsed === null || !('https_port' in parsed)) return undefined
-  const { https_port: port } = parsed
+  return validPort(parsed.https_port)
+}
+
+function validPort(port: unknown): number | undefined {
   return typeof port === 'number' && Number.isInteger(port) && port > 0 && port < 65_536
     ? port
     : undefined

@@ -6,7 +6,12 @@ import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { ConnectionMemory } from '../../net/connection-memory.ts'
 import { formatGoDuration } from '../../go/duration.ts'
-import { formatListenAddress, listen } from '../../net/listen-address.ts'
+import {
+  formatListenAddress,
+  isLoopback,
+  listen,
+  parseListenAddress,
+} from '../../net/listen-address.ts'
 import type { ListenAddress } from '../../net/listen-address.ts'
 import type { Logger } from '../../log/logger.ts'
 import { openFilesLimit } from '../../process/open-files-limit.ts'
@@ -21,6 +26,7 @@ import { errorReply, HttpReply, HttpStream, redirectReply, replyOf } from '../re
 import { NodeResponder, type Responder } from './responder.ts'
 import { HttpRequest } from '../request.ts'
 import type { PathParams, RequestHead } from '../request.ts'
+import { KnownHosts } from '../routes/known-hosts.ts'
 import { pathOf, RouteTable } from '../routes/routes.ts'
 import type { Route } from '../routes/routes.ts'
 import { crossSiteError } from '../routes/same-site.ts'
@@ -41,6 +47,12 @@ export interface HttpServerOptions extends HttpTimeouts {
   readonly gate?: (request: HttpRequest) => HttpReply | undefined
   /** Exempts a request from the refusal of writes that come from other sites' pages. */
   readonly allowsCrossSite?: (request: HttpRequest) => boolean
+  /** Whether requests need a login. If not, a server on loopback refuses a browser that uses an unknown host name. */
+  readonly hasLogins?: boolean
+  /** The value of `--allowed-host`. With a name, host names are checked on any address, and also with logins. */
+  readonly allowedHosts?: readonly string[]
+  /** The name that the daemon advertises, which browsers may use too. */
+  readonly ownHost?: string
   /** Post-processes every non-streaming response, including errors, for example to add headers or compress it. */
   readonly finish?: (request: HttpRequest, reply: HttpReply) => HttpReply | Promise<HttpReply>
   /**
@@ -87,12 +99,14 @@ export class HttpServer implements AsyncDisposable {
   readonly #serverConnections = new WeakMap<Duplex, ServerConnection>()
   readonly #fastPath: FastPath | undefined
   #bound: ListenAddress | undefined
+  #knownHosts: KnownHosts | undefined
   #closing: Promise<void> | undefined
 
   /** @throws {ListenError} */
   static async start(options: HttpServerOptions): Promise<HttpServer> {
     const server = new HttpServer(options)
     server.#bound = await listen(server.#server, options.address)
+    server.#knownHosts = knownHostsOf(options, server.address)
     return server
   }
 
@@ -350,6 +364,12 @@ export class HttpServer implements AsyncDisposable {
 
   #refuses(exchange: Exchange, params?: PathParams): boolean {
     const request = new HttpRequest(exchange.request, params)
+    const unknownHost = this.#knownHosts?.errorFor(request.headers)
+    if (unknownHost !== undefined) {
+      const { status, message, detail } = unknownHost
+      this.#finish(exchange, errorReply(status, message, { detail }))
+      return true
+    }
     // GET is allowed: another site cannot read the response, and links must keep working.
     const crossSite = request.method === 'GET' ? undefined : crossSiteError(request)
     if (crossSite !== undefined && this.#allowsCrossSite?.(request) !== true) {
@@ -411,6 +431,15 @@ export class HttpServer implements AsyncDisposable {
     const { method, url } = request
     this.#logger.info(`${status} ${method} ${url} (${logged.peer}) ${elapsed}`)
   }
+}
+
+/** Undefined if any name will do. Under HTTPS, the browser refuses a name that the certificate lacks. */
+function knownHostsOf(options: HttpServerOptions, bound: string): KnownHosts | undefined {
+  const { allowedHosts = [], hasLogins = false, ownHost = '', tls } = options
+  const isChecked = allowedHosts.length > 0 || (!hasLogins && isLoopback(bound))
+  if (!isChecked || tls !== undefined) return undefined
+  const written = parseListenAddress(options.address)
+  return new KnownHosts([...allowedHosts, ownHost, written.kind === 'tcp' ? written.host : ''])
 }
 
 /** One request and everything needed to respond to it. */

@@ -13,7 +13,7 @@ export const COMMON_ERRORS: Readonly<Record<number, readonly [codes: string, cau
   ],
   401: ['AUTH_FIRST AUTH_FAILED', 'With `--http-auth`: the secret is missing or wrong.'],
   403: [
-    'UNAUTHORIZED TLS_REQUIRED CROSS_SITE_REQUEST',
+    'UNAUTHORIZED TLS_REQUIRED CROSS_SITE_REQUEST UNKNOWN_HOST',
     "The secret lacks the permission, HTTPS is required, or another site's page sent the request.",
   ],
   404: ['NOT_FOUND', 'The route does not exist or is turned off.'],

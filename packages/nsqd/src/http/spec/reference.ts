@@ -30,7 +30,7 @@ Parameters go in the query string; [consumers](http-consumers.md) may also send 
 honour. **NSQ and older versions of tsq ignore unknown parameters**, so check \`features\` in \`/info\` before you rely on
 \`dry_run\` or \`keep_unread\`.
 
-With [\`--http-auth\`](../guides/run/security.md), a route needs the permission listed, or any valid secret if none is listed.
+With [users](../guides/run/security.md#users), which imply \`--http-auth\`, a route needs the permission listed, or any valid secret if none is listed.
 After \`NOT_REPLICATED\` or \`NOT_SAVED\` a change may be in effect on this node without being durable yet.
 On a [full disk](operations.md#full-disks), creating a channel, pausing, emptying and deleting succeed although they are not saved yet.
 

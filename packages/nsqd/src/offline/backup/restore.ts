@@ -56,6 +56,8 @@ export async function restoreBackup(
   const reader = new BackupReader(source)
   const manifest = await readManifest(reader)
   const files = new NodeFiles()
+  // Root may restore for a service's user, who must be able to pass through the folders above.
+  makeFolder(path.dirname(path.resolve(dataPath)), 0o777)
   files.makeFolder(dataPath)
   await using lock = await lockForWriting(dataPath)
   checkEmpty(lock.path)

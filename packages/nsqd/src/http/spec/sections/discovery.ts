@@ -7,10 +7,8 @@ import { anyText, goBoolean } from '../parameter.ts'
 import { anyTopic } from '../parameters.ts'
 import { NO_TOPIC } from './shared.ts'
 
-const gossip = {
-  notes: 'This route exists only with `--gossip-address`.',
-  permission: 'none',
-} as const
+const NEEDS_GOSSIP = 'This route exists only with `--gossip-address`.'
+const gossip = { notes: `${NEEDS_GOSSIP} With \`--http-auth-lookups=false\` it needs no secret.` }
 
 export const DISCOVERY = {
   'GET /lookup': {
@@ -41,8 +39,7 @@ export const DISCOVERY = {
   },
   'POST /topic/tombstone': {
     summary: 'Tell a node that the next `/topic/delete` is meant for it alone',
-    ...gossip,
-    notes: `${gossip.notes} The tombstone affects only partitioned topics, and hides no node from lookups. The permission is checked only with \`--http-auth-tombstones\`.`,
+    notes: `${NEEDS_GOSSIP} The tombstone affects only partitioned topics, and hides no node from lookups. With \`--http-auth-tombstones=false\` it needs no secret.`,
     permission: 'manage',
     required: { topic: anyTopic, node: anyText('HTTP address of an nsqd.') },
     optional: {

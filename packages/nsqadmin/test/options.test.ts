@@ -1,0 +1,30 @@
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+
+import { resolveOptions } from '@tsq/daemon'
+import { TempFolder } from '@tsq/testing'
+
+import { nsqadminOptions } from '../src/options.ts'
+
+test('with a secret and no logins it listens on loopback, unless it is given an address', () => {
+  using folder = new TempFolder('secret')
+  writeFileSync(folder.at('secret'), 'admin:password')
+  writeFileSync(
+    folder.at('connection.toml'),
+    'lookupd_http_addresses = ["a:4161"]\nnsqd_secret_file = "secret"',
+  )
+  const secret = `--nsqd-secret-file=${folder.at('secret')}`
+  for (const [argv, expected] of [
+    [[], '0.0.0.0:4171'],
+    [[secret], '127.0.0.1:4171'],
+    [[`--connection-file=${folder.at('connection.toml')}`], '127.0.0.1:4171'],
+    [[secret, '--read-only'], '127.0.0.1:4171'],
+    [[secret, '--admin-user=ann'], '127.0.0.1:4171'],
+    [[secret, '--user=ann:admin:hash'], '0.0.0.0:4171'],
+    [[secret, '--http-address=0.0.0.0:4171'], '0.0.0.0:4171'],
+  ] as const) {
+    const resolved = resolveOptions(nsqadminOptions, { program: 'nsqadmin', argv, env: {} })
+    assert.equal(resolved.kind === 'options' && resolved.values.httpAddress, expected, argv.join())
+  }
+})

@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict'
+import { readdirSync, statSync } from 'node:fs'
+import path from 'node:path'
+import { test } from 'node:test'
+
+import { LOCK_FILE_NAME, resolveOptions } from '@tsq/daemon'
+import { nsqdOptions } from '@tsq/nsqd'
+import { TempFolder } from '@tsq/testing'
+
+import { openBroker, Producer } from '../src/index.ts'
+
+test('--sync-by-default gives way to replication, and to --ack-after from any source', () => {
+  const ackAfter = (argv: string[], file = '', env = {}): unknown => {
+    const resolved = resolveOptions(nsqdOptions, {
+      program: 'nsqd',
+      argv: ['--config=nsqd.cfg', ...argv],
+      readFile: () => file,
+      env,
+    })
+    return resolved.kind === 'options' ? resolved.values.ackAfter : resolved
+  }
+  const flag = '--sync-by-default'
+  assert.equal(ackAfter([]), 'write')
+  assert.equal(ackAfter([flag]), 'fsync')
+  assert.equal(ackAfter([], '', { TSQ_NSQD_SYNC_BY_DEFAULT: 'true' }), 'fsync')
+  assert.equal(ackAfter([flag], 'replicate_to = "nats://a:4222"'), 'write')
+  assert.equal(ackAfter([flag], 'ack_after = "write"'), 'write')
+  assert.equal(ackAfter([flag], '', { TSQ_NSQD_ACK_AFTER: 'memory' }), 'memory')
+})
+
+test('a broker with a data path syncs unless told otherwise, and one in memory does not', async () => {
+  using folder = new TempFolder('defaults')
+  // nsqd refuses this option wherever publishes do not wait for a sync.
+  const blockingSync = true
+  await (await openBroker({ dataPath: folder.path, blockingSync })).close()
+  const refusal = /needs --ack-after=fsync/
+  await assert.rejects(
+    openBroker({ dataPath: folder.path, ackAfter: 'write', blockingSync }),
+    refusal,
+  )
+  await assert.rejects(openBroker({ inMemory: true, blockingSync }), refusal)
+})
+
+test('a data path is private to its owner, whatever the umask', async (t) => {
+  const umask = process.umask(0)
+  t.after(() => process.umask(umask))
+  using folder = new TempFolder('defaults')
+  {
+    await using broker = await openBroker({ dataPath: folder.at('data') })
+    await using producer = new Producer({ nsqd: broker })
+    await producer.publish('orders', 'private')
+  }
+  const entries = readdirSync(folder.path, { recursive: true, encoding: 'utf8' })
+  assert.ok(entries.includes(path.join('data', 'topics', 'orders')))
+  const shared = entries.filter((entry) => (statSync(folder.at(entry)).mode & 0o077) !== 0)
+  // The lock is empty, and a service must be able to take it after root.
+  assert.deepEqual(
+    shared.filter((entry) => path.basename(entry) !== LOCK_FILE_NAME),
+    [],
+  )
+})
