@@ -1,7 +1,7 @@
 # One image for all commands, laid out as NSQ's: docker run <image> nsqd --lookupd-tcp-address=…
 #
 #   docker build --tag tsq .
-#   docker run --publish 4150:4150 --publish 4151:4151 --volume nsqd:/data tsq
+#   docker run --publish 127.0.0.1:4150:4150 --publish 127.0.0.1:4151:4151 --volume nsqd:/data tsq
 
 FROM node:24-slim AS build
 WORKDIR /src
@@ -17,8 +17,6 @@ RUN apt-get update \
  && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/tsq /usr/local
 COPY contrib/docker/health.sh /usr/local/bin/tsq-health
-# For users' own health checks, which name the script of 0.2.0.
-COPY contrib/docker/health.js /usr/local/lib/tsq-health.js
 # Compose files written for NSQ's image say /nsqd.
 RUN ln -s /usr/local/bin/*nsq* / \
  && chmod 755 /usr/local/bin/tsq-health \
@@ -28,6 +26,8 @@ USER 1000:1000
 # Where an nsqd without --data-path keeps its messages.
 WORKDIR /data
 VOLUME /data
+# Unless it replicates, nsqd runs with --ack-after=fsync. A flag, a variable or its configuration file overrides that.
+ENV TSQ_NSQD_SYNC_BY_DEFAULT=true
 EXPOSE 4150 4151 4160 4161 4171 7946 7946/udp
 # The usual HTTP ports of nsqd, nsqlookupd and nsqadmin. With others, and for the tools: --no-healthcheck.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=10s \

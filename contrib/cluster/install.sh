@@ -60,8 +60,7 @@ expect() {
 # installed to be repaired. The file makes a repeated run wait again.
 restart() {
   if [ ! -e $recovering ]; then
-    # Nodes up to 0.5.0 cannot answer the first question.
-    if tsq ok-to-stop --wait=10s $connection || tsq status $connection >/dev/null; then
+    if tsq ok-to-stop --wait=10s $connection; then
       touch $recovering
     else
       echo "install.sh: warning: the cluster has a problem, so this restart may interrupt it. See tsq status." >&2

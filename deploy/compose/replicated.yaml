@@ -20,6 +20,8 @@ x-nsqd: &nsqd
 
 x-nsqd-environment: &nsqd-environment
   TSQ_NSQD_DATA_PATH: /data
+  # Keeps web pages from reaching the published ports under their own host names (DNS rebinding).
+  TSQ_NSQD_ALLOWED_HOST: localhost
   TSQ_NSQD_GOSSIP_ADDRESS: 0.0.0.0:7946
   TSQ_NSQD_GOSSIP_JOIN: nsqd-1:7946,nsqd-2:7946,nsqd-3:7946
   TSQ_NSQD_REPLICATE_TO: nats://nats-1:4222,nats://nats-2:4222,nats://nats-3:4222
@@ -104,6 +106,7 @@ services:
       - --lookupd-http-address=nsqd-1:4151
       - --lookupd-http-address=nsqd-2:4151
       - --lookupd-http-address=nsqd-3:4151
+      - --allowed-host=localhost
     ports: ['127.0.0.1:4171:4171']
     restart: unless-stopped
     stop_grace_period: 10s

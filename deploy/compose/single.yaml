@@ -11,6 +11,10 @@ services:
     command: [nsqd]
     environment:
       TSQ_NSQD_DATA_PATH: /data
+      # Acknowledges a publish once it is on disk. TSQ_NSQD_ACK_AFTER or a configuration file overrides that.
+      TSQ_NSQD_SYNC_BY_DEFAULT: 'true'
+      # Keeps web pages from reaching the published ports under their own host names (DNS rebinding).
+      TSQ_NSQD_ALLOWED_HOST: localhost
       TSQ_NSQD_NODE_ID: '1'
       TSQ_NSQD_BROADCAST_ADDRESS: nsqd-1
       TSQ_NSQD_GOSSIP_ADDRESS: 0.0.0.0:7946
@@ -28,7 +32,7 @@ services:
   nsqadmin:
     image: ${TSQ_IMAGE:-tsq}
     depends_on: [nsqd-1]
-    command: [nsqadmin, '--lookupd-http-address=nsqd-1:4151']
+    command: [nsqadmin, '--lookupd-http-address=nsqd-1:4151', '--allowed-host=localhost']
     ports: ['127.0.0.1:4171:4171']
     restart: unless-stopped
     stop_grace_period: 10s

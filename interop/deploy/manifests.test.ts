@@ -90,12 +90,44 @@ test("the chart's readiness probe can be the one for consumers", withHelm, () =>
   assert.match(renderYaml('tsq', '--set=nsqd.readiness=delivering'), /path: \/delivering,/)
 })
 
-test('the chart asks for standbys in a way that an image of 0.2.0 ignores', withHelm, () => {
-  const yaml = renderYaml('tsq', REPLICATED)
-  assert.match(yaml, /name: TSQ_NSQD_REPLICATE_STANDBY\s+value: 'true'/)
-  assert.doesNotMatch(yaml, /--replicate-standby/)
-  assert.doesNotMatch(renderYaml('tsq', REPLICATED, '--set=replication.standby=false'), /STANDBY/)
+test('the chart asks for standbys', withHelm, () => {
+  assert.match(renderYaml('tsq', REPLICATED), /--replicate-standby/)
+  assert.doesNotMatch(renderYaml('tsq', REPLICATED, '--set=replication.standby=false'), /standby/)
 })
+
+test('the image, the unit, Compose and the chart make nsqd sync by default', withHelm, () => {
+  for (const [file, line] of [
+    ['Dockerfile', /^ENV TSQ_NSQD_SYNC_BY_DEFAULT=true$/m],
+    ['contrib/systemd/nsqd.service', /^Environment=TSQ_NSQD_SYNC_BY_DEFAULT=true$/m],
+    ['deploy/compose/single.yaml', /^ +TSQ_NSQD_SYNC_BY_DEFAULT: 'true'$/m],
+  ] as const)
+    assert.match(readFileSync(join(repositoryFolder, file), 'utf8'), line)
+  assert.match(renderYaml('tsq'), /- --sync-by-default$/m)
+})
+
+test(
+  'with users, gossip has a key, which the chart generates unless it is given one',
+  withHelm,
+  () => {
+    const users = '--set=auth.usersSecret=users,auth.nsqadminSecret=ui'
+    const resources = render('tsq', users)
+    const secret = resources.find(({ metadata }) => metadata.name === 'tsq-nsqd-gossip')
+    const [, stored = ''] = /"key":"(.*?)"/.exec(JSON.stringify(secret)) ?? []
+    assert.equal(Buffer.from(atob(stored), 'base64').length, 32)
+    assert.match(
+      JSON.stringify(resources),
+      /--gossip-key-file=\/etc\/tsq\/gossip\/key.*"secretName":"tsq-nsqd-gossip"/,
+    )
+    assert.match(renderYaml('tsq', `${users},auth.gossipKeySecret=mine`), /secretName: "mine"/)
+    for (const own of [
+      'auth.gossipKeySecret=mine',
+      'nsqd.extraArgs={--gossip-key-file=/key}',
+      'nsqd.config=gossip_key_file = "/key"',
+    ])
+      assert.doesNotMatch(renderYaml('tsq', `${users},${own}`), /tsq-nsqd-gossip/, own)
+    assert.doesNotMatch(renderYaml('tsq'), /gossip-key/)
+  },
+)
 
 test(
   'with an existing NATS, the chart runs no servers and nsqd accepts its flags',
@@ -144,16 +176,17 @@ test('with users, nsqd requires them, and the web UI and Prometheus log in', wit
     () => renderYaml('tsq', `${values},auth.nsqadminSecret=ui`),
     /needs auth.monitoringSecret/,
   )
-  assert.doesNotMatch(renderYaml('tsq', `${values},auth.http=false`), /--http-auth/)
+  assert.match(renderYaml('tsq', `${values},auth.http=false`), /--http-auth=false/)
   const text = JSON.stringify(
     render('tsq', `${values},auth.nsqadminSecret=ui,auth.monitoringSecret=m`),
   )
   for (const expected of [
-    '"--auth-users-file=/etc/tsq/users/users.toml","--http-auth"',
+    '"--auth-users-file=/etc/tsq/users/users.toml","--http-auth=true"',
     '"mountPath":"/etc/tsq/users"',
     '"secretName":"users"',
     '"--nsqd-secret-file=/etc/tsq/secrets/ui/secret"',
     '"mountPath":"/etc/tsq/secrets/ui"',
+    '</dev/tcp/127.0.0.1/4171',
     '"authorization":{"credentials":{',
   ]) {
     assert.ok(text.includes(expected), expected)
@@ -173,7 +206,7 @@ test("the chart's users get publish_only, unless they are to manage a topic", wi
   const resources = render('tsq', ...values)
   const { metadata, stringData } = resources.find(({ kind }) => kind === 'Secret')!
   const text = JSON.stringify(resources)
-  assert.ok(text.includes(`"secretName":"${metadata.name}"`) && text.includes('"--http-auth"'))
+  assert.ok(text.includes(`"secretName":"${metadata.name}"`) && text.includes('"--http-auth=true"'))
   const tables = parseToml(stringData!['users.toml']!)['users'] as { authorizations: object[] }[]
   assert.deepEqual(JSON.parse(JSON.stringify(tables.map(({ authorizations }) => authorizations))), [
     [

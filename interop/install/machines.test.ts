@@ -50,20 +50,6 @@ void test('the units of the programs that gossip may list the network interfaces
   }
 })
 
-void test('a container is healthy while one of its ports answers OK', async (t) => {
-  let status = 200
-  const server = createServer((_request, response) => response.writeHead(status).end())
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  t.after(() => server.close())
-  const { port } = server.address() as AddressInfo
-  // Nothing answers on port 1.
-  const args = [join(contrib, 'docker/health.js'), '1', String(port)]
-  assert.deepEqual(await outcome(process.execPath, args), [0, ''])
-  status = 503
-  assert.deepEqual(await outcome(process.execPath, args), [1, ''])
-})
-
 void test('tsq-health reports what each route answered, and asks /live if /ping needs TLS', async (t) => {
   const replies = new Map<string, [number, string]>([['/live', [200, 'OK']]])
   const server = createServer(({ url = '' }, response) => {

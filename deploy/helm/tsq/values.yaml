@@ -50,10 +50,14 @@ auth:
   usersSecret: ''
   # Whether the HTTP API needs a password too.
   http: true
-  # An existing Secret whose key "secret" has name:password of the user that the web UI logs in as.
+  # An existing Secret whose key "secret" has name:password of the user that the web UI logs in as. Only "kubectl port-forward"
+  # then reaches the web UI, until nsqadmin.extraArgs gives it logins of its own, or an --http-address.
   nsqadminSecret: ''
   # The same for Prometheus.
   monitoringSecret: ''
+  # An existing Secret whose key "key" encrypts gossip; make one with "openssl rand -base64 32". With users, the chart
+  # otherwise generates one. Set it if you use "helm template", as Argo CD does, which would generate a new key each time.
+  gossipKeySecret: ''
 
 replication:
   enabled: false

@@ -72,7 +72,10 @@ test('with users, clients need a password and the web UI logs in', async (_, rel
   const publish = 'curl -sSf tsq-nsqd:4151/pub?topic=orders -d one'
   await release.cluster.untilSucceeds(`${publish} --user shop:long-secret`)
   await assert.rejects(release.run(publish), /401/)
+  // It has a secret and no logins, so it serves only its own pod.
+  const get = `fetch("http://127.0.0.1:4171/api/topics/orders").then((r) => r.text()).then(console.log)`
   await release.cluster.untilSucceeds(
-    'curl -sSf tsq-nsqadmin:4171/api/topics/orders | grep archive',
+    `kubectl exec deployment/tsq-nsqadmin -- node -e '${get}' | grep archive`,
   )
+  await release.cluster.untilSucceeds('! curl -sSf --max-time 5 tsq-nsqadmin:4171/ping')
 })

@@ -42,7 +42,12 @@ spec:
             - { name: http, containerPort: 4171 }
           # TCP, because extraArgs may enable HTTPS or a base path.
           readinessProbe:
+            {{- if $login }}
+            # With a secret and no logins of its own, nsqadmin listens on loopback, which the kubelet cannot reach.
+            exec: { command: [bash, -c, ': </dev/tcp/127.0.0.1/4171'] }
+            {{- else }}
             tcpSocket: { port: http }
+            {{- end }}
           {{- if $mounted.secrets }}
           volumeMounts:
             {{- include "tsq.secretMounts" $mounted | nindent 12 }}

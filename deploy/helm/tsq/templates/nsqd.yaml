@@ -19,6 +19,21 @@
 {{- if and $httpAuth .Values.monitoring.enabled (not $auth.monitoringSecret) }}
 {{- fail "with users, monitoring needs auth.monitoringSecret" }}
 {{- end -}}
+{{- /* Clients send their passwords to every node that gossip lists, so with users, only nodes with the key may join. */ -}}
+{{- $hasOwnKey := regexMatch `(?m)^\s*(--?)?gossip[-_]key[-_]file\b` (append (.Values.nsqd.extraArgs | default list) $config | join "\n") -}}
+{{- $gossipSecret := $auth.gossipKeySecret -}}
+{{- if and $usersSecret (not $gossipSecret) (not $hasOwnKey) }}
+{{- $gossip := list . "nsqd-gossip" }}
+{{- $gossipSecret = include "tsq.name" $gossip }}
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "tsq.metadata" $gossip | nindent 2 }}
+data:
+  {{- /* An upgrade keeps the key. */}}
+  key: {{ lookup "v1" "Secret" .Release.Namespace $gossipSecret | dig "data" "key" (randBytes 32 | b64enc) | quote }}
+---
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -57,6 +72,8 @@ spec:
             - nsqd
             - --config=/etc/tsq/config/nsqd.toml
             - --data-path=/data
+            # Without replication, --ack-after=fsync, unless config or extraArgs says otherwise.
+            - --sync-by-default
             - --node-id=$(POD_INDEX)
             - --broadcast-address=$(POD_NAME).{{ $domain }}
             - --gossip-address=[$(POD_IP)]:7946
@@ -69,6 +86,9 @@ spec:
             {{- fail "replication.handoverAfter must be a duration with a unit, such as 30s" }}
             {{- end }}
             - --adopt-stopped-after={{ $handoverAfter }}
+            {{- if $standby }}
+            - --replicate-standby
+            {{- end }}
             {{- if .Values.replication.servers }}
             - {{ printf "--replicate-to=%s" (join "," .Values.replication.servers) | quote }}
             # Other releases may use the same account.
@@ -80,9 +100,10 @@ spec:
             {{- end }}
             {{- if $usersSecret }}
             - --auth-users-file=/etc/tsq/users/users.toml
+            - --http-auth={{ ternary "false" "true" (empty $httpAuth) }}
             {{- end }}
-            {{- if $httpAuth }}
-            - --http-auth
+            {{- if $gossipSecret }}
+            - --gossip-key-file=/etc/tsq/gossip/key
             {{- end }}
             {{- range .Values.nsqd.extraArgs }}
             - {{ quote . }}
@@ -97,11 +118,6 @@ spec:
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
             # For `tsq restore` in this pod. An emptyDir at /tmp would keep `kubectl drain` from evicting it.
             - { name: TMPDIR, value: /data }
-            {{- if and .Values.replication.enabled $standby }}
-            # Not a flag, which an image of 0.2.0 would refuse.
-            - name: TSQ_NSQD_REPLICATE_STANDBY
-              value: 'true'
-            {{- end }}
           ports:
             - { name: tcp, containerPort: 4150 }
             - { name: http, containerPort: 4151 }
@@ -134,11 +150,17 @@ spec:
             {{- if $usersSecret }}
             - { name: users, mountPath: /etc/tsq/users, readOnly: true }
             {{- end }}
+            {{- if $gossipSecret }}
+            - { name: gossip, mountPath: /etc/tsq/gossip, readOnly: true }
+            {{- end }}
             {{- include "tsq.secretMounts" .Values.nsqd | nindent 12 }}
       volumes:
         - { name: config, configMap: { name: {{ $name }} } }
         {{- with $usersSecret }}
         - { name: users, secret: { secretName: {{ quote . }} } }
+        {{- end }}
+        {{- with $gossipSecret }}
+        - { name: gossip, secret: { secretName: {{ quote . }} } }
         {{- end }}
         {{- include "tsq.secretVolumes" .Values.nsqd | nindent 8 }}
   volumeClaimTemplates:
