@@ -19,7 +19,7 @@ import type { Runs } from '../guard/workload.ts'
 
 const LIBRARY = 'packages/tsq/dist/src/index.js'
 const LEAD = 6
-/** 0.7.0 confirms completions without saving them, so it may be this much faster. */
+/** A rate below this share of the other checkout's fails the comparison. */
 const MIN_RATIO = 0.7
 const BULK = 1_000
 /** Until V8 has compiled the code for a second worker too, a run takes up to four times as long. */

@@ -1,6 +1,6 @@
 // Fills real file systems, consumes with some messages failing, and publishes again. Requires root and xfsprogs.
 //
-// unshare --mount node e2e/dist/crash/full-disks.js [--only <pattern>] [--previous <a built checkout of an earlier release>]
+// unshare --mount node e2e/dist/crash/full-disks.js [--only <pattern>]
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -23,16 +23,16 @@ const VOLUMES = [
   ['xfs', 320],
 ] as const
 const CHANNELS = { plain: {}, ordered: { order_by: 'json:/key' }, fair: { fair_by: 'json:/key' } }
-/** Another program takes every byte that publishers have left. Without `--previous`, `--disk-reserve=0` stands for that release. */
+/** Another program takes every byte that publishers have left. An nsqd with `--disk-reserve=0` leaves no ballast. */
 const CAUSES = [
   'publishers',
   'another program',
   'another program and a restart',
-  'the previous release',
+  'an nsqd without a reserve',
 ] as const
 
 const { values: given } = parseArgs({
-  options: { only: { type: 'string', default: '' }, previous: { type: 'string' } },
+  options: { only: { type: 'string', default: '' } },
 })
 
 async function publish(nsqd: NsqdProcess, from: number, count: number): Promise<boolean> {
@@ -68,13 +68,9 @@ async function consume(
   return finished
 }
 
-function start(dataPath: string, isPrevious = false): Promise<NsqdProcess> {
-  const options = { dataPath, killsOnDispose: true }
-  if (!isPrevious) return NsqdProcess.start(options)
-  if (given.previous === undefined)
-    return NsqdProcess.start({ ...options, flags: ['--disk-reserve=0'] })
-  const bin = path.join(given.previous, 'packages/tsq/bin/nsqd.js')
-  return NsqdProcess.start({ ...options, command: [process.execPath, bin] })
+function start(dataPath: string, lacksReserve = false): Promise<NsqdProcess> {
+  const flags = lacksReserve ? ['--disk-reserve=0'] : []
+  return NsqdProcess.start({ dataPath, flags, killsOnDispose: true })
 }
 
 async function run(
@@ -85,12 +81,13 @@ async function run(
 ): Promise<string> {
   const dataPath = path.join(disk.path, 'data')
   fs.mkdirSync(dataPath)
-  let nsqd = await start(dataPath, cause === 'the previous release')
+  let nsqd = await start(dataPath, cause === 'an nsqd without a reserve')
   try {
     await nsqd.configureTopic(TOPIC, { max_attempts: 2, ...settings })
     await nsqd.createTopic(TOPIC, CHANNEL)
     const stored = await fill(nsqd)
-    const restarts = cause === 'the previous release' || cause === 'another program and a restart'
+    const restarts =
+      cause === 'an nsqd without a reserve' || cause === 'another program and a restart'
     if (restarts) await nsqd.end('SIGTERM')
     if (cause.startsWith('another program')) fillUp(disk.path)
     if (restarts) nsqd = await start(dataPath)

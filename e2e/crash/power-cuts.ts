@@ -2,7 +2,6 @@
 // file system, `--ack-after` and load. Requires root and xfsprogs.
 //
 // unshare --mount node e2e/dist/crash/power-cuts.js [--rounds 10] [--seed N] [--only xfs,fsync,heavy]
-//   [--previous <a built checkout of an earlier release>]
 
 import assert from 'node:assert/strict'
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
@@ -39,7 +38,6 @@ const { values: given } = parseArgs({
     rounds: { type: 'string', default: '10' },
     seed: { type: 'string', default: String(longRunSeed()) },
     only: { type: 'string', default: '' },
-    previous: { type: 'string' },
   },
 })
 console.log(`seed ${given.seed}`)
@@ -85,16 +83,11 @@ async function runUntilCut(
   return { published: synced.map(({ name }) => name), moves: failed + returned + replaced }
 }
 
-/** @throws if a release's nsqd loses a message, or if this release reports damage that a power cut must not cause. */
-async function verify(
-  root: string,
-  level: Level,
-  left: string,
-  published: readonly string[],
-): Promise<void> {
+/** @throws if nsqd loses a message, or reports damage that a power cut must not cause. */
+async function verify(level: Level, left: string, published: readonly string[]): Promise<void> {
   using copy = new TempFolder('power-cut-copy')
   execFileSync('cp', ['-a', `${left}/.`, copy.path])
-  const bin = path.join(root, 'packages/tsq/bin')
+  const bin = path.join(ROOT, 'packages/tsq/bin')
   const check = spawnSync(process.execPath, [path.join(bin, 'tsq.js'), 'check', copy.path], {
     encoding: 'utf8',
   })
@@ -102,8 +95,6 @@ async function verify(
   const command = [process.execPath, path.join(bin, 'nsqd.js')] as const
   await using nsqd = await NsqdProcess.start({ command, dataPath: copy.path, killsOnDispose: true })
   await verifyNoneLost(nsqd, published)
-  // An earlier release does not read the last synced version of a checkpoint.
-  if (root !== ROOT) return
   await verifyStillFinished(nsqd)
   // Without `fsync`, the unsynced ends of segments may be damaged.
   const damage =
@@ -132,8 +123,7 @@ async function cutRepeatedly(disk: LoopDisk, level: Level, load: Load): Promise<
     totals.messages += published.length
     totals.moves += moves
     if (isPadded(dataPath)) totals.padded += 1
-    await verify(ROOT, level, dataPath, published)
-    if (given.previous !== undefined) await verify(given.previous, level, dataPath, published)
+    await verify(level, dataPath, published)
   }
   const cuts = `${given.rounds} power cuts during ${totals.moves} moves, of which ${totals.padded} left padding`
   return `${cuts}; all old messages and ${totals.messages} new ones were delivered`

@@ -83,7 +83,7 @@ test('one relay stays active, and is replaced when it dies or freezes', { skip }
 })
 
 test(
-  'the lock of a 0.2.0 relay and that of a pooled one exclude each other',
+  'the lock of a directly connected relay and that of a pooled one exclude each other',
   { skip },
   async () => {
     await using pooler = await TestPooler.start(postgres!, 4)
@@ -105,7 +105,7 @@ test(
 )
 
 test(
-  'the lock that a 0.2.0 relay left in the pooler is released once rows wait',
+  'a session-level lock that was left in the pooler is released once rows wait',
   { skip },
   async () => {
     await using pooler = await TestPooler.start(postgres!, 1)

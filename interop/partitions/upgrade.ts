@@ -1,21 +1,17 @@
-// Upgrades a replicated cluster node by node under load. Its topic is partitioned from the start if the older release
-// supports that, and otherwise after the upgrade.
+// Upgrades a cluster with a partitioned topic node by node, under the load of NSQ's clients.
 
-import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { checkHistory, SEED, sentSince } from '@tsq/testing'
+import { SEED } from '@tsq/testing'
 import { Network, type ReplicatedNode } from '@tsq/testing/cluster'
 import { preparePrograms } from './clients/programs.ts'
-import { FAULTS } from './faults.ts'
 import { assertNoViolations, NSQD, Scenario, summarize } from './scenario.ts'
-import { createPartitioned, createUnpartitioned, PARTITIONED, TOPIC } from './topic.ts'
+import { createPartitioned, TOPIC } from './topic.ts'
 
 const USAGE = `Usage: node interop/dist/partitions/upgrade.js <older-checkout>
 
 The older checkout must be built. Needs root.`
 const PER_SECOND = 30
-const FAULT = { isPartitioned: true, round: 1, partitionMs: 0, pauseMs: 0, awaitsBalancing: false }
 
 function fail(text: string): never {
   process.stderr.write(`${text}\n`)
@@ -31,43 +27,8 @@ async function upgrade(scenario: Scenario, node: ReplicatedNode): Promise<void> 
   scenario.log(`${node.name} is upgraded`)
 }
 
-async function assertRefused(scenario: Scenario, node: ReplicatedNode): Promise<void> {
-  const { status, text } = await scenario.cluster.configure(TOPIC, PARTITIONED, node)
-  scenario.log(`partitions, while an older node is live: HTTP ${status} ${text}`)
-  assert.ok(status >= 400 && status < 500, `expected a refusal, got HTTP ${status}`)
-  assert.match(text, /version|upgrade/i)
-}
-
-async function upgradeThenPartition(scenario: Scenario): Promise<void> {
-  const { cluster, channels } = scenario
-  await createUnpartitioned(cluster, channels)
-  await scenario.startLoad()
-  const { load } = scenario
-  for (const node of cluster.nodes) {
-    await upgrade(scenario, node)
-    if (node !== cluster.nodes.at(-1)) await assertRefused(scenario, node)
-  }
-
-  // The switch happens with a backlog of unpartitioned messages, which must still be delivered.
-  const start = await load.withBacklog(async () => {
-    await createPartitioned(cluster, [])
-    return load.history.length
-  })
-  scenario.log('the topic is partitioned')
-  await load.untilRecovered()
-  await FAULTS.machine(scenario, FAULT)
-  await load.untilRecovered()
-
-  const whole = await scenario.verdict()
-  const partitioned = checkHistory(sentSince(load.history, start), channels)
-  console.log(`whole run: ${summarize(whole)}\nsince partitioning: ${summarize(partitioned)}`)
-  assert.deepEqual([...whole.violations.lost, ...whole.violations.unexpected], [])
-  assertNoViolations(partitioned)
-  scenario.pass()
-}
-
-/** Halfway, a new node is killed and comes back with the older release, which must read what the new one wrote. */
-async function upgradePartitioned(scenario: Scenario, older: readonly string[]): Promise<void> {
+/** Halfway, the last older node takes over from the newer ones, and so must read what they have written. */
+async function upgradeCluster(scenario: Scenario): Promise<void> {
   const { cluster, channels } = scenario
   await createPartitioned(cluster, channels)
   await scenario.startLoad()
@@ -83,14 +44,19 @@ async function upgradePartitioned(scenario: Scenario, older: readonly string[]):
     return (await third.channel(TOPIC, 'mixed')) !== undefined
   })
 
-  await load.withBacklog(() => first.end('SIGKILL'))
-  await first.restartAs(older)
+  // This gives every shard to a newer node.
+  await load.withBacklog(() => third.end('SIGTERM'))
+  await third.restart()
   await load.untilRecovered()
-  scenario.log(`${first.name} is downgraded`)
-  // The older nodes take over every partition from the only new one.
-  await upgrade(scenario, second)
+
+  await load.withBacklog(() => Promise.all([first.end('SIGKILL'), second.end('SIGTERM')]))
+  await cluster.until('the older node leads every partition', async () =>
+    (await cluster.leaders(TOPIC)).every((leader) => leader === third),
+  )
+  scenario.log(`${third.name} has taken over from the newer nodes`)
+  await Promise.all([first.restartAs(NSQD), second.restartAs(NSQD)])
+  await load.untilRecovered()
   await upgrade(scenario, third)
-  await upgrade(scenario, first)
 
   const verdict = await scenario.verdict()
   console.log(summarize(verdict))
@@ -117,7 +83,4 @@ await using scenario = await Scenario.start({
   seed: SEED,
   log: console.error,
 })
-const hasPartitions = ['nsqd/src/cluster', 'cluster/src/partitions'].some((folder) =>
-  existsSync(join(older, 'packages', folder, 'catalog')),
-)
-await (hasPartitions ? upgradePartitioned(scenario, command) : upgradeThenPartition(scenario))
+await upgradeCluster(scenario)

@@ -36,7 +36,6 @@ function fakeRelease() {
   for (const [file, text] of Object.entries({
     'scripts/dist/test.js': RUNNER,
     'scripts/package.json': '{}',
-    'scripts/test-runner/suites.ts': '',
     'packages/tsq/bin/nsqd.js': 'old',
     'packages/tsq/dist/src/index.js': 'old',
     'node_modules/@tsq/client/package.json': '{}',
@@ -52,7 +51,7 @@ test("a copy of the release runs its suites with this checkout's commands, and i
   const { status, stdout, stderr } = oldSuites(release.path)
   assert.equal(status, 3, stderr)
   const { folder, args, nsqd, client } = JSON.parse(stdout) as Report
-  assert.deepEqual(args, ['e2e', 'interop'])
+  assert.deepEqual(args, ['e2e', 'interop', 'packages/tsq', 'companions'])
   assert.equal(nsqd, path.join(ROOT, 'packages/tsq/bin/nsqd.js'))
   assert.equal(client, path.join(folder, 'node_modules/@tsq/client/package.json'))
   assert.equal(existsSync(folder), false)

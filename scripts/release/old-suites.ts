@@ -15,8 +15,7 @@ const USAGE = `Usage: node scripts/dist/release/old-suites.js [options] <commit 
 
 Runs a release's tests against the commands of this checkout, which must be built. A commit is
 cloned and built in a temporary folder; a built checkout is copied there, and stays unchanged.
-Test paths are those of the release, and default to "e2e interop", and its release suite if it
-has one.
+Test paths are those of the release, and default to "e2e interop packages/tsq companions".
 
   --libraries  also give the tests this checkout's tsq, @tsq/client and @tsq/memberlist,
                its libraries for Python and Go, and its package to those that install one
@@ -26,8 +25,8 @@ has one.
 const ROOT = path.resolve(import.meta.dirname, '../../..')
 const COMMANDS = 'packages/tsq/bin'
 const RUNNER = 'scripts/dist/test.js'
-/** The first releases have a test runner that cannot select interop tests. */
-const RUNNER_SOURCE = 'scripts/test-runner/suites.ts'
+/** The other folders run nearly all tests in their own process, and so would test the release against itself. */
+const DEFAULT_TESTS = ['e2e', 'interop', 'packages/tsq', 'companions']
 const LIBRARIES = {
   'node_modules/tsq': 'packages/tsq',
   'node_modules/@tsq/client': 'packages/client',
@@ -52,16 +51,10 @@ function parseCommandLine() {
   }
 }
 
-function checkRunner(folder: string): void {
-  if (existsSync(path.join(folder, RUNNER_SOURCE))) return
-  throw new UsageError('this release is too old: its test runner cannot run the interop tests')
-}
-
 function copyCheckout(checkout: string, copy: string): void {
   if (!existsSync(path.join(checkout, RUNNER))) {
     throw new UsageError(`${checkout} is not a built checkout: run "npm ci" in it`)
   }
-  checkRunner(checkout)
   // Keeps the relative links in node_modules as they are, so that they point into the copy.
   runStep(ROOT, 'cp', '-a', `${realpathSync(checkout)}/.`, copy)
 }
@@ -70,12 +63,7 @@ function buildCommit(name: string, copy: string): void {
   const commit = resolveCommit(name)
   if (commit === undefined) throw new UsageError(`"${name}" is neither a folder nor a commit`)
   cloneCommit(commit, copy)
-  checkRunner(copy)
   buildClone(copy)
-}
-
-function defaultTests(copy: string): string[] {
-  return ['e2e', 'interop', ...(existsSync(path.join(copy, '.ci/release')) ? ['release'] : [])]
 }
 
 function replaceWithLink(file: string, target: string): void {
@@ -111,7 +99,7 @@ function main(): number {
     // The container tests read every file that git lists, which a link to a folder is not.
     appendFileSync(path.join(copy, '.gitignore'), `\n/${COMMANDS}\n`)
     const jobs = values.jobs === undefined ? [] : [`--jobs=${values.jobs}`]
-    const args = [RUNNER, ...jobs, ...(tests.length > 0 ? tests : defaultTests(copy))]
+    const args = [RUNNER, ...jobs, ...(tests.length > 0 ? tests : DEFAULT_TESTS)]
     // The programs that the interop tests build are shared with this checkout.
     const cache = path.resolve(process.env['TSQ_INTEROP_CACHE'] ?? `${ROOT}/interop/.cache`)
     const env = { ...process.env, TSQ_INTEROP_CACHE: cache }

@@ -30,8 +30,6 @@ const FORMS = ['typeof %', '%', '%<Sample>']
 const PROGRAM_FOLDERS = ['examples', 'e2e', 'packages/tsq/test', 'packages/client/examples']
 const DECLARATIONS = 'dist/tsq/dist'
 const PRIVATE_MEMBER = /^ *(?:#private|private .*);\n/gm
-/** Releases up to 0.6.0 declare their version as a literal type, which no later release can match. */
-const LITERAL_VERSION = /const VERSION = "0\.[1-6]\.\d+"/
 const PUBLIC_IMPORT = /from '(?:tsq|@tsq\/client|(?:\.\.\/)+src\/index\.ts)'/g
 
 const [release = ''] = process.argv.slice(2)
@@ -68,7 +66,6 @@ function copyDeclarations(checkout: string, into: string): void {
     const open = withoutNewGetters(file, text.replaceAll(/(?<=@internal\s+\*\/\n) +.*;\n/g, ''))
       .replaceAll(PRIVATE_MEMBER, '')
       .replaceAll(/(\w+): unique symbol/g, "$1: '$1'")
-      .replace(LITERAL_VERSION, 'const VERSION: string')
     write(`${into}/${file}`, open)
   }
 }
@@ -141,7 +138,7 @@ function compile(declarations: string): Map<string, string> {
 
 write('package.json', '{ "type": "module" }')
 write('programs/canary.ts', "import { Producer } from 'tsq'\nvoid new Producer(null)\n")
-write('programs/version.ts', "import { VERSION } from 'tsq'\nvoid (VERSION === '0.6.0')\n")
+write('programs/version.ts', "import { VERSION } from 'tsq'\nvoid (VERSION === 'any other')\n")
 symlinkSync(path.resolve(release, 'node_modules'), project.at('node_modules'))
 copyDeclarations(release, 'old')
 copyDeclarations(root, 'new')

@@ -56,10 +56,9 @@ function layOutLibrary(name: string, into: string): void {
 /** Lays out the package with the commands: the bundle, its type declarations and the web UIs. */
 export async function layOutCommands(into: string): Promise<Bundled[]> {
   const { private: _private, ...manifest } = manifestOf('packages/tsq')
-  // The root has the same entry points, in `dist/tsq/`. Only it allows deep imports.
+  // The root has the same entry points, in `dist/tsq/`.
   const { dependencies = {}, exports, typesVersions } = manifestOf('.')
-  const { './dist/*': _deep, ...named } = exports as Readonly<Record<string, unknown>>
-  const entries = JSON.stringify({ exports: named, typesVersions }).replaceAll('./dist/tsq/', './')
+  const entries = JSON.stringify({ exports, typesVersions }).replaceAll('./dist/tsq/', './')
   begin('tsq', into, { ...manifest, ...(JSON.parse(entries) as object), dependencies })
   for (const build of ['dist', 'dist/cjs']) copyDeclarations(path.join(into, build))
   const code = await bundle(path.join(root, 'packages/tsq'), into)

@@ -5,10 +5,11 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
 
 import { DEFAULT_LEASE_GRACE_MS } from '@tsq/protocol'
 import { until } from '@tsq/testing'
-import { Queue, type QueueOptions } from 'tsq'
+import type { Queue, QueueOptions } from 'tsq'
 
 import type { WorkerReport, WorkerSetup } from './worker-main.ts'
 
@@ -26,7 +27,7 @@ export interface LongJobsOptions {
   readonly jobMs: number
   /** More settings of the queue, such as `partitions`. */
   readonly settings?: QueueOptions['settings']
-  /** The built checkout whose `Queue` the workers use; by default this one. */
+  /** The built checkout whose `Queue` adds and runs the jobs; by default this one. */
   readonly checkout?: string
 }
 
@@ -60,7 +61,8 @@ export class LongJobs implements AsyncDisposable {
 
   /** Adds the jobs and starts the workers. No job ends before {@link endWave} or {@link finish}. */
   static async start(options: LongJobsOptions): Promise<LongJobs> {
-    const jobs = new LongJobs(options)
+    const library = pathToFileURL(libraryOf(options.checkout)).href
+    const jobs = new LongJobs(options, ((await import(library)) as { Queue: typeof Queue }).Queue)
     try {
       await jobs.#queue.addBulk(jobs.#ids.map((id) => ({ id, key: keyOf(id), data: {} })))
       for (let i = 0; i < WORKER_COUNT; i++) jobs.addWorker()
@@ -71,11 +73,11 @@ export class LongJobs implements AsyncDisposable {
     }
   }
 
-  private constructor(options: LongJobsOptions) {
+  private constructor(options: LongJobsOptions, QueueClass: typeof Queue) {
     const { connection, settings } = options
     this.#options = options
     this.#queueOptions = { connection, settings, orderBy: 'key' }
-    this.#queue = new Queue(NAME, this.#queueOptions).on('error', () => {})
+    this.#queue = new QueueClass(NAME, this.#queueOptions).on('error', () => {})
   }
 
   get running(): Run[] {
@@ -122,10 +124,9 @@ export class LongJobs implements AsyncDisposable {
   }
 
   /** Each worker could run a whole wave, so that one may be killed. */
-  addWorker(): ChildProcess {
-    const { checkout = ROOT } = this.#options
+  addWorker(checkout = this.#options.checkout): ChildProcess {
     const setup: WorkerSetup = {
-      library: path.resolve(checkout, 'packages/tsq/dist/src/index.js'),
+      library: libraryOf(checkout),
       name: NAME,
       options: this.#queueOptions,
       concurrency: 2 * KEY_COUNT,
@@ -192,6 +193,10 @@ export class LongJobs implements AsyncDisposable {
     const timeoutMs = JOBS_PER_KEY * this.#options.jobMs + SLACK_MS
     return until(what, holds, { timeoutMs, everyMs: 50 })
   }
+}
+
+function libraryOf(checkout = ROOT): string {
+  return path.resolve(checkout, 'packages/tsq/dist/src/index.js')
 }
 
 function keyOf(id: string): string {

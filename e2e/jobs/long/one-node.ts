@@ -69,18 +69,14 @@ export async function afterKilledWorker(): Promise<number> {
 }
 
 /**
- * Replaces nsqd with another release's while the first wave runs, and changes back during the
- * second. Every job must finish, and may repeat only after a kill or if that release has no leases.
- * Returns the number of runs.
- *
- * @param workers the checkout whose `Queue` the workers use.
+ * Upgrades nsqd while the older release's workers run the first wave, and then adds a worker of
+ * this checkout. Every job must finish, and may repeat only after a kill. Returns the number of runs.
  */
-export async function throughRollback(
+export async function throughUpgrade(
   older: string,
-  workers: string,
   signal: 'SIGTERM' | 'SIGKILL',
 ): Promise<number> {
-  using folder = new TempFolder('rollback')
+  using folder = new TempFolder('upgrade')
   const [http, tcp] = [`127.0.0.1:${await findFreePort()}`, `127.0.0.1:${await findFreePort()}`]
   const start = (checkout: string): Promise<NsqdProcess> =>
     NsqdProcess.start({
@@ -88,26 +84,19 @@ export async function throughRollback(
       dataPath: folder.path,
       flags: [`--http-address=${http}`, `--tcp-address=${tcp}`, '--shutdown-grace=1s'],
     })
-  await using first = await start(ROOT)
-  await using jobs = await LongJobs.start({ connection: http, jobMs: 0, checkout: workers })
-  const runsAgain = (count: number): Promise<void> =>
-    until('the jobs run again', () => jobs.runs.length >= count + KEY_COUNT, { timeoutMs: 90_000 })
+  await using before = await start(older)
+  await using jobs = await LongJobs.start({ connection: http, jobMs: 0, checkout: older })
   await jobs.during(async () => {
     // Lets a checkpoint store the leases.
     await sleep(2_000)
-    await first.end(signal)
+    await before.end(signal)
   })
-  await using second = await start(older)
-  // A release with leases lets the running jobs continue, so they do not start again.
-  const { features } = JSON.parse(await second.get('/info')) as { features: string[] }
-  const hasLeases = features.includes('leases')
-  if (!hasLeases) await runsAgain(KEY_COUNT)
-  await jobs.endWave()
-  await jobs.during(() => second.end(signal))
-  const before = jobs.runs.length
-  await using _third = await start(ROOT)
-  if (!hasLeases) await runsAgain(before)
+  await using after = await start(ROOT)
+  jobs.addWorker(ROOT)
+  const hasAllWorkers = async (): Promise<boolean> =>
+    (await after.channel('exports', 'workers'))?.clients.length === 3
+  await until('the workers of both releases', hasAllWorkers)
   await jobs.finish()
-  if (hasLeases && signal === 'SIGTERM') assert.deepEqual(jobs.violations(), [])
+  if (signal === 'SIGTERM') assert.deepEqual(jobs.violations(), [])
   return jobs.runs.length
 }

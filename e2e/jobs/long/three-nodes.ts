@@ -81,27 +81,32 @@ export async function throughPlannedEvents(jobMs: number): Promise<Record<string
 }
 
 /**
- * Upgrades two nodes, kills one of them and rolls it back, and then upgrades all. Jobs may repeat,
- * but every one must finish. Returns the number of runs.
+ * Upgrades the nodes in turn under the older release's workers. In between, the last older node
+ * takes over from the newer ones. Jobs may repeat, but every one must finish. Returns the number of runs.
  */
 export async function throughMixedReleases(older: string): Promise<number> {
   const command = [process.execPath, path.resolve(older, 'packages/tsq/bin/nsqd.js')]
   await using cluster = await startCluster(command)
   return await cluster.withLogs(async () => {
     const options = { connection: cluster.lookupd.httpAddress, settings: SETTINGS }
-    await using jobs = await LongJobs.start({ ...options, jobMs: 0 })
+    await using jobs = await LongJobs.start({ ...options, jobMs: 0, checkout: older })
     const [first, second, third] = cluster.nodes as [ReplicatedNode, ReplicatedNode, ReplicatedNode]
     const upgrade = (node: ReplicatedNode): Promise<void> =>
       restart(cluster, node, 'SIGTERM', () => node.restartAs())
-    const rollBack = (node: ReplicatedNode, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> =>
-      restart(cluster, node, signal, () => node.restartAs(command))
 
     await jobs.during(() => upgrade(first))
     await jobs.during(() => upgrade(second))
+    // This gives every shard to a newer node.
+    await jobs.during(() => restart(cluster, third, 'SIGTERM'))
     await jobs.endWave()
-    // The older nodes read checkpoints with leases, after a crash and after a handover.
-    await jobs.during(() => rollBack(first, 'SIGKILL'))
-    await jobs.during(() => rollBack(second, 'SIGTERM'))
+    // The older node reads their checkpoints with leases, after a crash and after a handover.
+    await jobs.during(async () => {
+      await Promise.all([first.end('SIGKILL'), second.end('SIGTERM')])
+      const leadsAll = async (): Promise<boolean> =>
+        (await ledBy(cluster, third)) === SETTINGS.partitions
+      await cluster.until('the older node leads every partition', leadsAll)
+      await Promise.all([first.restartAs(), second.restartAs()])
+    })
     await jobs.during(() => upgrade(third))
     await jobs.finish()
     return jobs.runs.length

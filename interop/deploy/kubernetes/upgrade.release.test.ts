@@ -1,4 +1,4 @@
-// `helm upgrade` from the previous release's chart and image, and `helm rollback`.
+// `helm upgrade` from the previous release's chart and image, and `helm rollback` of a change to this chart's values.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -45,15 +45,10 @@ function pods(release: Release, component: string, field: string): Promise<strin
   )
 }
 
-test('upgrade from the previous release, and roll back to it', async (t, release) => {
+test('upgrade from the previous release', async (t, release) => {
   const images = (): Promise<string> => pods(release, 'nsqd', 'spec.containers[0].image')
-  const before = await images()
   await release.underLoad(t, 'planned', () => upgrade(release, `${RESTART_NATS} --wait`))
   assert.deepEqual((await images()).split(' '), Array(3).fill((await tsqImage()).name))
-  await release.underLoad(t, 'planned', async () => {
-    await release.run('helm rollback tsq --wait')
-  })
-  assert.equal(await images(), before)
 })
 
 test('a rollback undoes an upgrade whose NATS server does not start', (t, release) =>

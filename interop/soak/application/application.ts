@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
 
 import type { Random } from '@tsq/testing'
 import { Client, Pool } from 'pg'
@@ -58,9 +59,9 @@ export type Drivers = Readonly<Record<Language, readonly string[]>>
 
 export interface ApplicationOptions {
   readonly postgresUrl: string
-  /** The checkout whose library the first worker uses until it is restarted. */
+  /** The checkout of the previous release. Whatever starts before {@link Application.upgrade} comes from it. */
   readonly older: string
-  /** The program that creates the outbox and runs its relays. */
+  /** The program that runs the relays after that. */
   readonly tsq: string
   /** The only machine that it uses until {@link Application.useCluster}. */
   readonly firstHost: string
@@ -86,30 +87,38 @@ export class Application {
   /** The processes that must be running, by name. */
   readonly #processes = new Map<string, LoggedProcess>()
   readonly #stopping = new AbortController()
+  readonly #OlderQueue: typeof Queue
+  #isUpgraded = false
   #onlyHost: string | undefined
   #queue: Queue
   #mail: Queue
 
   static async start(options: ApplicationOptions): Promise<Application> {
-    const { postgresUrl, older, tsq } = options
-    await runProgram(tsq, 'outbox', 'create', `--postgres-url=${postgresUrl}`)
-    const application = new Application(options)
+    const { postgresUrl, older } = options
+    await runProgram(...tsqOf(older), 'outbox', 'create', `--postgres-url=${postgresUrl}`)
+    const library = (await import(pathToFileURL(libraryOf(older)).href)) as { Queue: typeof Queue }
+    const application = new Application(options, library.Queue)
     await Promise.all([application.#queue.ready(), application.#mail.ready()])
     for (const name of RELAYS) application.startRelay(name)
-    application.startWorker(WORKERS[0], older)
-    application.startWorker(WORKERS[1])
-    application.#startMail()
+    for (const name of WORKERS) application.startWorker(name)
     void application.#keepAdding()
     application.#startAsking(application.node, application.known)
     return application
   }
 
-  private constructor(options: ApplicationOptions) {
+  private constructor(options: ApplicationOptions, OlderQueue: typeof Queue) {
     this.#options = options
+    this.#OlderQueue = OlderQueue
     this.#onlyHost = options.firstHost
     this.#db = new Pool({ connectionString: options.postgresUrl, max: 2 })
     this.#queue = this.#open('jobs')
     this.#mail = this.#open('mail')
+  }
+
+  /** Call it once nsqd is upgraded, which this checkout's libraries need. It starts the mail. What runs already stays as it is. */
+  upgrade(): void {
+    this.#isUpgraded = true
+    this.#startMail()
   }
 
   /** Connects to all machines. The workers of `jobs` do so from their next start. */
@@ -153,11 +162,12 @@ export class Application {
         `--nsqd-tcp-address=${host}:${PORTS.tcp}`,
         `--nsqd-http-address=https://${host}:${PORTS.https}`,
       )
-    this.#start(name, [this.#options.tsq, 'outbox', 'relay', ...flags])
+    const tsq = this.#isUpgraded ? [this.#options.tsq] : tsqOf(this.#options.older)
+    this.#start(name, [...tsq, 'outbox', 'relay', ...flags])
   }
 
-  startWorker(name: string, checkout = repositoryFolder): void {
-    const library = join(checkout, 'packages/tsq/dist/src/index.js')
+  startWorker(name: string): void {
+    const library = libraryOf(this.#isUpgraded ? repositoryFolder : this.#options.older)
     const runs = new Map<string, Run>()
     const command = [process.execPath, join(import.meta.dirname, 'queue-worker.js'), library]
     if (this.#onlyHost !== undefined) command.push(this.#onlyHost)
@@ -236,7 +246,8 @@ export class Application {
   #open(name: string): Queue {
     const log = (text: unknown): void => logTo('application', `${name}: ${String(text)}`)
     const options = { ...queueOptions(this.#onlyHost), outbox: { db: this.#db } }
-    return new Queue(name, options).on('error', log).on('warning', log)
+    const QueueClass = this.#isUpgraded ? Queue : this.#OlderQueue
+    return new QueueClass(name, options).on('error', log).on('warning', log)
   }
 
   #drawMs(random: Random, range: readonly [number, number]): number {
@@ -322,13 +333,15 @@ export class Application {
         await add(this.#queue, 'long', slow, this.#drawMs(random, LONG_MS))
         await add(this.#queue, 'short', slow)
       }
-      const isLong = random.chance(0.02) || this.addsOnlyLongMail
-      await add(
-        this.#mail,
-        isLong ? 'long' : 'short',
-        `mail-${random.below(KEYS)}`,
-        isLong ? LONG_MAIL_MS : SHORT_MS,
-      )
+      if (this.#isUpgraded) {
+        const isLong = random.chance(0.02) || this.addsOnlyLongMail
+        await add(
+          this.#mail,
+          isLong ? 'long' : 'short',
+          `mail-${random.below(KEYS)}`,
+          isLong ? LONG_MAIL_MS : SHORT_MS,
+        )
+      }
       const commits = random.chance(0.9)
       await transaction.query(commits ? 'COMMIT' : 'ROLLBACK')
       if (commits) for (const job of added) job.committedMs = performance.now()
@@ -353,6 +366,14 @@ export class Application {
         await this.calls.ask(library, 'add', earlier)
     }
   }
+}
+
+function libraryOf(checkout: string): string {
+  return join(checkout, 'packages/tsq/dist/src/index.js')
+}
+
+function tsqOf(checkout: string): [string, string] {
+  return [process.execPath, join(checkout, 'packages/tsq/bin/tsq.js')]
 }
 
 /** Returns whether the run was still going. */

@@ -79,6 +79,7 @@ export async function upgrade(stage: Stage, options: SiteOptions, archive: Archi
     configureAlone(first, options)
   })
   assert.equal(realpathSync(`/proc/${first.nsqd.pid}/exe`), realpathSync(archive.node))
+  stage.application.upgrade()
   // This channel keeps every message until the cluster has grown.
   await stage.tsq('channel', 'set', TOPIC, 'discovery', 'alert_after=never')
   await addFilteredChannels(stage)

@@ -79,14 +79,9 @@ describe('the judge of confirmations', () => {
     assert.deepEqual(kinds(twice, { syncFailures: [on(1, 102)] }), ['undone'])
   })
 
-  it('lets a fault undo only what the previous release has just confirmed', () => {
-    for (const [, one] of [broken.finish, broken.cancellation]) {
-      const crash = [span(101, 110)]
-      assert.deepEqual(kinds(one, { upgradedMs: 102_000, faults: crash }), [])
-      assert.deepEqual(kinds(one, { upgradedMs: 99_000, faults: crash }), ['undone'])
-      for (const faults of [[], [span(106, 110)], [{ ...span(101, 110), workers: ['w'] }]])
-        assert.deepEqual(kinds(one, { upgradedMs: 102_000, faults }), ['undone'])
-    }
+  it('lets no fault undo what the previous release has confirmed', () => {
+    for (const [, one] of [broken.finish, broken.cancellation])
+      assert.deepEqual(kinds(one, { upgradedMs: 102_000, faults: [span(101, 110)] }), ['undone'])
     assert.deepEqual(kinds(message([]), { upgradedMs: Infinity, ...FAULTY }), ['loss'])
   })
 

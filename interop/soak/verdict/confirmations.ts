@@ -2,7 +2,6 @@
 // a finish or a cancellation. It uses no code of tsq.
 
 import type { Interval } from '../../partitions/limping/verdict/pauses.ts'
-import { CHECKPOINT_MS } from './jobs.ts'
 import {
   type HttpDelivery,
   type HttpMessage,
@@ -62,7 +61,7 @@ function undoneFinishes(message: HttpMessage, record: HttpRecord): Violation[] {
     const isUndone = ({ finish }: HttpDelivery): boolean =>
       finish !== undefined &&
       finish.endMs < (again.finish?.endMs ?? again.startMs) &&
-      !mayBeUndone(message, finish, again, record)
+      !wasUnsynced(message, finish, again.endMs, record)
     const first = message.deliveries.find(isUndone)
     if (first === undefined) return []
     const text = `${message.id} was delivered by machine ${again.machine}, although machine ${first.machine} had confirmed its finish`
@@ -74,22 +73,9 @@ function undoneCancellation(message: HttpMessage, record: HttpRecord): Violation
   const { id, machine, cancellation, deliveries } = message
   const [first] = deliveries
   if (cancellation === undefined || first === undefined) return []
-  if (mayBeUndone(message, cancellation, first, record)) return []
+  if (wasUnsynced(message, cancellation, first.endMs, record)) return []
   const text = `${id} was delivered by machine ${first.machine}, although machine ${machine} had confirmed its cancellation`
   return [{ kind: 'undone', atMs: first.endMs, text }]
-}
-
-/** The previous release confirms a request before it has saved the result, so any fault at that time may undo it. */
-function mayBeUndone(
-  message: HttpMessage,
-  request: Interval,
-  delivery: HttpDelivery,
-  record: HttpRecord,
-): boolean {
-  if (wasUnsynced(message, request, delivery.endMs, record)) return true
-  if (request.endMs > record.upgradedMs) return false
-  const unsaved = { startMs: request.startMs, endMs: request.endMs + CHECKPOINT_MS }
-  return record.faults.some((fault) => fault.workers === undefined && overlaps(fault, unsaved))
 }
 
 /**

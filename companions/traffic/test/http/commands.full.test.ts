@@ -102,6 +102,8 @@ test('a recording is masked unless asked, and converts through every format', as
   assert.deepEqual([JSON.parse(har).log.entries.length, har.includes('secret')], [3, false])
 })
 
+const secretsIn = (text: string): number => new Set(text.match(/Otter-\d/g)).size
+
 test('every command masks the secrets that it recognises, unless it is told to keep them', async () => {
   using folder = new TempFolder('http')
   const input = folder.at('login.pcap')
@@ -114,7 +116,6 @@ test('every command masks the secrets that it recognises, unless it is told to k
     [['--redact-secrets=false'], 2],
   ] as const
   for (const [at, [flags, kept]] of cases.entries()) {
-    const secretsIn = (text: string): number => new Set(text.match(/Otter-\d/g)).size
     for (const command of [['sniff'], ['sniff', '--json'], ['recording', 'cat']]) {
       const { stdout } = await runVerb([...command, HTTP, ...flags, input])
       assert.equal(secretsIn(stdout), kept, `${command.join(' ')} ${flags.join(' ')}`)
