@@ -12,7 +12,7 @@ test('with a secret and no logins it listens on loopback, unless it is given an 
   writeFileSync(folder.at('secret'), 'admin:password')
   writeFileSync(
     folder.at('connection.toml'),
-    'lookupd_http_addresses = ["a:4161"]\nnsqd_secret_file = "secret"',
+    'lookupd_http_addresses = ["a:4161"]\nnsqd_tcp_addresses = ["a:4150"]\nnsqd_secret_file = "secret"',
   )
   const secret = `--nsqd-secret-file=${folder.at('secret')}`
   for (const [argv, expected] of [

@@ -9,16 +9,17 @@ import { TempFolder } from '@tsq/testing'
 
 import { openBroker, Producer } from '../src/index.ts'
 
+function ackAfter(argv: string[], file = '', env = {}): unknown {
+  const resolved = resolveOptions(nsqdOptions, {
+    program: 'nsqd',
+    argv: ['--config=nsqd.cfg', ...argv],
+    readFile: () => file,
+    env,
+  })
+  return resolved.kind === 'options' ? resolved.values.ackAfter : resolved
+}
+
 test('--sync-by-default gives way to replication, and to --ack-after from any source', () => {
-  const ackAfter = (argv: string[], file = '', env = {}): unknown => {
-    const resolved = resolveOptions(nsqdOptions, {
-      program: 'nsqd',
-      argv: ['--config=nsqd.cfg', ...argv],
-      readFile: () => file,
-      env,
-    })
-    return resolved.kind === 'options' ? resolved.values.ackAfter : resolved
-  }
   const flag = '--sync-by-default'
   assert.equal(ackAfter([]), 'write')
   assert.equal(ackAfter([flag]), 'fsync')

@@ -44,8 +44,10 @@ export const userOptions = {
 }
 
 /** The values need not be valid yet. */
-export function hasUsers({ users, usersFile }: Readonly<Record<string, unknown>>): boolean {
-  return (Array.isArray(users) && users.length > 0) || usersFile !== ''
+export function hasUsers(values: Readonly<Record<string, unknown>>): boolean {
+  return (
+    (Array.isArray(values['users']) && values['users'].length > 0) || values['usersFile'] !== ''
+  )
 }
 
 export function requiresAuth(options: {

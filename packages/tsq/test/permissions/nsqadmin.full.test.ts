@@ -17,7 +17,6 @@ import {
   recordRoutes,
   revealedBy,
   type Scene,
-  secretOf,
   Stage,
 } from './stage.ts'
 
@@ -195,7 +194,7 @@ class Site {
 async function sceneOf(stage: Stage): Promise<Scene> {
   const scene = await stage.scene()
   await until('the topic is listed', async () =>
-    (await stage.request(secretOf('manage'), `GET /lookup?topic=${scene.topic}`)).text.includes(
+    (await stage.request(`${OWNER}:${PASSWORD}`, `GET /lookup?topic=${scene.topic}`)).text.includes(
       '"other"',
     ),
   )
