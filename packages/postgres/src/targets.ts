@@ -10,11 +10,13 @@ import { TYPES } from './types.ts'
 const NOT_AUTHORIZED = '28000'
 /** From pg, and from PgBouncer. */
 const TLS_REFUSAL = /not support SSL|SSL required/
+const NO_TLS = /not support SSL/
 
 /** Keeps to the target that works, and moves on to the next when a connection to it fails. */
 export class PostgresTargets {
   readonly #config: PostgresConfig
   readonly #targets: readonly Target[]
+  readonly #hasFallback: boolean
   #current = 0
   readonly #indexOf = new WeakMap<object, number>()
   /** For each error of a failed connection, the number of targets that it rules out. */
@@ -23,6 +25,7 @@ export class PostgresTargets {
   constructor(config: PostgresConfig) {
     this.#config = config
     this.#targets = config.targets
+    this.#hasFallback = config.targets.some(({ isFallback }) => isFallback)
   }
 
   /** A client class whose instances connect to the current target. */
@@ -71,6 +74,7 @@ export class PostgresTargets {
   /** Repeats `query` while it fails before reaching a server, at most once per target. */
   async tryEach<T>(query: () => Promise<T>): Promise<T> {
     const reasons = new Set<string>()
+    let last: Error | undefined
     for (let left = this.#targets.length; ;) {
       try {
         return await query()
@@ -79,12 +83,17 @@ export class PostgresTargets {
         // The pool wraps the error of a connection that timed out.
         const step = this.#failures.get(error) ?? this.#failures.get(error.cause as object)
         if (step === undefined) throw error
-        reasons.add(
-          error instanceof AggregateError ? (error.errors[0] as Error).message : error.message,
-        )
+        // That a server lacks TLS does not explain a failure if it is tried without TLS too.
+        if (!this.#hasFallback || !NO_TLS.test(error.message)) {
+          last = error
+          reasons.add(
+            error instanceof AggregateError ? (error.errors[0] as Error).message : error.message,
+          )
+        }
         left -= step
         if (left > 0) continue
-        throw reasons.size === 1 ? error : new Error([...reasons].join('; '), { cause: error })
+        const cause = last ?? error
+        throw reasons.size <= 1 ? cause : new Error([...reasons].join('; '), { cause })
       }
     }
   }

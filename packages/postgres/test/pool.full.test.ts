@@ -152,7 +152,7 @@ test('all pools move together to the host that accepts writes', { skip }, async 
   const reading = assert.rejects(reader.query({ text: 'SELECT pg_sleep(7)' }), /terminated/)
   await plain!.query('ALTER DATABASE postgres SET default_transaction_read_only = on')
   for (const pool of [writer, reader])
-    assert.deepEqual(await pool.query(SESSION), [{ ssl: false, port: tls!.port }])
+    assert.deepEqual(await pool.query(SESSION), [{ ssl: true, port: tls!.port }])
   await reading
   assert.equal(changes, 1)
 })
