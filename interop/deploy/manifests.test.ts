@@ -204,7 +204,7 @@ test("the chart's users get publish_only, unless they are to manage a topic", wi
   ]
   const values = [`--set-json=auth.users=${JSON.stringify(users)}`, '--set=auth.nsqadminSecret=ui']
   const resources = render('tsq', ...values)
-  const { metadata, stringData } = resources.find(({ kind }) => kind === 'Secret')!
+  const { metadata, stringData } = resources.find((one) => one.metadata.name === 'tsq-nsqd-users')!
   const text = JSON.stringify(resources)
   assert.ok(text.includes(`"secretName":"${metadata.name}"`) && text.includes('"--http-auth=true"'))
   const tables = parseToml(stringData!['users.toml']!)['users'] as { authorizations: object[] }[]

@@ -39,12 +39,6 @@ export const COMMAND_MUTANTS: readonly Mutant[] = [
     ';',
   ),
   repaired(
-    'names an older node that it has retired',
-    'admin/dist/src/api/operations/drain.js',
-    'await announceRetirement(operation, address, others);',
-    ';',
-  ),
-  repaired(
     'drains a node without moving its schedules',
     'admin/dist/src/api/operations/drain.js',
     'await moveSchedule(operation, schedule, node, twin ?? to, twin !== undefined);',

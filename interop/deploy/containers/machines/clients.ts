@@ -36,7 +36,7 @@ def handle(message):
     return True
 writer = nsq.Writer(["10.0.0.12:4150"], **options)
 tornado.ioloop.PeriodicCallback(lambda: writer.pub("orders", b"from Python"), 1000).start()
-nsq.Reader("orders", "billing", handle, lookupd_http_addresses=["https://10.0.0.11:4152"], max_in_flight=3, **options)
+nsq.Reader("orders", "billing", handle, lookupd_http_addresses=["https://" + options["auth_secret"] + "@10.0.0.11:4152"], max_in_flight=3, **options)
 nsq.run()
 `
 

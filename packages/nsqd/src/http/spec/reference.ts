@@ -27,8 +27,8 @@ nsqd serves these routes on \`--http-address\` (port 4151) and \`--https-address
 describes the same routes in OpenAPI 3.1.
 
 Parameters go in the query string; [consumers](http-consumers.md) may also send them in the body. A route that discards messages refuses a selector or \`dry_run\` that it would not
-honour. **NSQ and older versions of tsq ignore unknown parameters**, so check \`features\` in \`/info\` before you rely on
-\`dry_run\` or \`keep_unread\`.
+honour. **NSQ ignores unknown parameters**, so check \`features\` in \`/info\` before you rely on
+\`dry_run\` or \`keep_unread\`. A route that NSQ lacks refuses an invalid value of any of its parameters, even one that the request does not need.
 
 With [users](../guides/run/security.md#users), which imply \`--http-auth\`, a route needs the permission listed, or any valid secret if none is listed.
 After \`NOT_REPLICATED\` or \`NOT_SAVED\` a change may be in effect on this node without being durable yet.
@@ -61,16 +61,16 @@ A part cannot be asked while its partition changes its leader, or while its node
 | 503 | Meaning |
 | --- | --- |
 | \`INCOMPLETE\` | Nothing was changed. \`detail\` names the part. Repeat the request |
-| \`UPGRADE_PENDING\` | Nothing was changed, because a node runs 0.5.0 or earlier |
 | \`NOT_REPLICATED\` | The change may have been made, or was made in part |
 
-- In a topic without partitions, an empty or a seek stays on the node that gets it, and its response has \`missing\`.
+- In a topic without partitions, a seek stays on the node that gets it, and its response has \`missing\`. An empty is refused with 400
+  \`UNSUPPORTED_ARG\` if other nodes may have the topic: send it to each node without the parameter.
 - A node waits up to 8 s for another's answer, or 30 s for a change. It gives up on a node that has stopped announcing itself.
 - \`limit\` applies to the whole response, except in \`/channel/messages\`. Dead letters are taken one node after another; \`limit_bytes\`
   applies to each node, and \`after\` is refused.
 - \`/stats\` adds up \`topics\`, without latency percentiles. Its other fields describe the node that responds.
 - Nodes do not ask each other about a topic that is not replicated. Every other node that nsqlookupd or gossip lists for it, or that has
-  left, is then a part that cannot be asked. A change to a topic, channel or schedule is made on the one node, and its response has \`missing\`
+  left, is then a part that cannot be asked. Except for an empty, a change to a topic, channel or schedule is made on the one node, and its response has \`missing\`
   ([Scope](#scope)). Use \`tsq\` or [Admin](../guides/run/administration.md#from-a-program) for such nodes.`
 
 const SCOPE_TEXTS: Readonly<Record<Scope, string>> = {
