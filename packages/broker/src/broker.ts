@@ -132,6 +132,8 @@ export class Broker implements TopicHost {
       memoryBytes?: number
       /** Whether a new data path may replace a lost one, whose message ids it must then avoid. */
       avoidsEarlierIds?: boolean
+      /** Whether `files` keeps nothing beyond the process, so that syncs would only cost time. */
+      isInMemory?: boolean
     },
   ) {
     const { files, memoryBytes = Infinity } = context
@@ -191,6 +193,7 @@ export class Broker implements TopicHost {
         syncTimeoutMs: options.syncTimeoutMs,
         tailBytes: options.tailBytesPerTopic,
         padding: options.padding,
+        isInMemory: context.isInMemory === true,
       },
     }
     this.reserve = new DiskReserve(options, this.logContext, this.compactor, this.logger)
@@ -217,8 +220,7 @@ export class Broker implements TopicHost {
     const damaged = (text: string): void => this.logger.error(text)
     const epoch = context.avoidsEarlierIds === true ? startingEpoch(this.random()) : 0
     for (const folder of this.#folders.open(damaged, epoch)) {
-      if (replicator?.isReplicated(folder.name) === true) this.replicated.addClosed(folder)
-      else this.#open(folder, this.#uncleanStops)
+      if (!this.replicated.addIfReplicated(folder)) this.#open(folder, this.#uncleanStops)
     }
     this.#recoverDeadLetters()
     this.reserve.start()
@@ -297,6 +299,16 @@ export class Broker implements TopicHost {
     return this.#create(name, this.refusal, isUnlisted)
   }
 
+  /** Like {@link topicForClient}, for a publisher of events, whose topic is synced or replicated by default. */
+  topicForEvents(name: TopicName): Topic {
+    const topic = this.topicForClient(name)
+    if (topic.own.level.hasEvents) return topic
+    topic.own.markEvents()
+    this.replicated.raiseIfWanted(topic)
+    passDeadLimits(this, topic)
+    return topic
+  }
+
   /** @throws {PublishFailure} if the topic has to be created on purpose, and has not been. */
   checkExists(name: TopicName): void {
     if (this.autoCreatesTopics || this.#topics.has(name) || isEphemeralName(name)) return
@@ -346,6 +358,7 @@ export class Broker implements TopicHost {
       const topic = isEphemeralName(name)
         ? this.#add(new Topic(name, this, undefined, this.#folders.ephemeralEpoch(), 0))
         : this.#open(this.#makeFolder(name), 0)
+      this.replicated.raiseIfWanted(topic)
       topic.settings.isUnlisted = isUnlisted && !topic.isEphemeral && !topic.isReplicated
       if (topic.isUnlisted) topic.own.saver.saveSettings()
       this.watcher?.topicCreated(topic)
@@ -403,6 +416,7 @@ export class Broker implements TopicHost {
     const folder = this.#byTopic.get(topic)
     this.#forget(topic)
     topic.exit()
+    this.replicator?.raised?.names.delete(name)
     passDeadLimits(this, topic)
     const error =
       folder &&
@@ -429,7 +443,7 @@ export class Broker implements TopicHost {
     if (this.#uncleanStops === 0) return
     const parts = this.#sorted.map(({ own }) => own)
     recoverRecords(parts)
-    recoverDeadLetters(parts, this.logContext.options.ackAfter)
+    recoverDeadLetters(parts)
   }
 
   #forget(topic: Topic): void {
@@ -446,6 +460,7 @@ export class Broker implements TopicHost {
   }
 
   settingsChanged(topic: Topic): void {
+    this.replicated.raiseIfWanted(topic)
     this.formerSettings.settingsChanged(topic)
     passDeadLimits(this, topic)
   }

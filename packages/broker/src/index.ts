@@ -69,7 +69,9 @@ export type { Leadership } from './storage/leadership.ts'
 export type { FullFilters } from './publishing/full-filters.ts'
 export { checkRoomFrom, checkRoomToReturn, whyFull } from './publishing/max-depth.ts'
 export { TopicFull } from './log/outcomes.ts'
-export { PublishFailure, UseAnotherNode } from './log/outcomes.ts'
+export { wantsReplica } from './part/level.ts'
+export { type Level, LEVELS } from './settings/values/durability.ts'
+export { DurabilityUnavailable, PublishFailure, UseAnotherNode } from './log/outcomes.ts'
 export type { AckWaiter, PublishOutcome, TopicStats } from './log/outcomes.ts'
 export type { StopReason } from './part/delivery-gate.ts'
 export type { TopicPart } from './topic/part.ts'
@@ -84,6 +86,7 @@ export {
   attemptsWarning,
   checkFilterable,
   checkProtectable,
+  checkStorable,
   effectWarnings,
 } from './settings/effects.ts'
 export { maySkip, protectorOf } from './topic/protection.ts'

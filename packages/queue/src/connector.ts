@@ -569,7 +569,7 @@ export class QueueConnector {
     const own = {
       tracing,
       maxMessageBytes,
-      ...(this.#bus === undefined && ofQueue),
+      ...(this.#bus === undefined ? ofQueue : { durable: true }),
       queueTimeoutMs: this.#timeoutMs,
       closeTimeoutMs: CLOSE_STEP_MS,
     }

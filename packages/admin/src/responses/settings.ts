@@ -12,6 +12,7 @@ import {
   object,
   text,
 } from './fields.ts'
+import { level } from './level.ts'
 import { scoped } from './scope.ts'
 
 const damaged = boolean("True if the node could not read the topic's stored settings.")
@@ -115,6 +116,7 @@ export const SETTINGS_COPY_STATE = object(
   },
   {
     warnings: list(text(), 'Warnings about values that have no effect on this node.'),
+    needs_replica: boolean('True if the topic is replicated and must be so on every node.'),
     pauses,
   },
 )
@@ -164,6 +166,7 @@ export const DECLARED = object(
     ),
   },
   {
+    ...level,
     widens_filter: widensFilter,
     ids_across_keys: boolean(
       'For a partitioned topic: true if `track_ids` finds an id whatever its key.',

@@ -1,7 +1,6 @@
 import { frameBytesAt, HeaderFinder, readSequence } from '@tsq/protocol'
 
 import { isDeadLetterTopic } from '../base/dead-letter-names.ts'
-import type { AckAfter } from '../log/context.ts'
 import { MAX_LOST_DISTANCE } from '../log/disk/recovery.ts'
 import type { BatchScanner } from '../log/reading/scan.ts'
 import type { TopicLog } from '../log/topic-log.ts'
@@ -17,17 +16,17 @@ const ID = new HeaderFinder('##dead_id')
  * Settles messages that were dead-lettered before a crash but are still listed in the last checkpoint, so that they are
  * not redelivered. Must be called before any delivery.
  *
- * With `--ack-after=fsync`, a dead letter whose sync has failed was refused, and does not count.
+ * In a synced log, a dead letter whose sync has failed was refused, and does not count.
  *
  * @throws file system errors. Delivering without the dead letters would store them twice.
  */
-export function recoverDeadLetters(topics: readonly TopicPart[], ackAfter: AckAfter): void {
+export function recoverDeadLetters(topics: readonly TopicPart[]): void {
   const byFrom = new Map<string, string[]>()
   /** For each channel, the log of its dead letters, and their sequence numbers in the order of `byFrom`. */
   const letters = new Map<string, { log: TopicLog; sequences: number[] }>()
   for (const dead of topics) {
     if (!isDeadLetterTopic(dead.name)) continue
-    forEachDeadLetter(dead.log, ackAfter === 'fsync', (from, id, sequence) => {
+    forEachDeadLetter(dead.log, dead.level.ackAfter === 'fsync', (from, id, sequence) => {
       if (!letters.has(from)) letters.set(from, { log: dead.log, sequences: [] })
       letters.get(from)!.sequences.push(sequence)
       const ids = byFrom.get(from)

@@ -11,6 +11,7 @@ import type { Logger } from '../base/logger.ts'
 export type AckAfter = 'memory' | 'write' | 'fsync'
 
 export interface LogOptions {
+  /** For logs whose topic asks for no level of durability. */
   readonly ackAfter: AckAfter
   /** A segment that has reached this size is sealed. */
   readonly maxBytesPerFile: number
@@ -21,6 +22,8 @@ export interface LogOptions {
   readonly tailBytes: number
   /** Whether the logs are copies that are rebuilt after a crash, so that nothing has to be synced. */
   readonly isRebuilt?: boolean
+  /** Whether the files exist only in memory, so that no topic can be durable. */
+  readonly isInMemory?: boolean
   readonly padding?: PaddingOptions | undefined
 }
 
@@ -37,6 +40,8 @@ export interface LogContext {
   readonly isOwnFolder?: () => boolean
   /** For a topic's folder. Pass it to `disk.failed`. */
   readonly probeFolder?: FolderProbe
+  /** Makes the name of a topic's folder durable, unless it is. @throws file system errors. */
+  readonly syncFolderName?: () => void
   readonly pool: ChunkPool
   readonly openFiles: OpenFiles
   readonly clock: Clock

@@ -93,6 +93,13 @@ export class TopicFull extends PublishFailure {
  */
 export class UseAnotherNode extends PublishFailure {}
 
+/** The node cannot keep the level of durability that the topic asks for. */
+export class DurabilityUnavailable extends UseAnotherNode {
+  constructor(message: string) {
+    super('replication', message)
+  }
+}
+
 export function diskFailure(cause: Error): PublishFailure {
   return new PublishFailure('disk', cause.message, { cause })
 }

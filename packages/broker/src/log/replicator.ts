@@ -10,6 +10,8 @@ export interface Replicator {
   /** Why replicated topics are closed; undefined while they are open. */
   readonly closedBecause: string | undefined
   isReplicated(name: TopicName): boolean
+  /** Set for a node's own topics. */
+  readonly raised?: RaisedTopics
   /**
    * Whether the label of a crashed run (`Broker.replicated.labelRun`) also describes this run. If
    * not, the label is removed.
@@ -29,6 +31,14 @@ export interface Replicator {
    * deleted topics of the same name.
    */
   replicaOf(name: TopicName, epoch: number, events: ReplicaEvents): TopicReplica
+}
+
+/** The topics that are replicated for their level of durability, although `--replicated-topics` does not select them. */
+export interface RaisedTopics {
+  /** {@link Replicator.isReplicated} is true for these. */
+  readonly names: Set<string>
+  /** Gives the replica the state and the backlog of an open topic that has just got that replica. */
+  copy(epoch: number): void
 }
 
 export interface ReplicaEvents {

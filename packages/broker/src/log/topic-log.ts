@@ -21,7 +21,7 @@ import type { TimestampNs } from '@tsq/protocol'
 import { assert } from '../base/assert.ts'
 import { diskFailure, type PublishFailure } from './outcomes.ts'
 import type { TopicReplica } from './replicator.ts'
-import type { LogContext, LogEvents } from './context.ts'
+import type { AckAfter, LogContext, LogEvents } from './context.ts'
 import { LogWriter } from './disk/log-writer.ts'
 import { firstSafeSequence } from './disk/recovery.ts'
 import type { Segment } from './disk/segment.ts'
@@ -37,7 +37,9 @@ import { probeOfFailedSync } from './sync/failed-syncs.ts'
  */
 export class TopicLog extends ReadableLog {
   readonly #writer: LogWriter | undefined
-  readonly #replica: TopicReplica | undefined
+  #replica: TopicReplica | undefined
+  /** Why the last write failed, while that keeps the log below its level. */
+  #belowLevel: Error | undefined
   /**
    * Syncs ranges of messages on request. Undefined if no message has to be durable, because the log
    * is ephemeral, deleted, or a copy that is rebuilt after a crash.
@@ -76,12 +78,20 @@ export class TopicLog extends ReadableLog {
     }
   }
 
+  /** Changes what the log does before it acknowledges. See {@link LogWriter.setLevel}. */
+  setLevel(ackAfter: AckAfter, replica: TopicReplica | undefined): void {
+    this.#replica = replica
+    this.#writer?.setLevel(ackAfter, replica)
+    this.#belowLevel = this.#writer?.isBelowLevel === true ? this.failure : undefined
+  }
+
   get isClosed(): boolean {
     return this.#closed !== undefined
   }
 
   /** Why messages cannot be written now; undefined while they can. */
   get failure(): Error | undefined {
+    if (this.#belowLevel !== undefined && this.#writer!.isBelowLevel) return this.#belowLevel
     return this.context.disk.failure ?? this.#writer?.defect
   }
 
@@ -185,7 +195,8 @@ export class TopicLog extends ReadableLog {
    */
   #refuseUnsafe(bytes: number): void {
     const isTailFull = this.tail.pendingBytes + bytes > this.context.options.tailBytes
-    if (isTailFull || (this.needsSyncs && this.#writer!.wouldMissFailure))
+    const isBelowLevel = this.#writer?.isBelowLevel === true
+    if (isTailFull || isBelowLevel || (this.needsSyncs && this.#writer!.wouldMissFailure))
       throw diskFailure(this.failure!)
   }
 

@@ -114,7 +114,7 @@ export class ShardTopics extends MountedDataPath {
     const opened = folders.flatMap(({ name }) => this.find(name) ?? [])
     try {
       recoverRecords(opened)
-      recoverDeadLetters(opened, 'write')
+      recoverDeadLetters(opened)
     } catch (error) {
       for (const { name } of folders) this.#unopened.add(name)
       throw error
@@ -154,7 +154,7 @@ export class ShardTopics extends MountedDataPath {
       yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds, pendingIds)
     }
     // A message is settled only once its dead letter is acknowledged, which may have come too late for the checkpoint.
-    recoverDeadLetters(parts, 'write')
+    recoverDeadLetters(parts)
   }
 
   /** Serves a log to the subscribers of the broker's topic, unless that topic cannot be opened now. */

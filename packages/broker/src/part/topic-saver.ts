@@ -24,6 +24,7 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   readonly cancellations: { flush(): void }
   readonly conversion: TopicState['conversion']
   readonly timesMoved: number
+  readonly level: { readonly marks: Partial<TopicState> }
   readonly lastRetention: LastRetention | undefined
   readonly retention: { readonly deletedUntilMs: number; readonly keepsHistory: boolean }
   readonly kept: { state(): Partial<TopicState> } | undefined
@@ -111,6 +112,12 @@ export class TopicSaver {
     const isUnsaved = this.#topic.channels.get(name)?.saves.count === 0
     const isNew = isUnsaved && this.#folder?.lists(name) !== true
     return isNew ? this.channelError(name) : undefined
+  }
+
+  /** Writes the state and every checkpoint again, because from now on they must survive a power cut. */
+  saveDurably(): void {
+    for (const channel of this.#topic.channels.values()) this.saveChannel(channel, true)
+    this.saveState()
   }
 
   /** Syncs what {@link saveAll} has written. */
@@ -549,6 +556,7 @@ export class TopicSaver {
       ...this.#topic.kept?.state(),
       ...(conversion && { conversion }),
       ...(timesMoved > 0 && { timesMoved }),
+      ...this.#topic.level.marks,
     }
   }
 

@@ -24,6 +24,7 @@ import { type AckWaiter, PublishFailure, type PublishOutcome, TopicFull } from '
 export interface IntakePart extends LimitedPart, TrackedPart {
   readonly conversion: object | undefined
   readonly hasMaxDepth: boolean
+  readonly level: { readonly ackAfter: string; readonly refusal: PublishFailure | undefined }
   ensureChannel(name: ChannelName): void
   commit(): void
 }
@@ -169,7 +170,8 @@ export abstract class Appender {
     if (this.#topic.isExiting) throw new PublishFailure('maintenance', 'exiting')
     if (this.#topic.conversion !== undefined) throw frozenFailure()
     if (hostRefusal !== undefined) throw hostRefusal
-    const { replica } = this.#topic
+    const { replica, level } = this.#topic
+    if (count > 0 && level.refusal !== undefined) throw level.refusal
     const refusal = isDeadLetter ? replica?.deadLetterRefusal : replica?.refusal
     if (refusal !== undefined) throw new PublishFailure('replication', refusal)
     this.#host.clock.stamp(this.#stamp)

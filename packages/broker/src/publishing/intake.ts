@@ -95,7 +95,7 @@ export class Intake extends Appender {
 
   /** Whether an acknowledged message survives a power cut. */
   get syncsAcks(): boolean {
-    return this.#host.logContext.options.ackAfter === 'fsync'
+    return this.#topic.level.ackAfter === 'fsync'
   }
 
   /**

@@ -108,6 +108,12 @@ function ceilingWarnings(
   })
 }
 
+/** Refuses a level of durability that cannot hold. @throws {SettingsError} */
+export function checkStorable(change: SettingOverrides, topic: string): void {
+  if (change['durability'] && isEphemeralName(topic))
+    throw new SettingsError(['durability: an ephemeral topic exists only in memory'], [])
+}
+
 /** Refuses a protection that cannot hold. @throws {SettingsError} */
 export function checkProtectable(change: SettingOverrides, topic: string, channel = ''): void {
   if (change['protected'] !== 'yes' || ![topic, channel].some(isEphemeralName)) return

@@ -1,7 +1,7 @@
 import { EPHEMERAL_SUFFIX, MAX_NAME_BYTES, typographyHint } from '@tsq/protocol'
 
 import { isKeptTopic } from '../base/dead-letter-names.ts'
-import { checkFilterable, checkProtectable, effectWarnings } from './effects.ts'
+import { checkFilterable, checkProtectable, checkStorable, effectWarnings } from './effects.ts'
 import type { SettingLimits } from './values/kinds.ts'
 import {
   channelValues,
@@ -77,6 +77,7 @@ export function checkRule({ match, ...given }: TopicRule, limits: SettingLimits)
   if (typeof match === 'string' && match !== '') {
     const overrides = checkSettings(given, 'topic', limits, 'file')
     checkProtectable(overrides, match)
+    checkStorable(overrides, match)
     checkFilterable(overrides, match)
     return {
       match,

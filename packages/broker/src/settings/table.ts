@@ -16,6 +16,7 @@ import {
   span,
   yesOrNo,
 } from './values/kinds.ts'
+import { durability } from './values/durability.ts'
 import { filter } from './values/filter.ts'
 import { holdUntil, rate } from './values/rate.ts'
 import { DAY_MS, formatSize, formatSpan } from './values/units.ts'
@@ -101,6 +102,7 @@ export const topicTable = {
     default: 0,
     doc: 'longest delay of a publish or a requeue; --max-defer-timeout and --max-req-timeout are ceilings if they are set',
   }),
+  durability,
 }
 
 /** A failed message waits `minMs` for its next delivery, then twice as long each time, up to `maxMs`. */

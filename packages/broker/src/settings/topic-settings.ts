@@ -168,6 +168,15 @@ export class TopicSettings {
     return this.#topic['track_ids'] !== undefined || this.isDamaged
   }
 
+  /** Whether the topic is a queue, or an application has declared one of its durable channels. */
+  get hasJobsOrEvents(): boolean {
+    if (this.#isEmpty) return false
+    if (this.isDeclared || DECLARED in this.#topic || this.forTopic().trackIds) return true
+    for (const [name, overrides] of this.#channels)
+      if (DECLARED in overrides && !isEphemeralName(name)) return true
+    return false
+  }
+
   #layersOf(channel: string | undefined, own = this.#ownOf(channel)): readonly Layer[] {
     // Configuration files may differ between the nodes that serve a partitioned topic.
     const rules = this.isPartitioned ? [] : this.#layers

@@ -71,6 +71,9 @@ export interface TopicState {
   readonly conversion?: ConversionMark | undefined
   /** How often all messages have moved into a shard. Each time, the log has taken another id prefix. */
   readonly timesMoved?: number | undefined
+  /** See `PartLevel`. */
+  readonly hasEvents?: boolean | undefined
+  readonly isRaised?: boolean | undefined
 }
 
 export interface ConversionMark {
@@ -160,6 +163,8 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(isCount(known?.missingUntilMs) ? { missingUntilMs: known.missingUntilMs } : {}),
     ...(isConversionMark(known?.conversion) ? { conversion: known.conversion } : {}),
     ...(isCount(known?.timesMoved) ? { timesMoved: known.timesMoved } : {}),
+    ...(known?.hasEvents === true ? { hasEvents: true } : {}),
+    ...(known?.isRaised === true ? { isRaised: true } : {}),
   }
 }
 

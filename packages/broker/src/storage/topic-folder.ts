@@ -50,6 +50,10 @@ export const SCHEDULES_FOLDER = 'topics/.schedules'
 
 interface Saved {
   state: TopicState
+  isSynced: boolean
+  /** Whether the folder's own name, and that of its parent, are known to be durable. */
+  isNameSynced: boolean
+  replica?: TopicReplica | undefined
   /** Defined while the file of deleted channels may exist. */
   deletions?: Deletions | undefined
 }
@@ -71,8 +75,6 @@ export class TopicFolder {
   isStateLost = false
   /** The folder was just created and holds only `topic.json`, which may not be synced. Cleared once the topic has opened. */
   isNew = false
-  /** The replica. It receives the state and the settings after their files are written. */
-  replica: TopicReplica | undefined
   /**
    * Whether to skip writes that would not change a file. Comparing takes a tenth of the time of writing, which matters
    * when nsqd shuts down with thousands of idle topics. At run time most saves do change the file.
@@ -83,7 +85,6 @@ export class TopicFolder {
   /** Whether the state and whole checkpoints go only to the replica. Only for the local copy of a partition. */
   skipsFiles = false
   readonly #files: LogFiles
-  readonly #sync: boolean
   /** Shared with the views that {@link open} returns. */
   #saved: Saved
   /** What the `topic.json` of a new folder holds, until the first {@link writeState}. That need only have it synced. */
@@ -109,8 +110,34 @@ export class TopicFolder {
     this.path = folder
     this.name = name
     this.epoch = epoch
-    this.#saved = { state }
-    this.#sync = sync
+    this.#saved = { state, isSynced: sync, isNameSynced: sync }
+  }
+
+  /** The replica. It receives the state and the settings after their files are written. */
+  get replica(): TopicReplica | undefined {
+    return this.#saved.replica
+  }
+
+  set replica(replica: TopicReplica | undefined) {
+    this.#saved.replica = replica
+  }
+
+  /** Whether a write that a client waits for must be durable when the call returns. */
+  get isSynced(): boolean {
+    return this.#saved.isSynced
+  }
+
+  set isSynced(isSynced: boolean) {
+    this.#saved.isSynced = isSynced
+  }
+
+  /** The folder may have been created before its topic asked for syncs. */
+  #syncName(): void {
+    if (!this.isSynced || this.#saved.isNameSynced) return
+    const root = path.dirname(this.path)
+    this.#files.syncFolder(root)
+    this.#files.syncFolder(path.dirname(root))
+    this.#saved.isNameSynced = true
   }
 
   /** Begins an incarnation of the topic, and revokes any earlier one. Returns its handle, and the folder as seen through it. */
@@ -120,13 +147,25 @@ export class TopicFolder {
     const identity = this.#files.identify?.(this.path)
     const isOwnFolder = (): boolean => this.#files.identify?.(this.path) === identity
     const probeFolder = (): void => files.probe(this.path)
+    const syncFolderName = (): void => this.#syncName()
     // In Node 20, adding properties after a spread gives each object a hidden class of its own. Every
     // commit reads this context, so with many topics each of those reads would miss V8's caches.
-    const files: TopicFiles = new TopicFiles({ isOwnFolder, probeFolder, ...shared })
+    const files: TopicFiles = new TopicFiles({
+      isOwnFolder,
+      probeFolder,
+      syncFolderName,
+      ...shared,
+    })
     this.#handle = files
-    const folder = new TopicFolder(files, this.path, this.name, this.epoch, this.state, this.#sync)
+    const folder = new TopicFolder(
+      files,
+      this.path,
+      this.name,
+      this.epoch,
+      this.state,
+      this.isSynced,
+    )
     folder.#saved = this.#saved
-    folder.replica = this.replica
     folder.isRebuilt = shared.options.isRebuilt === true
     if (!folder.isRebuilt) {
       const replaced = new ReplacedFiles(files, shared.fileSyncs)
@@ -229,9 +268,11 @@ export class TopicFolder {
     if (deletions !== undefined) deletions.canAppend = false
     const isUpgrade = state.version > this.#saved.state.version && !this.isRebuilt
     // The file of deleted channels may go only once the new list is durable.
-    const sync = this.#sync || isUpgrade || deletions !== undefined
+    const sync = this.isSynced || isUpgrade || deletions !== undefined
     const stateFile = path.join(this.path, STATE_FILE)
-    const isWritten = this.#firstState?.equals(content) === true
+    // The first state of a folder was synced only if its name was.
+    const isFirstEnough = !sync || this.#saved.isNameSynced
+    const isWritten = isFirstEnough && this.#firstState?.equals(content) === true
     this.#firstState = undefined
     if (!isWritten) doAll(this.#replace(stateFile, [content], sync))
     else if (!sync) this.#replaced?.changed(stateFile)
@@ -301,11 +342,12 @@ export class TopicFolder {
     mustBeDurable: boolean,
   ): Steps<void> {
     const isNew = this.#channelFiles?.has(name) !== true
-    yield* this.#replace(this.#channelFile(name), checkpoint, this.#sync && mustBeDurable, isNew)
+    yield* this.#replace(this.#channelFile(name), checkpoint, this.isSynced && mustBeDurable, isNew)
   }
 
   *#replace(file: string, parts: readonly Uint8Array[], sync: boolean, isNew = false): Steps<void> {
     if (this.skipsFiles || (!sync && this.#isUnchanged(file, parts))) return
+    if (sync) this.#syncName()
     if (this.#replaced === undefined) yield* this.#files.replaceInSteps(file, parts, sync)
     else yield* this.#replaced.replace(file, parts, sync, isNew)
   }
@@ -315,7 +357,7 @@ export class TopicFolder {
    * its sync has failed. It does not block.
    */
   syncChannel(name: string, done: Done): void {
-    if (!this.#sync || this.#replaced === undefined) done(null)
+    if (!this.isSynced || this.#replaced === undefined) done(null)
     else this.#replaced.syncNow(this.#channelFile(name), done)
   }
 
@@ -346,7 +388,7 @@ export class TopicFolder {
       if (bytes !== undefined && files.size(descriptor) !== bytes)
         throw new Error(`${file} was changed by another program`)
       for (let at = 0; at < content.length;) at += files.writev(descriptor, [content.subarray(at)])
-      if (this.#sync && mustBeDurable) {
+      if (this.isSynced && mustBeDurable) {
         files.sync(descriptor)
         // The rename that put the file there may not have been synced.
         files.syncFolder(this.path)
@@ -379,7 +421,7 @@ export class TopicFolder {
     this.#remove(this.#channelFile(name))
     this.#channelFiles?.delete(name)
     // Otherwise a power cut could restore the channel, which would then accumulate a backlog without consumers.
-    if (this.#sync) this.#files.syncFolder(this.path)
+    if (this.isSynced) this.#files.syncFolder(this.path)
     this.replica?.channelDeleted(name)
   }
 

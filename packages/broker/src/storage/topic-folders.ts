@@ -237,7 +237,7 @@ export class TopicFolders {
     )
     if (!this.#renamed.has(folder)) this.#files.rename(folder.path, doomed)
     this.#renamed.add(folder)
-    if (this.#sync) this.#files.syncFolder(this.root)
+    if (folder.isSynced) this.#files.syncFolder(this.root)
     folder.replica?.topicDeleted()
     this.#files.removeFolderLater(doomed)
   }

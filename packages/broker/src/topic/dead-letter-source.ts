@@ -45,6 +45,11 @@ function deadLimitsOf(
   return { maxDead, keepDeadForMs, droppedTo, alertAfterMs }
 }
 
+/** Dropping or returning a dead letter must be as durable as a change to the topic that it came from. */
+function passLevel(source: Topic, dead: Topic): void {
+  if (source.own.level.kept === 'synced' && !dead.isReplicated) dead.own.markEvents()
+}
+
 /**
  * Passes the limits on dead letters and records from channels to the topics that keep them. Call it when a topic
  * of either kind is opened or deleted, and when its settings or channels change.
@@ -64,10 +69,12 @@ export function passDeadLimits(
         ? recordLimitsOf(settings)
         : deadLimitsOf(source.topic, source.channel),
     )
+    if (!isRecordTopic(topic.name)) passLevel(source.topic, topic)
   }
   for (const { name, settings, isExiting } of channels) {
     const dead = topics.find(deadTopicName(topic.name, name) ?? '')
     dead?.limitDeadLetters(isExiting ? NO_DEAD_LIMITS : deadLimitsOf(topic, { name, settings }))
+    if (dead !== undefined) passLevel(topic, dead)
     const records = topics.find(recordTopicName(topic.name, name) ?? '')
     records?.limitDeadLetters(isExiting ? NO_DEAD_LIMITS : recordLimitsOf(settings))
     // The records outlive a deleted channel, whose backlog gets none.

@@ -35,6 +35,7 @@ import type { PartHost } from './part-host.ts'
 import { PART_TRAITS, type PartKind, type PartTraits } from '../storage/part-kind.ts'
 import type { PartState } from '../part/part-state.ts'
 import { Durability } from '../part/durability.ts'
+import { PartLevel } from '../part/level.ts'
 import { RecordedCancellations } from '../part/recorded-cancellations.ts'
 import { Removals } from '../part/removals.ts'
 import { ResponseSave } from '../part/response-save.ts'
@@ -85,6 +86,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   readonly removals: Removals
   readonly cancellations: RecordedCancellations = new RecordedCancellations(this)
   readonly durability: Durability = new Durability(this)
+  readonly level: PartLevel
   readonly idPrefixes: number[]
   /**
    * The sequence numbers of the dead letters in this log that are being returned to their channel.
@@ -108,7 +110,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   /** The topic's `max_delay` setting. */
   maxDelayMs = 0
   /** The log's replica; undefined if the topic is not replicated. */
-  readonly replica: TopicReplica | undefined
+  replica: TopicReplica | undefined
   /** The term in which this node leads the partition; undefined if the part is not a partition. */
   readonly leadership: Leadership | undefined
   catalogVersion: number | undefined
@@ -122,6 +124,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   lastRetention: LastRetention | undefined
   readonly #host: PartHost
   readonly #files: TopicFiles | undefined
+  readonly #folder: TopicFolder | undefined
   #idPrefix: number
   readonly #owner: PartOwner | undefined
   /**
@@ -163,15 +166,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#idPrefix = keptPrefix ?? ownIdPrefix(host.nodeId, epoch, this.timesMoved)
     this.idPrefixes = [this.#idPrefix]
     this.intake = new Intake(this, host, this.#idPrefix)
-    /** The callbacks by which the log and its replica report the results of publishes. */
-    const outcomes = {
-      onAcked: (): void => this.#acked(),
-      onFailed: (from: number, to: number, error?: Error): void => this.#failed(from, to, error),
-    }
-    if (folder !== undefined && host.replicator?.isReplicated(name) === true) {
-      this.replica = host.replicator.replicaOf(name, epoch, outcomes)
-      folder.replica = this.replica
-    }
+    this.#folder = folder
+    const { replicator, logContext: shared } = host
+    this.level = new PartLevel(this, shared.options, replicator !== undefined, folder?.state)
+    if (folder !== undefined && replicator?.isReplicated(name) === true) this.#openReplica()
     this.settings = new TopicSettings(name, host.topicRules, folder?.readSettings())
     this.settings.logFileProblems(this)
     const opened = folder?.open(host.logContext)
@@ -189,13 +187,14 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     }
     const events = {
       onAcked: (): void => this.#synced(),
-      onFailed: outcomes.onFailed,
+      onFailed: (from: number, to: number, error?: Error): void => this.#failed(from, to, error),
       onDiskRead: (): void => this.#onDiskRead(),
       onDamagedCopy: this.leadership?.onDamage.bind(this.leadership),
       logger: this.logger,
     }
     const logContext = isRecordTopic(name) ? withoutSyncedAcks(context) : context
     this.log = new TopicLog(folder?.path, logContext, events, this.replica)
+    this.#setLevel()
     if (folder !== undefined && isKeptTopic(name)) this.kept = new KeptLog(this, host, folder.state)
     this.fanout = new Fanout(this, host.channelLimits)
     this.retention = new Retention(this.log, host, () => this.#expire())
@@ -234,6 +233,63 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   get endSequence(): number {
     return this.log.endSequence
+  }
+
+  // ---- Durability -----------------------------------------------------------------------------------------------
+
+  #openReplica(): void {
+    const replicator = this.#host.replicator!
+    this.replica = replicator.replicaOf(this.name, this.epoch, {
+      onAcked: (): void => this.#acked(),
+      onFailed: (from, to): void => this.#failed(from, to, undefined),
+    })
+    this.#folder!.replica = this.replica
+    this.level.isRaised ||= replicator.raised?.names.has(this.name) === true
+  }
+
+  #setLevel(): void {
+    const { level, replica } = this
+    const { replicator, logContext } = this.#host
+    // No client waits for a record. A rebuilt log is never synced.
+    if (this.#folder === undefined || isRecordTopic(this.name) || logContext.options.isRebuilt)
+      return
+    level.update()
+    this.log.setLevel(level.ackAfter, replica)
+    // Without syncs, a power cut could leave the replica with newer metadata than this disk.
+    this.#folder.isSynced = level.ackAfter === 'fsync' || replicator !== undefined
+  }
+
+  /** Brings an open log to the level that its settings and marks ask for. */
+  #changeLevel(): void {
+    const before = this.level.ackAfter
+    const wasSynced = this.#folder?.isSynced
+    this.level.update()
+    if (this.level.ackAfter === before) return
+    if (this.intake.isDirty) this.commit()
+    this.#setLevel()
+    if (wasSynced === false && this.#folder!.isSynced) this.saver.saveDurably()
+    if (before === 'fsync') this.#acked()
+  }
+
+  /** Gives the log the level of events from now on, unless its topic states another. */
+  markEvents(): void {
+    if (this.level.hasEvents || this.isEphemeral || this.isExiting) return
+    this.level.hasEvents = true
+    this.#changeLevel()
+    this.saver.saveState()
+  }
+
+  /**
+   * Replicates a local log from now on. The caller must have the backlog copied.
+   *
+   * @throws {PublishFailure} without changing anything, if the next start would not know of it.
+   */
+  beginReplicating(): void {
+    if (this.intake.isDirty) this.commit()
+    this.saver.saveStateNow({ isRaised: true })
+    this.#openReplica()
+    this.#setLevel()
+    this.#acked()
   }
 
   // ---- Publishing -----------------------------------------------------------------------------------------------
@@ -410,8 +466,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   get acksDurably(): boolean {
-    const { ackAfter } = this.#host.logContext.options
-    return !this.log.isEphemeral && (ackAfter !== 'memory' || this.isReplicated)
+    return !this.log.isEphemeral && (this.level.ackAfter !== 'memory' || this.isReplicated)
   }
 
   saveResponses(channel: ChannelLog, done: (isSaved: boolean) => void): void {
@@ -553,6 +608,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   #reapply(): void {
+    this.#changeLevel()
     const values = this.settings.forTopic()
     this.intake.change(values, () => this.#apply(values))
   }

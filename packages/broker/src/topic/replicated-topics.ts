@@ -3,11 +3,13 @@ import type { TopicName } from '@tsq/protocol'
 import { decodeState } from '../storage/stored-state.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'
 import type { TopicFolders } from '../storage/topic-folders.ts'
+import { wantsReplica } from '../part/level.ts'
+import { TopicSettings } from '../settings/topic-settings.ts'
 import { ClosedTopic } from './closed-topic.ts'
 import type { CatalogHooks, TopicWatcher } from './observers.ts'
 import type { PartHost } from './part-host.ts'
 import type { ReplicationState, Topic } from './topic.ts'
-import type { PublishFailure } from '../log/outcomes.ts'
+import { PublishFailure } from '../log/outcomes.ts'
 
 interface ReplicatingBroker extends PartHost {
   readonly watcher: TopicWatcher | undefined
@@ -43,9 +45,53 @@ export class ReplicatedTopics implements ReplicationState {
     this.#topics = topics
   }
 
-  /** Adds a topic that the broker has found at its start. */
-  addClosed(folder: TopicFolder): void {
-    this.#closed.set(folder.name, folder)
+  /** Keeps a topic that the broker has found at its start closed, if it is replicated. Returns whether it is. */
+  addIfReplicated(folder: TopicFolder): boolean {
+    const { replicator, topicRules } = this.#broker
+    const { name, state } = folder
+    if (replicator === undefined) return false
+    if (!replicator.isReplicated(name)) {
+      const isWanted =
+        state.isRaised === true ||
+        wantsReplica(new TopicSettings(name, topicRules, folder.readSettings()), state)
+      if (!isWanted || replicator.raised === undefined) return false
+      replicator.raised.names.add(name)
+    }
+    this.#closed.set(name, folder)
+    return true
+  }
+
+  /**
+   * Replicates an open topic from now on, and copies its backlog. Returns whether the topic is
+   * replicated, which it cannot be while the replicated topics are closed or the disk fails.
+   */
+  raise(topic: Topic): boolean {
+    const raised = this.#broker.replicator?.raised
+    if (topic.isReplicated) return true
+    if (raised === undefined || this.areClosed || topic.isEphemeral || topic.isExiting) return false
+    raised.names.add(topic.name)
+    try {
+      topic.own.beginReplicating()
+    } catch (error) {
+      raised.names.delete(topic.name)
+      if (!(error instanceof PublishFailure)) throw error
+      this.#broker.logContext.retryQueue.add(`raise ${topic.name}`, () => this.#retryRaise(topic))
+      return false
+    }
+    raised.copy(topic.own.epoch)
+    topic.list()
+    topic.logger.info('replicated from now on, for its durability')
+    return true
+  }
+
+  #retryRaise(topic: Topic): void {
+    // The queue repeats a step for as long as it throws.
+    if (!topic.isExiting) topic.own.saver.saveStateNow()
+    this.raiseIfWanted(topic)
+  }
+
+  raiseIfWanted(topic: Topic): void {
+    if (topic.own.level.refusal !== undefined) this.raise(topic)
   }
 
   /** The highest epoch given to a topic so far. */
@@ -90,6 +136,7 @@ export class ReplicatedTopics implements ReplicationState {
       this.#broker.watcher?.topicCreated(topic, true)
     }
     this.#topics.recover()
+    for (const topic of this.#broker.list()) this.raiseIfWanted(topic)
     for (const topic of this.#broker.list())
       if (topic.isReplicated) this.#broker.catalog?.topicOpened(topic)
   }

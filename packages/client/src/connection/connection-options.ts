@@ -130,6 +130,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     ...(options.fastHeartbeats ? { fast_heartbeats: true } : {}),
     ...(options.declaredOnly ? { declared_only: options.declaredOnly } : {}),
     ...(options.declaredChannel ? { declared_channel: options.declaredChannel } : {}),
+    ...(options.durable ? { durable: true } : {}),
     ...(options.holder && {
       lease_holder: options.holder.id,
       lease_connection: options.holder.connection,
@@ -149,6 +150,7 @@ export interface Extensions {
   readonly fastHeartbeats?: boolean
   readonly declaredOnly?: 'all' | 'jobs' | undefined
   readonly declaredChannel?: string | undefined
+  readonly durable?: boolean
   /** Requests leases, for this connection of this holder. */
   readonly holder?: { readonly id: string; readonly connection: number } | undefined
 }

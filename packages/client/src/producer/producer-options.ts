@@ -67,6 +67,11 @@ export const producerOptions = {
     is: (given) => given === undefined || given === 'all' || given === 'jobs',
     kind: '"all" or "jobs"',
   }),
+  /**
+   * Tell nsqd that the messages are events, as `EventBus` does. Their topics are then synced, or
+   * replicated on a node that replicates, unless they state another `durability`.
+   */
+  durable: flag({ default: false }),
   /** With `declaredOnly: 'all'`, nsqd also refuses publishes to a topic that lacks this channel. */
   declaredChannel: custom<string | undefined>({
     default: undefined,

@@ -95,6 +95,7 @@ export class Operations {
     const { requestId = this.#newRequestId(), maxPauseMs = PAUSE_MS.default } = options
     const { catalog, clock, quorumTimeoutMs, signal } = this.#context
     const values = change.kind === 'set' ? change.values : {}
+    this.#checkSupported(values)
     let before = catalog.get(name)?.layout
     let prepared: Prepared | undefined
     if (before === undefined && values['partitions']) {
@@ -189,6 +190,7 @@ export class Operations {
    */
   checkSettings(name: TopicName, values: Partitioning['values']): void {
     const { catalog, topics } = this.#context
+    this.#checkSupported(values)
     if (!values['partitions'] || catalog.get(name)?.layout !== undefined) return
     const { settings, channels } = topics.describe(name)
     checkChannelOrders({ ...settings, ...values }, channels)
@@ -228,6 +230,13 @@ export class Operations {
     const entry = catalog.get(name)!
     const exists = change.kind === 'create' && channelIn(entry, change.channel!) !== undefined
     if (!exists && !hasApplied(entry, requestId)) throw new TopicFull(refusal.toString())
+  }
+
+  /** A node that lacks a setting applies no further settings of its topic. @throws {ChangeRefused} */
+  #checkSupported(values: Partitioning['values']): void {
+    const nodes = values['durability'] ? this.#context.peers.lacking('durability') : []
+    if (nodes.length > 0)
+      throw new ChangeRefused(`durability: upgrade every nsqd first; too old: ${nodes.join(', ')}`)
   }
 
   #newRequestId(): string {

@@ -71,7 +71,6 @@ export class Declaration {
   readonly #host: DeclarationHost
   readonly #name: TopicName
   readonly #channel: ChannelName
-  readonly #isReplicated: boolean
   readonly #version: number
   readonly #stored: DeclaredRecord
   /** The declared values before this declaration, if one was in effect. */
@@ -93,7 +92,10 @@ export class Declaration {
     this.#name = topic
     this.#channel = channel
     this.#stored = new DeclaredRecord(() => this.topic, channel)
-    this.#isReplicated = host.replication?.isReplicated(topic) === true
+  }
+
+  get #isReplicated(): boolean {
+    return this.#host.replication?.isReplicated(this.#name) === true
   }
 
   /** Not cached, because the topic may be deleted or reopened while a change is written. */

@@ -94,6 +94,7 @@ export class EmbeddedBroker implements AsyncDisposable {
         logger,
         memoryBytes: memoryBytes(),
         avoidsEarlierIds: true,
+        isInMemory: files instanceof MemoryFiles,
       },
     )
     // advance() would wait for each of a connection's 2,880 heartbeats a day. To them, a jump looks like a stall.

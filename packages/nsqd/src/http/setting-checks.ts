@@ -5,6 +5,7 @@ import {
   checkFilterable,
   checkProtectable,
   checkSettings,
+  checkStorable,
   parseSettingsJson,
   effectWarnings,
   isDeadLetterTopic,
@@ -39,6 +40,7 @@ export function checkChange(
   try {
     const values = checkSettings(given, of, limits, source)
     checkProtectable(values, topic, channel)
+    checkStorable(values, topic)
     checkFilterable(values, topic, channel)
     return values
   } catch (error) {
@@ -82,7 +84,7 @@ export function warningsAfter(
     const { own, from } = settings.view(one)
     return 'rate_nodes' in own || 'rate_nodes' in from
   }
-  return effectWarnings(values, {
+  const warnings = effectWarnings(values, {
     name,
     topic: settings.forTopic(),
     channels,
@@ -90,6 +92,15 @@ export function warningsAfter(
     knowsNodeCount:
       knowsNodeCount || isReplicated || channelsUnder(topic, channel).every(hasNodeCount),
   })
+  return 'durability' in values ? [...warnings, ...levelWarnings(topic)] : warnings
+}
+
+function levelWarnings({ name, own, settings }: Topic): string[] {
+  if (own.level.refusal !== undefined)
+    return [`publishes are refused here: ${own.level.refusal.message}`]
+  const { durability } = settings.forTopic()
+  if (!own.isReplicated || durability === 'unset' || durability === 'replicated') return []
+  return [`durability=${durability} is only the minimum: topic ${name} stays replicated`]
 }
 
 export function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {

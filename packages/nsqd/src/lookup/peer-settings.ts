@@ -187,8 +187,13 @@ export class PeerSettings {
     }
     if (json['missing'] !== undefined) return { kind: 'answered' }
     if (json['damaged'] === true) throw new Error('its settings are damaged')
-    const copy = settingsCopyIn(json)
-    if (copy === undefined) throw new Error('invalid response')
+    const found = settingsCopyIn(json)
+    if (found === undefined) throw new Error('invalid response')
+    // On the other node that level may be a default, which a node without replication lacks.
+    const copy =
+      json['needs_replica'] === true
+        ? { ...found, topic: { ...found.topic, durability: 'replicated' } }
+        : found
     const pauses = sharedPausesIn(json['pauses'])
     return { kind: 'answered', ...(!isUntouched(copy) && { copy }), ...(pauses && { pauses }) }
   }

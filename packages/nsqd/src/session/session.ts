@@ -85,6 +85,8 @@ export interface SessionHost {
   acceptNode?(transport: Transport): boolean
   /** Returns a topic, and creates it if there is none. */
   topic(name: TopicName, isUnlisted?: boolean): Topic
+  /** See `Broker.topicForEvents`. */
+  topicForEvents(name: TopicName): Topic
   /**
    * What a command for this topic must wait for, while nsqd is opening the topic. See
    * `Replication.holdOf`.
@@ -206,7 +208,9 @@ export class Session
           // new topic without this client's options, so make the client declare it again.
           if (isAgain) throw new ProtocolError('E_UNDECLARED', `topic ${name} was opened again`)
         }
-        return this.#openTopic(name).openPublisher()
+        const topic = this.#openTopic(name)
+        if (this.identity.publishesEvents) this.#host.topicForEvents(name)
+        return topic.openPublisher()
       },
       (name) => {
         this.#checkChannel(name)

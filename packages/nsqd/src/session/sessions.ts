@@ -19,6 +19,7 @@ export function sessionsFor(
     isTlsRequired: false,
     leaseRoute: (topic, channel, sender) => broker.leaseRoute?.(topic, channel, sender),
     topic: (name, isUnlisted) => broker.topicForClient(name, isUnlisted),
+    topicForEvents: (name) => broker.topicForEvents(name),
     maxDelayOf: (name) => broker.maxDelayOf(name),
     isDeclared: (name, orConfigured) =>
       broker.find(name)?.settings.isDeclared === true ||

@@ -36,6 +36,7 @@ import type { Session } from '../session/session.ts'
 import type { DiskSpace } from './disk-space.ts'
 import { httpClientSnapshot } from './http-clients.ts'
 import { latencySnapshot } from './latency.ts'
+import { levelOf } from './level.ts'
 import { memoryStats } from './memory.ts'
 
 /** How many unreadable segments, and how many unsaved files, `/stats` lists. */
@@ -235,6 +236,7 @@ function topicSnapshot(
     e2e_processing_latency: latencySnapshot(topic.channels.values(), percentiles),
     lag: lagSnapshot(lags.ofTopic(topic, stats.depth)),
     ...(replication === undefined ? {} : { replicated: replication.isReplicated(topic.name) }),
+    ...levelOf(topic),
     ...(fingerprint !== undefined && { settings_fingerprint: fingerprint }),
     ...(fingerprint !== undefined && includeChannels && { setting_hashes: topic.settings.hashes }),
     ...(hasOnlyScheduled(topic) && { only_scheduled: true }),

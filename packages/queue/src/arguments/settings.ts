@@ -12,6 +12,7 @@ export const SETTING_NAMES = [
   'track_ids',
   'max_tracked_ids',
   'max_delay',
+  'durability',
   'order_by',
   'max_attempts',
   'retry',

@@ -59,7 +59,7 @@ export async function declare(
   const hasRunAlone = Object.values(appliedOn).some((one) => one.startsWith('node.'))
   const defaults = isInUse || hasRunAlone ? unpartitioned : values.defaults
   const hold = holdForMs !== undefined && { hold_for: `${holdForMs}ms` }
-  const nodes = await operation.each(able, async (node) => {
+  const declareOn = async (node: string, isReplicated: boolean): Promise<Declared> => {
     const names = scheduling?.get(node)
     const own = names && Object.fromEntries(names.map((name) => [name, schedules![name]]))
     const repeat =
@@ -70,6 +70,7 @@ export async function declare(
       params: {
         ...targetOf(topic, channel, events),
         ...(repeat !== undefined && { repeat }),
+        ...(isReplicated && { replicated: 'true' }),
         ...hold,
       },
       body: JSON.stringify({ ...values, defaults, schedules: own }),
@@ -77,7 +78,15 @@ export async function declare(
     const declared = readAs(DECLARED, json)
     operation.warnings.push(...declared.warnings)
     return declaredOf(declared)
-  })
+  }
+  const wasReplicated = Object.values(appliedOn).some((incarnation) => isInCatalog({ incarnation }))
+  let nodes = await operation.each(able, (node) => declareOn(node, wasReplicated))
+  if (!wasReplicated && nodes.some(isInCatalog)) {
+    // A node that cannot replicate must know that the others do, before it gets a publish.
+    const local = nodes.filter((one) => !isInCatalog(one)).map(({ node }) => node)
+    const told = await operation.each(local, (node) => declareOn(node, true))
+    nodes = [...nodes.filter(isInCatalog), ...told]
+  }
   await divideRate(operation, { topic, channel }, nodes)
   if (nodes.length > 0 && nodes.every(isInCatalog)) excuseAbsent(operation)
   if (nodes.some(({ settings }) => Number(settings['partitions']) > 0)) operation.excuseMissed()

@@ -13,6 +13,7 @@ import {
   text,
   type TypeOf,
 } from '../fields.ts'
+import { level } from '../level.ts'
 
 const IN_PLACE = { isReadInPlace: true }
 
@@ -241,6 +242,7 @@ export const TOPIC = object(
       'How many messages were published without the id that deduplication uses.',
     ),
     replicated: boolean(),
+    ...level,
     settings_fingerprint: text(
       'A hash of the settings of the topic and its channels. Nodes with the same settings report the same value.',
     ),

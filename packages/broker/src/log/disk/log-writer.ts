@@ -22,7 +22,7 @@ const MAX_TRIES = 4
 /** The maximum number of syncs that closing waits for. */
 const LAST_SYNCS = 3
 
-/** Writes and syncs the tail of a log according to `--ack-after`, `--sync-every` and `--sync-timeout`. */
+/** Writes and syncs the tail of a log according to its level of durability, `--sync-every` and `--sync-timeout`. */
 export class LogWriter {
   /**
    * Messages below this sequence number are as durable as `--ack-after` requires, or have failed
@@ -43,8 +43,12 @@ export class LogWriter {
   readonly #holes: Holes
   readonly #context: LogContext
   readonly #events: LogEvents
-  readonly #replica: TopicReplica | undefined
-  readonly #ackAfter: AckAfter
+  #replica: TopicReplica | undefined
+  #ackAfter: AckAfter
+  /** A level that takes effect once the messages that were acknowledged from memory are written. */
+  #nextAckAfter: AckAfter | undefined
+  /** The messages below were acknowledged without a sync, before the level was raised to `fsync`. */
+  #raisedSequence = 0
   /**
    * The log's end when it was opened. An earlier process may have acknowledged the messages below,
    * so they never count as refused, even if {@link syncAgain} fails.
@@ -73,9 +77,7 @@ export class LogWriter {
     replica: TopicReplica | undefined,
   ) {
     this.#replica = replica
-    const { ackAfter } = context.options
-    // Messages are replicated after they are written, so they must not wait in memory.
-    this.#ackAfter = replica !== undefined && ackAfter === 'memory' ? 'write' : ackAfter
+    this.#ackAfter = withReplica(context.options.ackAfter, replica)
     this.#tail = tail
     this.#segments = segments
     this.#holes = holes
@@ -86,11 +88,53 @@ export class LogWriter {
       onAbandoned: (from, to, error): void => this.#abandoned(from, to, error),
       logger: events.logger,
     })
-    const canPad = context.openFiles.files.writevAt !== undefined
-    if (canPad && ackAfter === 'fsync' && replica === undefined)
-      this.#padder = new Padder(segments, context)
+    this.#choosePadder()
     this.ackedSequence = tail.endSequence
     this.#openedSequence = tail.endSequence
+  }
+
+  #choosePadder(): void {
+    const canPad = this.#context.openFiles.files.writevAt !== undefined
+    if (canPad && this.#ackAfter === 'fsync' && this.#replica === undefined) {
+      this.#padder ??= new Padder(this.#segments, this.#context)
+    } else if (this.#padder !== undefined) {
+      this.#padder.stop()
+      this.#padder = undefined
+      this.#segments.trim()
+    }
+  }
+
+  /**
+   * Changes the level for later messages. The log must be committed. A lower level may acknowledge
+   * the messages that wait for a sync, which the caller must check.
+   */
+  setLevel(wanted: AckAfter, replica: TopicReplica | undefined): void {
+    const ackAfter = withReplica(wanted, replica)
+    if (this.#isStopped) return
+    this.#nextAckAfter = undefined
+    if (this.#ackAfter === 'memory' && ackAfter !== 'memory') this.#write()
+    this.#replica = replica
+    if (ackAfter === 'fsync' || replica !== undefined) this.#segments.syncsNames = true
+    // Any other level would give up acknowledged messages whose write has just failed.
+    if (ackAfter !== 'memory' && this.#tail.runCount > 0) this.#nextAckAfter = ackAfter
+    else this.#enterLevel(ackAfter)
+  }
+
+  #enterLevel(ackAfter: AckAfter): void {
+    const before = this.#ackAfter
+    this.#ackAfter = ackAfter
+    this.#nextAckAfter = undefined
+    this.#choosePadder()
+    if (ackAfter === before) return
+    if (before === 'fsync') this.ackedSequence = this.#tail.endSequence
+    if (ackAfter !== 'fsync' || (this.syncs.waitingCount === 0 && !this.syncs.isSyncing)) return
+    this.#raisedSequence = this.ackedSequence
+    this.syncs.due()
+  }
+
+  /** Whether a higher level waits for a write that keeps failing. */
+  get isBelowLevel(): boolean {
+    return this.#nextAckAfter !== undefined
   }
 
   /** Whether the disk fails in a way that would show only after a message is acknowledged. */
@@ -148,6 +192,7 @@ export class LogWriter {
     } finally {
       // Even if the replica throws, these messages must be synced, and not be written to the segment twice.
       tail.markWritten()
+      if (this.#nextAckAfter !== undefined) this.#enterLevel(this.#nextAckAfter)
       this.#scheduleSync()
     }
   }
@@ -221,13 +266,15 @@ export class LogWriter {
 
   #abandoned(from: number, to: number, error: Error): void {
     const first = Math.max(from, this.#unsyncedEnd)
-    if (this.#ackAfter === 'fsync' || first >= to || !isFromSync(error)) return
-    this.#unsyncedEnd = to
-    this.onUnsynced(first, to)
+    const end = this.#ackAfter === 'fsync' ? Math.min(to, this.#raisedSequence) : to
+    if (first >= end || !isFromSync(error)) return
+    this.#unsyncedEnd = end
+    this.onUnsynced(first, end)
   }
 
   #refuseUnsynced(error: Error): void {
     const { writtenSequence } = this.#tail
+    if (this.#raisedSequence >= writtenSequence) return
     const areNew = this.ackedSequence >= this.#openedSequence
     this.#events.onFailed(this.ackedSequence, writtenSequence, areNew ? error : undefined)
     this.#addFailed(this.ackedSequence, writtenSequence, error)
@@ -288,7 +335,8 @@ export class LogWriter {
     if (error !== null) this.#refuseUnsynced(error)
     // Once no sync is running, advance to the end of the log. Failed writes leave sequence numbers
     // that no sync will ever cover.
-    const acked = syncs.isSyncing ? syncs.syncedSequence : writtenSequence
+    const synced = syncs.isSyncing ? syncs.syncedSequence : writtenSequence
+    const acked = Math.max(synced, this.#raisedSequence)
     assert(acked >= this.ackedSequence, 'no acknowledgement is taken back')
     this.ackedSequence = acked
     // A blocking sync runs only inside a commit, and the commit's caller checks for new
@@ -325,4 +373,9 @@ export class LogWriter {
     this.#padder?.stop()
     this.#padder = undefined
   }
+}
+
+/** Messages are replicated after they are written, so they must not wait in memory. */
+function withReplica(ackAfter: AckAfter, replica: TopicReplica | undefined): AckAfter {
+  return replica !== undefined && ackAfter === 'memory' ? 'write' : ackAfter
 }

@@ -57,7 +57,8 @@ export class Segments {
   #maxBytes: number
   readonly #maxBytesPerFile: number
   /** Whether the name of a new file must be durable before its content counts as synced. */
-  readonly #syncNames: boolean
+  syncsNames: boolean
+  readonly #syncFolderName: (() => void) | undefined
   readonly #retryQueue: DiskRetryQueue
   #active: Segment | undefined
   #activeFile: OpenFile | undefined
@@ -83,7 +84,8 @@ export class Segments {
     this.#clock = context.clock
     this.#maxBytesPerFile = context.options.maxBytesPerFile
     this.#maxBytes = this.#maxBytesPerFile
-    this.#syncNames = isReplicated || context.options.ackAfter === 'fsync'
+    this.syncsNames = isReplicated || context.options.ackAfter === 'fsync'
+    this.#syncFolderName = context.syncFolderName
     this.#active = list.at(-1)
   }
 
@@ -462,7 +464,8 @@ export class Segments {
     let end = done
     try {
       const file = this.#openChecked(segment)
-      if (this.#syncNames && !segment.isNameSynced) {
+      if (this.syncsNames && !segment.isNameSynced) {
+        this.#syncFolderName?.()
         this.#open.files.syncFolder(this.#folder)
         segment.isNameSynced = true
       }

@@ -114,6 +114,7 @@ export const FEATURES = [
   'own_run_time',
   'number_keys',
   'locate',
+  'durability',
 ] as const
 
 export function knowsLeases({ features }: Status): boolean {

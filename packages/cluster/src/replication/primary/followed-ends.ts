@@ -1,3 +1,4 @@
+import { topicFilter } from '../options.ts'
 import type { SavedState } from '../stream/state-file.ts'
 import type { LastOwner } from '../term/owners.ts'
 
@@ -15,7 +16,9 @@ export function followedEnds(
   // Early releases replicate without a catalog.
   if (saved === undefined || (record?.key === saved.key && record.catalog === undefined))
     return () => 0
-  if (isContinuous) return () => Infinity
   const ends = new Map(Array.from(saved.coverage.topics.values(), ({ name, end }) => [name, end]))
-  return (topic) => ends.get(topic) ?? 0
+  // A topic that the patterns did not select was local, unless the stream has covered it.
+  const wasSelected = topicFilter(saved.patterns ?? '*')
+  return (topic) =>
+    isContinuous && (wasSelected(topic) || ends.has(topic)) ? Infinity : (ends.get(topic) ?? 0)
 }

@@ -118,7 +118,7 @@ export async function leaveStream(
   } else {
     const wasSelected = topicFilter(patterns ?? primary.patterns)
     for (const topic of primary.broker.replicated.closedTopics()) {
-      if (wasSelected(topic.folder.name))
+      if (wasSelected(topic.folder.name) || topic.folder.state.isRaised === true)
         discardCovered(topic, coverage, primary.isContinuous(streamName))
     }
   }

@@ -35,6 +35,10 @@ const NOT_PLACED = 'this node cannot create a replica stream'
 export class PrimaryStream implements Replicator {
   closedBecause: string | undefined = NEVER_OPENED
   readonly isReplicated: (name: string) => boolean
+  readonly raised = {
+    names: new Set<string>(),
+    copy: (epoch: number): void => this.#term!.addTopic(epoch),
+  }
   readonly #node: Node
   readonly #patterns: string
   readonly #signal: AbortSignal
@@ -58,7 +62,8 @@ export class PrimaryStream implements Replicator {
   constructor(node: Node, patterns: string, signal: AbortSignal) {
     this.#node = node
     this.#patterns = patterns
-    this.isReplicated = topicFilter(patterns)
+    const isSelected = topicFilter(patterns)
+    this.isReplicated = (name) => isSelected(name) || this.raised.names.has(name)
     this.#signal = signal
     this.#records = new OwnRecords(node, () => this.#context.replicaStreams.presence.id)
   }

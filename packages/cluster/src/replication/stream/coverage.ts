@@ -25,6 +25,7 @@ export interface Coverage {
 export function isCovered(streamIndex: StreamIndex, topic: SourceTopic): boolean {
   const topicIndex = streamIndex.topics.get(topic.epoch)
   if (!streamIndex.hasAll || topicIndex?.state === undefined) return false
+  if (streamIndex.incomplete.has(topic.epoch)) return false
   return streamIndex.missing(topic, topicIndex.end).length === 0
 }
 

@@ -93,6 +93,8 @@ export class StreamIndex {
   last = 0
   /** Whether the stream has every pending message. Otherwise some exist only on the local disk. */
   hasAll = false
+  /** The epochs of topics that have joined the stream during this term, until it has their backlog. */
+  readonly incomplete = new Set<number>()
   /** Increases when a topic or channel is added, a channel gets a new epoch, or the initial sync ends. */
   revision = 0
   /** Ascending. */

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 
 import {
   type Clock,
+  doAll,
   type ReplicaEvents,
   type Replicator,
   type LogFiles,
@@ -24,10 +25,13 @@ import type { StreamIndex, PurgeRange } from '../stream/stream-index.ts'
 import { Compactor } from '../compaction/compactor.ts'
 import type { OwnerRecord } from '../record/owner-record.ts'
 import { type Coverage, coverageOf } from '../stream/coverage.ts'
+import { BacklogCopy } from '../compaction/backlog-copy.ts'
+import { Changes } from '../stream/changes.ts'
 import { InitialSync } from '../compaction/initial-sync.ts'
 import { RECORD_HEADER_BYTES } from '../record/record.ts'
 import { type Position, PositionFile } from './position-file.ts'
 
+const UNREADABLE = 'some messages are unreadable on the local disk, and were not replicated'
 /** A recurring failure, such as a full disk, is logged at this interval. */
 const REPORT_EVERY_MS = 600_000
 /**
@@ -134,6 +138,7 @@ export class StreamTerm {
   /** Set from {@link beginOpening} to {@link begin}. */
   #opening: OpeningTopics | undefined
   #initialSync: InitialSync | undefined
+  readonly #backlogCopies = new Set<BacklogCopy>()
   #synced = Promise.resolve(false)
   #file: StreamStateFile | undefined
   readonly #writerId: string
@@ -257,7 +262,9 @@ export class StreamTerm {
 
   /** Bytes that exist only on this node's disk. */
   get unreplicatedBytes(): number {
-    return this.#initialSync?.unreplicatedBytes ?? 0
+    let bytes = this.#initialSync?.unreplicatedBytes ?? 0
+    for (const copy of this.#backlogCopies) bytes += copy.unreplicatedBytes
+    return bytes
   }
 
   #countCopiedBytes(): void {
@@ -325,6 +332,36 @@ export class StreamTerm {
   /** @param endAtStart the sequence number after the topic's last message in the stream. */
   replicaOf(epoch: number, events: ReplicaEvents, endAtStart = Infinity): ReplicatedTopic {
     return new ReplicatedTopic(this.writer, epoch, events, endAtStart)
+  }
+
+  /**
+   * Writes the state of a topic that has just got its replica, and starts to copy its backlog.
+   * Outside `serving` that is left to the initial sync of this term or the next.
+   */
+  addTopic(epoch: number): void {
+    if (this.#state !== 'serving') return
+    const { writer } = this
+    const source = this.#source!
+    const topic = source.find(epoch)!
+    // The state must precede the first publish, since readers ignore a log without one. A writer
+    // that refuses publishes writes its changes before it accepts any.
+    const changes = writer.isRefusing ? writer.changes : new Changes()
+    changes.addTopic(epoch)
+    for (const name of topic.channels) changes.addChannel(epoch, name)
+    if (!writer.isRefusing) doAll(changes.writeAll(source, writer))
+    void this.#copyBacklog(new BacklogCopy(topic, source, this.#streamIndex!, writer, this.#slicer))
+  }
+
+  async #copyBacklog(copy: BacklogCopy): Promise<void> {
+    this.#backlogCopies.add(copy)
+    try {
+      if (!(await copy.run())) this.#logger.error(UNREADABLE)
+      this.#file?.refresh()
+    } catch (error) {
+      this.#failed(error)
+    } finally {
+      this.#backlogCopies.delete(copy)
+    }
   }
 
   /** Replicates all topics of a mounted data path to this stream. */
@@ -462,10 +499,7 @@ export class StreamTerm {
     try {
       const hasAll = await initialSync.run()
       this.#file?.refresh()
-      if (!hasAll)
-        this.#logger.error(
-          'some messages are unreadable on the local disk, and were not replicated',
-        )
+      if (!hasAll) this.#logger.error(UNREADABLE)
       else if (unreplicatedBytes > 0) this.#logger.info('initial sync complete')
       return hasAll
     } catch (error) {

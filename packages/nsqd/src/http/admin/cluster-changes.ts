@@ -53,7 +53,11 @@ export function changeTopic(
     (change.kind === 'set' && Boolean(change.values['partitions']))
   // The positions of an unpartitioned topic's channels belong to each node.
   const isPosition = change.kind === 'empty' || change.kind === 'seek'
-  const isShared = wantsCluster === true && !isPosition && replication!.isReplicated(topic)
+  const isRaising = change.kind === 'set' && change.values['durability'] === 'replicated'
+  // Like partitions, that level is for all nodes unless the request says otherwise.
+  const isShared = isRaising
+    ? wantsCluster !== false
+    : wantsCluster === true && !isPosition && replication!.isReplicated(topic)
   if (!(isPartitioned || isShared) || isEphemeralName(change.channel ?? ''))
     return changeLogs(nsqd, logs, here)
   if (wantsCluster === false && (isPosition || change.kind === 'delete')) {

@@ -1,5 +1,5 @@
 import type { ResponseBody } from '@tsq/admin/responses'
-import { compareCopies, settingsCopyIn, type Topic } from '@tsq/broker'
+import { compareCopies, settingsCopyIn, type Topic, wantsReplica } from '@tsq/broker'
 import { HttpError, type Route } from '@tsq/daemon'
 import { isEphemeralName } from '@tsq/protocol'
 
@@ -19,10 +19,12 @@ export function copyRoutes(nsqd: AdminHost): Route[] {
     isUnlisted,
     isReplicated,
     sharedPauses,
+    own,
   }: Topic): ResponseBody<'SettingsCopyState'> => ({
     ...settings.copy(),
     unlisted: isUnlisted,
     replicated: isReplicated,
+    ...(isReplicated && wantsReplica(settings, own.level) && { needs_replica: true }),
     damaged: settings.isDamaged,
     asks_peers: nsqd.lookupds?.asksForSettings === true,
     ...(sharedPauses && { pauses: sharedPauses }),

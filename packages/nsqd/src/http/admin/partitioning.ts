@@ -6,10 +6,16 @@ import type { TopicName } from '@tsq/protocol'
 import type { AdminHost } from '../params.ts'
 
 /** @throws {HttpError} */
-export function checkPartitionable({ replication }: AdminHost, name: string): void {
-  if (replication?.isReplicated(name) !== true) {
+export function checkPartitionable(
+  { broker, replication }: AdminHost,
+  name: string,
+  values: Readonly<Record<string, unknown>> = {},
+): void {
+  // An existing topic's log must be replicated before it can move into a partition.
+  const willBeReplicated = values['durability'] === 'replicated' && broker.find(name) === undefined
+  if (replication === undefined || !(replication.isReplicated(name) || willBeReplicated)) {
     const needs = replication
-      ? 'a durable topic in --replicated-topics'
+      ? 'a replicated topic; set durability=replicated first'
       : 'nsqd with --replicate-to'
     throw new HttpError(400, `INVALID_SETTING partitions: requires ${needs}`)
   }

@@ -15,6 +15,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import { parseTime } from '@tsq/protocol/values'
 
 import { catalogWarnings, changeTopic } from './cluster-changes.ts'
+import { impliedPartitions } from '../../declare/durability.ts'
 import { widensFilter } from '../../declare/widening.ts'
 import { previewOfChange } from './change-preview.ts'
 import { checkFilterChange, previewOf } from './filter-changes.ts'
@@ -72,8 +73,13 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           throw invalidArg('with_channels', 'false with channel')
         if (initial !== undefined) delete given['channels']
         const of = channel === undefined ? 'topic' : 'channel'
-        const values = checkChange(given, { topic: name, channel, of }, broker.topicRules.limits)
-        if (values['partitions']) checkPartitionable(nsqd, name)
+        const stated = checkChange(given, { topic: name, channel, of }, broker.topicRules.limits)
+        if (stated['partitions']) checkPartitionable(nsqd, name, stated)
+        const isForAll = channel === undefined && changing.cluster(request) !== false
+        const isSelected =
+          stated['durability'] === 'replicated' || nsqd.replication?.isReplicated(name) === true
+        const values =
+          isForAll && isSelected ? { ...stated, ...impliedPartitions(nsqd, name, stated) } : stated
         if (changing.preview(request)) {
           if (channel === undefined || !changing.dry_run(request))
             throw invalidArg('preview', 'false without dry_run and either channel or with_channels')
@@ -151,7 +157,8 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
     if (broker.autoCreatesTopics && !changing.with_channels(request)) return false
     if (broker.find(name) !== undefined) return false
     if (changing.channel(request) !== undefined) return false
-    if (replication?.coordinator === undefined || !replication.isReplicated(name)) return false
+    if (replication?.coordinator === undefined) return false
+    if (!replication.isReplicated(name) && values['durability'] !== 'replicated') return false
     return Boolean(values['partitions']) || changing.cluster(request) === true
   }
 

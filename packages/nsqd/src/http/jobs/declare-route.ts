@@ -25,11 +25,13 @@ import {
 
 import { Declaration } from '../../declare/declaration.ts'
 import { FOR_EVENTS } from '../../declare/implied.ts'
+import { impliedPartitions, replicateDeclared } from '../../declare/durability.ts'
 import type { Values } from '../../declare/merge.ts'
 import { areOfQueue } from '../../declare/rate-scope.ts'
 import type { WantedSchedules } from '../../declare/schedules.ts'
 import { queuesBesideNew, secondChannelWarning } from '../../declare/second-channel.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
+import { levelOf } from '../../stats/level.ts'
 import { changeLogs } from '../admin/confirmation.ts'
 import { checkSaved } from '../admin/save-timeout.ts'
 import { httpErrorOf } from '../admin/schedule-routes.ts'
@@ -88,7 +90,14 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   const check = checkerFor(request)
   const stated = valuesOf(check, fields.settings, flags, warnings)
   const settings = withHold(stated, params.hold_for(request), host.broker.clock.wallMs())
-  const defaults = valuesOf(check, fields.defaults, flags, [])
+  const given = valuesOf(check, fields.defaults, flags, [])
+  const defaults: Values = {
+    ...given,
+    ...(!isEphemeralName(channel) && impliedPartitions(host, topic, { ...given, ...settings })),
+    // Other nodes replicate the topic, so this node must not store it on one disk.
+    ...(params.replicated(request) &&
+      host.replication === undefined && { durability: 'replicated' }),
+  }
   const implied = valuesOf(check, fields.implied, flags, [])
   const schedules = fields.schedules && (await host.schedules.open())
   // Before anything is changed.
@@ -100,6 +109,8 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     // Its consumers must be connected before the first message, wherever that arrives.
     declaration.topic.list()
     await host.lookupds?.pendingSettings?.(declaration.topic)
+    if (!replicateDeclared(host, declaration.topic, channel, { ...defaults, ...settings }))
+      throw new HttpError(503, 'NOT_REPLICATED', {}, `topic ${topic} cannot be replicated yet`)
   }
   if (!declaration.checkRepeat(repeat)) {
     // An instance that repeats its declaration, as on a new node, has had the warning.
@@ -122,6 +133,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     changed: declaration.isChanged,
     ...(isDryRun && declaration.widensFilter && { widens_filter: true }),
     incarnation: declaration.incarnation,
+    ...levelOf(declaration.topic),
     settings: { ...effective.view().settings, ...effective.view(channel).settings },
     limits: {
       max_delay: Math.floor(maxDeferMs(flags, maxDelayMs)),

@@ -39,7 +39,7 @@ export function batchRoute(nsqd: HttpHost): Route {
       checkExisting(nsqd, name, params.existing(request))
       const messages = entriesOf(request).map((entry) => messageOf(request, entry, limits, name))
       if (messages.length === 0) return { results: [] }
-      const topic = topicFor(nsqd, name)
+      const topic = topicFor(nsqd, name, params.durable(request))
       const full = topic.intake.fullFilters?.()
       for (const { bytes } of full === undefined || messages.length === 1 ? [] : messages) {
         const reason = full!.refusalOf(bytes, 0, bytes.length, true)

@@ -1,6 +1,7 @@
 import {
   type AckWaiter,
   doAll,
+  DurabilityUnavailable,
   maxDeferMs,
   type Publisher,
   PublishFailure,
@@ -81,7 +82,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
           if (delayMs > 0) throw new HttpError(400, 'INVALID_DEFER')
           return publishToChannel(nsqd, request, name, channel, extended)
         }
-        const topic = topicFor(nsqd, name)
+        const topic = topicFor(nsqd, name, pub.durable(request))
         const next = topic.endSequence
         const from = orRefuse(nsqd, name, () =>
           extended === undefined
@@ -183,8 +184,11 @@ export function checkDefer(delayMs: number, limitMs: number): void {
 }
 
 /** Creates the topic if necessary. If that fails on disk, the publish is refused. */
-export function topicFor(nsqd: HttpHost, name: TopicName): Publisher {
-  return orRefuse(nsqd, name, () => nsqd.broker.topicForClient(name).openPublisher())
+export function topicFor(nsqd: HttpHost, name: TopicName, hasEvents = false): Publisher {
+  const { broker } = nsqd
+  return orRefuse(nsqd, name, () =>
+    (hasEvents ? broker.topicForEvents(name) : broker.topicForClient(name)).openPublisher(),
+  )
 }
 
 export function orRefuse<T>(nsqd: HttpHost, topic: TopicName, publish: () => T): T {
@@ -206,6 +210,8 @@ function refusal(
 ): HttpError {
   flow.refusals.failed(topic, failure)
   if (failure instanceof TopicFull) return new HttpError(503, 'TOPIC_FULL', {}, failure.message)
+  if (failure instanceof DurabilityUnavailable)
+    return new HttpError(503, 'DURABILITY_UNAVAILABLE', {}, failure.message)
   if (failure.reason === 'no_topic')
     return new HttpError(404, 'TOPIC_NOT_FOUND', {}, failure.message)
   const isHealthy = broker.refusal === undefined && broker.failure() === undefined
@@ -232,7 +238,7 @@ function* publishBody(
     : yield* splitLines(body, options.maxMsgSize)
   const keepsTrace = nsqd.broker.keepsTraces(name)
   const extended = withHeadersOf(request, MPUB_HEADERS, keepsTrace, batch, limits, name, extBatch)
-  const topic = topicFor(nsqd, name)
+  const topic = topicFor(nsqd, name, mpub.durable(request))
   if (batch.count === 0) return 'OK'
   const from = yield* publishBatch(nsqd, topic, batch, extended)
   return acknowledged(nsqd, topic, from)
@@ -281,7 +287,7 @@ function extBatch(headers: Buffer, batch: Batch, limits: PublishLimits, topic: s
 }
 
 /**
- * Resolves to the response once everything published since `from` is as durable as `--ack-after` requires.
+ * Resolves to the response once everything published since `from` is as durable as the topic asks.
  *
  * @param idSequence the sequence number of the message whose id replaces `OK`.
  */

@@ -31,6 +31,7 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['partition_tags', () => true],
   ['fast_heartbeats', () => true],
   ['declared_only', () => true],
+  ['durable', () => true],
   // Only a queue sends this.
   ['declared_channel', isText],
   // Only a client that wants leases sends these.

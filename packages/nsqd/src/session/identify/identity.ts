@@ -51,6 +51,8 @@ export interface Identity {
   readonly declaredOnly: 'all' | 'jobs' | undefined
   /** The channel without which a topic refuses its publishes; empty for none. */
   readonly declaredChannel: string
+  /** Whether it publishes events, whose topics are synced or replicated by default. */
+  readonly publishesEvents: boolean
   /** Set if it gets its messages as leases. */
   readonly holder: LeaseHolder | undefined
   /** Whether it is told its channel's `max_attempts` with its leases. */
@@ -76,6 +78,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     takesFastHeartbeats: false,
     declaredOnly: undefined,
     declaredChannel: '',
+    publishesEvents: false,
     holder: undefined,
     takesMaxAttempts: false,
   }
@@ -139,6 +142,10 @@ export function negotiate(
       isNegotiating && options.replicateTo !== '' && fields.boolean('fast_heartbeats'),
     declaredOnly: isNegotiating ? fields.oneOf('declared_only', 'all', 'jobs') : undefined,
     declaredChannel: isNegotiating ? fields.text('declared_channel') : '',
+    // Only the outbox asks for `jobs`.
+    publishesEvents:
+      isNegotiating &&
+      (fields.boolean('durable') || fields.oneOf('declared_only', 'jobs') !== undefined),
     holder: isNegotiating ? holderIn(fields, options) : undefined,
     takesMaxAttempts: fields.boolean('lease_max_attempts'),
   }

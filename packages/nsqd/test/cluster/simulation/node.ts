@@ -178,6 +178,7 @@ export class SimulatedNode {
       holdOf: (topic) => this.replication.holdOf(topic),
       prepareForJob: jobSettingsOn(this),
       topic: (topic) => broker.topic(topic),
+      topicForEvents: (topic) => broker.topicForEvents(topic),
       leaseRoute: (topic, channel, sender) => broker.leaseRoute?.(topic, channel, sender),
     })
     this.replication.start(broker).then(

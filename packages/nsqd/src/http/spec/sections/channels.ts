@@ -74,6 +74,9 @@ export const CHANNELS = {
       events: flag(
         'Declare a consumer of events: unless it has other values, the channel gets `max_attempts=5`, `retry=10s..1h`, `retry_jitter=0.25` and `max_run_time=1d`.',
       ),
+      replicated: flag(
+        'Another node has answered that it replicates the topic. A node without replication then declares `durability=replicated`, and so refuses publishes instead of storing them on one disk.',
+      ),
       dry_run: flag(
         'Check that this node accepts the declaration, and return the unchanged settings. The topic must exist. Needs the feature `declare_dry_run`.',
       ),

@@ -52,7 +52,9 @@ const BY_PUBLISH_ID =
 const priority = textIfAny(
   'An integer, 0 by default. A channel with the setting `priorities` delivers the lowest first. It counts any other value as 0, and logs a warning.',
 )
-const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED EXITING' }
+const DURABLE =
+  'With `durable=true`, the messages are events. From then on the topic is synced, or replicated on a node that replicates, unless it states another `durability`.'
+const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED DURABILITY_UNAVAILABLE EXITING' }
 
 function parseHeaders(given: string): Record<string, string> | undefined {
   try {
@@ -97,6 +99,7 @@ export const MESSAGES = {
         'a JSON object of strings',
       ),
       declared: word(DECLARED_ONLY, 'true'),
+      durable: word(DURABLE, 'true'),
       existing: anyText(EXISTING_ONLY),
     },
     body: BYTES,
@@ -127,6 +130,7 @@ export const MESSAGES = {
       key: textIfAny('The key by which `order_by` and `fair_by` group messages.'),
       ttl,
       priority,
+      durable: word(DURABLE, 'true'),
     },
     body: BYTES,
     returns: [TEXT],
@@ -143,7 +147,11 @@ export const MESSAGES = {
       'They are stored in order. If one is invalid, none is stored. After status 503 some may be, so give each an `id` and repeat the request.',
     permission: 'publish',
     required: { topic },
-    optional: { declared: flag(DECLARED_ONLY), existing: anyText(EXISTING_ONLY) },
+    optional: {
+      declared: flag(DECLARED_ONLY),
+      durable: flag(DURABLE),
+      existing: anyText(EXISTING_ONLY),
+    },
     refuses: 'all',
     body: 'PublishBatch',
     returns: ['PublishedBatch'],
