@@ -1,6 +1,5 @@
 """How an address is spelled, and what else than the current nsqd may respond there."""
 
-import json
 import socket
 import threading
 from http.client import HTTPConnection
@@ -82,7 +81,7 @@ def test_an_address_without_a_scheme_follows_tls():
     "given",
     [
         *(None, "", [], ("mq", 4151), b"mq", "http://", "http:/mq", "http://http://mq"),
-        *("mq:port", "mq:0", "mq:70000", "my mq", "a..b", "[::1", "tcp://mq:4150"),
+        *("mq:port", "mq:0", "mq:70000", "my mq", "a..b", "[::1", "tcp://mq:4150", "mq?topic=a"),
         *("redis://:hunter2@mq:6379/0", "amqp://a:hunter2@mq", "a:hunter2@mq"),
         *("https://a:hunter2@mq", "mq,http://a:hunter2@mq", "redis://a:hunter2,b@mq"),
     ],
@@ -105,6 +104,28 @@ def test_a_wrong_port_or_scheme_is_refused_at_once(nsqd, proxy):
     proxy.faults["/info"] = [(200, b'{"version":"1.3.0"}'), (404, b'{"message":"NOT_FOUND"}')]
     assert "nsqlookupd" in refusal_at(proxy.url)
     assert "web UI" in refusal_at(proxy.url)
+
+
+def test_an_older_nsqd_is_refused_by_name(proxy, url, topic):
+    proxy.rewrite = lambda body: body.replace(b'"durability"', b'"other"')
+    for call in (
+        lambda: Queue(topic, proxy.url).add(1),
+        lambda: Queue(topic, proxy.url).work(print, signals=False),
+        lambda: Client(proxy.url).publish(topic, 1),
+    ):
+        with pytest.raises(RefusedError, match=f"NOT_SUPPORTED: {proxy.url} .*upgrade the servers"):
+            call()
+    assert set(proxy.paths) == {"/info"}
+    assert Queue(topic, [proxy.url, url]).add(1).status == "added"
+
+
+def test_a_node_that_cannot_keep_the_durability_is_passed_over(proxy, url, topic):
+    refusals = [(503, b'{"message":"DURABILITY_UNAVAILABLE"}')] * 100
+    proxy.faults = {"/pub": refusals, "/pub/batch": refusals}
+    queue = Queue(topic, [proxy.url, url])
+    assert queue.find(queue.add(1).id).state == "waiting"
+    Client([proxy.url, url]).publish(topic, 2, id="event")
+    assert queue.find("event").data == 2 and len(refusals) <= 98
 
 
 FOREIGN = [
@@ -143,16 +164,14 @@ def test_a_proxy_may_refuse_the_request_itself(proxy, topic, status):
         Queue(topic, proxy.url).add(1)
 
 
-def test_an_nsqd_that_has_been_downgraded_is_noticed_after_a_failure(proxy, topic):
+def test_a_worker_asks_again_what_is_behind_an_address_after_a_failure(proxy, topic):
     queue = Queue(topic, proxy.url, lease=3, timeout=60)
-    for _ in range(2):
-        queue.add(1, max_run_time=90)
+    ids = [queue.add(1).id for _ in range(2)]
     assert proxy.paths.count("/info") == 1
     # The proxy falls back on the web UI, which at first would have been a mistyped port.
-    proxy.faults = {"/pub": [(502, b"")], "/info": [(404, b'{"message":"NOT_FOUND"}')]}
-    proxy.rewrite = lambda body: body.replace(b"max_own_run_time", b"other")
-    with pytest.raises(RefusedError, match="needs a later nsqd"):
-        queue.add(2, max_run_time=90)
+    proxy.faults = {"/receive": [(502, b"")], "/info": [(404, b'{"message":"NOT_FOUND"}')]}
+    with working(queue, lambda job: None):
+        reaches(queue, ids[1], "finished")
     assert proxy.paths.count("/info") == 3
 
 
@@ -175,39 +194,15 @@ def test_a_name_that_does_not_resolve_is_looked_up_again(url, topic, monkeypatch
     assert Queue(topic, url.replace("127.0.0.1", "mq.test")).add(1).status == "added"
 
 
-def test_a_run_time_is_not_stored_on_an_nsqd_that_would_ignore_it(proxy, topic):
-    queue = Queue(topic, proxy.url, lease=600)
-    proxy.rewrite = lambda body: body.replace(b"max_own_run_time", b"other")
-    jobs = [NewJob(1, id="a", replace=True), NewJob(2, id="b", max_run_time=90)]
-    for add in (
-        lambda: queue.add(1, id="a", max_run_time=90),
-        lambda: queue.add(1, id="a", max_run_time=90, replace=True),
-        lambda: queue.add_bulk(jobs),
-    ):
-        with pytest.raises(RefusedError, match=r"NOT_SUPPORTED: max_run_time.*0\.7\.0"):
-            add()
-    assert queue.find("a") is None
-    proxy.rewrite = lambda body: body
-    assert [added.status for added in queue.add_bulk(jobs)] == ["added", "added"]
-    declarations = proxy.paths.count("/channel/declare")
-    queue.add(3, max_run_time=90)
-    assert proxy.paths.count("/channel/declare") == declarations
-
-
 def test_a_run_time_above_the_ceiling_is_reported(proxy, topic, caplog):
     proxy.rewrite = lambda body: body.replace(b'_run_time":604800000', b'_run_time":60000')
     Queue(topic, proxy.url).add(1, max_run_time="2h")
     assert "limited to 60 s" in caplog.text
 
 
-def test_a_schedule_has_an_id_and_a_run_time_or_says_that_nsqd_lacks_them(proxy, url, topic):
+def test_a_schedule_has_an_id_and_a_run_time(url, topic):
     schedules = {"nightly": Schedule(1, every="1d", id="report", max_run_time=90)}
-    queue = Queue(topic, proxy.url, schedules=schedules, lease=600)
-    refusal = {"message": "INVALID_SCHEDULE", "detail": 'unknown field "id"'}
-    proxy.faults["/channel/declare"] = [(400, json.dumps(refusal).encode())]
-    with pytest.raises(RefusedError, match="NOT_SUPPORTED: nsqd lacks the schedule option id"):
-        queue.declare()
-    queue.declare()
+    Queue(topic, url, schedules=schedules).declare()
     stored = get(f"{url}/schedule?name={topic}.nightly")
     assert (stored["id"], stored["max_run_time"]) == ("report", "1m30s")
 

@@ -8,6 +8,7 @@ from contextlib import nullcontext
 from dataclasses import asdict, replace
 from datetime import timedelta
 from decimal import Decimal
+from unittest.mock import Mock, patch
 
 import pytest
 from support import TESTS, Nsqd, get, reaches, until, working
@@ -36,13 +37,13 @@ def any_queue(request, queue):
 def test_ids_replacing_and_cancelling(any_queue):
     queue = any_queue
     assert queue.add(1, id="a", delay=60, replace=True).status == "added"
-    assert queue.add(2, id="a") == Added("a", True)
+    assert queue.add(2, id="a") == Added("a", True, "duplicate")
     assert queue.find("a").state == "delayed"
     assert queue.add("ü", id="a", name="n", replace=True).status == "replaced"
     found = queue.find("a")
     assert (found.state, found.data, found.name) == ("waiting", "ü", "n")
     assert [queue.cancel("a"), queue.cancel("a"), queue.find("a")] == [True, False, None]
-    assert queue.add(3, id="a") == Added("a", False)
+    assert queue.add(3, id="a") == Added("a", False, "added")
 
 
 def test_a_bulk_has_a_result_for_each_job(any_queue):
@@ -76,10 +77,10 @@ def test_a_job_has_its_own_attempts_and_retry(queue):
 def test_a_failed_call_reveals_its_ids(listener_url):
     queue = Queue("mail", listener_url)
     with pytest.raises(UnavailableError) as one:
-        queue.add(1, timeout=0.05)
+        queue.add(1, enqueue_timeout=0.05)
     assert len(pickle.loads(pickle.dumps(one.value)).id) == 36
     with pytest.raises(UnavailableError) as many:
-        queue.add_bulk([NewJob(1, id="a"), NewJob(2, id="b")], timeout=0.05)
+        queue.add_bulk([NewJob(1, id="a"), NewJob(2, id="b")], enqueue_timeout=0.05)
     assert many.value.ids == ["a", "b"]
 
 
@@ -101,19 +102,16 @@ def test_every_duration_in_the_reference_takes_seconds(url, topic, hour):
 @pytest.mark.parametrize(
     ("name", "value", "stored"),
     [
-        ("dedupe_for", 7_200_000, "2h"),
-        ("max_run_time", 1_800_000, "30m"),
         ("retry", "no", "off"),
         ("retry", "1s…1m", "1s..1m"),
         ("fair_weights", {"high": 8}, "high:8"),
     ],
 )
-def test_a_setting_that_release_0_6_0_took_is_not_refused(url, topic, caplog, name, value, stored):
+def test_a_setting_takes_the_spellings_of_nsqd(url, topic, name, value, stored):
     Queue(topic, url, settings={"fair_by": "key", name: value}).declare()
     settings = get(f"{url}/topic/settings?topic={topic}")["settings"]
     settings |= get(f"{url}/topic/settings?topic={topic}&channel=workers")["settings"]
     assert settings[name] == stored
-    assert ("give a timedelta" in caplog.text) == isinstance(value, int)
 
 
 def test_a_failed_bulk_names_the_index(queue):
@@ -159,8 +157,41 @@ def test_an_older_version_changes_no_schedule(url, topic, caplog):
     assert (settings["priorities"], str(settings["max_attempts"])) == ("yes", "5")
 
 
-def test_a_result_has_the_fields_of_0_6_0():
-    assert asdict(Added("a", False, "replaced")) == {"id": "a", "duplicate": False}
+def test_a_result_is_a_plain_dataclass(any_queue):
+    assert asdict(any_queue.add(1, id="a")) == {"id": "a", "duplicate": False, "status": "added"}
+
+
+def test_a_key_is_refused_until_the_queue_has_a_use_for_it(any_queue, url):
+    queue, cursor = any_queue, Mock(spec=["execute"])
+    for add in (
+        lambda: queue.add(1, id="a", key="ann", transaction=cursor),
+        lambda: queue.add(1, id="a", key="ann"),
+        lambda: queue.add(1, id="a", key="ann", replace=True),
+        lambda: queue.add_bulk([NewJob(1, id="a"), *[NewJob(2)] * 1500, NewJob(3, key="ann")]),
+    ):
+        with pytest.raises(ValueError, match='order_by="key"'):
+            add()
+    assert queue.find("a") is None and not cursor.execute.called
+    Queue(queue.name, url, settings={"fair_by": "key"}).declare()
+    assert queue.add(1, key="ann").status == "added"
+
+
+def test_a_transaction_waits_only_once_to_learn_whether_its_key_has_a_use(listener_url):
+    queue, cursor = Queue("mail", listener_url, lease=1), Mock(spec=["execute"])
+    with patch.object(queue._channel, "declare_soon"):
+        queue.add(1, key="ann", transaction=cursor)
+        with patch.object(queue._channel, "call") as call:
+            queue.add(2, key="ann", transaction=cursor)
+    assert (cursor.execute.call_count, call.called) == (2, False)
+
+
+@pytest.mark.parametrize(("settings", "count"), [({}, 1), ({"dedupe_by": "off"}, 2)])
+def test_the_fake_server_stores_a_message_with_an_id_once(settings, count):
+    with FakeServer() as server:
+        Client().declare("orders", "billing", settings)
+        for _ in range(2):
+            Client().publish("orders", 1, id="a")
+    assert len(server.messages("orders")) == count
 
 
 def test_a_coroutine_that_a_handler_only_returns_is_run():

@@ -293,14 +293,14 @@ def test_the_guide_runs(start, url, tmp_path):
         page = page.replace("django.tasks", "django_tasks")
         apps.append("django_tasks")
     blocks = re.findall(r"(?s)```python\n(.*?)```", page)
-    settings, for_tests, task, enqueue, sentry, long_task, by_id, schedules, faked, tests = blocks
+    settings, task, enqueue, sentry, long_task, by_id, schedules, faked, tests = blocks
     (shop := tmp_path / "shop").mkdir()
     (shop / "__init__.py").touch()
     database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
     project = f"INSTALLED_APPS = {apps}\nDATABASES = {{'default': {database}}}\n"
-    (shop / "settings.py").write_text(project + settings + for_tests + sentry + schedules)
+    (shop / "settings.py").write_text(project + settings + sentry + schedules)
     unchanged = "    def test_unchanged(self):\n        send_receipt.enqueue(21)\n"
-    (shop / "tests.py").write_text(tests + unchanged)
+    (shop / "tests.py").write_text(faked + tests + unchanged)
     (shop / "tasks.py").write_text(task + long_task)
     manage = partial(
         start,
@@ -308,13 +308,13 @@ def test_the_guide_runs(start, url, tmp_path):
         "-m",
         "django",
         cwd=tmp_path,
-        env={"DJANGO_SETTINGS_MODULE": "shop.settings", "SENTRY_DSN": "", "PYTEST_VERSION": ""},
+        env={"DJANGO_SETTINGS_MODULE": "shop.settings", "SENTRY_DSN": ""},
     )
     suite = manage("test")
-    assert suite.wait() == 0 and "Ran 2 tests" in suite.output, suite.output
-    assert "real nsqd" not in suite.output
-    shell = manage("shell", "-c", f"from shop.tasks import *\n{enqueue}{by_id}{faked}")
-    assert (shell.wait(), shell.printed(r"order (\d+)")) == (0, ["19"])
+    assert suite.wait() == 0 and "Ran 3 tests" in suite.output, suite.output
+    assert suite.printed(r"order (\d+)") == ["19"]
+    shell = manage("shell", "-c", f"from shop.tasks import *\n{enqueue}{by_id}")
+    assert shell.wait() == 0, shell.output
     worker = manage("tsq_worker", "--concurrency", "8")
     assert worker.printed(r"order (\d+)") == ["17"]
     worker.stop()

@@ -18,8 +18,7 @@ def test_a_supported_version_runs_each_task_once(site, version):
         assert django_tasks.__version__ == "{version}.0"
         with transaction.atomic():
             result = job_options(echo.using(priority=5), id="echo").enqueue("once")
-            # Only 0.9 waits for the commit.
-            assert (backend.queue().find(result.id) is None) == {version == "0.9"}
+            assert backend.queue().find(result.id) is None
         asyncio.run(send.aenqueue("ann"))
         job_options(fail, id="fail").enqueue()
     """)
@@ -32,18 +31,17 @@ def test_a_supported_version_runs_each_task_once(site, version):
 
 
 @pytest.mark.parametrize("version", [None, "0.9", "0.10", "0.11", "0.12"])
-def test_enqueue_on_commit(site, version):
+def test_a_task_waits_for_the_commit(site, version):
     if version is not None:
         site.install(f"django-tasks=={version}.")
         site.env["SHOP_BACKPORT"] = "1"
-    site.env |= {"SHOP_ENTRY": '{"ENQUEUE_ON_COMMIT": true}', "SHOP_OTHER_DATABASE": "1"}
+    site.env["SHOP_OTHER_DATABASE"] = "1"
     site.run("import commits; commits.when_on()")
 
 
-@pytest.mark.parametrize("entry", ["{}", '{"ENQUEUE_ON_COMMIT": false}'])
-def test_otherwise_a_task_is_sent_at_once(site, entry):
-    site.env |= {"SHOP_ENTRY": entry, "SHOP_OTHER_DATABASE": "1"}
-    site.run(f"import commits; commits.when_off(is_stated={entry != '{}'})")
+def test_a_project_may_have_its_tasks_sent_at_once(site):
+    site.env |= {"SHOP_ENTRY": '{"ENQUEUE_ON_COMMIT": false}', "SHOP_OTHER_DATABASE": "1"}
+    site.run("import commits; commits.when_off()")
 
 
 def test_a_faked_outbox_follows_transactions_without_its_table(site, listener_url):
@@ -51,8 +49,14 @@ def test_a_faked_outbox_follows_transactions_without_its_table(site, listener_ur
     site.run("import commits; commits.when_the_outbox_is_faked()")
 
 
-def test_a_test_that_reaches_nsqd_gets_a_warning(site):
-    site.run("import commits; commits.when_a_test_reaches_nsqd()")
+def test_each_test_of_a_project_gets_an_empty_fake_server(site):
+    runner = site.python("-m", "django", "test", "project_tests")
+    assert (runner.wait(), "Ran 4 tests" in runner.output) == (0, True), runner.output
+    assert [site.queue.find(id) is not None for id in ("faked", "real")] == [False, True]
+
+
+def test_so_does_each_test_that_pytest_runs(site):
+    site.run("import commits; commits.when_pytest_runs_tests()")
 
 
 @pytest.mark.parametrize("version", ["0.8.1", "0.13.0"])

@@ -54,7 +54,7 @@ def server():
         (lambda q: Queue("mail", schedules={"a": Schedule(1, every=5, priority=True)}), "=-1"),
         (lambda q: q.add_bulk("ab"), "NewJob(data)"),
         (lambda q: q.add_bulk([NewJob(1), NewJob(2, timeout=5)]), "write max_run_time="),
-        (lambda q: q.find(tsq.Added("a", False)), ".id"),
+        (lambda q: q.find(tsq.Added("a", False, "added")), ".id"),
         (lambda q: q.cancel(""), "id of one job"),
         (lambda q: q.work(print, 5), "concurrency=5"),
         (lambda q: q.work(print, prefetch_count=5), "write concurrency="),
@@ -70,10 +70,26 @@ def server():
         (lambda q: Job(DATA)["id"], "job.data['id']"),
         (lambda q: Job(DATA).attemptsMade, "use attempts"),
         (lambda q: Message(b"").ack(), "return from the handler"),
-        (lambda q: tsq.Added("a", False).get(), "no results"),
+        (lambda q: tsq.Added("a", False, "added").get(), "no results"),
         (lambda q: tsq.EventBus, "write Client"),
         (lambda q: q.add(DATA, job_id="a"), "added in the last hour"),
         (lambda q: tsq.Reject("no", requeue=True), "raise an exception"),
+        (lambda q: tsq.Reject("no", True), "Postpone(seconds)"),
+        (lambda q: q.add(DATA, timeout=5), "write enqueue_timeout="),
+        (lambda q: q.add_bulk([NewJob(1)], timeout=5), "max_run_time="),
+        (lambda q: Client().publish("orders", DATA, timeout=5), "write enqueue_timeout="),
+        (lambda q: q.add(DATA, delay=True), "number of seconds"),
+        (lambda q: q.add(DATA, attempts=True), "an integer"),
+        (lambda q: q.add(DATA, retry=True), "10s..1h"),
+        (lambda q: q.add(DATA, retry=""), "10s..1h"),
+        (lambda q: q.add(DATA, retry=[]), "10s..1h"),
+        (lambda q: q.work(print, signals=[signal.SIGTERM]), "True or False"),
+        (lambda q: q.work({1: print}), "name is a string"),
+        (lambda q: q.work(NewJob), "is a class"),
+        (lambda q: Queue("mail", settings={"max_run_time": 1_800_000}), "give a timedelta"),
+        (lambda q: Queue("mail", settings={"max_attempts": False}), "1 for no retry"),
+        (lambda q: Queue("mail", durability="synced"), 'settings={"durability"'),
+        (lambda q: Queue("mail", ["https://a", "b:4151"], secret="a:b"), "without TLS"),
         (lambda q: exec("from tsq import Worker"), "work(handler)"),
     ],
 )
@@ -87,16 +103,10 @@ def test_a_refusal_says_what_to_write_and_stores_nothing(server, guess, advice):
 @pytest.mark.parametrize(
     ("options", "advice"),
     [
-        ({"timeout": 600}, "max_run_time="),
         ({"delay": 5000}, "not milliseconds"),
-        ({"delay": True}, "True counts as 1"),
         ({"delay": NOW.timestamp()}, "fromtimestamp"),
-        ({"attempts": True}, "True counts as 1"),
         ({"retry": 3}, "not a count"),
         ({"retry": 0}, "attempts=1"),
-        ({"retry": True}, "1 second"),
-        ({"retry": ""}, "keeps the queue's delay"),
-        ({"retry": []}, "keeps the queue's delay"),
         ({"retry": False, "attempts": 3}, "attempts=1"),
     ],
 )
@@ -120,20 +130,10 @@ def test_a_harmless_guess_works_and_is_logged_once(server, caplog, options, advi
         ({"retry": 0.001}, "10 ms"),
     ],
 )
-def test_a_job_is_added_without_an_option_that_nsqd_would_ignore(server, caplog, options, advice):
-    for _ in range(2):
-        Queue("mail").add(DATA, **options)
-    headers = [{"##priority", "##retry"} & set(job.headers) for job in server.jobs("mail")]
-    assert headers == [set(), set()]
-    assert [advice in message for message in caplog.messages] == [True]
-
-
-def test_a_list_of_signals_counts_as_true_and_is_logged(url, topic, caplog):
-    stop = threading.Event()
-    with Queue(topic, url) as queue:
-        queue.add(DATA)
-        queue.work(lambda job: stop.set(), stop=stop, signals=[signal.SIGTERM])
-    assert ["counts as True" in message for message in caplog.messages] == [True]
+def test_an_option_that_nsqd_would_ignore_is_refused(server, options, advice):
+    with pytest.raises(ValueError, match=re.escape(advice)):
+        Queue("mail").add_bulk([NewJob(DATA), NewJob(DATA, **options)])
+    assert server.jobs("mail") == []
 
 
 def test_retry_false_runs_a_job_once_unless_attempts_are_given(server, caplog):
@@ -141,10 +141,10 @@ def test_retry_false_runs_a_job_once_unless_attempts_are_given(server, caplog):
     assert server.jobs("mail")[0].headers["##max_attempts"] == "1"
     schedules = {"b": Schedule(1, every=5, retry=False)}
     channel = Queue("mail", retry=False, schedules=schedules)._channel
-    assert channel._settings["max_attempts"] == channel._schedules["mail.b"]["max_attempts"] == 1
+    assert channel.settings["max_attempts"] == channel._schedules["mail.b"]["max_attempts"] == 1
     assert ["is read as attempts=1" in message for message in caplog.messages] == [True]
-    assert Queue("mail", retry=False, attempts=3)._channel._settings["max_attempts"] == 3
-    assert "max_attempts" not in Queue("mail", settings={"retry": False})._channel._settings
+    assert Queue("mail", retry=False, attempts=3)._channel.settings["max_attempts"] == 3
+    assert "max_attempts" not in Queue("mail", settings={"retry": False})._channel.settings
 
 
 @pytest.mark.parametrize(
@@ -238,12 +238,7 @@ def test_a_worker_says_that_the_timeout_of_its_queue_limits_no_job(server, caplo
     assert caplog.text.count("max_run_time") == count
 
 
-def test_a_subclass_may_keep_the_signature_of_0_7_0(server):
-    class Counting(Queue):
-        def add_bulk(self, jobs, *, transaction=None, timeout=None):
-            return super().add_bulk(jobs, transaction=transaction, timeout=timeout)
-
-    assert Counting("mail").add(DATA, timeout=1).status == "added"
+def test_the_explanations_do_not_mislead_introspection():
     assert inspect.iscoroutinefunction(AsyncQueue.add)
     assert not hasattr(tsq, "Worker")
 
@@ -269,7 +264,6 @@ def test_a_refusal_by_nsqd_says_what_to_write(url, topic):
 @pytest.mark.parametrize(
     ("option", "setting"),
     [
-        ({"id": "a"}, {"dedupe_by": "id"}),
         ({"key": "a"}, {"fair_by": "key"}),
         ({"priority": -1}, {"priorities": True}),
     ],
@@ -281,6 +275,14 @@ def test_an_option_that_a_topic_ignores_names_its_setting(url, topic, caplog, op
     assert caplog.messages == []
     Client(url).publish(f"{topic}2", DATA, **option)
     assert [next(iter(setting)) in message for message in caplog.messages] == [True]
+
+
+def test_an_id_is_reported_only_if_the_topic_has_turned_deduplication_off(url, topic, caplog):
+    Client(url).publish(topic, DATA, id="a")
+    assert caplog.messages == []
+    Client(url).declare(topic, "audit", {"dedupe_by": "off"})
+    Client(url).publish(topic, DATA, id="a")
+    assert ["dedupe_by" in message for message in caplog.messages] == [True]
 
 
 @pytest.mark.parametrize("setting", ["order_by", "fair_by"])
@@ -324,9 +326,3 @@ def test_a_handler_that_reads_the_name_of_an_unnamed_schedule_is_told(
     schedules = {"nightly": Schedule({}, every="1h", name=name)}
     Queue(topic, url, schedules=schedules).work(handler, stop=stop)
     assert caplog.text.count("and not its key") == count
-
-
-@pytest.mark.parametrize(("order_by", "count"), [(None, 1), ("key", 0)])
-def test_a_key_that_a_queue_ignores_names_its_setting(url, topic, caplog, order_by, count):
-    Queue(topic, url, order_by=order_by).add(DATA, key="ann")
-    assert caplog.text.count("order_by") == count

@@ -6,7 +6,7 @@ import multiprocessing
 import pickle
 import threading
 import uuid
-from concurrent.futures import Future
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial, wraps
@@ -23,7 +23,6 @@ from tsq import (
     NewJob,
     Postpone,
     Queue,
-    Reject,
     Schedule,
 )
 from tsq.testing import FakeServer
@@ -100,17 +99,11 @@ def test_an_option_in_a_place_that_nothing_reads_is_reported(server, caplog):
 @pytest.mark.parametrize(
     ("result", "advice"),
     [
-        (Future(), "Future with result()"),
-        ([Future()], "Future with result()"),
         (threading.Thread(), "Thread with join()"),
         (multiprocessing.Process(), "Process with join()"),
-        (Reject, "raise an exception"),
-        (said, "call that"),
-        (map(print, []), "for loop"),
-        (NewJob(2), "call add()"),
     ],
 )
-def test_work_that_a_handler_returns_is_reported(server, caplog, result, advice):
+def test_work_that_a_handler_may_mean_to_leave_running_is_reported(server, caplog, result, advice):
     Queue("mail").add_bulk([NewJob(1), NewJob(2)])
     server.run("mail", lambda job: result)
     assert (server.jobs("mail"), said(caplog, advice)) == ([], [True])
@@ -123,13 +116,56 @@ def test_an_ordinary_result_is_not(server, caplog, result):
     assert caplog.messages == []
 
 
-def test_a_returned_task_is_reported(server, caplog):
+@pytest.mark.parametrize(
+    ("result", "error"),
+    [
+        (False, "returned False"),
+        (KeyError("down"), "KeyError: 'down'"),
+        (KeyError, "KeyError"),
+        (["sent", KeyError("down")], "KeyError: 'down'"),
+        (said, "call that"),
+        (map(print, []), "for loop"),
+        (NewJob(2), "call add()"),
+    ],
+)
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_result_that_stands_for_a_failure_fails_the_attempt(server, result, error, is_async):
     async def handle(job):
-        return asyncio.create_task(asyncio.sleep(0))
+        return result
 
-    Queue("mail").add(1)
-    server.run("mail", handle)
-    assert said(caplog, "await its tasks") == [True]
+    id = (queue := Queue("mail")).add(1).id
+    with pytest.raises((KeyError, TypeError, ValueError)):
+        server.run("mail", handle if is_async else lambda job: result)
+    assert queue.find(id).state == "waiting" and error in queue.find(id).error
+
+
+@pytest.mark.parametrize("kind", ["coroutines", "dict", "tasks", "task", "futures"])
+@pytest.mark.parametrize("fails", [False, True])
+def test_the_work_that_a_handler_returns_is_awaited(queue, kind, fails):
+    ended = []
+
+    async def send(seconds):
+        await asyncio.sleep(seconds)
+        ended.append(seconds)
+        if fails:
+            raise KeyError(seconds)
+
+    async def tasks(job):
+        return tuple(asyncio.create_task(send(one)) for one in job.data)
+
+    async def task(job):
+        return asyncio.gather(*map(send, job.data), return_exceptions=True)
+
+    handlers = {
+        "coroutines": lambda job: [send(one) for one in job.data],
+        "dict": lambda job: {"sent": [send(one) for one in job.data]},
+        "tasks": tasks,
+        "task": task,
+        "futures": lambda job: [pool.submit(asyncio.run, send(one)) for one in job.data],
+    }
+    with ThreadPoolExecutor() as pool, working(queue, handlers[kind]):
+        found = reaches(queue, queue.add([0, 0.2]).id, "dead" if fails else "finished")
+        assert (sorted(ended), found.error) == ([0, 0.2], "KeyError: 0" if fails else None)
 
 
 def test_a_response_that_is_caught_is_reported(server, caplog):
@@ -245,22 +281,6 @@ def test_the_key_of_a_schedule_does_not_name_its_jobs(server, caplog, handler, c
     assert said(caplog, "name=") == [True] * count
 
 
-@pytest.mark.parametrize(("settings", "count"), [({}, 1), ({"retry": "10ms..10ms"}, 0)])
-def test_a_failure_without_a_retry_delay_names_the_setting(url, topic, caplog, settings, count):
-    client, stop = Client(url), threading.Event()
-
-    def handle(message):
-        if message.attempts < 3:
-            raise KeyError
-        stop.set()
-
-    client.declare(topic, "audit", settings)
-    client.publish(topic, "a")
-    client.consume(topic, "audit", handle, stop=stop)
-    until(lambda: all(thread.name != "tsq-settings" for thread in threading.enumerate()))
-    assert sum(said(caplog, '{"retry": ')) == count
-
-
 @pytest.mark.parametrize(
     ("guess", "advice"),
     [
@@ -329,14 +349,6 @@ def test_only_the_random_id_of_a_publish_has_the_form_that_ranks_below_the_body(
 def test_a_list_for_retry_is_not_taken_for_intervals_in_silence(server, caplog, retry, warnings):
     Queue("mail", retry=retry).add(1, retry=retry)
     assert said(caplog, "doubles up to") == warnings
-
-
-def test_a_reject_that_asks_for_a_requeue_is_reported(caplog):
-    for reason in (), ("busy",), ("busy", 1), ("busy", False):
-        Reject(*reason)
-    assert caplog.messages == []
-    assert Reject("busy", True).args == ("busy", True)
-    assert said(caplog, "Postpone(seconds)") == [True]
 
 
 def test_states_are_plain_strings_as_strict_serializers_need(server):

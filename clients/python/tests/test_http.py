@@ -104,7 +104,7 @@ def test_a_slow_lookup_fails_only_a_hurried_call_and_its_answer_is_kept(url, top
     monkeypatch.setattr(socket, "getaddrinfo", slow)
     queue = Queue(topic, url.replace("127.0.0.1", "mq.test"), lease=5)
     with pytest.raises(UnavailableError, match="lookup has timed out"):
-        queue.add(1, timeout=0.1)
+        queue.add(1, enqueue_timeout=0.1)
     threading.Timer(1.2, answers.release).start()  # A request may take 1 s.
     id = queue.add(1).id
     queue.close()
@@ -114,7 +114,7 @@ def test_a_slow_lookup_fails_only_a_hurried_call_and_its_answer_is_kept(url, top
 
 def test_a_short_timeout_leaves_time_for_the_second_address(queue, url, listener_url):
     queue.declare()
-    assert Queue(queue.name, [listener_url, url]).add(1, timeout=3).status == "added"
+    assert Queue(queue.name, [listener_url, url]).add(1, enqueue_timeout=3).status == "added"
 
 
 def test_a_busy_queue_keeps_the_connection_of_its_declaration(url, topic, monkeypatch):
@@ -162,7 +162,7 @@ def test_only_a_cluster_passes_over_a_silent_first_address(
         "q", [listener_url, f"{listener_url}/other"], lease=50 if is_passed_over else 5
     )._transport
     other = transport.nodes[1]
-    other.known_info = {"features": ["queues"], **info}
+    other.known_info = {"features": ["durability"], **info}
 
     async def chosen(node, _):
         return node

@@ -16,7 +16,7 @@ DATA = {"text": "%s :rows $1 ' \0 ü"}
 
 
 def test_a_job_is_added_only_if_its_transaction_commits(postgres, outbox_table, topic, url):
-    queue = Queue(topic, url, outbox_table=outbox_table)
+    queue = Queue(topic, url, order_by="key", outbox_table=outbox_table)
     async_queue = AsyncQueue(topic, url, outbox_table=outbox_table)
     target = conninfo_to_dict(postgres)
     engine = {

@@ -37,6 +37,7 @@ REQUIRED = {
     "jobs": [tsq.NewJob(1)],
     "name": "mail",
     "queue": "mail",
+    "status": "added",
     "topic": "orders",
 } | dict.fromkeys(["attempts", "completed", "due", "error", "key", "state"])
 """A valid value for each parameter without a default."""
@@ -50,7 +51,7 @@ RECORDS = (tsq.Added, tsq.FoundJob, tsq.Job, tsq.Message, tsq.Reject, tsq.TsqErr
 HARMLESS = {
     ("id", "a date"): "find and cancel look for the text of a value that has one, as of a UUID",
     ("id", "a naive time"): "likewise",
-    **{(name, "None"): "it means the default" for name in ("priority", "signals", "version")},
+    **{(name, "None"): "it means the default" for name in ("priority", "version")},
 }
 """The values that work without a word, although the type hint excludes them."""
 

@@ -131,7 +131,8 @@ class RecordingCursor:
 
 
 def describe(added: tsq.Added, given: dict[str, Any]) -> object:
-    return asdict(added) | ({"status": added.status} if "replace" in given else {})
+    fields = {"id": added.id, "duplicate": added.duplicate}
+    return fields | ({"status": added.status} if "replace" in given else {})
 
 
 def perform(call: str, **given: Any) -> object:

@@ -60,8 +60,8 @@ class _BaseClient:
     async def _publish(self, waiter: Waiter, name: str, given: NewJob) -> None:
         check_name(name, "topic", "orders")
         message = outgoing_event(given, _encode(given.data, self._encoder))
-        if fake.servers:
-            fake.servers[-1]._topic(name).append(message)
+        if (server := fake.active()) is not None:
+            server._topic(name).publish(message)
             return
         query = {"topic": name, **message.query(message.headers)}
         if topic := self._declared.get(name):
@@ -82,7 +82,8 @@ class _BaseClient:
     async def _declare(self, waiter: Waiter, topic: str, name: str, given: Settings | None) -> None:
         _check_names(topic, name)
         settings = format_settings(given)
-        if fake.servers:
+        if (server := fake.active()) is not None:
+            server._topic(topic).configure(settings)
             return
         channel = Channel(self._transport, topic, name)
         declare = partial(channel.declare, declaration={"settings": settings})
@@ -116,15 +117,14 @@ class Client(_BaseClient, Closing):
         priority: int = 0,
         headers: Mapping[str, str] | None = None,
         enqueue_timeout: Duration | None = None,
-        timeout: Duration | None = None,
     ) -> None:
         """Publish bytes or a string as they are, or any other value as JSON.
 
-        The options and errors are those of `Queue.add`, and `timeout` means `enqueue_timeout`. A
-        repeated request is stored once only if the topic has `dedupe_by`.
+        The options and errors are those of `Queue.add`. A message with the id of an earlier one
+        is stored once within the topic's `dedupe_for`, and so is a request that is sent again.
         """
         given = NewJob(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
-        waiter = Waiter(call_timeout=enqueue_timeout_of(enqueue_timeout, timeout))
+        waiter = Waiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
         run_blocking(self._publish(waiter, topic, given))
 
     def consume(
@@ -141,7 +141,11 @@ class Client(_BaseClient, Closing):
         processes: bool = False,
         max_jobs_per_child: int | None = None,
     ) -> None:
-        """Handle a channel's messages as `Queue.work` does jobs. Creates a missing channel."""
+        """Handle a channel's messages as `Queue.work` does jobs.
+
+        It creates a missing channel. Unless the channel has other settings, a failed message is
+        retried after 10 s to 1 h, and becomes a dead letter after 5 attempts.
+        """
         _check_names(topic, channel)
         source = ClientChannel(self._transport, topic, channel, self._declared)
         handlers = Handlers(topic, read_message, handler, around)
@@ -170,11 +174,10 @@ class AsyncClient(_BaseClient, AsyncClosing):
         priority: int = 0,
         headers: Mapping[str, str] | None = None,
         enqueue_timeout: Duration | None = None,
-        timeout: Duration | None = None,
     ) -> None:
         """Publish a message. See `Client.publish`."""
         given = NewJob(body, id=id, key=key, delay=delay, priority=priority, headers=headers)
-        waiter = AsyncWaiter(call_timeout=enqueue_timeout_of(enqueue_timeout, timeout))
+        waiter = AsyncWaiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
         await self._publish(waiter, topic, given)
 
     async def consume(

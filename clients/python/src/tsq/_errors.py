@@ -6,7 +6,7 @@ from datetime import datetime
 from ._arguments.calls import explained
 from ._arguments.durations import seconds_until, signed_seconds_of, warn_if_timestamp
 from ._models import Duration
-from ._runtime import running_job, warn_once
+from ._runtime import running_job
 
 
 @explained()
@@ -34,10 +34,6 @@ class RefusedError(TsqError):
     """The request was refused, and repeating it at once would not help."""
 
 
-class MissingOptionError(RefusedError):
-    """nsqd is too old for an option of a job or a schedule. The code is `NOT_SUPPORTED`."""
-
-
 class UnavailableError(TsqError):
     """No node has confirmed the request in time. It may have taken effect."""
 
@@ -48,11 +44,11 @@ class Reject(Exception):
 
     def __init__(self, *reason: object) -> None:
         super().__init__(*reason)
-        _note_response()
         # Celery's Reject has `requeue` after the reason.
         if any(one is True for one in reason):
             advice = "to run the job again, raise another exception, or Postpone(seconds)"
-            warn_once(f"Reject always makes a dead letter, and True does not requeue it; {advice}")
+            raise TypeError(f"Reject always makes a dead letter, so it takes no True; {advice}")
+        _note_response()
 
 
 @explained()

@@ -225,26 +225,15 @@ class Schedule:
 
 
 @explained(foreign.RESULT_ATTRIBUTES)
-@dataclass(frozen=True, init=False)
+@dataclass(frozen=True)
 class Added:
     """The result of adding a job."""
 
     id: str
     duplicate: bool
     """Whether nsqd already had this id from another call."""
-
-    def __init__(self, id: str, duplicate: bool, status: AddStatus | None = None) -> None:
-        # `status` is not a field, so that `asdict` and `astuple` return what they did in 0.6.0.
-        status = status or ("duplicate" if duplicate else "added")
-        vars(self).update(id=id, duplicate=duplicate, _status=status)
-
-    @property
-    def status(self) -> AddStatus:
-        """With `running`, the job to replace has started, and nothing has changed."""
-        return cast(AddStatus, vars(self)["_status"])
-
-    def __repr__(self) -> str:
-        return f"Added(id={self.id!r}, duplicate={self.duplicate}, status={self.status!r})"
+    status: AddStatus
+    """With `running`, the job to replace has started, and nothing has changed."""
 
 
 @explained(foreign.RESULT_ATTRIBUTES)
@@ -269,7 +258,7 @@ class FoundJob:
 def new_added(id: str, status: AddStatus) -> Added:
     """Like `Added(…)`, without the cost of explaining a wrong call."""
     added = object.__new__(Added)
-    vars(added).update(id=id, duplicate=status == "duplicate", _status=status)
+    vars(added).update(id=id, duplicate=status == "duplicate", status=status)
     return added
 
 

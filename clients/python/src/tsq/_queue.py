@@ -15,7 +15,7 @@ from ._arguments.job import (
     check_retry_intent,
     warns_if_attempts_is_none,
 )
-from ._arguments.values import check_id, check_name, check_text, describe, id_of, integer_of
+from ._arguments.values import check_name, check_text, describe, id_of, integer_of
 from ._calls import fake
 from ._calls.data import check_encoder, encode_data
 from ._calls.declaration import format_schedules, format_settings, settings_of
@@ -87,9 +87,9 @@ class _BaseQueue:
             attempts: How many times a job runs before it becomes a dead letter; 5 by default.
             retry: The first and the longest delay before a retry; `10s..1h` by default.
             order_by: With `key`, jobs with the same key run one at a time and in order.
-            settings: Other settings of the topic and the channel, such as `max_run_time`, or
-                `rate`, which is the most jobs that start in a period, in the whole queue. A
-                duration is a `timedelta`, a number of seconds, or text such as `"1h"`.
+            settings: Other settings of the topic and the channel, such as `max_run_time`,
+                `durability`, or `rate`, which is the most jobs that start in a period, in the whole
+                queue. A duration is a `timedelta`, a number of seconds, or text such as `"1h"`.
             schedules: Recurring jobs, by name. Those that were declared earlier and are missing
                 here are deleted.
             version: A program changes nothing that one with a higher version has declared.
@@ -144,7 +144,10 @@ class _BaseQueue:
 
     @property
     def _jobs(self) -> Jobs | fake.Topic:
-        return fake.servers[-1]._topic(self.name) if fake.servers else self._real_jobs
+        if (server := fake.active()) is None:
+            return self._real_jobs
+        (topic := server._topic(self.name)).configure(self._channel.settings)
+        return topic
 
     async def _add(
         self, waiter: Waiter, jobs: Iterable[NewJob], transaction: object
@@ -177,16 +180,13 @@ class _BaseQueue:
         job = running_job.get()
         return job is not None and (job.topic, job.id) == (self.name, id)
 
-    async def _cancel(
-        self, waiter: Waiter, id: str, transaction: object, key: str | None
-    ) -> _Cancelled:
+    async def _cancel(self, waiter: Waiter, id: str, transaction: object) -> _Cancelled:
         id = id_of(id)
-        check_id(key or None, "key")
         if transaction is None:
             if not (is_cancelled := await self._jobs.cancel(waiter, id)):
                 self._explain_not_cancelled(id)
             return is_cancelled
-        await self._jobs.cancel_in(waiter, transaction, id, key)
+        await self._jobs.cancel_in(waiter, transaction, id)
         return "outbox"
 
     def _explain_not_cancelled(self, id: str) -> None:
@@ -217,23 +217,6 @@ class _BaseQueue:
         return Handlers(self.name, read_job, handler, around)
 
 
-def _limits(enqueue_timeout: Duration | None, timeout: Duration | None) -> dict[str, Any]:
-    """The arguments for `add_bulk`, which a subclass may override without `enqueue_timeout`."""
-    if enqueue_timeout is None:
-        return {"timeout": timeout}
-    return {"timeout": timeout, "enqueue_timeout": enqueue_timeout}
-
-
-def _call_timeout(enqueue_timeout: Duration | None, timeout: Duration | None) -> float | None:
-    if enqueue_timeout is None and timeout is None:
-        return None
-    seconds = enqueue_timeout_of(enqueue_timeout, timeout)
-    if timeout is not None:
-        advice = "write max_run_time= for that, or enqueue_timeout= for the call"
-        warn_once(f"timeout= limits only the call that adds a job, not how long it runs; {advice}")
-    return seconds
-
-
 @explained()
 class Queue(_BaseQueue, Closing, Generic[Data]):
     """A queue of jobs, shared with the queues of that name in Node and Go.
@@ -257,7 +240,6 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
         replace: bool | Literal["after"] = False,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
-        timeout: Duration | None = None,
     ) -> Added:
         """Add a job, and return once nsqd has stored it.
 
@@ -266,7 +248,7 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
             id: A job is not added if one with its id is pending, or was added in the last hour.
                 An id must be unique in the queue, not only within a key, and a repeat must have
                 the same key. It is random by default.
-            key: The key for `order_by` and `fair_by`.
+            key: The key for `order_by` and `fair_by`. A queue that has neither refuses it.
             delay: How long the job waits, or until when. A negative one means now.
             priority: The lowest runs first.
             headers: Text that travels beside the data, such as a trace context.
@@ -276,13 +258,12 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
             max_run_time: How long each attempt may run, from 1 s to 7 days. It replaces the queue's
                 setting of that name.
             replace: Replace the waiting or delayed job with this id. If that is running, nothing
-                changes, but with `"after"` the new job runs after it. In a `transaction`, `True`
-                adds the new job beside the running one.
+                changes, but with `"after"` the new job runs after it. A `transaction` cannot be
+                told that nothing has changed, so there `True` means `"after"`.
             transaction: A PostgreSQL connection, cursor or session of psycopg, asyncpg, Django or
                 SQLAlchemy. The job is written to the outbox, and runs only if that commits.
             enqueue_timeout: How long this call may take, so that a web request can fail quickly.
                 It replaces the queue's `timeout`.
-            timeout: The former name of `enqueue_timeout`. It logs a warning.
 
         Raises:
             RefusedError: For example with the code `TOPIC_FULL` or `AUTH_FAILED`.
@@ -303,8 +284,7 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
             max_run_time=max_run_time,
             replace=replace,
         )
-        limits = _limits(enqueue_timeout, timeout)
-        return self.add_bulk([job], transaction=transaction, **limits)[0]
+        return self.add_bulk([job], transaction=transaction, enqueue_timeout=enqueue_timeout)[0]
 
     def add_bulk(
         self,
@@ -312,14 +292,13 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
         *,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
-        timeout: Duration | None = None,
     ) -> list[Added]:
         """Add many jobs in order, with one request for up to 1,000.
 
         `enqueue_timeout` applies to each request. A call that fails may have added some jobs. It is
         safe to add all with the error's `ids`.
         """
-        waiter = Waiter(call_timeout=_call_timeout(enqueue_timeout, timeout))
+        waiter = Waiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
         return run_blocking(self._add(waiter, jobs, transaction))
 
     def declare(self) -> None:
@@ -337,16 +316,15 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
     @overload
     def cancel(self, id: str) -> bool: ...
     @overload
-    def cancel(self, id: str, *, transaction: object, key: str | None = None) -> _Cancelled: ...
-    def cancel(self, id: str, *, transaction: object = None, key: str | None = None) -> _Cancelled:
+    def cancel(self, id: str, *, transaction: object) -> _Cancelled: ...
+    def cancel(self, id: str, *, transaction: object = None) -> _Cancelled:
         """Remove a waiting or delayed job. Returns False if there is none; `find` tells why.
 
         With a `transaction`, the cancellation is written to the outbox, where it also meets a job
         that the relay has not published yet. The result is then `"outbox"`, since the job may
-        start before the relay applies it. An ordered queue in a cluster needs the job's `key` for
-        that while a node runs nsqd 0.6.0.
+        start before the relay applies it.
         """
-        return run_blocking(self._cancel(Waiter(), id, transaction, key))
+        return run_blocking(self._cancel(Waiter(), id, transaction))
 
     def work(
         self,
@@ -410,7 +388,6 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
         replace: bool | Literal["after"] = False,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
-        timeout: Duration | None = None,
     ) -> Added:
         """Add a job. See `Queue.add`."""
         job = object.__new__(NewJob)
@@ -428,8 +405,9 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
             max_run_time=max_run_time,
             replace=replace,
         )
-        limits = _limits(enqueue_timeout, timeout)
-        return (await self.add_bulk([job], transaction=transaction, **limits))[0]
+        return (
+            await self.add_bulk([job], transaction=transaction, enqueue_timeout=enqueue_timeout)
+        )[0]
 
     async def add_bulk(
         self,
@@ -437,10 +415,9 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
         *,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
-        timeout: Duration | None = None,
     ) -> list[Added]:
         """Add many jobs. See `Queue.add_bulk`."""
-        waiter = AsyncWaiter(call_timeout=_call_timeout(enqueue_timeout, timeout))
+        waiter = AsyncWaiter(call_timeout=enqueue_timeout_of(enqueue_timeout))
         return await self._add(waiter, jobs, transaction)
 
     async def declare(self) -> None:
@@ -455,14 +432,10 @@ class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
     @overload
     async def cancel(self, id: str) -> bool: ...
     @overload
-    async def cancel(
-        self, id: str, *, transaction: object, key: str | None = None
-    ) -> _Cancelled: ...
-    async def cancel(
-        self, id: str, *, transaction: object = None, key: str | None = None
-    ) -> _Cancelled:
+    async def cancel(self, id: str, *, transaction: object) -> _Cancelled: ...
+    async def cancel(self, id: str, *, transaction: object = None) -> _Cancelled:
         """Remove a waiting or delayed job. See `Queue.cancel`."""
-        return await self._cancel(AsyncWaiter(), id, transaction, key)
+        return await self._cancel(AsyncWaiter(), id, transaction)
 
     async def work(
         self,

@@ -17,6 +17,7 @@ from datetime import datetime, timezone
 from ._arguments.calls import explained
 from ._arguments.values import check_name
 from ._calls import fake
+from ._calls.effects import useless_key, uses_keys
 from ._calls.outgoing import Outgoing
 from ._errors import Postpone, Reject
 from ._http.waiting import Waiter, is_on_event_loop
@@ -37,9 +38,10 @@ from ._models import (
 from ._runtime import warn_once
 from ._worker.handlers import Around, Handler, Handlers, Remainder, unwrap
 
-__all__ = ["FakeServer"]
+__all__ = ["FakeServer", "RealServer"]
 
-_DEDUPE_FOR = 3600
+_JOB_ID_SECONDS = 3600
+_MESSAGE_ID_SECONDS = 300
 _MAX_RUNS = 10_000
 
 
@@ -47,8 +49,9 @@ _MAX_RUNS = 10_000
 class FakeServer:
     """Within `with`, it gets the calls of every queue and client, and keeps their jobs in memory.
 
-    It knows ids, delays, priorities, `replace`, `find` and `cancel`. It has no settings, schedules,
-    retries or limits on run time, and a job with a `transaction` is added at once.
+    It knows ids, delays, priorities, `replace`, `find` and `cancel`. It has no schedules, retries
+    or limits on run time, and a job with a `transaction` is added at once. Of the declared
+    settings it reads only whether a job may have a key, and whether `dedupe_by` is off.
     """
 
     def __init__(self) -> None:
@@ -112,11 +115,11 @@ class FakeServer:
                     await context.run(asyncio.create_task, _complete(remainder))
 
     def _topic(self, name: str) -> "_FakeTopic":
-        return self._topics.setdefault(name, _FakeTopic(self))
+        return self._topics.setdefault(name, _FakeTopic(self, name))
 
     def _pending(self, name: str, parameter: str) -> "list[_Entry]":
         check_name(name, parameter, "mail")
-        if not self._was_entered:
+        if not self._was_entered and self is not fake.active():
             warn_once("a FakeServer gets calls only within `with FakeServer() as server:`")
         return self._topic(name).pending()
 
@@ -146,6 +149,25 @@ class FakeServer:
             entry.state = "finished"
 
 
+@explained({})
+class RealServer:
+    """Within `with`, calls go to nsqd. That is for Django's tests, which get a `FakeServer`."""
+
+    def __init__(self) -> None:
+        """It has no options, since each queue and client knows its own address."""
+
+    def start(self) -> "RealServer":
+        """Send calls to nsqd for the rest of the process, except within a `FakeServer`."""
+        return self.__enter__()
+
+    def __enter__(self) -> "RealServer":
+        fake.servers.append(None)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        del fake.servers[max(i for i, server in enumerate(fake.servers) if server is None)]
+
+
 async def _complete(remainder: Remainder) -> None:
     await remainder()
 
@@ -173,37 +195,54 @@ class _Entry:
 class _FakeTopic:
     """Implements `fake.Topic`."""
 
-    def __init__(self, server: FakeServer) -> None:
+    def __init__(self, server: FakeServer, name: str) -> None:
         self._server = server
+        self._name = name
+        self._settings: Json = {}
         self._entries: list[_Entry] = []
         self._by_id: dict[str, _Entry] = {}
 
     def pending(self) -> list[_Entry]:
         return [entry for entry in self._entries if entry.state == "waiting"]
 
-    def append(self, job: Outgoing) -> None:
+    def configure(self, settings: Json) -> None:
+        self._settings |= {name.replace("-", "_"): value for name, value in settings.items()}
+
+    def publish(self, message: Outgoing) -> None:
+        earlier = self._by_id.get(message.id)
+        is_recent = earlier is not None and self._server._now - earlier.added < _MESSAGE_ID_SECONDS
+        if not is_recent or self._settings.get("dedupe_by") in (False, "off", "body"):
+            self._append(message)
+
+    def _append(self, job: Outgoing) -> None:
         now = self._server._now
         self._by_id[job.id] = entry = _Entry(job, now, now + (job.delay or 0))
         self._entries.append(entry)
 
     async def declare(self, waiter: Waiter) -> None:
-        """There are no settings to keep."""
+        """`configure` has got the settings."""
+
+    async def check_key_in_transaction(self, waiter: Waiter) -> None:
+        if not uses_keys(self._settings):
+            raise useless_key(self._name)
 
     async def add(self, waiter: Waiter, jobs: list[Outgoing], transaction: object) -> list[Added]:
+        if any(job.key for job in jobs):
+            await self.check_key_in_transaction(waiter)
         results = [job.result(self._add(job, transaction)) for job in jobs]
         return results if transaction is None else [job.result("outbox") for job in jobs]
 
     def _add(self, job: Outgoing, transaction: object = None) -> AddStatus:
         status: AddStatus = "added"
         if (earlier := self._by_id.get(job.id)) is not None:
-            is_recent = self._server._now - earlier.added < _DEDUPE_FOR
+            is_recent = self._server._now - earlier.added < _JOB_ID_SECONDS
             if not job.replace and (is_recent or earlier.state in ("waiting", "running")):
                 return "duplicate"
             if earlier.state == "running" and job.replace != "after" and transaction is None:
                 return "running"
             if earlier.state == "waiting":
                 earlier.state = status = "replaced"
-        self.append(job)
+        self._append(job)
         return status
 
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
@@ -223,9 +262,7 @@ class _FakeTopic:
             error=entry.error,
         )
 
-    async def cancel_in(
-        self, waiter: Waiter, transaction: object, id: str, key: str | None
-    ) -> None:
+    async def cancel_in(self, waiter: Waiter, transaction: object, id: str) -> None:
         await self.cancel(waiter, id)
 
     async def cancel(self, waiter: Waiter, id: str) -> bool:

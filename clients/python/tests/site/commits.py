@@ -2,6 +2,7 @@
 
 import io
 import logging
+import os
 from contextlib import contextmanager, suppress
 from unittest import mock
 
@@ -14,7 +15,7 @@ from django.test.utils import setup_test_environment
 from shop.tasks import backend, echo
 
 import tsq
-from tsq.django import job_options
+from tsq.django import fake_server, job_options
 from tsq.testing import FakeServer
 
 log = io.StringIO()
@@ -40,16 +41,11 @@ def in_a_test_case():
     TestCase._rollback_atomics(atomics)
 
 
-def when_off(is_stated):
-    echo.enqueue("outside")
-    with in_a_test_case():
-        echo.enqueue("in a test")
-    assert log.getvalue() == ""
-    for enqueue in reversed(ENQUEUES[:2]):
+def when_off():
+    for enqueue in ENQUEUES:
         with rolled_back("other"):
             assert is_sent(enqueue("a"))
-        counts = [log.getvalue().count(word) for word in ("ENQUEUE_ON_COMMIT", "outbox_table")]
-        assert counts == [0 if is_stated else 1] * 2
+    assert log.getvalue() == ""
 
 
 def when_on():
@@ -57,6 +53,8 @@ def when_on():
         waits_for_every_database(enqueue)
     with atomic(), pytest.raises(ValueError, match="replace"):
         job_options(echo, replace=True).enqueue("refused before the commit")
+    with atomic(), pytest.raises(ValueError, match="order_by"):
+        job_options(echo, key="ann").enqueue("likewise")
     works_in_tests()
     cancels_with_the_transaction("on_commit")
     survives_a_failing_callback()
@@ -64,9 +62,8 @@ def when_on():
     reports_each_failure()
     reports_a_late_cancellation()
     transaction.set_autocommit(False)
-    with atomic():
-        assert is_sent(echo.enqueue("no callback would run"))
-    assert "autocommit is off" in log.getvalue()
+    with atomic(), pytest.raises(transaction.TransactionManagementError, match="autocommit is off"):
+        echo.enqueue("no callback would run")
 
 
 def waits_for_every_database(enqueue):
@@ -138,7 +135,6 @@ def survives_a_failing_callback():
 
 def when_the_outbox_is_faked():
     setup_test_environment()
-    FakeServer().start()
     for enqueue in ENQUEUES:
         with rolled_back():
             dropped = enqueue("dropped")
@@ -151,14 +147,12 @@ def when_the_outbox_is_faked():
     assert log.getvalue() == ""
 
 
-def when_a_test_reaches_nsqd():
-    echo.enqueue("not a test")
-    setup_test_environment()
-    with FakeServer():
+def when_pytest_runs_tests():
+    setup_test_environment()  # As pytest-django does.
+    for test, phase, count in ("a", "setup", 1), ("a", "call", 2), ("b", "call", 1):
+        os.environ["PYTEST_CURRENT_TEST"] = f"test_shop.py::test_{test} ({phase})"
         echo.enqueue("faked")
-    assert log.getvalue() == ""
-    assert all(is_sent(enqueue("real")) for enqueue in ENQUEUES)
-    assert log.getvalue().count("FakeServer().start()") == 1
+        assert len(fake_server().jobs(backend.queue().name)) == count
 
 
 def reports_each_failure():

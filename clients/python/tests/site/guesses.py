@@ -59,30 +59,26 @@ def settings():
         ({"CELERY_BROKER_URL": ""}, '"url"'),
         ({"task_time_limit": 1}, "max_run_time"),
         ({"max_run_time": 1}, '"settings"'),
+        ({"timeout": 5}, "enqueue_timeout", "max_run_time"),
+        ({"queues": {"default": {"timeout": 5}}}, "enqueue_timeout", "max_run_time"),
+        ({"durability": "synced"}, '"settings"'),
         ({"max_retries": 1}, '"attempts"'),
         ({"beat_schedule": {}}, '"schedules"'),
     ):
         assert_names(problem_of(options), *words)
     assert_names(problem_of({}, QUEUES="mail"), "QUEUES", "list")
+    assert_names(problem_of({}, URL="http://mq"), "'OPTIONS'", "'url'")
+    assert_names(problem_of({}, QUEUE=["mail"]), "'QUEUES'")
+    assert_names(problem_of({}, ENQUEUE_ON_COMMIT="False"), "True or False")
     # An argument that `Queue` gains must become an option, or be named here.
     arguments = inspect.signature(tsq.Queue).parameters.keys() - set(_settings.OPTIONS)
-    assert arguments == {"name", "encoder"}, arguments
+    assert arguments == {"name", "encoder", "timeout"}, arguments
 
 
 def harmless_mistakes():
-    for options, entry, *words in (
-        ({"timeout": 5}, {}, "enqueue_timeout", "max_run_time"),
-        ({"database": "default"}, {}, "outbox_table"),
-        ({}, {"URL": "http://mq"}, "'OPTIONS'", "'url'"),
-        ({}, {"QUEUE": ["mail"]}, "'QUEUES'"),
-        ({"schedules": {"a": SCHEDULE | {"args": "7"}}}, {}, "['7']"),
-    ):
-        before = len(warnings.getvalue())
-        assert problem_of(options, **entry) + problem_of(options, **entry) == ""
-        (line,) = warnings.getvalue()[before:].splitlines()
-        assert_names(line, *words)
-    assert job_options(echo, timeout=2).job_options == {"enqueue_timeout": 2}
-    assert_names(warnings.getvalue().splitlines()[-1], "job_options", "max_run_time")
+    assert problem_of({"database": "default"}) + problem_of({"database": "default"}) == ""
+    (line,) = warnings.getvalue().splitlines()
+    assert_names(line, "outbox_table")
 
 
 def schedules():
@@ -95,6 +91,7 @@ def schedules():
         assert_names(problem_with(timing | {name: object()}), "often", name)
     for fields, *words in (
         ({"args": "eu"}, "args", "['eu']"),
+        ({"args": "7"}, "args", "['7']"),
         ({"args": 7}, "args", "[7]"),
         ({"args": {"text": "a"}}, "kwargs"),
         ({"args": []}, "'text'"),
@@ -118,6 +115,7 @@ def tasks():
             "countdown": "run_after",
             "eta": "run_after",
             "max_retries": "attempts",
+            "timeout": "enqueue_timeout",
             "time_limit": "max_run_time",
             "soft_time_limit": "max_run_time",
             "autoretry_for": "Reject",
@@ -140,7 +138,7 @@ def tasks():
             job_options(attempts=1)(print)
         assert server.jobs(backend.queue().name) == []
     arguments = inspect.signature(tsq.Queue.add).parameters.keys() - set(_job_options.NAMES)
-    assert arguments == {"self", "data", "name", "delay", "priority", "transaction", "timeout"}
+    assert arguments == {"self", "data", "name", "delay", "priority", "transaction"}
 
 
 def flags():

@@ -6,7 +6,7 @@ import time
 from datetime import datetime, timedelta
 
 from .._runtime import warn_once
-from .values import describe, warn_of_bool
+from .values import describe
 
 DAY = 86_400
 MAX_DELAY = 3650 * DAY
@@ -56,16 +56,14 @@ def signed_seconds_of(duration: object, name: str) -> float:
         # Digits alone come from an environment variable, or from the header Retry-After.
         is_number = re.fullmatch(_NUMBER, duration.strip())
         seconds = float(duration) if is_number else parse_duration(duration)
-    if not isinstance(seconds, int | float):
+    if not isinstance(seconds, int | float) or isinstance(seconds, bool):
         forms = 'a timedelta, a number of seconds, or text such as "90s"'
         forms = f"a datetime, {forms}" if name == "delay" else forms
         raise TypeError(f"{name} must be {forms}, not {describe(duration)}")
     if not -math.inf < seconds < math.inf:
         raise ValueError(f"{name} must be finite, but is {duration!r}")
-    if isinstance(duration, bool):
-        warn_of_bool(name)
     # Hardly anyone waits for 5000 seconds on purpose, unlike 18000, which is five hours.
-    elif isinstance(duration, int) and duration % 1000 == 0 and duration % 3600 != 0:
+    if isinstance(duration, int) and duration % 1000 == 0 and duration % 3600 != 0:
         advice = 'a timedelta or text such as "5s" has a clear unit'
         warn_once(f"a number for {name} means seconds, not milliseconds; {advice}")
     return seconds

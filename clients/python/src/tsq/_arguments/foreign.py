@@ -189,7 +189,9 @@ _OTHER_OPTIONS = _by_name(
         "exchange routing_key exchange_type": "a message goes to a topic, and to all its channels",
         "auto_ack no_ack acks_late ack": "a job is acknowledged when its handler returns",
         "autoretry_for retry_on throws retry_when requeue": _FAILING,
-        "durable persistent delivery_mode": "leave it out, since every message is stored on disk",
+        "durable persistent delivery_mode": "every message is stored on disk; for more, "
+        + _setting("durability", '"synced"'),
+        "durability": _setting("durability", '"synced"'),
         "burst": "a worker runs until a signal comes, or until the event in stop= is set",
         "options opts job_options default_job_options": "give each option as a keyword argument",
     }
@@ -312,6 +314,9 @@ def advice_for_option(given: str, known: Collection[str]) -> str:
     name = _snake_case(given)
     if name in known:
         return f"write {name}="
+    if name == "timeout" and "enqueue_timeout" in known:
+        where = "write max_run_time=" if "max_run_time" in known else "a job takes max_run_time="
+        return f"write enqueue_timeout= to limit this call; to limit how long it runs, {where}"
     if advice := _advice_by_meaning(name, known):
         return advice
     if close := get_close_matches(name, known, 1, 0.75):

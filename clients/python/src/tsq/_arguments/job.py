@@ -45,19 +45,7 @@ def warns_if_attempts_is_none(cls: C) -> C:
 
 
 def priority_of(priority: object) -> int:
-    if priority is True:
-        raise ValueError(f"priority must be an integer, not True{_PRIORITY_ADVICE}")
     return integer_of(priority or 0, "priority", -_MAX_PRIORITY, _MAX_PRIORITY, _PRIORITY_ADVICE)
-
-
-def job_priority_of(priority: object) -> int:
-    """nsqd runs a job whose priority is invalid, so a program that gives one must not fail."""
-    try:
-        return priority_of(priority)
-    except ValueError:
-        rule = f"an integer from {-_MAX_PRIORITY} to {_MAX_PRIORITY}"
-        warn_once(f"a priority that is not {rule} counts as 0{_PRIORITY_ADVICE}")
-        return 0
 
 
 def check_job_name(name: object) -> None:
@@ -99,24 +87,10 @@ def format_retry(retry: object) -> str:
     return text
 
 
-def format_job_retry(retry: object) -> str | None:
-    """nsqd runs a job whose retry is invalid, so a program that gives one must not fail."""
-    if retry in ("", [], ()):  # As from an environment variable that is not set.
-        warn_once("an empty retry keeps the queue's delay; write retry=None")
-        return None
-    text = _retry_range(retry)
-    if text is None:
-        warn_once(f"an invalid retry keeps the queue's delay; {_RETRY_RULE}")
-    return text
-
-
 def _retry_range(retry: object) -> str | None:
     """In nsqd's syntax, or None if nsqd could not use it."""
     if _is_off(retry):
         return "off"
-    if retry is True:
-        warn_once("retry=True means a delay of 1 second; a failed job is retried without it too")
-        retry = 1
     is_text = isinstance(retry, str)
     if isinstance(retry, str):
         given = _RANGE_DOTS.split(retry)

@@ -7,8 +7,6 @@ from contextlib import suppress
 from datetime import date, time, timedelta
 from typing import Any
 
-from .._runtime import warn_once
-
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
 
 
@@ -25,23 +23,17 @@ def describe(value: object) -> str:
     return f"a value of type {type(value).__name__}"
 
 
-def warn_of_bool(name: str) -> None:
-    warn_once(f"{name} takes a number, so True counts as 1 and False as 0")
-
-
 def integer_of(value: Any, name: str, low: int, high: int, advice: str = "") -> int:
     """Also reads `10 / 2`, and digits from an environment variable."""
     if type(value) is int and low <= value <= high:
         return value
     number = None
     with suppress(TypeError, ValueError, OverflowError):
-        if isinstance(value, str) or (not isinstance(value, bytes) and value == int(value)):
+        if isinstance(value, str) or (not isinstance(value, bytes | bool) and value == int(value)):
             number = int(value)
     if number is None or not low <= number <= high:
         rule = f"{name} must be an integer from {low} to {high}"
         raise ValueError(f"{rule}, not {describe(value)}{advice}")
-    if isinstance(value, bool):
-        warn_of_bool(name)
     return number
 
 

@@ -23,9 +23,6 @@ class Channel:
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
         return await node.send_json("POST", "/receive", waiter, None, self.names | fields, worker)
 
-    def note_failure(self, node: Node) -> None:
-        """A handler has failed. This must not block."""
-
     async def declare(self, node: Node, waiter: Waiter, declaration: Json, **query: str) -> Json:
         query |= {**self.names, "cluster": "true"}
         try:

@@ -23,7 +23,6 @@ from .._arguments.job import (
 )
 from .._arguments.values import check_id, check_text, describe, dict_of, integer_of
 from .._models import Encoder, Json, Schedule, Setting, Settings
-from .._runtime import log, warn_once
 from .data import encode_data
 
 _MAX_MISSED = 1000
@@ -53,8 +52,10 @@ def format_settings(settings: Settings | None) -> Json:
 def _format_setting(name: str, value: Setting) -> object:
     if name == "retry" and value is not None:
         return format_retry(value)
-    if name == "max_attempts" and value is False:
-        warn_once("the setting max_attempts=False retries without a limit; for no retry, give 1")
+    if name.replace("-", "_") == "max_attempts" and value is False:
+        raise ValueError(
+            "max_attempts in settings must be a number: 1 for no retry, 0 for no limit"
+        )
     if value is None or isinstance(value, bool | str):
         return value
     if isinstance(value, dict):
@@ -67,11 +68,9 @@ def _format_setting(name: str, value: Setting) -> object:
         forms = "a string, a number or a timedelta"
         raise TypeError(f"{name} in settings must be {forms}, not {describe(value)}")
     limit = _MAX_SECONDS.get(name.replace("-", "_"))
-    # Release 0.6.0 passed a number on as milliseconds, and such a program must still start.
-    if limit and not isinstance(value, timedelta) and value > limit and value % 1000 == 0:
-        advice = "so it is read as milliseconds; give a timedelta"
-        log.warning("%s=%s is above the limit of %d seconds, %s", name, value, limit, advice)
-        return value
+    if limit and not isinstance(value, timedelta) and value > limit:
+        problem = f"a number for {name} in settings means seconds, up to {limit}, but is {value}"
+        raise ValueError(f'{problem}; for milliseconds, give a timedelta or text such as "500ms"')
     if isinstance(value, timedelta) or limit:
         return format_duration(seconds) if (seconds := seconds_of(value, name)) else 0
     return value

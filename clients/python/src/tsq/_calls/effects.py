@@ -1,4 +1,4 @@
-"""Warns of an option that nsqd stores with a message, but acts on only with some setting."""
+"""Finds an option that nsqd stores with a message, but acts on only with some setting."""
 
 import json
 from contextlib import suppress
@@ -20,9 +20,15 @@ def is_ignored(option: str, settings: Json) -> bool:
     return all(settings.get(name) in ("off", "no") for name in _SETTINGS_FOR[option])
 
 
-def warn_of_ignored(option: str, topic: str) -> None:
-    needed = " or ".join(_SETTINGS_FOR[option])
-    warn_once(f"{topic}: nsqd stores {option}=, but acts on it only with the setting {needed}")
+def uses_keys(given: Json) -> bool:
+    """Whether the settings that a program gives have a use for a job's key."""
+    own = {name.replace("-", "_"): value for name, value in given.items()}
+    return any(own.get(name) not in (None, False, "off") for name in _SETTINGS_FOR["key"])
+
+
+def useless_key(topic: str) -> ValueError:
+    problem = f"key= orders nothing, since the queue {printable(topic)} has no order_by or fair_by"
+    return ValueError(f'{problem}; give it order_by="key". To store a job once, give it an id=')
 
 
 def warn_of_missing_key(topic: str, settings: Json, job: Outgoing) -> None:
@@ -54,17 +60,6 @@ def _has_key_at(path: str, body: bytes) -> bool:
     return type(value) in (str, int, float)
 
 
-async def check_retry_delay(node: Node, waiter: Waiter, topic: str, channel: str) -> None:
-    with suppress(TsqError):
-        view = await node.send_json("GET", "/topic/settings", waiter, {"topic": topic})
-        if (view["settings"] | view["channels"].get(channel, {})).get("retry") == "off":
-            settings = '{"retry": "1s..1m", "max_attempts": 5}'
-            warn_once(
-                f"{topic}: a failed message comes back at once, since the channel has no setting"
-                f" retry; write declare({topic!r}, {channel!r}, {settings})"
-            )
-
-
 class TopicEffects:
     """Asks nsqd, since an operator or another program may have given a topic's settings."""
 
@@ -87,4 +82,5 @@ class TopicEffects:
             overrides: list[Json] = [{}, *view["channels"].values()]
             for name in new:
                 if all(is_ignored(name, view["settings"] | own) for own in overrides):
-                    warn_of_ignored(name, topic)
+                    needed = f"only with the setting {' or '.join(_SETTINGS_FOR[name])}"
+                    warn_once(f"{topic}: nsqd stores {name}=, but acts on it {needed}")

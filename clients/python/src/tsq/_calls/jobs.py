@@ -10,7 +10,7 @@ from .._http.node import Node
 from .._http.transport import Attempt
 from .._http.waiting import AsyncWaiter, Waiter
 from .._models import Added, FoundJob, Json, encode_json, merge_ended, read_found
-from .effects import warn_of_ignored, warn_of_missing_key
+from .effects import warn_of_missing_key
 from .outbox import Outbox
 from .outgoing import Outgoing, settings_for
 from .queue_channel import QueueChannel
@@ -20,7 +20,7 @@ _MAX_BODY_BYTES = 2**30
 _BATCH_JOBS = 1_000
 _BATCH_BYTES = 256 * 1024
 _NO_BATCHES = ("NOT_FOUND", "BODY_TOO_BIG", "HTTP_413")
-"""nsqd 0.6.0 lacks the route, and nsqd or a proxy may have a low limit."""
+"""A proxy may not pass the route on, and it or nsqd may have a low limit."""
 _PENDING = ("waiting", "delayed", "running")
 _WITHOUT_EFFECT = ("UNREACHABLE", "INCOMPLETE", "UPGRADE_PENDING", "TOO_MANY_ATTEMPTS")
 
@@ -37,28 +37,33 @@ class Jobs:
     async def declare(self, waiter: Waiter) -> None:
         await self._channel.declare_now(waiter)
 
+    async def check_key_in_transaction(self, waiter: Waiter) -> None:
+        await self._channel.check_key_in_transaction(waiter)
+
     async def add(self, waiter: Waiter, jobs: list[Outgoing], transaction: object) -> list[Added]:
+        has_key = any(job.key for job in jobs)
         if transaction is not None:
+            if has_key:
+                await self.check_key_in_transaction(waiter)
             self._channel.declare_soon(settings_for(name for job in jobs for name in job.headers))
             await self._outbox.write(waiter, transaction, jobs)
             return [job.result("outbox") for job in jobs]
-        results = await self._send(waiter, jobs)
-        if self._channel.ignores_keys and any(job.key for job in jobs):
-            warn_of_ignored("key", self._channel.topic)
+        results = await self._send(waiter, jobs, has_key)
+        self._channel.warn_of_run_time(max((job.max_run_time or 0 for job in jobs), default=0))
         # A mistyped path misses the first job too, and nsqd reports one that stops matching later.
         if jobs and not self._has_checked_key:
             self._has_checked_key = True
             warn_of_missing_key(self._channel.topic, self._channel.settings_in_effect, jobs[0])
         return results
 
-    async def _send(self, waiter: Waiter, jobs: list[Outgoing]) -> list[Added]:
+    async def _send(self, waiter: Waiter, jobs: list[Outgoing], has_key: bool) -> list[Added]:
         results: list[Added] = []
         count = 1  # Of the jobs in the current request.
         try:
+            if has_key:
+                await self._channel.check_key(waiter)
             if len(jobs) == 1:
                 return [await self._add_one(waiter, jobs[0])]
-            if run_time := _longest_run_time(jobs):  # An older nsqd is to store none of them.
-                await self._channel.call(waiter, Node.info, run_time=run_time)
             for batch, entries in _batches(jobs):
                 count = len(batch)
                 # A single job may be too large for a batch.
@@ -99,7 +104,6 @@ class Jobs:
             waiter,
             send_shared if may_share else send_alone,
             needs=settings_for(job.headers) if job.headers else frozenset(),
-            run_time=job.max_run_time or 0,
         )
         return job.result("duplicate" if is_duplicate else "added")
 
@@ -115,7 +119,6 @@ class Jobs:
                     "POST", "/pub/batch", waiter, self._target, body
                 ),
                 needs=settings_for(name for job in jobs for name in job.headers),
-                run_time=_longest_run_time(jobs),
             )
         except RefusedError as error:
             if error.code not in _NO_BATCHES:
@@ -133,24 +136,15 @@ class Jobs:
             holder, _ = await self._search(waiter, scopes, job.id, 1)
             scope = holder or scope
         query = {"topic": self._channel.topic, "publish_id": job.id, "token": str(job.token)}
-        query |= job.placement() | _cluster(scope)
+        query |= {"existing": self._channel.name} | job.placement() | _cluster(scope)
         if job.replace == "after":
             query["after_run"] = "true"
         body = encode_json({"body": job.body.decode(), "headers": job.headers}).encode()
 
         async def send(node: Node, waiter: Waiter) -> Json:
-            # An older nsqd refuses the parameter.
-            checks = "replace_existing" in (await node.info(waiter)).get("features", ())
-            existing = {"existing": self._channel.name} if checks else {}
-            return await node.send_json("POST", "/message/replace", waiter, query | existing, body)
+            return await node.send_json("POST", "/message/replace", waiter, query, body)
 
-        reply = await self._channel.call(
-            waiter,
-            send,
-            scope,
-            needs=settings_for(job.headers),
-            run_time=job.max_run_time or 0,
-        )
+        reply = await self._channel.call(waiter, send, scope, needs=settings_for(job.headers))
         # `duplicate` means that an earlier request of this call has been applied.
         return job.result("replaced" if reply["result"] == "duplicate" else reply["result"])
 
@@ -188,11 +182,9 @@ class Jobs:
             raise failure
         return None, read_found(id, merge_ended(ended)) if ended else None
 
-    async def cancel_in(
-        self, waiter: Waiter, transaction: object, id: str, key: str | None
-    ) -> None:
+    async def cancel_in(self, waiter: Waiter, transaction: object, id: str) -> None:
         self._channel.declare_soon(frozenset())
-        await self._outbox.cancel(waiter, transaction, id, key)
+        await self._outbox.cancel(waiter, transaction, id)
 
     async def cancel(self, waiter: Waiter, id: str) -> bool:
         scopes = await self._transport.scopes(waiter)
@@ -288,10 +280,6 @@ def _batches(jobs: list[Outgoing]) -> Iterator[tuple[list[Outgoing], list[bytes]
         entries.append(entry)
         size += len(entry)
     yield batch, entries
-
-
-def _longest_run_time(jobs: list[Outgoing]) -> float:
-    return max((job.max_run_time or 0 for job in jobs), default=0)
 
 
 def _cluster(scope: Node | None) -> dict[str, str]:

@@ -58,9 +58,9 @@ class Outbox:
             await self._execute(waiter, transaction, _INSERT, f"[{','.join(rows[start:end])}]")
             start, size = end, 0
 
-    async def cancel(self, waiter: Waiter, transaction: object, id: str, key: str | None) -> None:
-        _check_texts(id, key)
-        row: Json = {"topic": self._topic, "body": _CANCELLATION, "key": key or None, "id": id}
+    async def cancel(self, waiter: Waiter, transaction: object, id: str) -> None:
+        _check_texts(id, None)
+        row: Json = {"topic": self._topic, "body": _CANCELLATION, "id": id}
         row["headers"] = {"##cancel": str(uuid.uuid4())}
         await self._execute(waiter, transaction, _INSERT, encode_json([row]))
 

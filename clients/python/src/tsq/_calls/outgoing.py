@@ -12,7 +12,7 @@ from .._arguments.durations import (
     signed_seconds_of,
     warn_if_timestamp,
 )
-from .._arguments.job import attempts_of, check_job_name, format_job_retry, job_priority_of
+from .._arguments.job import attempts_of, check_job_name, format_retry, priority_of
 from .._arguments.values import check_id, check_unicode, describe, dict_of
 from .._models import Added, AddStatus, Json, NewJob, encode_json, new_added
 from .._runtime import running_job, warn_once
@@ -144,12 +144,12 @@ def _headers_of(job: NewJob) -> dict[str, str]:
     if job.name is not None:
         check_job_name(job.name)
         headers["name"] = job.name
-    if job.priority and (priority := job_priority_of(job.priority)):
+    if job.priority and (priority := priority_of(job.priority)):
         headers["##priority"] = str(priority)
     if job.attempts is not None:
         headers["##max_attempts"] = str(attempts_of(job.attempts))
-    if job.retry is not None and (retry := format_job_retry(job.retry)):
-        headers["##retry"] = retry
+    if job.retry is not None:
+        headers["##retry"] = format_retry(job.retry)
     return headers
 
 

@@ -1,7 +1,6 @@
 """Keeps a queue's settings and schedules declared."""
 
 import math
-import re
 import threading
 import time
 from collections.abc import Callable
@@ -9,14 +8,14 @@ from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
-from .._errors import MissingOptionError, RefusedError, TsqError, UnavailableError
+from .._errors import RefusedError, TsqError, UnavailableError
 from .._http.node import Node
 from .._http.transport import Attempt, Transport
 from .._http.waiting import Waiter, run
 from .._models import Json
 from .._runtime import PerProcess, log, warn_once
 from .channel import Channel
-from .effects import is_ignored
+from .effects import is_ignored, useless_key, uses_keys
 from .outgoing import settings_for
 from .reminder import remind_of_schedules
 
@@ -25,7 +24,6 @@ Needs = frozenset[str]
 """Settings that have a cost, so that only the first job that needs one turns it on."""
 
 _UNDECLARED = ("IDS_NOT_TRACKED", "INVALID_ARG_PUBLISH_ID", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
-_NEWER_FIELD = re.compile(r'unknown field "(id|max_run_time)"')
 
 
 class QueueChannel(Channel):
@@ -44,17 +42,18 @@ class QueueChannel(Channel):
         version: int,
     ) -> None:
         super().__init__(transport, topic, name)
-        self._settings = settings
+        self.settings = settings
         self._schedules = schedules
         self._version = {"version": version} if version else {}
         self._declare_schedules_at = 0.0
         self._incarnation: str | None = None
         self._declared: dict[Node, Needs] = {}
         self._declaring: PerProcess[set[Needs]] = PerProcess(set)
-        self.ignores_keys = False
         self.settings_in_effect: Json = {}
-        self._run_time_limits: dict[Node, tuple[Json, float | None]] = {}
-        """The longest `max_run_time` of a job, with the `/info` that was current at that time."""
+        """As the latest declaration has found them. Empty before the first."""
+        self._longest_run_time = math.inf
+        """The longest `max_run_time` that nsqd grants a job."""
+        self._has_asked_about_keys = False
         self._cancel_reminder: Callable[[], object] | None = None
 
     def expect_use(self) -> None:
@@ -69,42 +68,45 @@ class QueueChannel(Channel):
     async def declare(self, node: Node, waiter: Waiter, declaration: Json, **query: str) -> Json:
         if self._cancel_reminder is not None:
             self._cancel_reminder()
-        try:
-            declared = await super().declare(node, waiter, declaration, **query)
-        except RefusedError as error:
-            if error.code == "INVALID_SCHEDULE" and (field := _NEWER_FIELD.search(error.detail)):
-                detail = f"nsqd lacks the schedule option {field[1]}"
-                advice = f"upgrade it to a release after 0.7.0 ({node.url})"
-                raise MissingOptionError("NOT_SUPPORTED", f"{detail}: {advice}") from None
-            raise
+        declared = await super().declare(node, waiter, declaration, **query)
         self.settings_in_effect = declared["settings"]
-        self.ignores_keys = is_ignored("key", declared["settings"])
-        limit_ms = declared.get("limits", {}).get("max_own_run_time")
-        self._run_time_limits[node] = node.known_info, limit_ms and limit_ms / 1000
+        self._longest_run_time = declared["limits"].get("max_own_run_time", math.inf) / 1000
         return declared
 
-    async def _check_run_time(self, node: Node, waiter: Waiter, seconds: float) -> None:
-        """Refuse a job's own `max_run_time` if nsqd would store it without any effect."""
-        info, limit = self._run_time_limits.get(node, ({}, None))
-        if limit is None or info is not await node.info(waiter):  # nsqd may have been replaced.
-            await self.declare(node, waiter, {})
-            _, limit = self._run_time_limits[node]
-        if limit is None:
-            detail = "max_run_time on a job needs a later nsqd than 0.7.0, on every node"
-            raise MissingOptionError("NOT_SUPPORTED", f"{detail} ({node.url})")
-        if seconds > limit:
+    def warn_of_run_time(self, seconds: float) -> None:
+        if seconds > (limit := self._longest_run_time):
             warn_once(f"a job's max_run_time is limited to {limit:g} s by nsqd's --max-msg-timeout")
+
+    async def check_key(self, waiter: Waiter) -> None:
+        """Refuse a job's key if the queue has no use for it."""
+        if not self.settings_in_effect or is_ignored("key", self.settings_in_effect):
+            await self.call(waiter, self._check_key_at)
+
+    async def check_key_in_transaction(self, waiter: Waiter) -> None:
+        """The same for a call that must work while nsqd is down, and then not wait each time."""
+        if self.settings_in_effect:
+            must_ask = is_ignored("key", self.settings_in_effect)
+        else:
+            must_ask = not self._has_asked_about_keys and not uses_keys(self.settings)
+        if not must_ask:
+            return
+        self._has_asked_about_keys = True
+        try:
+            limited = type(waiter)(call_timeout=self.transport.request_timeout)
+            await self.call(limited, self._check_key_at)
+        except TsqError:  # The declaration in the background reports it.
+            if is_ignored("key", self.settings_in_effect):
+                raise useless_key(self.topic) from None
+
+    async def _check_key_at(self, node: Node, waiter: Waiter) -> None:
+        if is_ignored("key", self.settings_in_effect):
+            await self.declare(node, waiter, {})  # An operator may have changed them since.
+        if is_ignored("key", self.settings_in_effect):
+            raise useless_key(self.topic)
 
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
         send = partial(super().receive, fields=fields | {"declared": "true"}, worker=worker)
-        reply = await self._while_declared(send, frozenset(), node, waiter)
-        # nsqd 0.6.0 does not turn on the settings that a job from the outbox needs.
-        if needs := settings_for(name for one in reply["messages"] for name in one["headers"]):
-            try:
-                await self._declare_settings(needs, node, waiter)
-            except TsqError as error:
-                log.warning("%s: cannot turn on a job's options: %s", self.topic, str(error))
-        return reply
+        return await self._while_declared(send, frozenset(), node, waiter)
 
     async def other_settings(self, waiter: Waiter) -> Json:
         """The settings that are in force although this program does not give them."""
@@ -115,7 +117,7 @@ class QueueChannel(Channel):
             return {**topic["own"], **channel["own"]}
 
         own = await self.call(waiter, read)
-        return {name: own[name] for name in sorted(own.keys() - self._settings.keys())}
+        return {name: own[name] for name in sorted(own.keys() - self.settings.keys())}
 
     async def call(
         self,
@@ -124,18 +126,9 @@ class QueueChannel(Channel):
         only: Node | None = None,
         patience: int = 1,
         needs: Needs = frozenset(),
-        run_time: float = 0,
     ) -> T:
-        """Like `Transport.call`, at a node where the queue is declared.
-
-        `run_time` is the longest `max_run_time` among the jobs of the call.
-        """
-
-        async def check_and_send(node: Node, waiter: Waiter) -> T:
-            await self._check_run_time(node, waiter, run_time)
-            return await send(node, waiter)
-
-        attempt = partial(self._while_declared, check_and_send if run_time else send, needs)
+        """Like `Transport.call`, at a node where the queue is declared."""
+        attempt = partial(self._while_declared, send, needs)
         return await self.transport.call(waiter, attempt, only, patience)
 
     async def declare_now(self, waiter: Waiter) -> None:
@@ -190,7 +183,7 @@ class QueueChannel(Channel):
         if (enabled := self._declared.get(node)) is None:
             # With `repeat`, nsqd keeps what newer code has declared in the meantime.
             repeat = {"repeat": known} if (known := self._incarnation) else {}
-            declaration: Json = {"settings": self._settings, **self._version}
+            declaration: Json = {"settings": self.settings, **self._version}
             # nsqd warns of schedules that a queue gets only after its first declaration.
             if self._schedules is not None and await self._covers_all(node, waiter):
                 declaration["schedules"] = self._schedules

@@ -1,19 +1,17 @@
 """Remembers what a client has declared, so that it creates no deleted topic without that."""
 
-from contextlib import suppress
-from functools import partial
 from typing import TypeVar
 
 from .._errors import RefusedError, UnavailableError
 from .._http.node import Node
 from .._http.transport import Attempt, Transport
-from .._http.waiting import Waiter, run
+from .._http.waiting import Waiter
 from .._models import Json
-from .._runtime import start_thread
 from .channel import Channel
-from .effects import check_retry_delay
 
 T = TypeVar("T")
+
+_MISSING = ("TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
 
 
 class DeclaredTopic:
@@ -34,17 +32,20 @@ class DeclaredTopic:
         # The latest goes last, since the declaration of any channel can change the topic.
         self._settings[channel] = self._settings.pop(channel, {}) | settings
 
+    async def declare_again(self, node: Node, waiter: Waiter) -> None:
+        for name, settings in list(self._settings.items()):
+            channel = Channel(self._transport, self._name, name)
+            await channel.declare(node, waiter, {"settings": settings})
+
     async def while_declared(self, send: Attempt[T], node: Node, waiter: Waiter) -> T:
         was_missing = self._is_missing
         if was_missing:
-            for name, settings in list(self._settings.items()):
-                channel = Channel(self._transport, self._name, name)
-                await channel.declare(node, waiter, {"settings": settings})
+            await self.declare_again(node, waiter)
             self._is_missing = False
         try:
             return await send(node, waiter)
         except RefusedError as error:
-            if error.code not in ("TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND"):
+            if error.code not in _MISSING:
                 raise
             self._is_missing = True
             if was_missing:  # A node behind a load balancer has yet to learn of the topic.
@@ -53,27 +54,28 @@ class DeclaredTopic:
 
 
 class ClientChannel(Channel):
-    """A channel whose topic its client may have declared."""
+    """A consumed channel, which gets nsqd's defaults for events before its first message."""
 
     def __init__(
         self, transport: Transport, topic: str, name: str, declared: dict[str, DeclaredTopic]
     ) -> None:
         super().__init__(transport, topic, name)
         self._declared = declared
-        self._has_failed = False
-
-    def note_failure(self, node: Node) -> None:
-        """Unlike a queue, a channel has no delay before a retry by default."""
-        if not self._has_failed:
-            self._has_failed = True
-            waiter = Waiter(self.transport.request_timeout)
-            with suppress(RuntimeError):  # Python starts no threads while it exits.
-                start_thread(
-                    "settings", lambda: run(check_retry_delay(node, waiter, self.topic, self.name))
-                )
+        self._prepared: set[Node] = set()
 
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
-        if (topic := self._declared.get(self.topic)) is None:
-            return await super().receive(node, waiter, fields, worker)
-        send = partial(super().receive, fields=fields | {"existing": topic.channels}, worker=worker)
-        return await topic.while_declared(send, node, waiter)
+        topic = self._declared.get(self.topic)
+        if node not in self._prepared:
+            if topic is not None:  # A deleted topic must not come back without its settings.
+                await topic.declare_again(node, waiter)
+            await self.declare(node, waiter, {}, events="true")
+            self._prepared.add(node)
+        existing = self.name if topic is None else f"{topic.channels},{self.name}"
+        try:
+            return await super().receive(node, waiter, fields | {"existing": existing}, worker)
+        except RefusedError as error:
+            if error.code not in _MISSING:
+                raise
+            # It was deleted, or a node behind a load balancer has yet to learn of it.
+            self._prepared.clear()
+            raise UnavailableError(error.code, error.detail) from error

@@ -5,7 +5,6 @@ from collections.abc import Iterable
 from urllib.parse import urlsplit
 
 from .._arguments.values import describe
-from .._runtime import warn_once
 
 DEFAULT_URL = "http://127.0.0.1:4151"
 _RULE = f"url must look like {DEFAULT_URL}, which is nsqd's HTTP address"
@@ -31,6 +30,14 @@ def urls_of(given: object, has_tls: bool) -> list[str]:
     return urls
 
 
+def check_all_or_no_tls(urls: list[str]) -> None:
+    """For a client with a secret, which it sends to whichever address it turns to."""
+    plain = [url for url in urls if url.startswith("http:")]
+    if 0 < len(plain) < len(urls):
+        problem = f"url has an https address, but {plain[0]} would get the secret without TLS"
+        raise ValueError(f"{problem}; write https:// before each address")
+
+
 def _url_of(text: str, has_tls: bool) -> str:
     if has_scheme := _SCHEME.match(text):
         scheme, rest = has_scheme[1].lower(), text[has_scheme.end() :]
@@ -53,7 +60,7 @@ def _url_of(text: str, has_tls: bool) -> str:
     if not host or port == 0 or re.search(r"\s", parts.netloc) or host in (b"http", b"https"):
         raise ValueError(f"{_RULE}, not {text!r}")
     if parts.query or parts.fragment:
-        warn_once('what follows "?" or "#" in url is ignored; give options as keyword arguments')
+        raise ValueError(f'{_RULE}, without "?" or "#"; give options as keyword arguments')
     authority = parts.netloc
     if port is None and not has_scheme:
         authority = f"{authority.rstrip(':')}:{4152 if has_tls else 4151}"

@@ -78,7 +78,7 @@ class Node:
                 raise
             what = "the web UI, or has a path that nsqd lacks" if self._prefix else "the web UI"
             raise self._wrong_port(f"{what}; {origin.RIGHT_PORT}") from None
-        if "queues" not in info.get("features", ()):
+        if origin.NEEDED_FEATURE not in info.get("features", ()):
             daemon = origin.other_daemon(info)
             raise self._not_from_nsqd("/info") if daemon is None else self._wrong_port(daemon)
         self.known_info, self._may_have_restarted = info, False

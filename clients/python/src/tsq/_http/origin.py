@@ -26,6 +26,9 @@ _FIELD_BY_ROUTE = {
 ABOUT_THE_REQUEST = (400, 401, 407, 413, 414, 431)
 """With these a proxy refuses the request's form, size or login, whether nsqd is up or not."""
 
+NEEDED_FEATURE = "durability"
+"""An nsqd whose `/info` lists this has everything that the library uses."""
+
 RIGHT_PORT = "give nsqd's HTTP address, whose port is 4151 by default, or 4152 for https"
 
 
@@ -45,7 +48,10 @@ def is_nsqd_error(reply: Json) -> bool:
 def other_daemon(info: Json) -> str | None:
     """What has sent this response to `/info`, if it is a daemon that cannot serve the library."""
     if "tcp_port" in info:
-        return "an nsqd of NSQ, or of tsq before 0.6.0; upgrade it"
+        if "features" not in info:
+            return "an nsqd of NSQ, which has no jobs or events; replace it with tsq's"
+        problem = f"an nsqd that is older than this library, and lacks the feature {NEEDED_FEATURE}"
+        return f"{problem}; upgrade the servers before the applications"
     if info.keys() <= {"version", "features"}:
         return f"the HTTP port of nsqlookupd; {RIGHT_PORT}"
     return None

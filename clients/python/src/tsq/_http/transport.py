@@ -11,10 +11,10 @@ from typing import TypeVar
 
 from .._arguments.durations import seconds_of
 from .._arguments.values import describe
-from .._errors import MissingOptionError, TsqError, UnavailableError
+from .._errors import TsqError, UnavailableError
 from .._models import Duration, Json
 from .._runtime import PerProcess, start_thread, warn_once
-from .address import urls_of
+from .address import check_all_or_no_tls, urls_of
 from .node import Node, Tls, Trust
 from .waiting import CallLimit, Waiter, run, too_many_calls
 
@@ -33,13 +33,8 @@ def timeout_of(timeout: Duration | None, name: str = "timeout") -> float | None:
     return seconds
 
 
-def enqueue_timeout_of(enqueue_timeout: Duration | None, timeout: Duration | None) -> float | None:
-    """The limit of one call, which has two names."""
-    if timeout is None:
-        return timeout_of(enqueue_timeout, "enqueue_timeout")
-    if enqueue_timeout is not None:
-        raise TypeError("timeout also means enqueue_timeout; a job's own limit is max_run_time")
-    return timeout_of(timeout)
+def enqueue_timeout_of(limit: Duration | None) -> float | None:
+    return timeout_of(limit, "enqueue_timeout")
 
 
 def _authorization_of(secret: object) -> str:
@@ -92,7 +87,10 @@ class Transport:
         if secret is not None:
             headers["Authorization"] = _authorization_of(secret)
         self.tls = _trust_of(tls)
-        self.nodes = [Node(one, self.tls, headers) for one in urls_of(url, tls is not None)]
+        urls = urls_of(url, tls is not None)
+        if secret is not None:
+            check_all_or_no_tls(urls)
+        self.nodes = [Node(one, self.tls, headers) for one in urls]
         self._current = self.nodes[0]
         self._calls = PerProcess(CallLimit)
         self.workers: PerProcess[set[Callable[[], bool]]] = PerProcess(set)
@@ -167,8 +165,6 @@ class Transport:
             pause = min(2 * pause, self.interval)
 
     def may_retry(self, error: TsqError) -> bool:
-        if isinstance(error, MissingOptionError):
-            return False
         if error.code in ("BAD_CERTIFICATE", "NOT_SUPPORTED"):
             return any(node.is_healthy for node in self.nodes)
         return isinstance(error, UnavailableError)

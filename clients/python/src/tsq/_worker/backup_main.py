@@ -55,8 +55,6 @@ class Backup:
     def renew(self, origin: str, fields: dict[str, Any], is_stopping: bool) -> None:
         for url in sorted(self.options["urls"], key=lambda one: one != origin):
             status = self.post(url, fields | {"stopping": "true"} if is_stopping else fields)
-            if status == 400 and is_stopping:  # nsqd 0.6.0 does not know the parameter.
-                status = self.post(url, fields)
             if status == 200:
                 return
 

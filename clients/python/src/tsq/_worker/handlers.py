@@ -21,7 +21,8 @@ from .._models import Delivery, Json, Notices, format_duration
 from .._runtime import RunningJob, log, running_job
 from .context import own_copy
 from .lease import FINISH, INTERRUPTED, TOO_LONG, Response, label_of
-from .mistakes import check_handlers, check_result, warn_of_error, warn_of_result
+from .mistakes import check_handlers, warn_of_error
+from .results import check_handler_result, complete, has_pending_work
 from .run import Run
 
 D = TypeVar("D", bound=Delivery)
@@ -94,24 +95,22 @@ class Handlers:
         with ExitStack() as stack:
             if self._around is not None:
                 stack.enter_context(self._around(delivery))
-            if (result := handler(delivery)) is not None:
-                check_result(result)
-                # A lambda or a decorator may hide a coroutine function.
-                if inspect.isawaitable(result):
-                    return partial(_await_within, stack.pop_all(), result)
-            warn_of_result(result)
+            # A lambda or a decorator may hide a coroutine function.
+            if has_pending_work(result := handler(delivery)):
+                return partial(_await_within, stack.pop_all(), result)
+            check_handler_result(result)
         return None
 
     async def _call_coroutine(self, handler: Callable[[D], Awaitable[object]], delivery: D) -> None:
         if self._around is None:
-            warn_of_result(await complete(handler(delivery)))
+            check_handler_result(await complete(handler(delivery)))
             return
         async with AsyncExitStack() as stack:
             if isinstance(manager := self._around(delivery), AbstractAsyncContextManager):
                 await stack.enter_async_context(manager)
             else:
                 stack.enter_context(manager)
-            warn_of_result(await complete(handler(delivery)))
+            check_handler_result(await complete(handler(delivery)))
 
     def outcome(self, received: Json, run: Run, error: BaseException | None) -> Response:
         """Call this in the job's context, so that an error tracker gets its user with the log."""
@@ -155,18 +154,9 @@ class Handlers:
         log.error("%s: %s has failed", self.topic, label_of(received), exc_info=error)
 
 
-async def _await_within(stack: ExitStack, pending: Awaitable[object]) -> None:
+async def _await_within(stack: ExitStack, pending: object) -> None:
     with stack:
-        warn_of_result(await complete(pending))
-
-
-async def complete(pending: Awaitable[object]) -> object:
-    """Await a handler, and also a coroutine that an asynchronous decorator has only returned."""
-    result = await pending
-    while inspect.iscoroutine(result):
-        result = await result
-    check_result(result)
-    return result
+        check_handler_result(await complete(pending))
 
 
 def unwrap(error: BaseException) -> BaseException:

@@ -1,7 +1,6 @@
 """Renews a worker's leases, and repeats its responses until nsqd confirms them."""
 
 import math
-import random
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -10,7 +9,7 @@ from .._errors import RefusedError, TsqError
 from .._http.node import Node, TokensPending
 from .._http.transport import Transport
 from .._http.waiting import Waiter, run
-from .._models import Json, format_duration
+from .._models import Json
 from .._runtime import log, start_thread
 from .lease import FINISH, TOO_LONG, Lease, Response, tokens_of
 
@@ -46,7 +45,7 @@ class Leases:
         self.is_stopping = False
         self.is_closed = False
         self.run_limit = 0.0
-        """The channel's `max_run_time`. nsqd 0.6.0 does not report it."""
+        """The channel's `max_run_time`, or 0 if it has none."""
         self._transport = transport
         self._topic = topic
         self._worker_id = worker_id
@@ -211,8 +210,6 @@ class Leases:
         try:
             reply = run(node.send_json("POST", path, waiter, None, body, self._worker_id))
         except TsqError as error:
-            if error.code == "UNSUPPORTED_ARG" and fields.keys() & {"reason", "stopping"}:
-                return self._send(leases, (path, _for_older_nsqd(fields)))
             if error.code == "INVALID_ARG_DELAY":  # A handler's `Postpone` is beyond the limit.
                 log.error("%s: %s has failed: %s", self._topic, leases[0].label, str(error))
                 return self._send(leases, ("/requeue", {"error": str(error)}))
@@ -231,10 +228,3 @@ class Leases:
 
 def outcomes_of(results: Sequence[Json]) -> list[str]:
     return ["unsaved" if result.get("unsaved") else result["outcome"] for result in results]
-
-
-def _for_older_nsqd(fields: Json) -> Json:
-    """nsqd 0.6.0 knows no reasons, and would deliver an unhandled job again at once."""
-    if fields.get("reason") == "unhandled":
-        return {"delay": format_duration(random.uniform(1, 2))}
-    return {}

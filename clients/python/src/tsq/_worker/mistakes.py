@@ -1,33 +1,13 @@
-"""Finds handlers that cannot work, and results by which a handler means to respond."""
+"""Finds handlers that cannot work."""
 
-import asyncio
 import dis
 import inspect
-import sys
 from collections.abc import Mapping
-from functools import partial
 from itertools import pairwise
-from types import (
-    AsyncGeneratorType,
-    CodeType,
-    CoroutineType,
-    FunctionType,
-    GeneratorType,
-    MethodType,
-)
+from types import CodeType, FunctionType, MethodType
 from typing import Any
 
-from .._errors import Postpone, Reject
-from .._models import NewJob
-from .._runtime import caller, running_job, warn_once
-
-_BACKGROUND_WORK = [
-    ("concurrent.futures", "Future", "result"),
-    ("multiprocessing.pool", "AsyncResult", "get"),
-    ("multiprocessing.process", "BaseProcess", "join"),
-    ("subprocess", "Popen", "wait"),
-    ("threading", "Thread", "join"),
-]
+from .._runtime import caller, warn_once
 
 
 def check_handlers(handler: object, around: object) -> None:
@@ -36,7 +16,9 @@ def check_handlers(handler: object, around: object) -> None:
         functions = {f"the handler for {name!r}": one for name, one in handler.items()}
         for name in handler:
             if not isinstance(name, str):
-                warn_once(f"the handler for {name!r} never runs, since a job's name is a string")
+                raise TypeError(
+                    f"the handler for {name!r} would never run: a job's name is a string"
+                )
     for one in functions.values() or [handler]:
         if not _is_handler(one):
             rule = "handler must be a function, a coroutine function, or a dict of them"
@@ -44,7 +26,9 @@ def check_handlers(handler: object, around: object) -> None:
     for name, function in functions.items():
         _check_signature(function, name)
         if isinstance(function, type):
-            warn_once(f"{name} is a class, so only its constructor runs; pass a function")
+            raise TypeError(
+                f"{name} is a class, so only its constructor would run; pass a function"
+            )
     if around is None:
         return
     if not _is_handler(around) or inspect.iscoroutinefunction(around):
@@ -63,49 +47,6 @@ def signature_of(function: Any) -> inspect.Signature | None:
         return inspect.signature(function)
     except (TypeError, ValueError):
         return None
-
-
-def check_result(result: object) -> None:
-    if isinstance(result, Postpone | Reject):
-        raise result  # In Go, a handler returns these.
-    if isinstance(result, (GeneratorType, AsyncGeneratorType)):
-        raise TypeError("the handler has returned a generator, which nothing runs")
-
-
-def warn_of_result(result: object) -> None:
-    """Call this in the job's context, when its handler has returned."""
-    if (job := running_job.get()) is not None and job.has_response:
-        advice = "raise it, and do not catch it with `except Exception`"
-        warn_once(f"a handler has created a Reject or a Postpone, but finished its job; {advice}")
-    if result is None:
-        return
-    first = result[0] if type(result) in (list, tuple) and result else None  # type: ignore[index]
-    if text := _advice_for_result(result) or _advice_for_work(first):
-        warn_once(f"a handler's result is ignored, so its job counts as finished; {text}")
-
-
-def _advice_for_result(result: object) -> str | None:
-    is_error_class = isinstance(result, type) and issubclass(result, BaseException)
-    # pynsq requeues a message if its handler returns False.
-    if result is False or isinstance(result, BaseException) or is_error_class:
-        return "raise an exception to retry it"
-    if isinstance(result, (FunctionType, MethodType, partial)):
-        return "it has returned a function, so call that"
-    if isinstance(result, (map, filter)):
-        return "it has returned a lazy iterator, so write a for loop"
-    return _advice_for_work(result)
-
-
-def _advice_for_work(result: object) -> str | None:
-    """For work that has not ended, or whose failure nobody would see."""
-    if isinstance(result, NewJob):
-        return "to add the next job, call add()"
-    if isinstance(result, (asyncio.Future, CoroutineType)):
-        return "await its tasks and coroutines before it returns"
-    for module, name, method in _BACKGROUND_WORK:
-        if isinstance(result, getattr(sys.modules.get(module), name, ())):
-            return f"do the work in the handler, or wait for the {name} with {method}()"
-    return None
 
 
 def warn_of_error(error: BaseException) -> None:

@@ -100,7 +100,7 @@ class Receiver:
         own_ms = received.get("run_limit_ms")
         if not own_ms and "##max_run_time" in received["headers"] and not self._has_warned_of_limit:
             self._has_warned_of_limit = True
-            needs = "it needs a later nsqd than 0.7.0, and a duration from 1s to 7d"
+            needs = "it must be a duration from 1s to 7d"
             log.warning("%s: a job's own max_run_time has no effect: %s", self._topic, needs)
         limit_ms = own_ms or reply.get("max_run_time_ms")
         return limit_ms / 1000 if limit_ms else None

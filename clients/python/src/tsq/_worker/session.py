@@ -13,7 +13,7 @@ from .._arguments.values import describe, integer_of
 from .._calls import fake
 from .._calls.channel import Channel
 from .._models import Duration, seconds_of
-from .._runtime import start_thread, warn_once
+from .._runtime import start_thread
 from .handlers import Handlers
 from .in_process import LoopRunner, ThreadRunner
 from .processes import ForkServer, ProcessRunner
@@ -112,8 +112,9 @@ class Session:
 
     def _prepare(self) -> None:
         """This forks, so call it before any worker starts a thread."""
-        if fake.servers:
-            raise RuntimeError("a FakeServer has no workers; call its run() instead")
+        if fake.active() is not None:
+            advice = "call its run() instead, or reach nsqd within `with tsq.testing.RealServer():`"
+            raise RuntimeError(f"a FakeServer has no workers; {advice}")
         if self._has_children:
             self._fork_server = ForkServer(self._handlers)
 
@@ -193,8 +194,11 @@ class Session:
 
 
 def _stop_event(stop: Stop | None, signals: bool) -> AbstractContextManager[Stop]:
-    if not isinstance(signals, int | None):
-        warn_once(f"signals should be True or False; {describe(signals)} counts as {bool(signals)}")
+    if not isinstance(signals, bool):
+        advice = (
+            "for other signals than SIGTERM and SIGINT, let their handler set an event in stop="
+        )
+        raise TypeError(f"signals must be True or False, not {describe(signals)}; {advice}")
     if stop is not None:
         if isinstance(stop, type) or not callable(getattr(stop, "is_set", None)):
             raise TypeError(f"stop must be an event, such as threading.Event(), not {stop!r}")

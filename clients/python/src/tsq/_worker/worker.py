@@ -61,7 +61,6 @@ class Worker:
     ) -> None:
         self.id = uuid.uuid4().hex
         self.backup = Backup(channel.transport, self.id)
-        self._channel = channel
         self._transport = channel.transport
         self._topic = channel.topic
         self._handlers = handlers
@@ -184,8 +183,6 @@ class Worker:
                 self._finished.append(lease)
                 return
             self.leases.respond(lease, response)
-            if response[0] == "/requeue" and "##retry" not in lease.received["headers"]:
-                self._channel.note_failure(lease.node)
             if response[1].get("reason") == "unhandled" and not self._has_passed_on:
                 self._has_passed_on = True
                 reason = response[1]["error"]

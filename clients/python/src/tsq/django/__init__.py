@@ -6,8 +6,8 @@
 Django before 6.0 needs the package `django-tasks`.
 """
 
-from ._backend import Backend
+from ._backend import Backend, fake_server
 from ._job_options import job_options
 from ._running import current_job
 
-__all__ = ["Backend", "current_job", "job_options"]
+__all__ = ["Backend", "current_job", "fake_server", "job_options"]

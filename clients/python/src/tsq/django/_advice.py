@@ -23,7 +23,8 @@ _NO_RESULTS = "leave it out: tsq stores no return values"
 
 FOR_TASKS = _table(
     {
-        f"{_LIMITS} timeout max_run_time": "write job_options(max_run_time=seconds)",
+        f"{_LIMITS} max_run_time": "write job_options(max_run_time=seconds)",
+        "timeout": "write job_options(max_run_time=seconds), or enqueue_timeout= for the enqueue",
         f"{_ATTEMPTS} attempts": "write job_options(attempts=5), which counts the first run too",
         f"{_BACKOFF} retry retry_kwargs retry_policy": 'write job_options(retry="10s..1h")',
         "task_id job_id id unique": "write job_options(id=...)",
@@ -44,7 +45,7 @@ FOR_TASKS = _table(
         "name": "leave it out: a task's name is its import path",
         "args kwargs": "pass the arguments to enqueue",
         "link link_error": "let the task enqueue the next one",
-        "on_commit": "write task.enqueue(...), with 'ENQUEUE_ON_COMMIT': True in TASKS",
+        "on_commit": "write task.enqueue(...), which waits for the commit",
         "cron crontab every": 'add it to "schedules" in the OPTIONS of TASKS',
     }
 )
@@ -73,6 +74,7 @@ FOR_OPTIONS = _table(
         _BACKOFF: 'write "retry", such as "10s..1h"',
         "rate rate_limit": 'write "settings": {"rate": "100/m"}',
         "expires ttl": 'write "settings": {"ttl": "1h"}',
+        "durability durable": 'write "settings": {"durability": "synced"}',
         "beat_schedule schedule cron crontab": 'write "schedules"',
         "routes default_queue queue": 'write @task(queue_name=...), and list it in "QUEUES"',
         "concurrency workers": "start tsq_worker with --concurrency",

@@ -1,6 +1,5 @@
 """Adds a job for each task that is enqueued."""
 
-import sys
 import uuid
 from collections.abc import Iterator
 from datetime import datetime
@@ -18,10 +17,12 @@ from .._calls import fake
 from .._calls.data import encode_data
 from .._calls.outgoing import outgoing
 from .._http.transport import enqueue_timeout_of
+from .._http.waiting import Waiter, run
 from .._models import Added, Job, Json, NewJob
 from .._queue import AsyncQueue, Queue
 from .._runtime import warn_once
 from .._worker.handlers import Unhandled
+from ..testing import FakeServer
 from ._advice import FOR_TASKS, TAKEN_ID
 from ._commit import send_after_commit, transactions_to_await
 from ._commit_queue import CommitQueue
@@ -29,7 +30,7 @@ from ._job_options import TsqTask, options_of
 from ._outbox_queue import OutboxQueue, faked_transactions
 from ._running import check_arguments, find_task, placement_of, run_task
 from ._settings import arguments_of, check_entry, schedules_by_queue
-from ._tasks import BACKPORT_VERSION, BaseTaskBackend, new_result, signals, update
+from ._tasks import BaseTaskBackend, new_result, signals, update
 
 # Django creates a backend for each thread or context, and all of them should share connections.
 _queues: dict[tuple[str, str, type], Any] = {}
@@ -43,21 +44,18 @@ def _forget_queues(setting: str, **_: object) -> None:
 setting_changed.connect(_forget_queues)
 
 
-def _check_job(data: Json, enqueue_timeout: Any = None, **options: Any) -> None:
+def _check_job(queue: Queue, data: Json, enqueue_timeout: Any = None, **options: Any) -> None:
     """Raise for a mistake while the transaction can still roll back."""
-    if enqueue_timeout is not None:
-        enqueue_timeout_of(enqueue_timeout, None)
-    outgoing(NewJob(data, **options), encode_data(data, "data").encode())
+    enqueue_timeout_of(enqueue_timeout)
+    if outgoing(NewJob(data, **options), encode_data(data, "data").encode()).key:
+        run(queue._jobs.check_key_in_transaction(Waiter()))
 
 
-def _warn_if_a_test_is_not_faked() -> None:
-    # `setup_test_environment` sets this, under Django's runner and under pytest-django.
-    state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
-    if hasattr(state, "saved_data") and not fake.servers:
-        warn_once(
-            "a test enqueues a task for the real nsqd, where a worker may run it; unless that is"
-            " intended, call tsq.testing.FakeServer().start() in the settings of your tests"
-        )
+def fake_server() -> FakeServer:
+    """In a test, the `FakeServer` that has its tasks. Each test begins with an empty one."""
+    if not isinstance(server := fake.active(), FakeServer):
+        raise RuntimeError("tasks go to nsqd, since this is outside a test or within a RealServer")
+    return server
 
 
 class Backend(BaseTaskBackend):
@@ -74,14 +72,14 @@ class Backend(BaseTaskBackend):
         check_entry(alias, params)
         super().__init__(alias, params)
         self._database = self.options.get("database", DEFAULT_DB_ALIAS)
-        self._commits_first = params.get("ENQUEUE_ON_COMMIT")
+        self._commits_first = params.get("ENQUEUE_ON_COMMIT", True)
 
     def queue(self, name: str = "default") -> Queue:
         """The `tsq.Queue` behind one of Django's queues, to find or cancel a job."""
         if self.options.get("outbox_table"):
             return cast(Queue, self._shared(name, OutboxQueue, self._database))
-        if self._commits_first or (self._commits_first is None and BACKPORT_VERSION == (0, 9)):
-            return cast(Queue, self._shared(name, CommitQueue, self.alias))
+        if self._commits_first:
+            return cast(Queue, self._shared(name, CommitQueue))
         return cast(Queue, self._shared(name, Queue))
 
     def enqueue(self, task: Any, args: object, kwargs: object) -> Any:
@@ -89,7 +87,7 @@ class Backend(BaseTaskBackend):
         queue = self.queue(task.queue_name)
         if not (databases := self._transactions_to_await(task)):
             return self._enqueued(result, queue.add(data, **options))
-        _check_job(data, **options)
+        _check_job(queue, data, **options)
         if options.get("id") is None:
             options["id"] = str(uuid.uuid4())
         update(result, id=options["id"])
@@ -135,7 +133,6 @@ class Backend(BaseTaskBackend):
 
     def _prepare(self, task: Any, args: object, kwargs: object) -> tuple[Any, Json, Json]:
         self.validate_task(task)
-        _warn_if_a_test_is_not_faked()
         try:
             find_task(task.module_path)
         except Unhandled:
@@ -164,12 +161,8 @@ class Backend(BaseTaskBackend):
         if self.options.get("outbox_table"):
             return faked_transactions(self._database)
         own = getattr(task, "enqueue_on_commit", ...)
-        wanted = self._commits_first if own in (None, ...) else own
-        if wanted is None and own is None:
-            wanted = True  # The default of django-tasks 0.9.
-        if not (wanted or wanted is None):
-            return []
-        return transactions_to_await(self.alias, wanted)
+        waits = self._commits_first if own in (None, ...) else own
+        return transactions_to_await() if waits else []
 
     def _shared(self, name: str, kind: type, *extra: object) -> Any:
         key = self.alias, name, kind
@@ -190,7 +183,7 @@ class Backend(BaseTaskBackend):
             raise ImproperlyConfigured(f"{where}: {error}") from None
 
     def _worker_queue(self, name: str) -> Queue:
-        """Only workers declare schedules, so that a web server of an older release changes none."""
+        """Only workers declare schedules, so that a web server with older code changes none."""
         given = self.options.get("schedules")
         schedules = None if given is None else schedules_by_queue(given).get(name, {})
         return cast(Queue, self._new_queue(name, Queue, schedules=schedules))

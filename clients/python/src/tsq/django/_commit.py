@@ -8,13 +8,17 @@ from typing import Any
 from weakref import WeakKeyDictionary, WeakSet
 
 from django.db import connections
+from django.db.transaction import TransactionManagementError
 
 from .._calls import fake
 from .._errors import UnavailableError
-from .._runtime import log, printable, warn_once
+from .._runtime import log, printable
 
-_EARLY = "so a worker may run it before the commit, or after a rollback"
-_OUTBOX = "or use the outbox ('outbox_table' in 'OPTIONS')"
+_WITHOUT_AUTOCOMMIT = (
+    "a task cannot wait for the commit while autocommit is off, so it could run after a rollback;"
+    " commit and turn autocommit on first, use the outbox ('outbox_table' in 'OPTIONS'), or set"
+    " 'ENQUEUE_ON_COMMIT' to False in TASKS to send tasks at once"
+)
 
 
 def is_in_test_case(db: Any) -> bool:
@@ -22,27 +26,16 @@ def is_in_test_case(db: Any) -> bool:
     return any(getattr(block, "_from_testcase", False) for block in db.atomic_blocks)
 
 
-def transactions_to_await(alias: str, wanted: bool | None) -> list[Any]:
-    """This thread's connections that a task must wait for. `wanted` is None if nobody has said."""
+def transactions_to_await() -> list[Any]:
+    """This thread's connections that a task must wait for."""
     found = []
     for db in connections.all(initialized_only=True):
         if is_in_test_case(db):
             continue
-        is_atomic = db.in_atomic_block and db.commit_on_exit
-        if not is_atomic and (db.connection is None or db.autocommit):
-            continue
-        if wanted is None:
-            warn_once(
-                f"a task is enqueued inside a transaction, {_EARLY}; set 'ENQUEUE_ON_COMMIT' in"
-                f" TASKS[{alias!r}] to True (or to False, if that is intended), {_OUTBOX}"
-            )
-        elif is_atomic:
+        if db.in_atomic_block and db.commit_on_exit:
             found.append(db)
-        else:
-            warn_once(
-                f"ENQUEUE_ON_COMMIT cannot hold a task back while autocommit is off, {_EARLY};"
-                f" enqueue it after the commit, {_OUTBOX}"
-            )
+        elif db.connection is not None and not db.autocommit:
+            raise TransactionManagementError(_WITHOUT_AUTOCOMMIT)
     return found
 
 
@@ -94,7 +87,7 @@ class _HeldCall:
         self._commits = commits
         self._label = label
         self._send = send
-        self._fake_server = fake.servers[-1] if fake.servers else None
+        self._fake_server = fake.active()
 
     def note_commit(self, db: Any) -> None:
         self._commits -= 1
@@ -128,7 +121,7 @@ class _HeldCall:
         # A test's task must not reach nsqd, even if its FakeServer has ended before the commit.
         server: Any = self._fake_server
         try:
-            with nullcontext() if server is None or server in fake.servers else server:
+            with nullcontext() if server is None or server is fake.active() else server:
                 self._send()
         except Exception as error:
             if isinstance(error, UnavailableError):

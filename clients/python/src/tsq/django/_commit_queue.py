@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from .._arguments.values import check_id, id_of
+from .._arguments.values import id_of
 from .._queue import Queue
 from .._runtime import log, printable
 from ._commit import held_calls, send_after_commit, transactions_to_await
@@ -12,14 +12,9 @@ from ._commit import held_calls, send_after_commit, transactions_to_await
 class CommitQueue(Queue):
     """A cancellation within a transaction waits for the commit, in order with the enqueues."""
 
-    def __init__(self, alias: str, **arguments: Any) -> None:
-        super().__init__(**arguments)
-        self._alias = alias
-
-    def cancel(self, id: str, *, transaction: object = None, key: str | None = None) -> Any:
-        if transaction is not None or not (databases := transactions_to_await(self._alias, True)):
-            return super().cancel(id, transaction=transaction, key=key)
-        check_id(key or None, "key")
+    def cancel(self, id: str, *, transaction: object = None) -> Any:
+        if transaction is not None or not (databases := transactions_to_await()):
+            return super().cancel(id, transaction=transaction)
         return cancel_after_commit(databases, self, id, super().cancel) and "on_commit"
 
 

@@ -6,7 +6,6 @@ from functools import partial
 from types import EllipsisType
 from typing import Any, TypeVar, overload
 
-from .._runtime import warn_once
 from ._advice import FOR_METHODS, FOR_TASKS, advice_for
 from ._tasks import Task
 
@@ -49,12 +48,6 @@ def job_options(task: Any = None, /, **options: Any) -> Any:
     The options are `attempts`, `retry`, `max_run_time`, `id`, `key`, `replace`, `headers` and
     `enqueue_timeout`. With `replace=True`, a task whose id is running runs after that one.
     """
-    if "timeout" in options:
-        warn_once(
-            "job_options(timeout=) limits only the enqueue, and is now called enqueue_timeout;"
-            " to limit how long the task runs, write max_run_time"
-        )
-        options.setdefault("enqueue_timeout", options.pop("timeout"))
     _refuse_unknown(options, NAMES, "job_options")
     if task is None:
         return partial(job_options, **options)

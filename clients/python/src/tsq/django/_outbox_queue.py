@@ -17,7 +17,7 @@ from ._commit_queue import cancel_after_commit
 
 def faked_transactions(database: str) -> list[Any]:
     """A `FakeServer` writes no rows that could roll back, so its calls wait for the commit."""
-    if not fake.servers:
+    if fake.active() is None:
         return []
     db = connections[database]
     return [db] if db.in_atomic_block and db.commit_on_exit and not is_in_test_case(db) else []
@@ -38,9 +38,9 @@ class OutboxQueue(Queue):
     def find(self, id: str, *, transaction: object = None) -> FoundJob | None:
         return super().find(id, transaction=self._or_default(transaction))
 
-    def cancel(self, id: str, *, transaction: object = None, key: str | None = None) -> Any:
+    def cancel(self, id: str, *, transaction: object = None) -> Any:
         if transaction is not None:
-            return super().cancel(id, transaction=transaction, key=key)
+            return super().cancel(id, transaction=transaction)
         if databases := faked_transactions(self._database):
             return cancel_after_commit(databases, self, id, super().cancel) and "outbox"
         try:
@@ -57,8 +57,7 @@ class OutboxQueue(Queue):
                 return False
             if job.state != "outbox" and not self._is_in_transaction():
                 return super().cancel(id)  # nsqd can tell at once whether it was in time.
-            key = job.key
-        return super().cancel(id, transaction=connections[self._database], key=key)
+        return super().cancel(id, transaction=connections[self._database])
 
     def _or_default(self, transaction: object) -> object:
         return connections[self._database] if transaction is None else transaction

@@ -1,7 +1,6 @@
 """Runs the task of a job, and sends Django's signals about it."""
 
 import asyncio
-import inspect
 import os
 import socket
 import traceback
@@ -21,8 +20,9 @@ from .._models import Job, Json
 from .._runtime import printable, start_thread
 from .._worker import queries
 from .._worker.child import on_interrupt
-from .._worker.handlers import Unhandled, complete, unwrap
-from .._worker.mistakes import check_result, signature_of
+from .._worker.handlers import Unhandled, unwrap
+from .._worker.mistakes import signature_of
+from .._worker.results import check_result, complete, has_pending_work
 from .._worker.run import Run
 from ._advice import FOR_TASKS
 from ._event_loop import run_on_shared_loop, without_leftovers
@@ -136,7 +136,7 @@ def _running_result(backend: Any, job: Job, queue: str | None) -> Any:
     data = job.data if isinstance(job.data, dict) else {}
     args, kwargs = data.get("args") or [], data.get("kwargs") or {}
     has_other_data = data is not job.data or data.keys() - {"args", "kwargs"}
-    # A schedule of release 0.7.0 may have stored one character as its arguments.
+    # A stored schedule may have one character as its arguments.
     is_list = isinstance(args, list) or (isinstance(args, str) and len(args) == 1)
     if has_other_data or not is_list or not isinstance(kwargs, dict):
         raise TypeError('the data of a task must be {"args": [...], "kwargs": {...}}')
@@ -200,7 +200,7 @@ def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) ->
         run.cancel_queries = None  # The coroutine is cancelled first, and its query only once.
         watching = asyncio.create_task(cancel_when_lost(run.task))
         try:
-            return await without_leftovers(complete(pending))
+            return await without_leftovers(_checked(pending))
         finally:
             watching.cancel()
 
@@ -208,8 +208,8 @@ def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) ->
     try:
         # Only the result tells whether there is a coroutine, since a decorator may hide that.
         result = task.func(*args, **kwargs)
-        check_result(result)
-        if not inspect.isawaitable(result):
+        if not has_pending_work(result):
+            check_result(result)
             return result
         # The coroutine runs on another thread, which an exception on this one would not reach.
         token = on_interrupt.set(lambda: None)
@@ -219,6 +219,11 @@ def _call(task: Any, job: Job, args: list[object], kwargs: dict[str, object]) ->
             on_interrupt.reset(token)
     finally:
         run.cancel_queries = None
+
+
+async def _checked(pending: object) -> object:
+    check_result(result := await complete(pending))
+    return result
 
 
 def _databases() -> list[Any]:

@@ -16,7 +16,7 @@ from ._advice import FOR_OPTIONS, FOR_SCHEDULES, Advice, advice_for
 from ._job_options import options_of
 from ._running import check_arguments, find_task, placement_of
 
-_CONNECTION_OPTIONS = ("url", "secret", "tls", "lease", "enqueue_timeout", "timeout")
+_CONNECTION_OPTIONS = ("url", "secret", "tls", "lease", "enqueue_timeout")
 _DECLARED_OPTIONS = ("channel", "attempts", "retry", "order_by", "settings", "version")
 QUEUE_OPTIONS = (*_CONNECTION_OPTIONS, *_DECLARED_OPTIONS)
 OPTIONS = (*QUEUE_OPTIONS, "prefix", "queues", "schedules", "around", "outbox_table", "database")
@@ -30,7 +30,7 @@ SCHEDULE_OPTIONS = (
 
 def check_entry(alias: str, entry: Json) -> None:
     where = f"TASKS[{alias!r}]"
-    _warn_of_ignored_keys(entry, where)
+    _check_keys(entry, where)
     queues = entry.get("QUEUES", ["default"])
     is_list = isinstance(queues, Iterable) and not (isinstance(queues, str | bytes) and queues)
     if not is_list or not all(isinstance(name, str) for name in queues):
@@ -56,11 +56,10 @@ def check_entry(alias: str, entry: Json) -> None:
         _check_queue_options(own, QUEUE_OPTIONS, f"{where}['queues'][{name!r}]")
 
 
-def _warn_of_ignored_keys(entry: Json, where: str) -> None:
+def _check_keys(entry: Json, where: str) -> None:
     """Django ignores a key that it does not know."""
-    if (on_commit := entry.get("ENQUEUE_ON_COMMIT")) not in (None, True, False):
-        meaning = f"{describe(on_commit)} counts as {bool(on_commit)}"
-        warn_once(f"{where}['ENQUEUE_ON_COMMIT'] should be True or False; {meaning}")
+    if not isinstance(on_commit := entry.get("ENQUEUE_ON_COMMIT", True), bool):
+        raise _wrong(f"{where}['ENQUEUE_ON_COMMIT']", "True or False", on_commit)
     for key in entry.keys() - {"BACKEND", "QUEUES", "OPTIONS", "ENQUEUE_ON_COMMIT"}:
         name = str(key).lower()
         if "commit" in name:
@@ -69,25 +68,20 @@ def _warn_of_ignored_keys(entry: Json, where: str) -> None:
             advice = f"write '{name.upper().removesuffix('S')}S'"
         else:
             advice = f"in 'OPTIONS', {advice_for(name, FOR_OPTIONS, OPTIONS)}"
-        warn_once(f"{where}[{key!r}] has no effect; {advice}")
+        raise ImproperlyConfigured(f"unknown key {key!r} in {where}; {advice}")
 
 
 def _check_queue_options(options: Any, known: Collection[str], where: str) -> None:
     _check_names(options, known, FOR_OPTIONS, where)
     if not isinstance(options.get("settings") or {}, Mapping):
         raise _wrong(f"{where}['settings']", "a dict", options["settings"])
-    if "timeout" in options:
-        warn_once(
-            f"{where}['timeout'] limits only the enqueue, and is now called 'enqueue_timeout';"
-            f" to limit how long a task runs, {FOR_OPTIONS['max_run_time']}"
-        )
 
 
 def arguments_of(options: Json) -> Json:
     """Turn the options of the backend, or of one of its queues, into arguments of `Queue`."""
     arguments = {name: value for name, value in options.items() if name in QUEUE_OPTIONS}
     if "enqueue_timeout" in arguments:
-        arguments["timeout"] = enqueue_timeout_of(arguments.pop("enqueue_timeout"), None)
+        arguments["timeout"] = enqueue_timeout_of(arguments.pop("enqueue_timeout"))
     return arguments
 
 
@@ -115,9 +109,7 @@ def _schedule_of(name: str, fields: Json) -> tuple[str, Schedule]:
     except Unhandled:
         raise ValueError(f"'task' must be the import path of a task, not {path!r}") from None
     args, kwargs = fields.pop("args", None), fields.pop("kwargs", None) or {}
-    if isinstance(args, str) and len(args) == 1:  # Splitting it does no harm.
-        warn_once(f"schedule {name!r}: 'args' should be a list, such as [{args!r}]")
-    elif args not in (None, "", {}) and not isinstance(args, list | tuple):
+    if args not in (None, "", {}) and not isinstance(args, list | tuple):
         advice = "write 'kwargs'" if isinstance(args, Mapping) else f"write [{args!r}]"
         raise TypeError(f"'args' must be a list, not {args!r}; {advice}")
     if not isinstance(kwargs, Mapping):
@@ -135,11 +127,11 @@ def _check_names(given: object, known: Collection[str], table: Advice, where: st
         raise _wrong(where, "a dict", given)
     for name in given:
         if name not in known:
-            advice = advice_for(name, table, [one for one in known if one != "timeout"])
+            advice = advice_for(name, table, known)
             if str(name).lower() == "timeout" and "enqueue_timeout" in known:
                 advice = f"{table['max_run_time']}, or 'enqueue_timeout'"
             elif "commit" in str(name).lower():
-                advice = "write 'ENQUEUE_ON_COMMIT': True beside 'BACKEND'"
+                advice = "write 'ENQUEUE_ON_COMMIT' beside 'BACKEND'; it is True by default"
             elif name in OPTIONS and known == QUEUE_OPTIONS:
                 advice = "give it in 'OPTIONS', for all queues"
             raise ImproperlyConfigured(f"unknown option {name!r} in {where}; {advice}")
