@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 )
 
 // The limits of one request of a bulk. Even with escapes it stays below nginx's default of 1 MiB.
@@ -24,7 +23,7 @@ type Replace string
 
 const (
 	// ReplaceWaiting replaces a waiting or delayed job, and changes nothing if the job is running.
-	// A transaction cannot be told that, so there the new job is added beside a running one.
+	// A transaction cannot be told that, so there it is the same as ReplaceAfterRun.
 	ReplaceWaiting Replace = "waiting"
 	// ReplaceAfterRun does the same, but if the job is running, the new one runs after it.
 	ReplaceAfterRun Replace = "after"
@@ -70,7 +69,9 @@ func (q *Queue[T]) Add(ctx context.Context, data T, options *AddOptions) (Added,
 	if err != nil {
 		return Added{}, err
 	}
-	err = q.addOne(ctx, job)
+	if err = q.checkKeys(ctx, job); err == nil {
+		err = q.addOne(ctx, job)
+	}
 	q.warnIfOwnID(ctx, job)
 	return job.result(), err
 }
@@ -87,6 +88,7 @@ func (q *Queue[T]) AddBulk(ctx context.Context, jobs []NewJob[T]) ([]Added, erro
 	if err != nil {
 		return nil, err
 	}
+	err = q.checkKeys(ctx, all...)
 	for rest := all; len(rest) > 0 && err == nil; {
 		count := batchLength(rest)
 		err = q.addSome(ctx, rest[:count], len(all)-len(rest))
@@ -167,7 +169,7 @@ func atIndex(err error, first, count int) error {
 // addSome adds the jobs of one request. first is the index at which they begin in their bulk.
 func (q *Queue[T]) addSome(ctx context.Context, jobs []*outgoing, first int) error {
 	if len(jobs) > 1 {
-		// nsqd 0.6.0 or a proxy may lack the route, and either may have a low limit for requests.
+		// A proxy may not pass the route on, and it or nsqd may have a low limit for requests.
 		err := q.addBatch(ctx, jobs)
 		if errors.Is(err, ErrUnavailable) || !hasCode(err, "NOT_FOUND", "HTTP_404", "BODY_TOO_BIG", "HTTP_413") {
 			return atIndex(err, first, len(jobs))
@@ -268,6 +270,7 @@ func (q *Queue[T]) replace(ctx context.Context, job *outgoing) error {
 	}
 	query := q.messageQuery("publish_id", job.id)
 	query.Set("token", randomID())
+	query.Set("existing", q.channel)
 	job.setKeyAndDelay(query)
 	if job.replace == ReplaceAfterRun {
 		query.Set("after_run", "true")
@@ -277,10 +280,6 @@ func (q *Queue[T]) replace(ctx context.Context, job *outgoing) error {
 	}
 	err = q.client.call(ctx, scope, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) error {
 		query := inScope(query, scope, n)
-		// An older nsqd refuses the parameter.
-		if query.Del("existing"); slices.Contains(n.info.Load().Features, "replace_existing") {
-			query.Set("existing", q.channel)
-		}
 		return n.sendJSON(ctx, "POST", "/message/replace", query, jsonMessage{Body: string(job.body), Headers: job.headers}, &reply)
 	}))
 	if job.status = reply.Result; job.status == StatusDuplicate {

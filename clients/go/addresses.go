@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -76,6 +77,31 @@ func parseAddress(address string, hasTLS bool) (string, error) {
 		host = net.JoinHostPort(cmp.Or(parsed.Hostname(), defaultHost), cmp.Or(parsed.Port(), usualPort))
 	}
 	return strings.TrimRight(scheme+"://"+host+"/"+path, "/"), nil
+}
+
+// checkAllOrNoTLS is for a client with a secret, which it sends to whichever address it turns to.
+func checkAllOrNoTLS(urls []string, transport http.RoundTripper) error {
+	isSecure := func(address string) bool { return strings.HasPrefix(address, "https:") }
+	if !slices.ContainsFunc(urls, isSecure) && !hasCertificates(transport) {
+		return nil
+	}
+	for _, address := range urls {
+		if !isSecure(address) {
+			return fmt.Errorf("tsq: the client has TLS, but %s would get the Secret without it; write https:// before each address in URLs", address)
+		}
+	}
+	return nil
+}
+
+// hasCertificates looks further than for a TLSClientConfig, which net/http also makes by itself.
+func hasCertificates(transport http.RoundTripper) bool {
+	own, ok := transport.(*http.Transport)
+	if !ok || own.TLSClientConfig == nil {
+		return false
+	}
+	config := own.TLSClientConfig
+	return config.RootCAs != nil || len(config.Certificates) > 0 || config.GetClientCertificate != nil ||
+		config.ServerName != "" || config.InsecureSkipVerify
 }
 
 func isHTTP(scheme string) bool {

@@ -111,6 +111,11 @@ func NewClient(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	if secret != "" {
+		if err := checkAllOrNoTLS(urls, config.Transport); err != nil {
+			return nil, err
+		}
+	}
 	c.warnIfBare("Timeout", config.Timeout)
 	for _, address := range urls {
 		n := newNode(address, secret, tlsConfig, c.requestTimeout, c.log)

@@ -1,6 +1,8 @@
 package tsq_test
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -61,7 +63,6 @@ func TestAWrongPortIsNamedAtOnce(t *testing.T) {
 	}
 	for want, serve := range map[string]http.HandlerFunc{
 		"nsqlookupd": respond(200, `{"version":"1.3.0"}`),
-		"NSQ":        respond(200, `{"version":"1.3.0","tcp_port":4150}`),
 		"web UI":     respond(404, `{"message":"NOT_FOUND"}`),
 		"no TLS":     respond(200, ""),
 		"TCP port": func(w http.ResponseWriter, _ *http.Request) {
@@ -80,6 +81,54 @@ func TestAWrongPortIsNamedAtOnce(t *testing.T) {
 		says(t, err, "4151")
 		equal(t, []bool{errors.Is(err, &tsq.Error{Code: tsq.CodeNotSupported}), errors.Is(err, tsq.ErrUnavailable)}, []bool{true, false})
 	}
+}
+
+func TestAnOlderNsqdIsRefusedByName(t *testing.T) {
+	for info, want := range map[string]string{
+		`{"version":"1.3.0","tcp_port":4150}`:                       "http://old:4151 is an nsqd of NSQ",
+		`{"version":"1.3.0","tcp_port":4150,"features":["queues"]}`: "http://old:4151 is an nsqd that is older than this library",
+	} {
+		t.Run(want, func(t *testing.T) {
+			s := newStage(t, nil)
+			s.intercept = func(url string) (int, string) { return map[bool]int{true: 200}[strings.HasPrefix(url, "old:")], info }
+			s.connect(tsq.Config{URLs: []string{"old"}}, nil)
+			_, err := s.queue.Add(background, 1, nil)
+			for _, err := range []error{err, s.client.Publish(background, "t", []byte("1"), nil), s.queue.Work(background, succeed, nil)} {
+				says(t, err, "NOT_SUPPORTED: "+want)
+				equal(t, errors.Is(err, tsq.ErrUnavailable), false)
+			}
+			equal(t, s.sent("/"), s.sent("/info"))
+			s.connect(tsq.Config{URLs: []string{"old", "new"}}, nil)
+			equal(t, must(s.queue.Add(background, 1, nil)).Status, tsq.StatusAdded)
+		})
+	}
+}
+
+func TestANodeThatCannotKeepTheDurabilityIsPassedOver(t *testing.T) {
+	s := newStage(t, nil)
+	s.intercept = func(url string) (int, string) {
+		return map[bool]int{true: 503}[strings.HasPrefix(url, "a:4151/pub")], `{"message":"DURABILITY_UNAVAILABLE"}`
+	}
+	s.connect(tsq.Config{URLs: []string{"a", "b"}}, nil)
+	must(s.queue.Add(background, 1, nil))
+	s.add(2)
+	equal(t, s.client.Publish(background, "q", []byte("1"), nil), nil)
+	equal(t, s.count(tsq.Waiting), 4)
+}
+
+func TestAClientWithTLSSendsNoSecretWithoutIt(t *testing.T) {
+	trusting := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: x509.NewCertPool()}}
+	for _, config := range []tsq.Config{
+		{URLs: []string{"https://a", "b:4151"}}, {URLs: []string{"http://a,https://b"}}, {URLs: []string{"a:4152"}, Transport: trusting},
+	} {
+		must(tsq.NewClient(config))
+		config.Secret = "app:pw"
+		_, err := tsq.NewClient(config)
+		says(t, err, "would get the Secret")
+	}
+	_, err := tsq.NewClient(tsq.Config{Secret: "app:pw", TLS: &tls.Config{}})
+	says(t, err, "not an https URL")
+	must(tsq.NewClient(tsq.Config{Secret: "app:pw", Transport: http.DefaultTransport.(*http.Transport).Clone()}))
 }
 
 func TestAResponseThatIsNotNsqdsIsUnavailable(t *testing.T) {
@@ -151,7 +200,7 @@ func TestNodesThatBecomeAClusterAnswerForOneThatIsDown(t *testing.T) {
 		case strings.HasPrefix(url, "b:"):
 			return 502, ""
 		case strings.HasSuffix(url, "/info"):
-			return 200, `{"features":["queues"],"peers":[]}`
+			return 200, `{"features":["durability"],"peers":[]}`
 		case strings.Contains(url, "/message?channel=workers&cluster=true"):
 			askedCluster.Store(true)
 		}

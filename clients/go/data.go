@@ -74,19 +74,21 @@ func (c *Client) checkData(data reflect.Value, body []byte) error {
 	if !bytes.Contains(body, []byte("{}")) {
 		return nil
 	}
-	hidden := findHidden(data, maxDepth)
-	if hidden == nil {
-		return nil
+	if hidden := findHidden(data, maxDepth); hidden != nil {
+		return fmt.Errorf("tsq: the job's data would be lost: JSON stores a %v as {}, since it has no exported field; %s", hidden, exportFields)
 	}
-	text := fmt.Sprintf("JSON stores a %v as {}, since it has no exported field; %s", hidden, exportFields)
-	if string(body) == "{}" && !data.IsZero() {
-		return fmt.Errorf("tsq: the job would have no data: %s", text)
-	}
-	c.warnOnce("a job's data is incomplete: " + text)
 	return nil
 }
 
-// findHidden returns the type of a value that JSON turns into {} although it has fields, or nil.
+// checkDataType refuses a handler whose jobs would all be finished without their data.
+func checkDataType(kind reflect.Type) error {
+	if !hidesAllFields(kind) {
+		return nil
+	}
+	return fmt.Errorf("tsq: the Data of a Job[%v] stays empty, since JSON sets only exported fields; export them", kind)
+}
+
+// findHidden returns the type of a value that JSON turns into {} although its fields hold something, or nil.
 func findHidden(value reflect.Value, depth int) (hidden reflect.Type) {
 	if !value.IsValid() || depth == 0 || hasOwnEncoding(value.Type()) {
 		return nil
@@ -103,7 +105,7 @@ func findHidden(value reflect.Value, depth int) (hidden reflect.Type) {
 			hidden = findHidden(entries.Value(), depth-1)
 		}
 	case reflect.Struct:
-		if hidesAllFields(value.Type()) {
+		if hidesAllFields(value.Type()) && !value.IsZero() {
 			return value.Type()
 		}
 		for i := 0; i < value.NumField() && hidden == nil; i++ {

@@ -52,13 +52,8 @@ func (t *declaredTopic) whileDeclared(send attempt) attempt {
 			}
 			t.missing.Store(true)
 		}
-		t.mu.Lock()
-		channels := slices.Clone(t.channels)
-		t.mu.Unlock()
-		for _, channel := range channels {
-			if _, err := n.declare(ctx, channelQuery(t.name, channel.name), declaration{Settings: channel.settings}); err != nil {
-				return err
-			}
+		if err := t.declareAgain(ctx, n); err != nil {
+			return err
 		}
 		t.missing.Store(false)
 		err := send(ctx, n)
@@ -67,6 +62,61 @@ func (t *declaredTopic) whileDeclared(send attempt) attempt {
 		}
 		return err
 	}
+}
+
+func (t *declaredTopic) declareAgain(ctx context.Context, n *node) error {
+	t.mu.Lock()
+	channels := slices.Clone(t.channels)
+	t.mu.Unlock()
+	for _, channel := range channels {
+		if _, err := n.declare(ctx, channelQuery(t.name, channel.name), declaration{Settings: channel.settings}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eventSource returns a channel that gets nsqd's defaults for events before its first message.
+func (c *Client) eventSource(topic, channel string) source {
+	prepared := map[*node]bool{} // only the goroutine that polls uses it
+	prepare := func(ctx context.Context, n *node) error {
+		if known := c.declaredTopic(topic); known != nil {
+			// A deleted topic must not come back without its settings.
+			if err := known.declareAgain(ctx, n); err != nil {
+				return err
+			}
+		}
+		query := channelQuery(topic, channel)
+		query.Set("events", "true")
+		_, err := n.declare(ctx, query, declaration{})
+		return err
+	}
+	whileDeclared := func(send attempt) attempt {
+		return func(ctx context.Context, n *node) error {
+			if !prepared[n] {
+				if err := prepare(ctx, n); err != nil {
+					return err
+				}
+				prepared[n] = true
+			}
+			err := send(ctx, n)
+			if isMissing(err) {
+				// It was deleted, or a node behind a load balancer has yet to learn of it.
+				clear(prepared)
+				asError(err).temporary = true
+			}
+			return err
+		}
+	}
+	return source{topic: topic, channel: channel, whileDeclared: whileDeclared}
+}
+
+// channelsToCheck returns a consumed channel, together with those that the client has declared.
+func (c *Client) channelsToCheck(topic, channel string) string {
+	if known := c.declaredTopic(topic); known != nil {
+		return known.channelNames() + "," + channel
+	}
+	return channel
 }
 
 // channelNames are for nsqd to check. Another client may be halfway through declaring them again.

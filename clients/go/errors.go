@@ -26,7 +26,7 @@ const (
 	CodeTimeout         = "TIMEOUT"          // no response came in time
 	CodeBadResponse     = "BAD_RESPONSE"     // the response is not nsqd's
 	CodeBadCertificate  = "BAD_CERTIFICATE"  // the server's certificate is not trusted
-	CodeNotSupported    = "NOT_SUPPORTED"    // the address is not nsqd's, or that nsqd lacks an option
+	CodeNotSupported    = "NOT_SUPPORTED"    // the address is not nsqd's, or that nsqd is older than the library
 	CodeOutcomeUnknown  = "OUTCOME_UNKNOWN"  // a cancellation may have taken effect
 	CodeAuthFailed      = "AUTH_FAILED"      // the secret is wrong
 	CodeUnauthorized    = "UNAUTHORIZED"     // the user lacks a permission
@@ -35,6 +35,9 @@ const (
 	CodeInvalidDelay    = "INVALID_DEFER"    // see the setting max_delay
 	CodeInvalidSetting  = "INVALID_SETTING"  // a declared setting was refused
 	CodeInvalidSchedule = "INVALID_SCHEDULE" // a declared schedule was refused
+
+	// CodeDurabilityUnavailable means that no node could keep the topic's setting durability.
+	CodeDurabilityUnavailable = "DURABILITY_UNAVAILABLE"
 )
 
 // Error is the failure of a request. Unless it matches [ErrUnavailable], the request was refused,

@@ -82,8 +82,9 @@ func TestForwardedHeadersWarnOfWhatIsInherited(t *testing.T) {
 	all := tsq.AddOptions{Name: "resize", Key: "k", Priority: 3, Attempts: 1, Retry: "1s", MaxRunTime: time.Hour, Headers: tsq.Headers{"trace": "t"}}
 	for way, add := range waysToAdd {
 		t.Run(way, func(t *testing.T) {
-			s := newStage(t, nil)
-			next := tsq.NewQueue[int](s.client, "next", nil)
+			ordered := &tsq.QueueOptions{OrderBy: "key"}
+			s := newStage(t, ordered)
+			next := tsq.NewQueue[int](s.client, "next", ordered)
 			s.inHandler(all, func(ctx context.Context, job *tsq.Job[int]) {
 				equal(t, job.UserHeaders(), all.Headers)
 				overridden := all

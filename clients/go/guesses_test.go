@@ -17,7 +17,7 @@ import (
 	tsq "tsq.invalid/tsq.git/clients/go"
 )
 
-func TestDataIsRefusedOnlyIfAllOfItWouldBeLost(t *testing.T) {
+func TestDataIsRefusedIfSomeOfItWouldBeLost(t *testing.T) {
 	type node struct {
 		Empty struct{}
 		Next  *node `json:"-"`
@@ -26,10 +26,10 @@ func TestDataIsRefusedOnlyIfAllOfItWouldBeLost(t *testing.T) {
 	ring := &node{cache: hidden{"x"}}
 	ring.Next = ring
 	for want, all := range map[string][]any{
-		"refused": {hidden{"ann"}, errors.New("no"), &tsq.AddOptions{}, func() {}},
-		"warned":  {hidden{}, []byte("{}"), `{"a":1}`, struct{ Cause error }{errors.New("no")}},
+		"refused": {hidden{"ann"}, errors.New("no"), &tsq.AddOptions{}, func() {}, struct{ Cause error }{errors.New("no")}, []hidden{{}, {"ann"}}},
+		"warned":  {[]byte("{}"), `{"a":1}`},
 		"silent": {
-			nil, struct{}{}, map[string]int{}, json.RawMessage("{}"), "{", ring, struct{ Mail }{}, "\ufffd",
+			nil, struct{}{}, hidden{}, map[string]int{}, json.RawMessage("{}"), "{", ring, struct{ Mail }{}, "\ufffd",
 			[]any{struct{}{}, time.Now(), big.NewInt(1)},
 		},
 	} {
@@ -50,13 +50,10 @@ func TestAHandlersTypeThatDoesNotFitIsExplained(t *testing.T) {
 	twice := &tsq.Message{Body: must(json.Marshal([]byte(`{"to":"ann"}`)))}
 	says(t, tsq.Handle(func(context.Context, *tsq.Job[Mail]) error { return nil })(background, twice), "json.RawMessage(payload)")
 	says(t, tsq.Handle(func(context.Context, *tsq.Job[[]byte]) error { return nil })(background, &tsq.Message{Body: []byte("{}")}), "job.Body")
-	queue := tsq.NewQueue[hidden](s.client, "q", nil)
-	equal(t, s.client.Publish(background, "q", []byte(`{"to":"ann"}`), nil), nil)
-	work := func(ctx context.Context) error {
-		return queue.Work(ctx, func(context.Context, *tsq.Job[hidden]) error { return nil }, nil)
-	}
-	equal(t, s.server.Drain(background, "q", work), nil)
-	equal(t, s.log.count("stays empty"), 1)
+	ignore := func(context.Context, *tsq.Job[hidden]) error { return nil }
+	says(t, tsq.NewQueue[hidden](s.client, "q", nil).Work(background, ignore, nil), "stays empty")
+	says(t, tsq.Handle(ignore)(background, &tsq.Message{Body: []byte(`{"to":"ann"}`)}), "stays empty")
+	equal(t, s.sent("/"), 0)
 }
 
 func TestRetryIsADelayAndFalseMeansOneAttempt(t *testing.T) {
@@ -66,6 +63,9 @@ func TestRetryIsADelayAndFalseMeansOneAttempt(t *testing.T) {
 	}
 	says(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"retry": 3}}), "max_attempts")
 	says(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"timeout": time.Minute}}), "max_run_time")
+	says(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"max_attempts": false}}), "1 for no retry")
+	says(t, declare(tsq.QueueOptions{Attempts: 2, Settings: tsq.Settings{"max_attempts": 3}}), "give only one")
+	says(t, declare(tsq.QueueOptions{Settings: tsq.Settings{"ttl": time.Duration(60)}}), "60 * time.Second")
 	equal(t, s.sent("/channel/declare"), 0)
 	equal(t, declare(tsq.QueueOptions{Retry: "false", Attempts: 3}), nil)
 	equal(t, declare(tsq.QueueOptions{Retry: "0s"}), nil)
@@ -122,14 +122,6 @@ func TestAnOptionThatNoChannelActsOnWarnsOnce(t *testing.T) {
 		equal(t, s.client.Publish(background, "t", []byte("1"), &tsq.PublishOptions{ID: "a", Priority: 1, Attempts: 2}), nil)
 	}
 	equal(t, []int{s.sent("/topic/settings"), s.log.count("level="), s.log.count("message_retries")}, []int{1, 1, 1})
-}
-
-func TestAPriorityOutOfRangeIsAddedAndWarnsOnce(t *testing.T) {
-	s := newStage(t, nil)
-	for range 2 {
-		equal(t, s.client.Publish(background, "t", []byte("1"), &tsq.PublishOptions{Priority: 1 << 30}), nil)
-	}
-	equal(t, s.log.count("counts as 0"), 1)
 }
 
 func TestAKeyThatTheFirstJobLacksWarnsOnce(t *testing.T) {
@@ -189,6 +181,10 @@ func (d *database) ExecContext(_ context.Context, _ string, args []driver.NamedV
 	return driver.ResultNoRows, nil
 }
 
+type pgxPool struct{ pgxTx }
+
+func (*pgxPool) Acquire() {}
+
 func TestKindsOfTransaction(t *testing.T) {
 	s, d := newStage(t, nil), &database{}
 	pool := sql.OpenDB(d)
@@ -201,8 +197,15 @@ func TestKindsOfTransaction(t *testing.T) {
 	_, err := tsq.NewQueue[int](s.client, "email:send", nil).AddTx(background, tx, 1, nil)
 	says(t, err, "letters, digits")
 	equal(t, tx.Commit(), nil)
+	d.args = nil
+	_, err = s.queue.AddTx(background, pool, 1, nil)
+	says(t, err, "a pool was passed")
+	says(t, s.queue.CancelTx(background, pool, "a"), "a pool was passed")
+	says(t, s.queue.CancelTx(background, tsq.Pgx(&pgxPool{}), "a"), "a pool was passed")
+	equal(t, len(d.args), 0)
+	connection := must(pool.Conn(background))
 	for range 2 {
-		must(s.queue.AddTx(background, pool, 1, nil))
+		must(s.queue.AddTx(background, connection, 1, nil))
 	}
 	equal(t, s.log.count("pass the transaction"), 1)
 }
@@ -319,29 +322,6 @@ func TestWorkersOfTwoTypesOnOneQueueWarn(t *testing.T) {
 	equal(t, s.log.without(), "")
 	equal(t, tsq.NewQueue[Mail](s.client, "q", nil).Work(ended, ignore, nil), nil)
 	equal(t, s.log.count("call WorkByName"), 1)
-}
-
-func TestAFailureOnAChannelWithoutARetryDelayWarnsOnce(t *testing.T) {
-	s := newStage(t, nil)
-	s.intercept = func(url string) (int, string) {
-		if !strings.Contains(url, "/topic/settings") {
-			return 0, ""
-		}
-		return 200, `{"settings":{"retry":"1s..1m"},"channels":{"c":{"retry":"off"}}}`
-	}
-	for range 2 {
-		equal(t, s.client.Publish(background, "t", []byte("1"), nil), nil)
-	}
-	ctx, cancel := context.WithTimeout(background, time.Minute)
-	defer cancel()
-	go func() {
-		for ctx.Err() == nil && (s.log.count("comes back at once") == 0 || s.log.count("has failed") < 2) {
-			time.Sleep(time.Millisecond)
-		}
-		cancel()
-	}()
-	equal(t, s.client.Consume(ctx, "t", "c", func(context.Context, *tsq.Message) error { return errors.New("no") }, nil), nil)
-	equal(t, []int{s.sent("/topic/settings"), s.log.count("comes back at once")}, []int{1, 1})
 }
 
 func TestSchedulesThatWereNeverSentAreReportedAtClose(t *testing.T) {

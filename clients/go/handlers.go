@@ -2,7 +2,6 @@ package tsq
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,21 +20,20 @@ func Handle[T any](handler func(context.Context, *Job[T]) error) Handler {
 	if handler == nil {
 		return nil
 	}
-	isHidden, fields := hidesAllFields(reflect.TypeFor[T]()), newFieldCheck(reflect.TypeFor[T]())
+	invalid, fields := checkDataType(reflect.TypeFor[T]()), newFieldCheck(reflect.TypeFor[T]())
 	return func(ctx context.Context, message *Message) error {
 		if message == nil {
 			return errors.New("tsq: the message is nil")
 		}
-		w := workerOf(ctx)
-		if isHidden && w != nil {
-			w.client.warnOnce(fmt.Sprintf("the Data of a Job[%v] stays empty, since JSON sets only exported fields", reflect.TypeFor[T]()))
+		if invalid != nil {
+			return invalid
 		}
 		job := &Job[T]{Message: *message, Name: message.Headers["name"]}
 		// This is retried like any failure, since a newer worker may accept the data.
-		if err := json.Unmarshal(message.Body, &job.Data); err != nil {
+		if err := decodeData(message.Body, &job.Data); err != nil {
 			return fmt.Errorf("cannot decode the job's JSON: %w%s", err, decodingAdvice(message.Body, &job.Data))
 		}
-		if w != nil {
+		if w := workerOf(ctx); w != nil {
 			fields.run(w, message.Body, &job.Data)
 		}
 		return handler(ctx, job)
@@ -59,7 +57,10 @@ func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[
 	if handler == nil {
 		return errNoHandler
 	}
-	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared, q.enable, reflect.TypeFor[T]()}, Handle(handler), orZero(options))
+	if err := checkDataType(reflect.TypeFor[T]()); err != nil {
+		return err
+	}
+	return q.client.work(ctx, source{q.topic, q.channel, true, q.whileDeclared, reflect.TypeFor[T]()}, Handle(handler), orZero(options))
 }
 
 // WorkByName is like [Queue.Work], with a handler for each job name. A job with another name is
@@ -87,7 +88,7 @@ func (q *Queue[T]) WorkByName(ctx context.Context, handlers Handlers, options *W
 		}
 		return unknownName(name)
 	}
-	return q.client.work(ctx, source{q.topic, q.channel, q.whileDeclared, q.enable, nil}, route, orZero(options))
+	return q.client.work(ctx, source{q.topic, q.channel, true, q.whileDeclared, nil}, route, orZero(options))
 }
 
 // warnOfOtherTypes is for a program that starts one Work for each kind of job in a queue.

@@ -13,6 +13,9 @@ import (
 	"strings"
 )
 
+// neededFeature is in the /info of an nsqd that has everything that the library uses.
+const neededFeature = "durability"
+
 type nodeInfo struct {
 	Features []string `json:"features"`
 	Peers    []string `json:"peers"` // nil without replication
@@ -21,7 +24,7 @@ type nodeInfo struct {
 
 func (n *node) isReplicated() bool { return n.info.Load().Peers != nil }
 
-// takesBatches is false for nsqd 0.6.0 or a proxy without the route, until /info has been read again.
+// takesBatches is false for a proxy without the route, until /info has been read again.
 func (n *node) takesBatches() bool { return n.lacksBatches.Load() != n.info.Load() }
 
 // learn reads /info, and checks that this is an nsqd that ignores none of the library's parameters.
@@ -41,7 +44,7 @@ func (n *node) learn(ctx context.Context) error {
 		return n.foreign("/info", body)
 	}
 	switch {
-	case slices.Contains(info.Features, "queues"):
+	case slices.Contains(info.Features, neededFeature):
 		// After a failure, only the success of another request shows that the node has recovered.
 		if n.info.Swap(&info) == nil {
 			n.failing.Store(false)
@@ -49,9 +52,11 @@ func (n *node) learn(ctx context.Context) error {
 		}
 		n.isStale.Store(false)
 		return nil
-	case info.TCPPort != 0 || info.Features != nil:
-		return n.wrongAddress("is the nsqd of NSQ, or of tsq up to 0.5.0, but the library needs tsq 0.6.0 or later")
-	case len(fields) == 1 && fields["version"] != nil:
+	case info.TCPPort != 0 && info.Features == nil:
+		return n.unsupported("is an nsqd of NSQ, which has no jobs or events; replace it with tsq's")
+	case info.TCPPort != 0:
+		return n.unsupported("is an nsqd that is older than this library, and lacks the feature " + neededFeature + "; upgrade the servers before the applications")
+	case fields["version"] != nil && (len(fields) == 1 || len(fields) == 2 && info.Features != nil):
 		return n.wrongAddress("is an nsqlookupd")
 	}
 	return n.foreign("/info", body)
@@ -66,17 +71,10 @@ func (n *node) refresh(ctx context.Context) error {
 	return n.learn(ctx)
 }
 
-// has also asks again before it denies a feature, since nsqd may have been upgraded between two calls.
-func (n *node) has(ctx context.Context, feature string) (bool, error) {
-	if !n.isStale.Load() && slices.Contains(n.info.Load().Features, feature) {
-		return true, nil
-	}
-	err := n.learn(ctx)
-	return err == nil && slices.Contains(n.info.Load().Features, feature), err
-}
+func (n *node) wrongAddress(what string) error { return n.unsupported(what + "; " + useHTTPPort) }
 
-func (n *node) wrongAddress(what string) error {
-	return n.failed(&Error{Code: CodeNotSupported, Detail: n.url + " " + what + "; " + useHTTPPort, isOfAddress: true})
+func (n *node) unsupported(what string) error {
+	return n.failed(&Error{Code: CodeNotSupported, Detail: n.url + " " + what, isOfAddress: true})
 }
 
 // foreign is the error for a status 200 from something else, such as a proxy's page for maintenance.

@@ -50,26 +50,20 @@ func (q *Queue[T]) AddBulkTx(ctx context.Context, tx Tx, jobs []NewJob[T]) ([]Ad
 	return resultsOf(all), err
 }
 
-// CancelOptions are the options of a cancellation in a transaction.
-type CancelOptions struct {
-	// Key is the job's key. An ordered queue in a cluster needs it while a node runs nsqd 0.6.0.
-	Key string
-}
-
 // CancelTx cancels a job, in the outbox or in nsqd, if a PostgreSQL transaction commits. A job that
-// has started by the time the relay applies that goes on. The options may be nil.
-func (q *Queue[T]) CancelTx(ctx context.Context, tx Tx, id string, options *CancelOptions) error {
+// has started by the time the relay applies that goes on.
+func (q *Queue[T]) CancelTx(ctx context.Context, tx Tx, id string) error {
 	if err := q.checkByID(ctx, id); err != nil {
 		return err
 	}
 	tx, err := q.checkOutbox(tx)
-	if err = cmp.Or(err, checkLength("Key", orZero(options).Key)); err != nil {
+	if err = cmp.Or(err, refusePool(tx)); err != nil {
 		return err
 	}
 	q.declareInBackground(nil)
 	statement := q.insertOf(fmt.Sprintf(outboxRow, 1, 2, 3, 4, 5, 6))
 	headers := Headers{"##cancel": randomID()}
-	return q.write(ctx, tx, statement, q.topic, cancellation, orZero(options).Key, id, headers.encode(), nil)
+	return q.write(ctx, tx, statement, q.topic, cancellation, "", id, headers.encode(), nil)
 }
 
 // checkOutbox returns the transaction to use. It checks the queue's name too, since nsqd sees a row
@@ -97,7 +91,7 @@ func (q *Queue[T]) insertOf(rows ...string) string {
 
 func (q *Queue[T]) write(ctx context.Context, tx Tx, statement string, args ...any) error {
 	if isConnection(tx) {
-		q.client.warnOnce("a pool or a connection was passed as Tx, so a rollback may not undo the call; pass the transaction from Begin", "topic", q.topic)
+		q.client.warnOnce("a connection was passed as Tx, so unless it has run BEGIN, a rollback does not undo the call; pass the transaction from Begin", "topic", q.topic)
 	}
 	if _, err := tx.ExecContext(ctx, statement, args...); err != nil {
 		return fmt.Errorf("tsq: cannot write to the outbox %s: %w", q.outboxTable, err)
@@ -107,10 +101,14 @@ func (q *Queue[T]) write(ctx context.Context, tx Tx, statement string, args ...a
 
 func (q *Queue[T]) insert(ctx context.Context, tx Tx, jobs []*outgoing) error {
 	tx, err := q.checkOutbox(tx)
+	err = cmp.Or(err, refusePool(tx))
 	for _, job := range jobs {
 		err = cmp.Or(err, checkLength("ID", job.id), checkLength("Key", job.key))
 	}
 	if err != nil {
+		return err
+	}
+	if err := q.checkKeysInTx(ctx, jobs); err != nil {
 		return err
 	}
 	q.declareInBackground(settingsFor(jobs...))

@@ -30,6 +30,7 @@ var optionForHeader = map[string]string{
 type outgoing struct {
 	id, key    string
 	hasOwnID   bool
+	hasOwnKey  bool // false for a key from forwarded headers
 	body       []byte
 	headers    Headers
 	wait       time.Duration
@@ -51,26 +52,25 @@ func (c *Client) checkOptions(options *PublishOptions) error {
 	// Its bytes would be replaced, so that different ids could become the same.
 	case !utf8.ValidString(options.ID):
 		return fmt.Errorf("tsq: ID must be text in UTF-8, but is %.64q; encode bytes with hex.EncodeToString", options.ID)
-	}
-	if options.Priority < -maxPriority || options.Priority > maxPriority {
-		c.warnOnce(fmt.Sprintf("a Priority that is not from %d, which runs first, to %d counts as 0", -maxPriority, maxPriority), "priority", options.Priority)
+	case !utf8.ValidString(options.Key) || !utf8.ValidString(options.Name):
+		return errors.New("tsq: Key and Name must be text in UTF-8; encode bytes with hex.EncodeToString")
+	case options.Priority < -maxPriority || options.Priority > maxPriority:
+		return fmt.Errorf("tsq: Priority must be from %d, which runs first, to %d, but is %d", -maxPriority, maxPriority, options.Priority)
 	}
 	c.warnIfBare("Delay", options.Delay)
 	c.warnIfFarOff(options)
-	isText := utf8.ValidString(options.Key) && utf8.ValidString(options.Name)
 	for name, value := range options.Headers {
-		isText = isText && utf8.ValidString(value)
+		if !utf8.ValidString(name) || !utf8.ValidString(value) {
+			return fmt.Errorf("tsq: %.64q in Headers must be text in UTF-8; encode bytes with hex.EncodeToString", name)
+		}
 		if name == "##priority" || name == "##max_attempts" {
 			if _, err := strconv.ParseFloat(value, 64); err != nil {
-				c.warnOnce(fmt.Sprintf("nsqd ignores %q in Headers unless it is an integer; use Priority or Attempts", name), "value", value)
+				return fmt.Errorf("tsq: %q in Headers must be an integer, but is %.64q; use Priority or Attempts", name, value)
 			}
 		}
 		if option := optionForHeader[strings.ToLower(name)]; option != "" {
 			c.warnOnce(fmt.Sprintf("nsqd does not act on %q in Headers; use %s", strings.ToLower(name), option))
 		}
-	}
-	if !isText {
-		c.warnOnce("Key, Name and Headers must be text in UTF-8, and other bytes are replaced; encode them with hex.EncodeToString")
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (c *Client) newOutgoing(body []byte, options PublishOptions) (*outgoing, er
 		return nil, err
 	}
 	m := &outgoing{
-		id: options.ID, key: options.Key, hasOwnID: options.ID != "", body: body, headers: Headers{},
+		id: options.ID, key: options.Key, hasOwnID: options.ID != "", hasOwnKey: options.Key != "", body: body, headers: Headers{},
 		wait: options.Delay, at: options.At, replace: options.Replace, maxRunTime: options.MaxRunTime,
 	}
 	if !m.hasOwnID {

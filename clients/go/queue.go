@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // QueueOptions are the options of a queue.
@@ -23,7 +23,7 @@ type QueueOptions struct {
 	Retry string
 	// OrderBy, if it is "key", makes jobs with the same key run one at a time and in order.
 	OrderBy string
-	// Settings are other settings, such as "rate". The fields above take precedence.
+	// Settings are other settings, such as "rate" and "durability". They must not contradict the fields above.
 	Settings Settings
 	// Schedules are the queue's schedules by name. Unless this is nil, schedules that were declared
 	// earlier and are missing from it are deleted. A program that makes no other call must call [Queue.Declare].
@@ -34,7 +34,8 @@ type QueueOptions struct {
 	OutboxTable string
 }
 
-// Job is a message whose body has been decoded from JSON.
+// Job is a message whose body has been decoded from JSON. In an "any", a number is a float64, except
+// that an integer beyond ±2^53, which that would round, is a [encoding/json.Number].
 type Job[T any] struct {
 	Message
 	Name string
@@ -52,17 +53,17 @@ type Queue[T any] struct {
 	invalid     error        // what is wrong with its options
 	declaring   sync.Map     // see declareInBackground
 	incarnation atomic.Value // a string that identifies the topic, from the last declaration
+	keys        keyUse
 	states      map[*node]*queueState
 }
 
 // queueState is what a queue has declared at one address.
 type queueState struct {
-	declared    atomic.Bool
-	enabled     sync.Map // by the names of the settings that jobs have needed
-	ceiling     atomic.Pointer[runTimeCeiling]
-	ignoresKeys atomic.Bool
-	adds        sharedAdds
-	unchecked   atomic.Pointer[Settings] // the settings in effect, until a job has been checked against them
+	declared       atomic.Bool
+	enabled        sync.Map     // by the names of the settings that jobs have needed
+	longestRunTime atomic.Int64 // the longest MaxRunTime that nsqd grants, as a Duration
+	adds           sharedAdds
+	unchecked      atomic.Pointer[Settings] // the settings in effect, until a job has been checked against them
 }
 
 // NewQueue returns a queue, which its first call declares to nsqd. The options may be nil.
@@ -109,7 +110,7 @@ func (c *Client) queueSettings(given QueueOptions) (Settings, error) {
 	}
 	for name, value := range withoutZeros(Settings{"max_attempts": given.Attempts, "retry": given.Retry, "order_by": given.OrderBy}) {
 		if other, isGiven := settings[name]; isGiven && fmt.Sprint(other) != fmt.Sprint(value) {
-			c.warnOnce(fmt.Sprintf("%q in Settings is ignored, since a field of QueueOptions takes precedence", name), "value", value)
+			return nil, invalidSetting("%q is %v in Settings, but %v in a field of QueueOptions; give only one", name, other, value)
 		}
 		settings[name] = value
 	}
@@ -137,15 +138,10 @@ func (q *Queue[T]) declareEverywhere(ctx context.Context, settings []string) err
 	return err
 }
 
-// whileAdding is like whileDeclared, and also sees to it that no option of the jobs is ignored.
+// whileAdding is like whileDeclared, and also turns on the settings that the options of the jobs need.
 func (q *Queue[T]) whileAdding(jobs []*outgoing, send attempt) attempt {
 	return q.whileEnabled(settingsFor(jobs...), func(ctx context.Context, n *node) error {
-		if err := q.checkRunTimes(ctx, n, jobs); err != nil {
-			return err
-		}
-		if q.states[n].ignoresKeys.Load() && slices.ContainsFunc(jobs, func(job *outgoing) bool { return job.key != "" }) {
-			q.client.warnOnce(`a job's Key orders nothing without OrderBy: "key" in QueueOptions; to store a job once, give it an ID`, "topic", q.topic)
-		}
+		q.warnOfRunTimes(n, jobs)
 		if settings := q.states[n].unchecked.Load(); settings != nil && q.states[n].unchecked.CompareAndSwap(settings, nil) {
 			q.client.warnOfMissingKey(q.topic, *settings, jobs[0])
 		}
@@ -206,11 +202,11 @@ func (q *Queue[T]) declare(ctx context.Context, n *node) error {
 	}
 	reply, err := n.declare(ctx, query, wanted)
 	if err != nil {
-		return explainName(explainScheduleError(err), q.topic, q.channel)
+		return explainName(err, q.topic, q.channel)
 	}
 	q.incarnation.Store(reply.Incarnation)
-	q.states[n].learnCeiling(n, reply)
-	q.states[n].ignoresKeys.Store(areOff(reply.Settings, "order_by", "fair_by"))
+	q.states[n].longestRunTime.Store(reply.Limits.MaxOwnRunTimeMs * int64(time.Millisecond))
+	q.keys.learn(reply.Settings)
 	q.states[n].unchecked.Store(&reply.Settings)
 	if err := q.divideRate(ctx, n, reply.Settings); err != nil {
 		return err

@@ -33,6 +33,7 @@ func TestInvalidOptionsAddNothing(t *testing.T) {
 	for _, options := range []tsq.AddOptions{
 		{Attempts: -1}, {Attempts: 1 << 16}, {Retry: "30"}, {Retry: "1m..1s"}, {Retry: "1ms"}, {Retry: "99999999999d"},
 		{Replace: tsq.ReplaceWaiting}, {ID: "a", Replace: "yes"}, {Delay: time.Second, At: time.Now()},
+		{Priority: 1 << 30}, {Headers: tsq.Headers{"##priority": "high"}}, {Name: "\xff"}, {Headers: tsq.Headers{"a": "\xff"}},
 	} {
 		_, err := s.queue.AddBulk(background, []tsq.NewJob[int]{{}, {Options: options}})
 		if err == nil || !strings.Contains(err.Error(), "index 1") {
@@ -74,6 +75,63 @@ func TestAFailedBulkNamesTheIndex(t *testing.T) {
 			equal(t, strings.HasSuffix(err.Error(), want), true)
 		})
 	}
+}
+
+func TestAKeyThatTheQueueHasNoUseForIsRefused(t *testing.T) {
+	s, tx, keyed := newStage(t, nil), &pgxTx{}, tsq.AddOptions{Key: "ann"}
+	_, inTx := s.queue.AddTx(background, tsq.Pgx(tx), 1, &keyed)
+	_, single := s.queue.Add(background, 1, &keyed)
+	_, bulk := s.queue.AddBulk(background, append(make([]tsq.NewJob[int], 1500), tsq.NewJob[int]{Options: keyed}))
+	for _, err := range []error{inTx, single, bulk} {
+		says(t, err, `OrderBy: "key"`)
+	}
+	equal(t, []int{len(s.server.Jobs("q")), len(tx.statements)}, []int{0, 0})
+
+	// Another program gives the setting.
+	equal(t, tsq.NewQueue[int](s.server.Client(), "q", &tsq.QueueOptions{Settings: tsq.Settings{"fair_by": "key"}}).Declare(background), nil)
+	must(s.queue.Add(background, 1, &keyed))
+	equal(t, len(s.server.Jobs("q")), 1)
+}
+
+func TestAKeyInATransactionIsWrittenIfNsqdCannotTell(t *testing.T) {
+	s, tx := newStage(t, nil), &pgxTx{}
+	s.refuseWith(tsq.CodeAuthFailed, "/")
+	must(s.queue.AddTx(background, tsq.Pgx(tx), 1, &tsq.AddOptions{Key: "ann"}))
+	equal(t, len(tx.statements), 1)
+}
+
+func TestAMessageWithAnIDIsStoredOnceUnlessTheTopicSaysOtherwise(t *testing.T) {
+	s := newStage(t, nil)
+	equal(t, s.client.Declare(background, "plain", "c", tsq.Settings{"dedupe_by": "off"}), nil)
+	for _, topic := range []string{"t", "t", "plain", "plain"} {
+		equal(t, s.client.Publish(background, topic, []byte("1"), &tsq.PublishOptions{ID: "a"}), nil)
+	}
+	equal(t, []int{len(s.server.Jobs("t")), len(s.server.Jobs("plain"))}, []int{1, 2})
+}
+
+func TestALargeIntegerStaysExact(t *testing.T) {
+	const id = "1152921504606846977"
+	type base struct{ Ref any }
+	type order struct {
+		base
+		ID    int64
+		Extra map[string]any
+		Parts map[string]base
+	}
+	body := strings.ReplaceAll(`{"Ref":2,"ID":#,"Extra":{"id":-#,"list":[9007199254740992,0.12345678901234567,#,null]},"Parts":{"a":{"Ref":3}}}`, "#", id)
+	want := order{
+		base: base{2.0}, ID: 1<<60 + 1, Parts: map[string]base{"a": {3.0}},
+		Extra: map[string]any{"id": json.Number("-" + id), "list": []any{float64(1 << 53), 0.12345678901234567, json.Number(id), nil}},
+	}
+	var got order
+	handler := tsq.Handle(func(_ context.Context, job *tsq.Job[order]) error { got = job.Data; return nil })
+	equal(t, handler(background, &tsq.Message{Body: []byte(body)}), nil)
+	equal(t, got, want)
+	says(t, handler(background, &tsq.Message{Body: []byte(body + "x")}), "cannot decode")
+
+	queue := tsq.NewQueue[any](newStage(t, nil).client, "q", nil)
+	added := must(queue.Add(background, uint64(1<<60+1), nil))
+	equal[any](t, *must(queue.Find(background, added.ID)).Data, json.Number(id))
 }
 
 type pgxTx struct {
@@ -128,7 +186,7 @@ func TestFindTxPrefersTheRowThatDecides(t *testing.T) {
 func TestCancelTxNeedsNoNsqdButAnID(t *testing.T) {
 	s, tx := newStage(t, nil), &pgxTx{}
 	s.refuseWith(tsq.CodeAuthFailed, "/")
-	equal(t, s.queue.CancelTx(background, tsq.Pgx(tx), "", nil) != nil, true)
-	equal(t, s.queue.CancelTx(background, tsq.Pgx(tx), "a", nil), nil)
+	equal(t, s.queue.CancelTx(background, tsq.Pgx(tx), "") != nil, true)
+	equal(t, s.queue.CancelTx(background, tsq.Pgx(tx), "a"), nil)
 	equal(t, len(tx.statements), 1)
 }

@@ -3,7 +3,6 @@ package tsq
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 )
@@ -48,7 +47,7 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 		Wait:     formatDuration(wait),
 		Lease:    formatDuration(w.client.lease),
 		Finish:   tokensOf(finished),
-		Declared: w.whileDeclared != nil,
+		Declared: w.isQueue,
 	}
 	var reply receiveReply
 	send := func(ctx context.Context, n *node) error {
@@ -57,14 +56,11 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 		}
 		return n.sendJSON(ctx, "POST", "/receive", nil, request, &reply)
 	}
-	if w.whileDeclared != nil {
-		send = w.whileDeclared(send)
-	} else if known := w.client.declaredTopic(w.topic); known != nil {
-		request.Existing = known.channelNames()
-		send = known.whileDeclared(send)
+	if !w.isQueue {
+		request.Existing = w.client.channelsToCheck(w.topic, w.channel)
 	}
 	// Stopping does not abort the request, since a batch on its way would wait for its lease.
-	err := n.try(w.requests, wait+w.client.requestTimeout, send)
+	err := n.try(w.requests, wait+w.client.requestTimeout, w.whileDeclared(send))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil {
@@ -102,7 +98,7 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 			renewedAt:  now,
 		}
 		if _, hasOwn := m.Headers[runTimeHeader]; hasOwn && m.RunLimitMs == 0 {
-			w.client.warnOnce("a job's own MaxRunTime has no effect: it needs a later nsqd than 0.7.0, and a duration from 1s to 7d", "topic", w.topic)
+			w.client.warnOnce("a job's own MaxRunTime has no effect: it must be a duration from 1s to 7d", "topic", w.topic)
 		}
 		l.message = Message{ID: l.id, Key: m.Key, Attempts: m.Attempts, Headers: m.Headers, Body: m.Bytes}
 		if m.Bytes == nil {
@@ -113,28 +109,6 @@ func (w *worker) receive(n *node, wait time.Duration, count int, finished []*lea
 		leases[i] = l
 	}
 	return leases, nil
-}
-
-// enableFor turns on the settings that received jobs need, before they run. nsqd 0.6.0 does not do
-// that for a job from the outbox, whose producer may never have reached it.
-func (w *worker) enableFor(n *node, leases []*lease) {
-	var settings []string
-	for _, l := range leases {
-		settings = withSettingsFor(l.message.Headers, settings)
-	}
-	if w.enable == nil || settings == nil {
-		return
-	}
-	err := n.try(w.requests, w.client.requestTimeout, func(ctx context.Context, n *node) error {
-		return w.enable(ctx, n, settings)
-	})
-	if err != nil && !errors.Is(err, ErrUnavailable) {
-		w.log.Error("tsq: an option of a job may have no effect", "error", err)
-	} else if err != nil {
-		for _, l := range leases {
-			l.cancel(err) // it is postponed
-		}
-	}
 }
 
 // checkLate renews the leases of a slow request, which may have ended on their way. No handler starts

@@ -201,13 +201,6 @@ func (w *worker) sendTokens(leases []*lease, r response) (reply tokenReply, err 
 	err = w.client.pick(leases[0].node).try(w.requests, w.client.requestTimeout, func(ctx context.Context, n *node) error {
 		return n.sendJSON(ctx, "POST", r.path, nil, r, &reply)
 	})
-	// nsqd 0.6.0 knows neither of these. A load balancer may lead to it with any request.
-	if hasCode(err, "UNSUPPORTED_ARG") && (r.Reason != "" || r.Stopping) {
-		if r.Reason == "unhandled" {
-			return w.sendTokens(leases, postponeBriefly())
-		}
-		return w.sendTokens(leases, response{path: r.path})
-	}
 	if err != nil {
 		reply.Results = asError(err).results
 	}

@@ -2,7 +2,6 @@ package tsq_test
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -58,41 +57,6 @@ func TestAJobsOwnLimitOverridesAShorterOneOfTheQueue(t *testing.T) {
 		return nil
 	})()
 	s.await(1, tsq.Finished)
-}
-
-func TestAnOlderNsqdIsToldByTheOptionThatItLacks(t *testing.T) {
-	s, limited := newStage(t, nil), tsq.AddOptions{ID: "a", MaxRunTime: time.Minute}
-	s.rewrite = strings.NewReplacer("own_run_time", "other")
-	replacing := limited
-	replacing.Replace = tsq.ReplaceWaiting
-	_, single := s.queue.Add(background, 0, &limited)
-	_, replacement := s.queue.Add(background, 0, &replacing)
-	_, bulk := s.queue.AddBulk(background, []tsq.NewJob[int]{{}, {Options: limited}})
-	for _, err := range []error{single, replacement, bulk, s.client.Publish(background, "q", []byte("1"), &limited)} {
-		says(t, err, "NOT_SUPPORTED: MaxRunTime on a")
-		equal(t, errors.Is(err, tsq.ErrUnavailable), false)
-	}
-	equal(t, len(s.server.Jobs("q")), 0)
-
-	s.rewrite = strings.NewReplacer() // an upgrade
-	must(s.queue.Add(background, 0, &limited))
-	equal(t, s.client.Publish(background, "t", []byte("1"), &limited), nil)
-
-	// After a failure, nsqd may be an older one again.
-	s.rewrite = strings.NewReplacer("own_run_time", "other")
-	s.intercept = func(string) (int, string) {
-		s.intercept = nil
-		return 502, ""
-	}
-	_, single = s.queue.Add(background, 0, &limited)
-	says(t, single, "NOT_SUPPORTED")
-
-	for field, option := range map[string]string{"id": "ID", "max_run_time": "MaxRunTime"} {
-		s.intercept = func(string) (int, string) {
-			return 400, `{"message":"INVALID_SCHEDULE","detail":"unknown field \"` + field + `\": expected topic"}`
-		}
-		says(t, tsq.NewQueue[int](s.client, "q", nil).Declare(background), "NOT_SUPPORTED: "+option+" on a schedule needs a later nsqd")
-	}
 }
 
 func TestALimitWithoutItsFullEffectWarnsOnce(t *testing.T) {

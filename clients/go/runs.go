@@ -141,9 +141,6 @@ func (w *worker) responseTo(l *lease, err error, stack string) response {
 	r := response{path: "/requeue", Error: fmt.Sprintf("%.1024s", err.Error()), Stack: fmt.Sprintf("%.4096s", stack)}
 	if errors.As(err, &rejection{}) {
 		r.path = "/reject"
-	} else if w.whileDeclared == nil {
-		// A queue has a retry delay by default. The check must not hold up the response.
-		w.retryCheck.Do(func() { go w.client.checkRetryDelay(w.requests, l.node, w.topic, w.channel) })
 	}
 	if strings.Contains(r.Error, postponedBy) {
 		w.client.warnOnce("an error has only the text of Postpone, so its job has failed; return Postpone's error, or wrap it with %w", "id", l.id)

@@ -76,16 +76,6 @@ func (s Schedule) checkTiming() error {
 	return &Error{Code: CodeInvalidSchedule, Detail: problem}
 }
 
-// explainScheduleError names the option that an older nsqd has refused as an unknown field.
-func explainScheduleError(err error) error {
-	for field, option := range map[string]string{"id": "ID", "max_run_time": "MaxRunTime"} {
-		if hasCode(err, CodeInvalidSchedule) && strings.Contains(asError(err).Detail, `unknown field "`+field+`"`) {
-			return lacksOption(option + " on a schedule")
-		}
-	}
-	return err
-}
-
 // keepsSchedules reports whether schedules are declared at an address. Nodes without replication
 // would each run them, so every program chooses the same one, whatever the order of its addresses.
 func (c *Client) keepsSchedules(n *node) bool {

@@ -28,14 +28,14 @@ var otherNames = map[string]string{
 	"concurrency workers maxworkers maxinflight prefetch prefetchcount qos":  "give Concurrency in WorkOptions",
 	"msgtimeout visibilitytimeout lease":                                     "give Lease in Config; the library renews it while a handler runs",
 	"ratelimit limiter limit":                                                `write "rate", such as "10/s"`,
-	"unique uniquefor uniquettl uniqueopts dedupe deduplication":             `give each job an ID in AddOptions; "dedupe_for" is how long it stays taken, and a topic needs "dedupe_by"`,
+	"unique uniquefor uniquettl uniqueopts dedupe deduplication":             `give each job an ID in AddOptions; "dedupe_for" is how long it stays taken`,
 	"retention resultsexpirein removeoncomplete completedjobretentionperiod": `write "keep_finished" for records of jobs, or "retain_for" for a topic's history`,
 	"priority strictpriority xmaxpriority":                                   `give Priority in AddOptions; a topic also needs "priorities"`,
 	"delay processin processat scheduledat eta":                              "give Delay or At in AddOptions",
 	"xmessagettl expiration expires":                                         `write "ttl", such as "1h"`,
 	"xmaxlength maxlength":                                                   `write "max_depth"`,
 	"xdeadletterexchange deadletter deadletterqueue dlq":                     `with "max_attempts", a channel keeps its own dead letters`,
-	"durable persistent":                                                     "omit it, since every topic is stored on disk",
+	"durable persistent":                                                     `every topic is stored on disk; for more, write "durability", such as "synced"`,
 	"ordered fifo":                                                           `write "order_by": "key", and give each job a Key`,
 	"cron every periodic periodicjobs":                                       "give Schedules in QueueOptions",
 }
@@ -56,12 +56,12 @@ func (c *Client) checkSettings(settings Settings) error {
 		if _, err := json.Marshal(value); err != nil {
 			return invalidSetting("%q in Settings must be a string, a number, a bool or a time.Duration, but is a %T", name, value)
 		}
-		if d, ok := durationOf(value); ok {
-			c.warnIfBare(fmt.Sprintf("%q in Settings", name), d)
+		if d, ok := durationOf(value); ok && isBare(d) {
+			return invalidSetting("%q in Settings is %s", name, shown(d))
 		}
 	}
 	if settings["max_attempts"] == any(false) {
-		c.warnOnce(`"max_attempts": false in Settings retries without a limit; for no retry, give 1`)
+		return invalidSetting(`"max_attempts" in Settings must be a number: 1 for no retry, or 0 for no limit`)
 	}
 	return c.checkRetrySetting(settings["retry"], settings["max_attempts"] != nil)
 }
@@ -116,23 +116,6 @@ type effectKey struct{ topic, option string }
 type settingsView struct {
 	Settings Settings            `json:"settings"`
 	Channels map[string]Settings `json:"channels"`
-}
-
-// checkRetryDelay warns of a channel that redelivers a failed message without a pause.
-func (c *Client) checkRetryDelay(ctx context.Context, n *node, topic, channel string) {
-	ctx = context.WithValue(ctx, timeoutKey{}, c.requestTimeout)
-	var view settingsView
-	if n.sendJSON(ctx, "GET", "/topic/settings", url.Values{"topic": {topic}}, nil, &view) != nil {
-		return
-	}
-	inEffect := view.Settings
-	if own := view.Channels[channel]; own["retry"] != nil {
-		inEffect = own
-	}
-	if areOff(inEffect, "retry") {
-		c.warnOnce(`a failed message comes back at once, since the channel has no setting retry; `+
-			`call Declare with Settings{"retry": "1s..1m", "max_attempts": 5}`, "topic", topic, "channel", channel)
-	}
 }
 
 // checkEffects warns of options that no channel of a topic acts on. It asks nsqd after the first

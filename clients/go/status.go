@@ -2,7 +2,6 @@ package tsq
 
 import (
 	"cmp"
-	"encoding/json"
 	"math"
 	"slices"
 	"time"
@@ -59,7 +58,7 @@ func mergeEnded(all []*messageStatus) *messageStatus {
 
 func foundJob[T any](id string, status *messageStatus) *FoundJob[T] {
 	job := &FoundJob[T]{ID: id, State: Waiting, Name: status.Headers["name"], Key: status.Headers["##key"]}
-	if data := new(T); json.Unmarshal(status.Body, data) == nil {
+	if data := new(T); decodeData(status.Body, data) == nil {
 		job.Data = data
 	}
 	if len(status.Channels) == 0 {

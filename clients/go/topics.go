@@ -51,7 +51,7 @@ type PublishOptions struct {
 	// ID lets nsqd recognize a repeat; it is random by default. It must be unique in the topic,
 	// not only within a key, and a repeat must have the same key.
 	ID string
-	// Key is the key for the settings order_by and fair_by.
+	// Key is the key for the settings order_by and fair_by. A queue that has neither refuses it.
 	Key string
 	// Delay is how long the message waits. A negative one counts as none.
 	Delay time.Duration
@@ -103,7 +103,8 @@ func (c *Client) Declare(ctx context.Context, topic, channel string, settings Se
 }
 
 // Publish returns once nsqd has stored the message. The options may be nil.
-// A repeated request is stored once only if the topic has dedupe_by.
+// A message with the ID of an earlier one is stored once within the topic's dedupe_for, and so is a
+// request that is sent again.
 func (c *Client) Publish(ctx context.Context, topic string, body []byte, options *PublishOptions) error {
 	if err := c.check(ctx); err != nil {
 		return err
@@ -124,9 +125,6 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, options
 		}
 		return err
 	}
-	if message.maxRunTime != 0 {
-		send = withOwnRunTime(send)
-	}
 	if known := c.declaredTopic(topic); known != nil {
 		query.Set("existing", known.channelNames())
 		send = known.whileDeclared(send)
@@ -135,6 +133,8 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, options
 }
 
 // Consume handles a channel's messages as [Queue.Work] does jobs. It creates a missing channel.
+// Unless the channel has other settings, a failed message is retried after 10 s to 1 h, and becomes
+// a dead letter after 5 attempts.
 func (c *Client) Consume(ctx context.Context, topic, channel string, handler func(context.Context, *Message) error, options *WorkOptions) error {
 	if err := c.check(ctx); err != nil {
 		return err
@@ -142,7 +142,7 @@ func (c *Client) Consume(ctx context.Context, topic, channel string, handler fun
 	if handler == nil {
 		return errNoHandler
 	}
-	return explainName(c.work(ctx, source{topic: topic, channel: channel}, handler, orZero(options)), topic, channel)
+	return explainName(c.work(ctx, c.eventSource(topic, channel), handler, orZero(options)), topic, channel)
 }
 
 type declaration struct {

@@ -28,6 +28,7 @@ func Pgx[Tag any, Row scanner](tx interface {
 	_, isConnection := tx.(interface{ Ping(context.Context) error })
 	return pgxAdapter{
 		isConnection: isConnection,
+		isPool:       reflect.ValueOf(tx).MethodByName("Acquire").IsValid(),
 		exec: func(ctx context.Context, query string, args ...any) error {
 			_, err := tx.Exec(ctx, query, args...)
 			return err
@@ -40,12 +41,22 @@ func Pgx[Tag any, Row scanner](tx interface {
 
 type pgxAdapter struct {
 	isConnection bool
+	isPool       bool
 	exec         func(context.Context, string, ...any) error
 	queryRow     func(context.Context, string, ...any) scanner
 }
 
 func (a pgxAdapter) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
 	return driver.ResultNoRows, a.exec(ctx, query, args...)
+}
+
+// refusePool is for a call that writes. A pool would run it outside the application's transaction.
+func refusePool(tx Tx) error {
+	adapter, _ := tx.(pgxAdapter)
+	if _, isDB := tx.(interface{ Stats() sql.DBStats }); isDB || adapter.isPool {
+		return errors.New("tsq: a pool was passed as Tx, so a rollback would not undo the call; pass the transaction from Begin")
+	}
+	return nil
 }
 
 // isConnection reports whether a Tx is a pool or a connection. Both can be pinged, unlike a transaction.

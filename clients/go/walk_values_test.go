@@ -167,7 +167,7 @@ func (w *world) usual(t *testing.T, kind reflect.Type) any {
 	succeed := func(context.Context, *tsq.Message) error { return nil }
 	for _, value := range []any{
 		w.client, w.queue, w.server, &tsq.Error{}, &tsq.Headers{}, tsq.Settings{}, tsq.Message{}, "q", []byte("{}"), time.Hour,
-		tsq.Config{Transport: w}, &tsq.AddOptions{}, &tsq.WorkOptions{}, &tsq.CancelOptions{}, []tsq.NewJob[any]{{Data: 1}, {Data: 2}},
+		tsq.Config{Transport: w}, &tsq.AddOptions{}, &tsq.WorkOptions{}, []tsq.NewJob[any]{{Data: 1}, {Data: 2}},
 		&tsq.QueueOptions{Schedules: map[string]tsq.Schedule{"tick": {Every: time.Hour, Data: 1}}},
 		succeed, tsq.Handlers{"": succeed}, func(context.Context, *tsq.Job[any]) error { return nil },
 		func(ctx context.Context) error {

@@ -42,9 +42,9 @@ type WorkOptions struct {
 // A source is the channel that a worker consumes.
 type source struct {
 	topic, channel string
-	// These are nil unless it is a queue's.
+	isQueue        bool
+	// whileDeclared declares the channel before an address is first used, and again after a deletion.
 	whileDeclared func(attempt) attempt
-	enable        func(ctx context.Context, n *node, settings []string) error
 	// dataType is what every job is decoded as, or nil if that depends on its name.
 	dataType reflect.Type
 }
@@ -66,9 +66,9 @@ type worker struct {
 	values      context.Context // for the handlers; never ends
 	inbox       chan *lease
 	changed     chan struct{}
-	runLimit    atomic.Int64 // max_run_time as a Duration; 0 with nsqd 0.6.0, which does not report it
+	runLimit    atomic.Int64 // max_run_time as a Duration, or 0 if the channel has none
 
-	scopeWarning, nameWarning, retryCheck sync.Once
+	scopeWarning, nameWarning sync.Once
 
 	mu          sync.Mutex
 	held        map[*lease]struct{} // the leases to renew
@@ -174,7 +174,6 @@ func (w *worker) poll() error {
 		}
 		sentAt := time.Now()
 		leases, err := w.receive(n, wait, free, finished)
-		w.enableFor(n, leases)
 		if time.Since(sentAt) > c.lease/3 {
 			w.checkLate(leases)
 		}

@@ -116,25 +116,6 @@ func TestLateFinishesShareRequests(t *testing.T) {
 	equal(t, s.sent("/finish") < jobs/2, true)
 }
 
-func TestAnUnknownNameIsPassedOnByAnOlderNsqd(t *testing.T) {
-	s := newStage(t, nil)
-	s.refuseWith("UNSUPPORTED_ARG", `"reason"`)
-	s.add(1)
-	handlers := tsq.Handlers{"other": func(context.Context, *tsq.Message) error { return nil }}
-	equal(t, s.server.Drain(background, "q", func(ctx context.Context) error { return s.queue.WorkByName(ctx, handlers, nil) }), nil)
-	equal(t, []int{s.count(tsq.Delayed), s.server.Jobs("q")[0].Attempts}, []int{1, 0})
-}
-
-func TestAWorkerTurnsOnWhatAJobNeeds(t *testing.T) {
-	s := newStage(t, nil)
-	equal(t, s.server.Client().Publish(background, "q", []byte("1"), &tsq.PublishOptions{Attempts: 1, Priority: 1}), nil)
-	defer s.start(tsq.WorkOptions{}, func(context.Context, *tsq.Job[int]) error {
-		equal(t, []int{s.sent("message_retries"), s.sent("priorities")}, []int{1, 1})
-		return nil
-	})()
-	s.await(1, tsq.Finished)
-}
-
 func TestUnsavedResponsesAreRepeatedAndTakeNoSlots(t *testing.T) {
 	s := newStage(t, nil)
 	const unsaved = `{"outcome":"unavailable","unsaved":true}`

@@ -22,6 +22,8 @@ const (
 	pollTime        = time.Millisecond
 	defaultAttempts = 5
 	maxRunTime      = 7 * 24 * time.Hour
+	// messageIDTime is how long the id of a message stays taken, on a topic that is no queue.
+	messageIDTime = 5 * time.Minute
 )
 
 type object = map[string]any
@@ -88,7 +90,7 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 	t := s.topic(cmp.Or(query.Get("topic"), given.Topic))
 	switch path {
 	case "/info":
-		return object{"features": []string{"queues", "own_run_time"}}
+		return object{"features": []string{"durability"}}
 	case "/delivering":
 		return []byte("OK")
 	case "/channel/declare":
@@ -98,7 +100,9 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 		if count, err := strconv.Atoi(fmt.Sprint(given.Settings["max_attempts"])); err == nil {
 			t.maxAttempts = count
 		}
-		return object{"settings": given.Defaults, "limits": object{"max_own_run_time": maxRunTime.Milliseconds()}}
+		maps.Copy(t.settings, given.Defaults)
+		maps.Copy(t.settings, given.Settings)
+		return object{"settings": t.settings, "limits": object{"max_own_run_time": maxRunTime.Milliseconds()}}
 	case "/pub":
 		if !s.add(t, given.message) {
 			return []byte("OK")
@@ -137,14 +141,14 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 
 // add returns false for a duplicate.
 func (s *Server) add(t *topic, m message) bool {
-	if t.queueChannel != "" && t.latest[m.ID] != nil {
+	if earlier := t.latest[m.ID]; earlier != nil && s.isIDTaken(earlier) {
 		return false
 	}
 	headers := tsq.Headers{"##id": m.ID}
 	if maps.Copy(headers, m.Headers); m.Key != "" {
 		headers["##key"] = m.Key
 	}
-	j := &job{topic: t}
+	j := &job{topic: t, added: s.now}
 	j.Message, j.Name = tsq.Message{ID: m.ID, Key: m.Key, Headers: headers, Body: []byte(m.Body)}, headers["name"]
 	j.priority, _ = strconv.Atoi(headers["##priority"]) // each is 0 without its header
 	j.maxAttempts, _ = strconv.Atoi(headers["##max_attempts"])
@@ -152,6 +156,14 @@ func (s *Server) add(t *topic, m message) bool {
 	s.enqueue(j, m.Defer)
 	t.jobs, t.latest[m.ID] = append(t.jobs, j), j
 	return true
+}
+
+func (s *Server) isIDTaken(earlier *job) bool {
+	if earlier.topic.queueChannel != "" {
+		return true
+	}
+	source := earlier.topic.settings["dedupe_by"]
+	return source != "off" && source != false && source != "body" && s.now-earlier.added < messageIDTime
 }
 
 func (s *Server) enqueue(j *job, delay string) {

@@ -2,8 +2,9 @@
 //
 // A [Server] has ids, delays, priorities, replacements, cancellations, attempts and dead jobs. It
 // retries a failed job at once, and a lease never expires. A job's MaxRunTime passes in real time.
-// It applies no other setting, runs no schedule, and lets only one channel of a topic be consumed.
-// Test those against "tsq up".
+// A job with a Key is refused unless its queue has declared order_by or fair_by, and a message with
+// the ID of one from the last 5 minutes is dropped unless dedupe_by is off. The server applies no other
+// setting, runs no schedule, and lets only one channel of a topic be consumed. Test those against "tsq up".
 package tsqtest
 
 import (
@@ -34,7 +35,7 @@ type Job struct {
 type job struct {
 	Job
 	topic       *topic
-	due         time.Duration // on the server's clock
+	added, due  time.Duration // on the server's clock
 	maxAttempts int           // 0 for the topic's
 	priority    int
 }
@@ -46,6 +47,7 @@ type topic struct {
 	latest       map[string]*job // by id
 	queueChannel string          // empty unless it is a queue
 	maxAttempts  int
+	settings     object
 	consumed     string // the name of the channel
 }
 
@@ -132,7 +134,7 @@ func (s *Server) topic(name string) *topic {
 		s.topics, s.leases = map[string]*topic{}, map[string]*job{}
 	}
 	if s.topics[name] == nil {
-		s.topics[name] = &topic{latest: map[string]*job{}}
+		s.topics[name] = &topic{latest: map[string]*job{}, settings: object{"order_by": "off", "fair_by": "off"}}
 	}
 	return s.topics[name]
 }
