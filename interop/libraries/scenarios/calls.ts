@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict'
 
-import { Queue } from 'tsq'
+import { until } from '@tsq/testing'
+import { EventBus, Queue } from 'tsq'
 
+import { PATIENT } from '../driver.ts'
 import { pick, type Scenarios } from '../stage.ts'
 
 const DAY_MS = 86_400_000
@@ -12,8 +14,9 @@ const ANN = { to: 'änn' }
 export const CALLS: Scenarios = {
   async "declares what Node's Queue declares, and adds jobs that it runs"(stage) {
     const options = { id: 'a b&ü+', key: 'k/1', name: 'welcome' }
-    await stage.caller().add(ANN, options)
-    await using control = new Queue(`${stage.topic}.node`, { connection: stage.nsqd.httpAddress })
+    await stage.caller({ orderBy: 'key' }).add(ANN, options)
+    const connection = stage.nsqd.httpAddress
+    await using control = new Queue(`${stage.topic}.node`, { connection, orderBy: 'key' })
     await control.ready()
     for (const channel of ['', '&channel=workers']) {
       const settingsOf = async (topic: string) =>
@@ -30,7 +33,7 @@ export const CALLS: Scenarios = {
   },
 
   async 'finds and cancels delayed jobs, and stores an id once'(stage) {
-    const [caller, queue] = [stage.caller(), stage.queue()]
+    const [caller, queue] = [stage.caller({ orderBy: 'key' }), stage.queue()]
     const atMs = Date.now() + 14 * DAY_MS
     const options = { id: 'trial', atMs, key: 'k', name: 'n' }
     assert.deepEqual(await caller.add(ANN, options), { id: 'trial', duplicate: false })
@@ -167,6 +170,43 @@ export const CALLS: Scenarios = {
     assert.match(await stage.nsqd.get(`/topic/settings?${audit}`), /"max_attempts":"?7/)
   },
 
+  async 'stores a publish once whose response is lost'(stage) {
+    const proxy = await stage.proxy()
+    proxy.fail({ '/pub': ['cut', 'cut'] })
+    await stage.nsqd.postOk(`/topic/create?topic=${stage.topic}`)
+    await stage.nsqd.postOk(`/channel/create?topic=${stage.topic}&channel=workers`)
+    await stage.caller({ urls: [proxy.url] }).publish('00')
+    assert.deepEqual([proxy.count('/pub'), await stage.counts()], [3, [1, 0, 0]])
+  },
+
+  async "gives a consumed channel the defaults of Node's EventBus, also after a deletion"(stage) {
+    const settingsOf = async (channel: string): Promise<unknown[]> => {
+      const view = await stage.nsqd.get(`/topic/settings?topic=${stage.topic}&channel=${channel}`)
+      const { settings } = JSON.parse(view) as { settings: object }
+      return pick(settings, 'max_attempts', 'retry', 'retry_jitter', 'max_run_time')
+    }
+    await using bus = new EventBus({ connection: stage.nsqd.httpAddress })
+    const caller = stage.caller()
+    await caller.publish('00')
+    const consumer = stage.worker({ channel: 'billing' })
+    await consumer.seen('message')
+    bus.consume(stage.topic, 'node', () => {})
+    await bus.ready()
+    assert.deepEqual(await settingsOf('billing'), await settingsOf('node'))
+
+    await stage.nsqd.postOk(`/channel/delete?topic=${stage.topic}&channel=billing`)
+    const exists = async () => (await stage.nsqd.channel(stage.topic, 'billing')) !== undefined
+    await until('the channel is back', exists, PATIENT)
+    await caller.publish('01')
+    await consumer.seen('message', 2)
+    assert.deepEqual(await settingsOf('billing'), await settingsOf('node'))
+
+    await caller.declare('audit', { max_attempts: 9 })
+    await caller.publish('02')
+    await stage.worker({ channel: 'audit' }).seen('message')
+    assert.deepEqual((await settingsOf('audit')).slice(0, 2), [9, '10s..1h'])
+  },
+
   async 'stores an event once by the id in its body, unless it was given another'(stage) {
     const caller = stage.caller()
     await caller.declare('billing', { dedupe_by: 'json:/id' })
@@ -178,7 +218,7 @@ export const CALLS: Scenarios = {
 
   async 'publishes bytes with headers and a key to the channels that exist'(stage) {
     const caller = stage.caller()
-    await caller.declare('billing', { dedupe_by: 'id' })
+    await caller.declare('billing')
     await caller.declare('audit')
     const headers = { Trace_ID: 'ü & "x"' }
     await caller.publish('fffe00', { id: 'one', key: 'k', headers })

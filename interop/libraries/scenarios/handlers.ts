@@ -11,6 +11,7 @@ const ENDLESS = { to: 'endless', ms: 600_000 }
 
 export const HANDLERS: Scenarios = {
   async "runs each job of Node's Queue once, and no more at a time than it may"(stage) {
+    await stage.caller({ orderBy: 'key' }).find('declares the queue')
     const queue = stage.queue()
     await queue.add({ to: 'änn' }, { id: 'one', key: 'k', name: 'welcome' })
     await queue.addBulk(Array.from({ length: 99 }, (_, i) => ({ data: { to: `${i}`, ms: i % 3 } })))
