@@ -18,10 +18,15 @@ function fail(text: string): never {
   process.exit(2)
 }
 
-async function upgrade(scenario: Scenario, node: ReplicatedNode): Promise<void> {
-  const { load } = scenario
+/** The exit is awaited afterwards, because a shutdown waits for the handlers that the backlog holds up. */
+async function stop({ load }: Scenario, node: ReplicatedNode): Promise<void> {
   await load.withBacklog(() => void node.end('SIGTERM'))
   await load.until(`${node.name} exits`, () => !node.isRunning)
+}
+
+async function upgrade(scenario: Scenario, node: ReplicatedNode): Promise<void> {
+  const { load } = scenario
+  await stop(scenario, node)
   await node.restartAs(NSQD)
   await load.untilRecovered()
   scenario.log(`${node.name} is upgraded`)
@@ -45,11 +50,12 @@ async function upgradeCluster(scenario: Scenario): Promise<void> {
   })
 
   // This gives every shard to a newer node.
-  await load.withBacklog(() => third.end('SIGTERM'))
+  await stop(scenario, third)
   await third.restart()
   await load.untilRecovered()
 
-  await load.withBacklog(() => Promise.all([first.end('SIGKILL'), second.end('SIGTERM')]))
+  await load.withBacklog(() => first.end('SIGKILL'))
+  await stop(scenario, second)
   await cluster.until('the older node leads every partition', async () =>
     (await cluster.leaders(TOPIC)).every((leader) => leader === third),
   )
