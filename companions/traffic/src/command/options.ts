@@ -4,7 +4,6 @@ import {
   duration,
   integer,
   listenAddress,
-  type Option,
   type OptionsOf,
   textList,
 } from '@tsq/daemon'
@@ -14,11 +13,6 @@ import { addressProblem, captureOptions, HTTP, LIVE } from '../pipeline/options.
 
 const OUTPUT = 'Output'
 
-/** For a switch whose default depends on another. */
-function withoutDefault(option: Option<boolean>): Option<boolean | undefined> {
-  return { ...option, default: undefined, problem: (value) => option.problem(value ?? false) }
-}
-
 export const httpOptions = defineOptions({
   keepsCredentials: boolean({
     flag: 'keep-credentials',
@@ -26,14 +20,14 @@ export const httpOptions = defineOptions({
     group: HTTP,
     doc: 'do not mask Authorization, Proxy-Authorization, Cookie and Set-Cookie, nor other secrets unless --redact-secrets is given',
   }),
-  redactsSecrets: withoutDefault(
-    boolean({
-      flag: 'redact-secrets',
-      default: false,
-      group: HTTP,
-      doc: 'mask fields, parameters and headers with the usual names of secrets, such as password, access_token and X-Api-Key. It is on unless --keep-credentials is given; --redact-secrets=false masks only Authorization and cookies',
-    }),
-  ),
+  redactsSecrets: boolean({
+    flag: 'redact-secrets',
+    default: true,
+    defaultFrom: ({ keepsCredentials }) => keepsCredentials !== true,
+    defaultText: 'true without --keep-credentials',
+    group: HTTP,
+    doc: 'mask fields, parameters and headers with the usual names of secrets, such as password, access_token and X-Api-Key. With --redact-secrets=false, only Authorization and cookies are masked',
+  }),
   redactedHeaders: textList({
     flag: 'redact-header',
     group: HTTP,

@@ -71,7 +71,7 @@ export interface MaskingOptions {
   /** Paths of fields in bodies and queries. */
   readonly redacted: readonly string[]
   /** Whether fields and headers with the usual names of secrets are masked. They are, unless credentials are kept. */
-  readonly redactsSecrets?: boolean | undefined
+  readonly redactsSecrets?: boolean
   readonly routes?: readonly string[]
 }
 

@@ -17,10 +17,15 @@ const AUTH_ADVICE = 'give a valid secret with --producer-opt=auth_secret,SECRET'
  */
 export async function nsqdsOf(
   lookupds: readonly string[],
-  { tls }: ClientOptions,
+  { authSecret = '', tls }: ClientOptions,
 ): Promise<Map<string, string>> {
-  const isSecure = typeof tls === 'object' && lookupds.some((one) => one.startsWith('https://'))
-  const cluster = new ClusterInfo({ lookupds, quotesErrors: true, ...(isSecure && { tls }) })
+  // A gossiping nsqd with users asks for the secret. With TLS, that is never sent over plain HTTP.
+  const cluster = new ClusterInfo({
+    lookupds,
+    quotesErrors: true,
+    nsqdSecret: authSecret,
+    ...(tls && { tls: tls === true ? {} : tls }),
+  })
   try {
     const { value: nodes } = await cluster.nodes()
     if (nodes.length === 0) throw new Error(`no nsqd is registered at ${lookupds.join(', ')}`)
