@@ -210,6 +210,7 @@ export class Feeds implements AsyncDisposable {
       address,
       maxClients,
       cors: new Cors(corsOrigins),
+      allowedHosts: this.#options.allowedHosts,
     })
     this.#logger.info(`REALTIME: listening on ${this.realtimeAddress}`)
   }
@@ -232,6 +233,8 @@ export class Feeds implements AsyncDisposable {
         ...feedsRoutes(this.#context, (needsWrites) => this.#readiness(needsWrites)),
         metrics.route(),
       ],
+      hasLogins: secrets.size > 0,
+      allowedHosts: this.#options.allowedHosts,
       allowsCrossSite: ({ headers }) => cors.allows(headers.origin),
       gate: (request) => cors.preflight(request),
       finish: (request, reply) =>

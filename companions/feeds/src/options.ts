@@ -3,6 +3,7 @@ import path from 'node:path'
 
 import {
   addressList,
+  allowedHostsOption,
   choice,
   connectionBytesOption,
   connectionOption,
@@ -88,6 +89,7 @@ export const feedsOptions = defineOptions({
     doc: 'origin whose pages may call the API and realtime, such as https://app.example.com, or * for all; changes --permissions=open to stream',
     check: (origins) => origins.map(originProblem).find(Boolean),
   }),
+  allowedHosts: allowedHostsOption(ACCESS),
 
   nsqdTcpAddresses: addressList({
     flag: 'nsqd-tcp-address',

@@ -22,6 +22,8 @@ const UNSUPPORTED: readonly (readonly [path: RegExp, feature: string])[] = [
   [/^\/faye\b/, 'realtime on this address; set --realtime-address and point fayeUrl at it'],
 ]
 
+export const UNKNOWN_HOST = 'a browser may not use this server under that name; see --allowed-host'
+
 export function errorReply({ failure, status, message }: Refusal, duration = '0.00ms'): HttpReply {
   const { code } = FAILURES[failure]
   const fields = { detail: message, status_code: status, code, exception: failure, duration }
@@ -42,7 +44,12 @@ export function inStreamShape(
     errorReply({ failure, status, message }).with(headers)
   switch (status) {
     case 403:
-      return refusal('NotAllowedException', 'cross-origin request refused; see --cors-origin')
+      return refusal(
+        'NotAllowedException',
+        body.includes('UNKNOWN_HOST')
+          ? UNKNOWN_HOST
+          : 'cross-origin request refused; see --cors-origin',
+      )
     case 404: {
       const feature = UNSUPPORTED.find(([pattern]) => pattern.test(path))?.[1]
       // The Python and Go clients do not escape a foreign id.

@@ -1,10 +1,17 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import type { Socket } from 'node:net'
 
-import { formatListenAddress, listen } from '@tsq/daemon'
+import {
+  formatListenAddress,
+  isLoopback,
+  KnownHosts,
+  listen,
+  parseListenAddress,
+} from '@tsq/daemon'
 
 import type { FeedId } from '../feed-id.ts'
 import type { Cors } from '../http/cors.ts'
+import { UNKNOWN_HOST } from '../http/errors.ts'
 import type { Context } from '../http/route.ts'
 import type { FeedChange } from '../timelines/updates.ts'
 import { type Adapter, type Faye, loadFaye } from './faye.ts'
@@ -16,6 +23,7 @@ export interface RealtimeOptions {
   readonly address: string
   readonly maxClients: number
   readonly cors: Cors
+  readonly allowedHosts: readonly string[]
 }
 
 const PATH = /^\/faye\/?(?:\?|$)/
@@ -43,6 +51,8 @@ export class Realtime {
   readonly #messages: RealtimeMessageBuilder
   readonly #pending: FeedChange[] = []
   #sweeping: NodeJS.Timeout | undefined
+  /** Undefined if browsers may use any name. */
+  #knownHosts: KnownHosts | undefined
   #isSending = false
   #address = ''
 
@@ -50,6 +60,7 @@ export class Realtime {
   static async start(context: Context, options: RealtimeOptions): Promise<Realtime> {
     const realtime = new Realtime(await loadFaye(), context, options)
     realtime.#address = formatListenAddress(await listen(realtime.#server, options.address))
+    realtime.#knownHosts = knownHostsOf(options, realtime.#address, context.secrets.size > 0)
     realtime.#sweeping = setInterval(() => realtime.#dropSlowClients(), SWEEP_MS).unref()
     return realtime
   }
@@ -65,14 +76,17 @@ export class Realtime {
     this.#subscriptions = new Subscriptions(context.groups)
     this.#sessions = new Sessions(this.#adapter, this.#subscriptions, context.secrets, maxClients)
     this.#messages = new RealtimeMessageBuilder(context)
-    const hasSecrets = context.secrets.size > 0
+    const refusalFor = (request: IncomingMessage): Refusal | undefined =>
+      this.#knownHosts?.errorFor(request.headers) === undefined
+        ? refusalOf(request, cors, context.secrets.size > 0)
+        : REFUSALS.host
     this.#server = createServer(
       { headersTimeout: 10_000, requestTimeout: 30_000 },
       (request, response) => {
         const isStream = request.headers.accept?.includes('text/event-stream') === true
-        const status = refusalOf(request, cors, hasSecrets) ?? (isStream ? 405 : undefined)
-        if (status === undefined) this.#adapter.handle(request, response)
-        else response.writeHead(status, { 'Content-Type': 'text/plain' }).end(REASONS[status])
+        const refusal = refusalFor(request) ?? (isStream ? REFUSALS.stream : undefined)
+        if (refusal === undefined) this.#adapter.handle(request, response)
+        else response.writeHead(refusal.status, { 'Content-Type': 'text/plain' }).end(refusal.text)
       },
     )
     this.#server.maxConnections = maxClients * CONNECTIONS_PER_CLIENT
@@ -83,11 +97,11 @@ export class Realtime {
     })
     this.#server.on('upgrade', (request, socket, head) => {
       socket.on('error', () => socket.destroy())
-      const status = refusalOf(request, cors, hasSecrets)
-      if (status === undefined) this.#upgrade(request, socket as Socket, head)
+      const refusal = refusalFor(request)
+      if (refusal === undefined) this.#upgrade(request, socket as Socket, head)
       else
         socket.end(
-          `HTTP/1.1 ${status} Refused\r\nConnection: close\r\n\r\n${REASONS[status]}`,
+          `HTTP/1.1 ${refusal.status} Refused\r\nConnection: close\r\n\r\n${refusal.text}`,
           () => socket.destroy(),
         )
     })
@@ -171,11 +185,28 @@ export class Realtime {
   }
 }
 
-const REASONS = {
-  403: 'cross-origin request refused; see --cors-origin',
-  404: 'the realtime endpoint is /faye',
-  405: 'EventSource is not supported; use a WebSocket or long polling',
-} as const
+interface Refusal {
+  readonly status: number
+  readonly text: string
+}
+
+const REFUSALS = {
+  host: { status: 403, text: UNKNOWN_HOST },
+  origin: { status: 403, text: 'cross-origin request refused; see --cors-origin' },
+  path: { status: 404, text: 'the realtime endpoint is /faye' },
+  stream: { status: 405, text: 'EventSource is not supported; use a WebSocket or long polling' },
+} as const satisfies Record<string, Refusal>
+
+/** The names are checked where `HttpServer` checks them for the API. */
+function knownHostsOf(
+  { address, allowedHosts }: RealtimeOptions,
+  bound: string,
+  hasSecrets: boolean,
+): KnownHosts | undefined {
+  if (allowedHosts.length === 0 && (hasSecrets || !isLoopback(bound))) return undefined
+  const written = parseListenAddress(address)
+  return new KnownHosts([...allowedHosts, written.kind === 'tcp' ? written.host : ''])
+}
 
 /**
  * Browsers apply CORS neither to WebSockets nor to JSONP, which Faye's client uses for cross-origin handshakes. JSONP has
@@ -185,13 +216,13 @@ function refusalOf(
   { method, url = '', headers }: IncomingMessage,
   cors: Cors,
   hasSecrets: boolean,
-): 403 | 404 | undefined {
-  if (!PATH.test(url)) return 404
+): Refusal | undefined {
+  if (!PATH.test(url)) return REFUSALS.path
   const page = headers.origin ?? headers.referer ?? ''
   const isJsonp = method === 'GET' && headers.upgrade === undefined
-  if (page === '') return isJsonp && !hasSecrets ? 403 : undefined
-  if (!URL.canParse(page)) return cors.allows(page) ? undefined : 403
+  if (page === '') return isJsonp && !hasSecrets ? REFUSALS.origin : undefined
+  if (!URL.canParse(page)) return cors.allows(page) ? undefined : REFUSALS.origin
   const { protocol, host } = new URL(page)
   const isSameHost = host === (headers['x-forwarded-host'] ?? headers.host)
-  return isSameHost || cors.allows(`${protocol}//${host}`) ? undefined : 403
+  return isSameHost || cors.allows(`${protocol}//${host}`) ? undefined : REFUSALS.origin
 }

@@ -1,10 +1,11 @@
 // Checks of LevelDB's directory: for errors that LevelDB itself would handle by discarding data, and
 // for a store that has moved to PostgreSQL.
 
-import { open, readdir, rm, stat, statfs } from 'node:fs/promises'
+import { statSync } from 'node:fs'
+import { chmod, open, readdir, rm, stat, statfs } from 'node:fs/promises'
 import path from 'node:path'
 
-import { exists, putFile, StartupError } from '@tsq/daemon'
+import { exists, type Logger, makeFolder, putFile, StartupError } from '@tsq/daemon'
 import { formatSize } from '@tsq/protocol'
 
 const LOG = /^\d+\.log$/
@@ -15,6 +16,27 @@ const PROBE_FILE = 'tsq-probe'
 const PROBE_BYTES = 65_536
 /** LevelDB ignores files whose names it does not know. */
 const MIGRATED_FILE = 'MIGRATED'
+/** Only the owner may change a mode, and some file systems have none. The store works all the same. */
+const CANNOT_CHANGE_MODE = new Set(['EPERM', 'ENOTSUP', 'ENOSYS'])
+
+/**
+ * Creates the directory for its owner alone, or takes it from everyone else. LevelDB creates its files
+ * readable by all, so only the directory protects them.
+ *
+ * @throws {StartupError} if it cannot be created or examined.
+ */
+export async function makePrivate(folder: string, logger: Logger): Promise<void> {
+  try {
+    const mode = statSync(folder, { throwIfNoEntry: false })?.mode
+    if (mode === undefined) makeFolder(folder)
+    else if ((mode & 0o077) !== 0) await chmod(folder, mode & 0o7700)
+  } catch (error) {
+    const { code = '', message } = error as NodeJS.ErrnoException
+    if (!CANNOT_CHANGE_MODE.has(code))
+      throw new StartupError(`failed to open data-path: ${folder}: ${message}`, { cause: error })
+    logger.warn(`STORE: other users may be able to read ${folder}: ${message}`)
+  }
+}
 
 /**
  * Whether the directory has a database. LevelDB starts an empty one if it cannot tell, and deletes a

@@ -8,26 +8,30 @@ import { SoleWriter } from '../cluster/sole-writer.ts'
 import { type FeedsOptions, feedsOptions, STORE_FOLDER } from '../options.ts'
 import { identify } from '../queue/ownership.ts'
 import { upgrade } from './format.ts'
-import { checkDisk, checkNotMigrated } from './level-folder.ts'
+import { checkDisk, checkNotMigrated, makePrivate } from './level-folder.ts'
 import { LevelStore } from './level.ts'
 import { PostgresStore } from './postgres.ts'
 import { RecoveringStore } from './recovering.ts'
 import type { Store } from './store.ts'
 
 /** Opens the store that the options ask for. @throws {StartupError} */
-export async function openStore(given: Partial<FeedsOptions>, logger?: Logger): Promise<Store> {
+export async function openStore(
+  given: Partial<FeedsOptions>,
+  logger: Logger = silentLogger(),
+): Promise<Store> {
   const options = withDefaults(feedsOptions, given)
   const { postgresUrl, dataPath } = options
   if (postgresUrl !== '') return PostgresStore.open(postgresUrl, logger)
   const folder = path.resolve(dataPath, STORE_FOLDER)
   checkNotMigrated(folder)
+  await makePrivate(folder, logger)
   const cacheBytes = readCacheBytes(options)
   const source = {
     checkDisk: () => checkDisk(folder),
     reopen: () => LevelStore.open(folder, { cacheBytes, mustExist: true }),
   }
   const store = await LevelStore.open(folder, { cacheBytes })
-  return new RecoveringStore(store, source, logger ?? silentLogger())
+  return new RecoveringStore(store, source, logger)
 }
 
 export interface OpenedStore {
