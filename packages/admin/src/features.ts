@@ -15,6 +15,7 @@ export type Feature =
   | 'fair_by'
   | 'find_message'
   | 'manage_jobs'
+  | 'watching'
 
 export interface NodeFeatures {
   /** `host:port` of the nsqd. */
@@ -31,6 +32,7 @@ const FEATURES: readonly Feature[] = [
   'fair_by',
   'find_message',
   'manage_jobs',
+  'watching',
 ]
 
 /** The nodes that have a topic, each with its features. @throws {UpstreamError} */

@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { test, type TestContext } from 'node:test'
 
 import { Producer } from '@tsq/client'
 import { Nsqd } from '@tsq/nsqd'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
 import { RawJson } from '@tsq/protocol'
-import { commandMissing, LINUX_ONLY, TempFolder, until } from '@tsq/testing'
+import { TempFolder, until } from '@tsq/testing'
 
 import { spawnTsq, startNsqd, TSQ, tsqIntoClosedPipe } from './support/tsq.ts'
 
@@ -59,26 +58,22 @@ test('a closed pipe is a success, and finishes no message', async (t) => {
   assert.equal(nsqd.broker.find('orders')?.channels.get('billing' as never)?.own.pendingCount, 3)
 })
 
-test('without a terminal it reports the backlog that its ephemeral channel takes', async (t) => {
-  const { flag } = await startWithBacklog(t)
-  const { code, out, err } = await spawnTsq('tail', 'orders', '-n=1', flag)
-  assert.deepEqual([code, out], [0, 'a\n'])
-  assert.match(err, /topic orders has no channel, so this consumes its backlog of 3;/)
+test('it prints the backlog of a topic without channels, and takes nothing', async (t) => {
+  const { flag, nsqd } = await startWithBacklog(t)
+  const direct = `--nsqd-tcp-address=${nsqd.tcpAddress}`
+  for (const flags of [[flag], [direct], [flag, '--since=1h']]) {
+    const { code, out } = await spawnTsq('tail', 'orders', '-n=2', ...flags)
+    assert.deepEqual([code, out], [0, 'a\nb\n'])
+  }
+  assert.equal((await spawnTsq('tail', 'orders', '--channel=c', '-n=3', flag)).out, 'a\nb\nc\n')
 })
 
-const skip = LINUX_ONLY || commandMissing('script', 'apt-get install bsdutils')
-test('on a terminal it asks before it discards messages unprinted', { skip }, async (t) => {
+test('it refuses an ephemeral channel that would take the backlog', async (t) => {
   const { flag, nsqd } = await startWithBacklog(t)
-  const command = `'${process.execPath}' '${TSQ}' tail orders -n=1 ${flag}`
-  const child = spawn('script', ['-qec', command, '/dev/null'], { timeout: 60_000 })
-  let output = ''
-  child.stdout.on('data', (bytes: Buffer) => (output += bytes.toString()))
-  const question = 'Discard up to 2 of them without printing? [y/N]'
-  await until('it asks', () => output.includes(question), { timeoutMs: 60_000 })
-  child.stdin.write('\n')
-  assert.equal((await once(child, 'exit'))[0], 1)
-  assert.equal(nsqd.broker.find('orders')?.channels.size, 0)
-  assert.equal((await spawnTsq('tail', 'orders', '-n=3', flag)).out, 'a\nb\nc\n')
+  const { code, err } = await spawnTsq('tail', 'orders', '--channel=c#ephemeral', '-n=1', flag)
+  assert.equal(code, 1)
+  assert.match(err, /topic orders has no channel on \S+, so this tail would take its messages/)
+  assert.equal(nsqd.broker.find('orders')?.stats().depth, 3)
 })
 
 test('it finds the cluster through the variable that the other commands share', async (t) => {

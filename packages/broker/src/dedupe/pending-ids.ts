@@ -34,6 +34,7 @@ import { IdTable } from './id-table.ts'
 import { PendingPairs } from './pending-pairs.ts'
 import { RunningIds } from './running-ids.ts'
 import { SharedIds } from './shared-ids.ts'
+import type { Fanout } from '../part/fanout.ts'
 import { SAVE_WITHIN_MS } from '../part/removals.ts'
 import type { FoundFrame } from '../log/reading/found-frame.ts'
 import { readAwaitedRuns, readSuperseded } from './superseded-id.ts'
@@ -56,6 +57,7 @@ interface SparingRecord {
 }
 
 export interface TrackedPart extends PartState {
+  readonly fanout: Fanout
   readonly saver: TopicSaver
   readonly moves: Moves
   readonly replica: TopicReplica | undefined
@@ -335,6 +337,7 @@ export class PendingIds {
     }
     if (released.length === all.length) return
     recordUnreleased(this.part, all.slice(released.length), how)
+    this.part.fanout.hide(all.slice(released.length))
     for (const one of all.slice(released.length)) log.holes.add(one, one + 1)
     const release = pin()
     moves.whenSynced(() => saver.saveState(release))

@@ -5,6 +5,7 @@ import {
   decodeMessage,
   FRAME_HEADER_BYTES,
   frameBytesAt,
+  isWatchingName,
   MESSAGE_ID_BYTES,
   parseChannelName,
   parseTime,
@@ -200,7 +201,9 @@ function mayHaveIssued(part: PartState, id: string): boolean {
 
 /** Moves a channel to a position. The caller must save its checkpoint. */
 export function moveTo(start: ResolvedPosition, topic: PartState, channel: ChannelLog): void {
-  const { channels, log, releasedSequence } = topic
+  const { channels, log } = topic
+  // A channel that only watches may be ahead of the topic.
+  const { releasedSequence } = channel.view()
   const source = start.sourceChannel && channels.get(start.sourceChannel)
   if (source === channel) return
   if (source === undefined) {
@@ -255,7 +258,7 @@ export function previewSeek(
       const omitted = source === channel ? 0 : one.removals.countPendingIn(source)
       messages += source.pendingCount - omitted
     }
-    if (one.channels.size === 0) {
+    if (channel === undefined && [...one.channels.keys()].every(isWatchingName)) {
       // A topic without channels keeps its messages for the first one.
       unread += countReplayed(one, one.releasedSequence, Math.min(from, one.reachableSequence))
     } else if (channel !== undefined) {

@@ -1,11 +1,13 @@
 // Hot: `committed` runs in every turn in which something was published.
 
+import type { ChannelLog } from '../channel/channel-log.ts'
 import { endOfExpired } from '../channel/delivery/expiry.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import { keyUsageUnitOf } from '../settings/table.ts'
 import { ageMarginOf, type Clock } from '../time/clock.ts'
 import type { PartState } from './part-state.ts'
 import { UnreleasedLimit } from './unreleased-limit.ts'
+import type { Watcher } from './watcher.ts'
 
 interface FanoutPart extends PartState {
   readonly hasMaxDepth: boolean
@@ -17,7 +19,7 @@ type Deferred = readonly [sequence: number, dueMs: number]
 /**
  * Releases a log's committed messages to its channels. While the topic is paused, is suspended or
  * has no channel, messages accumulate unreleased, and this class applies the limits on size and age
- * to them.
+ * to them. A channel that only watches does not count: it is shown the messages, and they stay unreleased.
  */
 export class Fanout {
   /** Messages below this sequence number have been released to the channels. */
@@ -34,6 +36,8 @@ export class Fanout {
    */
   droppedCount = 0
   expiredCount = 0
+  /** Those of the part's channels that only watch. */
+  readonly watchers = new Map<ChannelLog, Watcher>()
   readonly #part: FanoutPart
   readonly #limits: { readonly memQueueSize: number }
   /**
@@ -55,8 +59,13 @@ export class Fanout {
     return (this.#unreleasedBytes ??= new UnreadBytes(this.#part.log))
   }
 
+  /** Whether the messages wait for the topic's first channel. */
+  get isUnclaimed(): boolean {
+    return this.#part.channels.size === this.watchers.size
+  }
+
   #isBlocked(): boolean {
-    return this.isPaused || this.isSuspended || this.#part.channels.size === 0
+    return this.isPaused || this.isSuspended || this.isUnclaimed
   }
 
   /**
@@ -103,8 +112,9 @@ export class Fanout {
   #release(count: number, deferred: readonly Deferred[]): void {
     const { log, channels, isEphemeral } = this.#part
     if (this.#isBlocked()) {
+      this.#showAll()
       if (isEphemeral) this.#dropUnread()
-      else if (channels.size === 0) log.dropDrained(Infinity)
+      else if (this.isUnclaimed) log.dropDrained(this.#firstUnwatched())
       return
     }
     const from = this.releasedSequence
@@ -124,6 +134,48 @@ export class Fanout {
     else log.dropDrained(cursor)
   }
 
+  /** Shows the unreleased messages to the channels that only watch, unless the topic withholds them. */
+  #showAll(): void {
+    if (this.watchers.size === 0 || this.isPaused || this.isSuspended) return
+    const end = this.endSequence
+    for (const [channel, watcher] of this.watchers) {
+      const from = watcher.releasedSequence
+      watcher.shownSequence = end
+      this.#offer(channel, from, end)
+    }
+  }
+
+  /** The oldest message in memory that a watching channel has yet to deliver. */
+  #firstUnwatched(): number {
+    if (this.watchers.size === 0) return Infinity
+    const { tailSequence } = this.#part.log
+    let first = Infinity
+    for (const { cursor, usage } of this.watchers.keys())
+      if (cursor >= tailSequence) first = Math.min(first, usage.firstUndelivered(tailSequence))
+    return first
+  }
+
+  /**
+   * Takes unreleased messages away from the channels that were shown them. Call this before they
+   * become holes in the log.
+   *
+   * @param sequences ascending.
+   */
+  hide(sequences: readonly number[]): void {
+    for (const [{ admin }, { shownSequence }] of this.watchers) {
+      const shown = sequences.filter((one) => one < shownSequence)
+      if (shown.length === 0) continue
+      admin.scanBelow(shown.at(-1)! + 1)
+      admin.cancel(shown)
+    }
+  }
+
+  /** Like {@link hide}, for all unreleased messages. */
+  hideAll(): void {
+    for (const [{ admin }, { shownSequence }] of this.watchers)
+      if (shownSequence > this.releasedSequence) admin.empty()
+  }
+
   /**
    * Limits an ephemeral topic that is paused, is suspended or has no channel to its newest
    * `--mem-queue-size` unreleased messages. If it is only suspended, the older messages are released
@@ -132,7 +184,7 @@ export class Fanout {
   #dropUnread(): void {
     const oldest = this.#part.log.committedSequence - this.#limits.memQueueSize
     if (this.releasedSequence < oldest) {
-      if (this.#part.channels.size > 0 && !this.isPaused) this.releaseTo(oldest)
+      if (!this.isUnclaimed && !this.isPaused) this.releaseTo(oldest)
       else this.#dropBelow(oldest)
     }
     this.#part.deleteUnneeded()
@@ -155,8 +207,8 @@ export class Fanout {
    * no channel.
    */
   releaseAll(): void {
-    if (this.#isBlocked()) return
-    this.releaseTo(this.endSequence)
+    if (this.#isBlocked()) this.#showAll()
+    else this.releaseTo(this.endSequence)
   }
 
   /** Releases the messages below `sequence`, even while the topic is paused. */
@@ -164,12 +216,17 @@ export class Fanout {
     const from = this.releasedSequence
     if (sequence <= from) return
     this.releasedSequence = sequence
-    if (this.#part.log.countBetween(from, sequence) === 0) return
     for (const channel of this.#part.channels.values()) {
-      channel.deferral.scanReleased(from, sequence)
-      channel.deferral.continueScan(sequence)
-      channel.requestTurn()
+      const shown = this.watchers.get(channel)?.shownSequence ?? 0
+      this.#offer(channel, Math.max(from, shown), sequence)
     }
+  }
+
+  #offer(channel: ChannelLog, from: number, to: number): void {
+    if (to <= from || this.#part.log.countBetween(from, to) === 0) return
+    channel.deferral.scanReleased(from, to)
+    channel.deferral.continueScan(to)
+    channel.requestTurn()
   }
 
   /** Applies `max_depth` to unreleased messages if every channel would drop the oldest. */
@@ -177,7 +234,7 @@ export class Fanout {
     const { channels, log, settings } = this.#part
     if (!this.#part.hasMaxDepth || this.isSuspended || this.#part.isEphemeral) return
     const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
-    const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
+    const all = this.isUnclaimed ? [settings.forChannel()] : durable.map((one) => one.settings)
     if (all.length === 0 || all.some(({ whenFull }) => whenFull === 'refuse')) return
     // A limit that drops by key, or that belongs to a channel with a filter, cannot be applied
     // here. A message's key, and whether the message matches a filter, are unknown until the
@@ -194,11 +251,13 @@ export class Fanout {
    */
   releaseExpired(clock: Clock): void {
     const { channels, log, settings } = this.#part
-    if (channels.size > 0 && !this.isPaused) return
-    const all = [...channels.values()].map((channel) => channel.settings)
-    if (all.length === 0) all.push(settings.forChannel())
+    const { isUnclaimed } = this
+    if (!isUnclaimed && !this.isPaused) return
+    const all = isUnclaimed
+      ? [settings.forChannel()]
+      : [...channels.values()].map((channel) => channel.settings)
     // Only a channel can dead-letter a message, so keep expired messages for the first channel.
-    if (channels.size === 0 && all[0]!.whenExpired === 'dead_letter') return
+    if (isUnclaimed && all[0]!.whenExpired === 'dead_letter') return
     const longest = Math.max(...all.map(({ ttl }) => (typeof ttl === 'number' ? ttl : Infinity)))
     const limitMs = longest + ageMarginOf(clock, longest)
     const nowMs = clock.wallMs()
@@ -218,8 +277,7 @@ export class Fanout {
    * otherwise 0.
    */
   #unclaimedBelow(sequence: number): number {
-    const { channels, log } = this.#part
     const from = this.releasedSequence
-    return channels.size > 0 || sequence <= from ? 0 : log.countBetween(from, sequence)
+    return !this.isUnclaimed || sequence <= from ? 0 : this.#part.log.countBetween(from, sequence)
   }
 }

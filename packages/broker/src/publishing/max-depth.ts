@@ -13,6 +13,7 @@ import type { TopicLog } from '../log/topic-log.ts'
 import type { SettingOverrides } from '../settings/overrides.ts'
 import { type ChannelValues, channelTable } from '../settings/table.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
+import type { Fanout } from '../part/fanout.ts'
 import type { PartSet, PartState } from '../part/part-state.ts'
 import { TopicFull } from '../log/outcomes.ts'
 import { FullFilters } from './full-filters.ts'
@@ -84,7 +85,7 @@ function bytesFrom(log: TopicLog, from: number): number {
 }
 
 export interface LimitedPart extends PartState {
-  readonly fanout: { readonly unreleasedBytes: UnreadBytes }
+  readonly fanout: Fanout
 }
 
 /**
@@ -139,7 +140,7 @@ export function refuseWhenFull(topic: LimitedPart): void {
   const held =
     log.countBetween(releasedSequence, log.committedSequence) -
     topic.removals.countOmitted(releasedSequence, log.committedSequence)
-  if (channels.size === 0) refuse(topic.name, settings.forChannel(), held)
+  if (topic.fanout.isUnclaimed) refuse(topic.name, settings.forChannel(), held)
   for (const channel of channels.values()) {
     if (channel.isEphemeral || channel.filter !== undefined) continue
     const waiting = held + channel.depth.waiting

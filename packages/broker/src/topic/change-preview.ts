@@ -84,7 +84,7 @@ class Previewer {
       const history = yield* countHistoryDiscards(part, before, after, this.#counting)
       this.#add('retain_for', undefined, history.retainFor)
       this.#add('retain_bytes', undefined, history.retainBytes)
-      if (part.channels.size === 0) yield* this.#countWithoutChannel(part)
+      if (part.fanout.isUnclaimed) yield* this.#countWithoutChannel(part)
     }
     for (const { name, isEphemeral } of Array.from(topic.channels.values()))
       if (!isEphemeral) yield* this.#countChannel(name)

@@ -1,6 +1,12 @@
 // Hot: commit runs in every turn in which something was published.
 
-import { type ChannelName, isEphemeralName, isRecordTopic, type TopicName } from '@tsq/protocol'
+import {
+  type ChannelName,
+  isEphemeralName,
+  isRecordTopic,
+  isWatchingName,
+  type TopicName,
+} from '@tsq/protocol'
 
 import { assert } from '../base/assert.ts'
 import { deadTopicName, isKeptTopic, recordTopicName } from '../base/dead-letter-names.ts'
@@ -29,6 +35,7 @@ import { TopicSettings } from '../settings/topic-settings.ts'
 import { doAll, type Steps } from '../base/steps.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'
 import { Fanout } from '../part/fanout.ts'
+import { Watcher } from '../part/watcher.ts'
 import type { Leadership } from '../storage/leadership.ts'
 import { Moves } from '../storage/moves.ts'
 import type { PartHost } from './part-host.ts'
@@ -365,7 +372,9 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const known = this.channels.get(name)
     if (known !== undefined) return known
     const createdAt = this.releasedSequence
-    if (start !== undefined) this.fanout.releaseTo(this.reachableSequence)
+    const takesFromStart = start !== undefined && !isWatchingName(name)
+    const wasUnclaimed = this.fanout.isUnclaimed
+    if (takesFromStart) this.fanout.releaseTo(this.reachableSequence)
     const { keptFrom } = this.cleaner
     const hasMissed = this.releasedSequence > Math.max(keptFrom, this.log.firstSequence)
     const isLate = hasMissed && !isEphemeralName(name) && this.#earlyChannels?.has(name) === false
@@ -383,8 +392,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
       this.intake.readReplay(channel)
     // If the first channel starts at a later position, nobody will receive the backlog before that
     // position, so free those messages' ids.
-    if (start !== undefined && this.channels.size === 1)
-      freeUnreleasedIds(this, createdAt, channel.cursor)
+    if (takesFromStart && wasUnclaimed) freeUnreleasedIds(this, createdAt, channel.cursor)
     this.saver.addChannel(channel)
     return channel
   }
@@ -411,10 +419,17 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const { clock, random, alarms, turn, channelLimits } = this.#host
     const onDefect = (error: unknown): void => this.#host.onDefect(error)
     const context = { clock, random, alarms, turn, onDefect, limits: channelLimits }
-    const channel = new ChannelLog(name, this, context, Math.max(from, this.log.firstSequence))
+    const watcher = isWatchingName(name) ? new Watcher(this) : undefined
+    const channel = new ChannelLog(
+      name,
+      watcher ?? this,
+      context,
+      Math.max(from, this.log.firstSequence),
+    )
     this.#owner?.openChannel(channel, context)
     this.#applyChannelSettings(channel)
     this.channels.set(name, channel)
+    if (watcher !== undefined) this.fanout.watchers.set(channel, watcher)
     this.unmatched.channelsChanged()
     this.#applyTtlAfter(channel)
     return channel
@@ -433,7 +448,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const channel = this.channels.get(name)
     if (channel === undefined) return false
     freeDiscardedIds(this, channel, () => this.channels.delete(name))
-    this.unmatched.passed(channel.cursor)
+    if (!this.fanout.watchers.delete(channel)) this.unmatched.passed(channel.cursor)
     this.unmatched.channelsChanged()
     if (this.removals.isUrgent) this.saver.saveState()
     this.saver.unlistChannel(channel)
@@ -644,6 +659,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const { endSequence } = this.fanout
     if (this.log.countBetween(this.releasedSequence, endSequence) > 0)
       for (const { recorder } of this.channels.values()) recorder?.noteGap()
+    this.fanout.hideAll()
     const freed = freeUnreleasedIds(this, this.releasedSequence, endSequence)
     this.log.holes.add(this.releasedSequence, endSequence)
     this.fanout.releasedSequence = endSequence
@@ -659,6 +675,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    * @param saved called once the drop is persisted.
    */
   dropUnreleased(sequence: number, saved: () => void): void {
+    this.fanout.hide([sequence])
     this.log.holes.add(sequence, sequence + 1)
     // The dropped message may be the only record that it replaced an earlier message. Save the drop
     // only once the earlier message's removal is durable, or a crash would bring the earlier
@@ -706,7 +723,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    */
   applyTtl(): void {
     const { ttl } = this.settings.forChannel()
-    let ttlMs = this.channels.size === 0 && typeof ttl === 'number' ? ttl : Infinity
+    let ttlMs = this.fanout.isUnclaimed && typeof ttl === 'number' ? ttl : Infinity
     for (const channel of this.channels.values()) ttlMs = Math.min(ttlMs, channel.usage.ttlMs)
     this.retention.expireAfter(ttlMs)
   }
@@ -717,7 +734,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    */
   #applyTtlAfter(channel: ChannelLog): void {
     for (const other of this.channels.values()) {
-      if (other !== channel && other.usage.ttlMs <= channel.usage.ttlMs) return
+      if (other === channel || this.fanout.watchers.has(other)) continue
+      if (other.usage.ttlMs <= channel.usage.ttlMs) return
     }
     this.applyTtl()
   }

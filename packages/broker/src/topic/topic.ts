@@ -1,4 +1,4 @@
-import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
+import { type ChannelName, isEphemeralName, isWatchingName, type TopicName } from '@tsq/protocol'
 
 import { KEPT } from '../base/dead-letter-names.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
@@ -380,6 +380,11 @@ export class Topic implements PartSet, PartOwner, Publisher {
     this.channels.set(log.name, new Channel(this, log, context))
   }
 
+  /** Whether the topic keeps its messages for its first channel. A channel that only watches does not count. */
+  get isUnclaimed(): boolean {
+    return this.own.fanout.isUnclaimed
+  }
+
   /** Deletes the channel in every part. Returns false if there was no such channel. */
   deleteChannel(name: ChannelName): boolean {
     const channel = this.channels.get(name)
@@ -388,7 +393,9 @@ export class Topic implements PartSet, PartOwner, Publisher {
     channel.throttle.stop()
     this.#forEachPart((part) => part.deleteChannel(name))
     this.#host.channelDeleted(this, channel)
-    if (this.channels.size === 0 && this.isEphemeral) this.#host.delete(this.name)
+    if (this.channels.size > 0 || !this.isEphemeral) return true
+    // The messages that were only watched still wait for the topic's first channel.
+    if (!isWatchingName(name) || this.stats().depth === 0) this.#host.delete(this.name)
     return true
   }
 

@@ -28,12 +28,14 @@ function stats(host: string, channels: number): TopicStats {
 }
 
 void suite('a tail', () => {
-  void test('uses only nodes on which the topic has a channel', () => {
+  void test('uses only nodes on which the topic has a channel, or that let it only watch', () => {
     const nodes = [node('a'), node('b')]
     const chosen = tailableNodes('t', nodes, [stats('b', 1)])
     assert.deepEqual(chosen, { safe: [nodes[1]], unchecked: [nodes[0]] })
     const refused = { status: 409 }
     assert.throws(() => tailableNodes('t', nodes, [stats('a', 1), stats('b', 0)]), refused)
+    const watched = tailableNodes('t', nodes, [stats('a', 1), stats('b', 0)], ['b:1'])
+    assert.deepEqual(watched.safe, nodes)
     assert.throws(() => tailableNodes('t', nodes, []), refused, 'no node has it any more')
   })
 

@@ -100,6 +100,6 @@ export class Stalls {
 
 function whyWithheld(topic: Topic): StallReason | undefined {
   if (topic.isPaused) return 'paused'
-  if (topic.channels.size === 0) return 'no_channel'
+  if (topic.isUnclaimed) return 'no_channel'
   return topic.parts.some(({ fanout }) => fanout.isSuspended) ? 'new_channels' : undefined
 }

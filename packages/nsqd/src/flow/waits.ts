@@ -23,7 +23,7 @@ export class Waits {
     if (!settings.mentions('alert_after') && settings.deadLimits.alertAfterMs === undefined)
       return []
     // A topic without channels is judged as its first channel would be.
-    const channels = topic.channels.size === 0 ? [undefined] : [...topic.channels.values()]
+    const channels = topic.isUnclaimed ? [undefined] : [...topic.channels.values()]
     return channels.flatMap((channel): WaitSnapshot[] => {
       const limitMs = limitOf(topic, channel)
       const name = channel?.name ?? ''

@@ -102,7 +102,7 @@ function targetOf(
   const topicName = params.topic(request)
   const channelName = params.channel(request)
   const topic = topicOf(nsqd, topicName)
-  if (channelName === undefined && topic.channels.size > 0) throw missingArg('channel')
+  if (channelName === undefined && !topic.isUnclaimed) throw missingArg('channel')
   return { topic, channel: channelName && channelOf(topic, channelName) }
 }
 

@@ -1,12 +1,13 @@
 import { findLocalLookupd } from '@tsq/admin'
+import { WATCHING_SUFFIX } from '@tsq/protocol'
 
 import { FatalError, isConnectionRefused } from '../common/fatal-error.ts'
 import { logLine } from '../common/go-log.ts'
 import { runTool, type ToolContext } from '../common/run-tool.ts'
 import { addressProblem } from '../common/sources.ts'
-import { type Confirm, guardBacklog } from './backlog.ts'
-import { NsqTail } from './nsq-tail.ts'
+import { NsqTail, temporaryChannel } from './nsq-tail.ts'
 import { formatProblem, type NsqTailOptions, nsqTailOptions, nsqTailProblem } from './options.ts'
+import { refuseToTakeBacklog } from './refusal.ts'
 
 const LOCAL_NSQD = '127.0.0.1:4150'
 const LOCAL_NSQD_HTTP = '127.0.0.1:4151'
@@ -25,9 +26,9 @@ export function main(argv: readonly string[]): Promise<void> {
 /**
  * `tsq tail <topic>...`: like nsq_tail, but topics can also be positional arguments. It consumes from every nsqd that
  * nsqlookupd knows, whether or not the topic exists there, so that it doesn't miss the first message. By default it
- * queries the local nsqlookupd or, if there is none, connects to the local nsqd.
+ * queries the local nsqlookupd or, if there is none, connects to the local nsqd. Its own channel only watches.
  */
-export function tsqTail(argv: readonly string[], confirm: Confirm): Promise<void> {
+export function tsqTail(argv: readonly string[]): Promise<void> {
   return runTool({
     program: 'tsq tail',
     table: nsqTailOptions,
@@ -46,7 +47,7 @@ export function tsqTail(argv: readonly string[], confirm: Confirm): Promise<void
       return problem ?? formatProblem(values)
     },
     prepare: (values, words) =>
-      withAddresses(withTopics(values, words), confirm).catch((cause: Error) => {
+      withAddresses(withTarget(values, words)).catch((cause: Error) => {
         throw new FatalError(cause.message, { cause })
       }),
     // It calls `exit` only when its output pipe is closed, which every tsq command treats as success.
@@ -64,8 +65,9 @@ async function startHere(values: NsqTailOptions, context: ToolContext): Promise<
   }
 }
 
-function withTopics(values: NsqTailOptions, words: readonly string[]): NsqTailOptions {
-  return { ...values, topics: [...values.topics, ...words] }
+function withTarget(values: NsqTailOptions, words: readonly string[]): NsqTailOptions {
+  const channel = values.channel || temporaryChannel(WATCHING_SUFFIX)
+  return { ...values, topics: [...values.topics, ...words], channel }
 }
 
 /** `tsq pub` needs one nsqd's address, but only nsqlookupd knows all nodes, so its variable is preferred. */
@@ -85,19 +87,19 @@ function listIn(variable: string): string {
     .join(',')
 }
 
-async function withAddresses(values: NsqTailOptions, confirm: Confirm): Promise<NsqTailOptions> {
+async function withAddresses(values: NsqTailOptions): Promise<NsqTailOptions> {
   if (values.nsqdTcpAddresses.length > 0) return values
   let lookupds = values.lookupdHttpAddresses
   if (lookupds.length === 0) {
     const near = await findLocalLookupd()
     if (near === undefined) {
       logLine(`no nsqlookupd on this machine: reading only from the nsqd at ${LOCAL_NSQD}`)
-      await guardBacklog(values, { nsqd: LOCAL_NSQD_HTTP }, confirm)
+      await refuseToTakeBacklog(values, { lookupds: [], nsqds: [LOCAL_NSQD_HTTP] })
       return { ...values, nsqdTcpAddresses: [LOCAL_NSQD] }
     }
     lookupds = [near]
   }
-  await guardBacklog(values, { lookupd: lookupds }, confirm)
+  await refuseToTakeBacklog(values, { lookupds })
   return { ...values, lookupdHttpAddresses: lookupds.map(allNodesAt) }
 }
 

@@ -2,7 +2,7 @@
 
 import type { Consumer, Message } from '@tsq/client'
 import { readNsqdSecret } from '@tsq/admin'
-import { VERSION } from '@tsq/protocol'
+import { EPHEMERAL_SUFFIX, VERSION } from '@tsq/protocol'
 
 import { makeConsumer, startConsumer } from '../common/clients.ts'
 import { userAgent } from '../common/identity.ts'
@@ -142,7 +142,7 @@ export class NsqTail {
 }
 
 /** nsqd deletes it when its last consumer leaves. */
-function temporaryChannel(): string {
+export function temporaryChannel(suffix = EPHEMERAL_SUFFIX): string {
   const digits = String(Math.floor(Math.random() * 1_000_000)).padStart(6, '0')
-  return `tail${digits}#ephemeral`
+  return `tail${digits}${suffix}`
 }

@@ -1,8 +1,6 @@
 import { argument, repeated, type Service } from '@tsq/daemon/command'
 import * as tools from '@tsq/tools'
 
-import { confirm, isInteractive } from '../common/safety.ts'
-
 const SOURCE = '--topic=orders --lookupd-http-address=lookup1:4161'
 const RELAYING = 'See [relaying messages](../../guides/companions/relaying.md).'
 const CONSUMER_NOTES = [
@@ -12,14 +10,15 @@ const CONSUMER_NOTES = [
 const TAIL_NOTES = ['With `-n`, exactly the printed messages are finished.', ...CONSUMER_NOTES]
 
 export const tail: Service = {
-  main: (argv) => tools.tsqTail(argv, async (question) => isInteractive() && confirm(question)),
+  main: tools.tsqTail,
   options: tools.nsqTailOptions,
   args: { topic: repeated(argument('topics to print; the same as --topic'), 0) },
   hasVersion: true,
   examples: ['orders -n 10', 'orders --json'],
   notes: [
     "It subscribes on every nsqd known to nsqlookupd, by default this machine's, and creates the topic where it is missing. Other consumers are not sent there before its first message.",
-    "If the topic has no channel yet, it consumes the topic's backlog, and without `--channel` the rest of it is discarded at exit. It reports such a backlog, and on a terminal asks before it would discard any. With `--nsqd-tcp-address` it cannot check.",
+    'Without `--channel` it only watches, and takes no message. On a topic without channels it also prints the backlog, at most its newest `--mem-queue-size` messages per node, which stays for the first channel. With `--channel` it is a consumer of that channel.',
+    "NSQ's nsqd has no channels that only watch, so there it refuses a topic without channels. It cannot check that with `--nsqd-tcp-address`.",
     ...TAIL_NOTES,
   ],
 }

@@ -4,6 +4,7 @@ import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import {
   type ClusterInfo,
+  featuresOf,
   httpAddressOf,
   type NodeInfo,
   tcpAddressOf,
@@ -74,7 +75,10 @@ async function open(context: TailContext, request: HttpRequest): Promise<HttpStr
   if (nodes.length === 0) throw new HttpError(404, 'TOPIC_NOT_FOUND')
   if (nodes.length > MAX_NODES) throw new HttpError(409, 'TOO_MANY_NODES')
   const stats = await cluster.stats(nodes, { topic })
-  const { safe, unchecked } = tailableNodes(topic, nodes, stats.value)
+  const watching = (await featuresOf(cluster, topic)).value
+    .filter(({ features }) => features.includes('watching'))
+    .map(({ node }) => node)
+  const { safe, unchecked } = tailableNodes(topic, nodes, stats.value, watching)
   const addresses = safe.map(tcpAddressOf)
   const { user } = gatekeeper.identify(request)
   const isAuthorized = (): boolean => gatekeeper.mayStillRead(request, 'operator')
@@ -102,17 +106,20 @@ async function open(context: TailContext, request: HttpRequest): Promise<HttpStr
 /**
  * Finds the nodes that can be tailed without loss. The first channel of a topic gets all messages that the topic
  * has kept, and they would be lost with the tail. So a node is safe only if it reported that the topic has a channel
- * there. Subscribing to any other node could take messages or create the topic.
+ * there, or that it has the topic and channels that only watch. Subscribing to any other node could take messages or
+ * create the topic.
  *
+ * @param watching the HTTP addresses of the nodes with such channels.
  * @throws {HttpError} 409 `TOPIC_HAS_NO_CHANNEL` when a node has none, or no node is safe.
  */
 export function tailableNodes(
   topic: string,
   nodes: readonly NodeInfo[],
   stats: readonly TopicStats[],
+  watching: readonly string[] = [],
 ): { readonly safe: readonly NodeInfo[]; readonly unchecked: readonly NodeInfo[] } {
   const own = stats.filter((one) => one.topic_name === topic)
-  const bare = own.find((one) => (one.channels ?? []).length === 0)
+  const bare = own.find((one) => (one.channels ?? []).length === 0 && !watching.includes(one.node))
   const responded = new Set(own.map(({ node }) => node))
   const safe = nodes.filter((node) => responded.has(httpAddressOf(node)))
   if (bare !== undefined || safe.length === 0) {

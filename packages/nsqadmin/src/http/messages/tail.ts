@@ -1,10 +1,11 @@
-// The tail of one viewer. It has a channel of its own on every node, which is deleted when the viewer leaves.
+// The tail of one viewer. On every node it has a channel that only watches, and is deleted when the viewer leaves.
 
 import { randomBytes } from 'node:crypto'
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import { Consumer, type Message, NsqError } from '@tsq/client'
 import { CappedMap, type Logger } from '@tsq/daemon'
+import { WATCHING_SUFFIX } from '@tsq/protocol'
 
 import type { TailedMessage } from '../../api.ts'
 import type { Viewer } from '../event-stream.ts'
@@ -57,7 +58,7 @@ export class Tail {
     const { topic, addresses, rate, tls, secret } = options
     this.#consumer = new Consumer({
       topic,
-      channel: `nsqadmin-tail-${randomBytes(6).toString('hex')}#ephemeral`,
+      channel: `nsqadmin-tail-${randomBytes(6).toString('hex')}${WATCHING_SUFFIX}`,
       nsqd: addresses,
       maxInFlight: Math.max(rate, addresses.length),
       userAgent: 'nsqadmin',
@@ -70,8 +71,8 @@ export class Tail {
       closeTimeoutMs: 1_000,
     })
     this.#consumer.on('error', (error) => this.#report(error))
-    // Do not reconnect: by then the topic may have lost its channel on that node, and the tail would consume its
-    // backlog.
+    // Do not reconnect: by then the topic may have lost its channel on that node, and on NSQ's nsqd the tail
+    // would consume its backlog.
     this.#consumer.on('disconnect', (address) => {
       if (this.#isClosed) return
       this.#consumer.removeNsqd(address)
