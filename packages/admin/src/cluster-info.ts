@@ -43,9 +43,7 @@ interface StatsFilter {
  * Changes to the cluster are in `api/`.
  */
 export class ClusterInfo {
-  /** For nsqds, and for changes. Only this one sends the secret. */
   readonly api: Api
-  readonly lookupApi: Api
   readonly nsqds: readonly string[]
   readonly #now: () => number
   readonly #unlistedNodes: ClusterInfoOptions['unlistedNodes']
@@ -53,7 +51,6 @@ export class ClusterInfo {
 
   constructor(options: ClusterInfoOptions) {
     this.api = new Api(options)
-    this.lookupApi = new Api({ ...options, nsqdSecret: '' })
     this.nsqds = options.nsqds ?? []
     this.#lookupds = options.lookupds
     this.#now = options.now ?? Date.now
@@ -159,13 +156,12 @@ export class ClusterInfo {
 
   /** Begins a query that is not among the methods above. */
   survey(): Survey {
-    return new Survey(this.api, this.lookupApi)
+    return new Survey(this.api)
   }
 
   /** Drops every connection. */
   close(): void {
     this.api.close()
-    this.lookupApi.close()
   }
 
   /** Without nsqlookupd: the configured nsqds, or those that have a topic, as each describes itself. */

@@ -32,14 +32,12 @@ export interface SurveyResult<T> extends PartialResult<T> {
 }
 
 export class Survey {
-  readonly #nsqdApi: Getter
-  readonly #lookupApi: Getter
+  readonly #api: Getter
   #errors: { readonly kind: UpstreamKind; readonly error: SourceError }[] = []
   #hasResponse = false
 
-  constructor(nsqdApi: Getter, lookupApi = nsqdApi) {
-    this.#nsqdApi = nsqdApi
-    this.#lookupApi = lookupApi
+  constructor(api: Getter) {
+    this.#api = api
   }
 
   /** The servers that have failed so far, in the order in which they were asked. */
@@ -71,7 +69,7 @@ export class Survey {
     read: (json: Json, lookupd: string) => T,
   ): Promise<readonly Answer<T>[]> {
     return this.ask('nsqlookupd', lookupds, (address) =>
-      this.#lookupApi.get(address, path, params, (json) => read(json, address)),
+      this.#api.get(address, path, params, (json) => read(json, address)),
     )
   }
 
@@ -99,7 +97,7 @@ export class Survey {
   ): Promise<readonly Answer<T>[]> {
     return this.ask('nsqd', nsqds, (address) => {
       const sentMs = Date.now()
-      return this.#nsqdApi.get(address, '/stats', params, (json) => {
+      return this.#api.get(address, '/stats', params, (json) => {
         const times = { sentMs, receivedMs: Date.now() }
         return read(statsIn(json), address, times)
       })

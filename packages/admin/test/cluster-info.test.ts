@@ -253,7 +253,7 @@ void suite('a server that accepts connections but does not respond', () => {
     await until('it is pinged', () => slow.requests.includes('GET /ping'))
     isSlow = false
     // The response to the ping comes first.
-    await cluster.lookupApi.getText(slow.address, '/ping')
+    await cluster.api.getText(slow.address, '/ping')
     assert.deepEqual((await cluster.topics()).value, ['a'])
   })
 

@@ -96,12 +96,16 @@ void suite('the secret for nsqds', () => {
     assert.deepEqual(authorizations, [undefined, shown, shown])
   })
 
-  void test('is not sent to other servers or to nsqlookupd', async (t) => {
+  void test('is not sent to other servers', async (t) => {
     const { stub, authorizations } = demanding('Basic realm="wiki"')
     const { cluster, nodes } = await clusterWith(t, { '/stats': stub }, 's3cret')
     await assert.rejects(cluster.stats(nodes), /got response 401 Unauthorized from/)
     assert.deepEqual(authorizations, [undefined])
-    await assert.rejects(cluster.topics(), /got response 401/)
+  })
+
+  void test('is sent to an nsqd that answers lookups', async (t) => {
+    const { cluster } = await clusterWith(t, {}, 's3cret')
+    assert.deepEqual((await cluster.topics()).value, [])
   })
 })
 

@@ -1,6 +1,11 @@
 // NSQ's utilities. Each is a function that takes the command's arguments and ends the process.
 
-export { clientKeys, clientOptions, connectionOptionsOf } from './common/client-options.ts'
+export {
+  clientKeys,
+  clientOptions,
+  connectionOptionsOf,
+  httpTlsOf,
+} from './common/client-options.ts'
 export type { ClientOptions } from './common/client-options.ts'
 export { main as nsqStat } from './nsq-stat/main.ts'
 export { nsqStatOptions } from './nsq-stat/options.ts'

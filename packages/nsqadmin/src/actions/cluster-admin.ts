@@ -55,11 +55,7 @@ function transportOf(cluster: ClusterInfo, sampler: Sampler): Transport {
       const addresses = value.map(httpAddressOf)
       return { addresses, failed: [], warnings, missed, hasReplication, unlisted }
     },
-    request(address, request) {
-      // An nsqd that serves as nsqlookupd asks for the secret before it changes anything.
-      const isLookup = request.kind === 'nsqlookupd' && request.method === 'GET'
-      return (isLookup ? cluster.lookupApi : cluster.api).request(address, request)
-    },
+    request: (address, request) => cluster.api.request(address, request),
     close() {},
   }
 }

@@ -133,9 +133,12 @@ export const clientKeys: Readonly<Record<string, Key>> = {
     { min: 0, max: 99 },
     (rate) => connection({ sampleRate: rate }),
   ),
-  tls_v1: boolean('require TLS (false)', (wantsTls) => ({
-    wantsTls,
-  })),
+  tls_v1: boolean(
+    'require TLS (false; true if there is a secret and another tls_ option)',
+    (wantsTls) => ({
+      wantsTls,
+    }),
+  ),
   tls_root_ca_file: text('PEM file of CA certificates to trust', (file) => ({
     tls: { ca: readPem('custom Certificate Authority', file) },
   })),
@@ -282,11 +285,13 @@ function merge(earlier: ClientOptions, later: Part): ClientOptions {
 }
 
 /**
- * The complete options that consumers and producers share.
+ * The complete options that consumers and producers share. In go-nsq, the other `tls_` options have no
+ * effect without `tls_v1`. Here they imply it if a secret would otherwise be sent as plain text.
  *
+ * @param hasSecret false if no secret is given in another way, such as a file.
  * @throws {FatalError} for options that contradict each other.
  */
-export function connectionOptionsOf(given: ClientOptions): Shared {
+export function connectionOptionsOf(given: ClientOptions, hasSecret = true): Shared {
   const { heartbeatIntervalMs = 30_000, readTimeoutMs = MINUTE_MS } = given.connection
   if (heartbeatIntervalMs > readTimeoutMs) {
     const [heartbeat, read] = [heartbeatIntervalMs, readTimeoutMs].map(formatGoDuration)
@@ -296,11 +301,22 @@ export function connectionOptionsOf(given: ClientOptions): Shared {
     const reason = 'cannot enable both deflate and snappy compression'
     throw new FatalError(`failed to IDENTIFY - E_IDENTIFY_FAILED ${reason}`)
   }
-  if (given.wantsTls !== true) return given.connection
+  const needsTls =
+    (hasSecret || Boolean(given.connection.authSecret)) && Object.keys(given.tls).length > 0
+  if (!(given.wantsTls ?? needsTls)) return given.connection
   const { cert, key, ...tls } = given.tls
   // As in go-nsq, the certificate is used only when both it and its key are given.
   const isPair = cert !== undefined && key !== undefined
   return { ...given.connection, tls: { ...tls, ...(isPair ? { cert, key } : {}) } }
+}
+
+/** For HTTP requests to both nsqlookupd and nsqd. Undefined if no option asks for TLS. */
+export function httpTlsOf(given: ClientOptions): TlsOptions | undefined {
+  const { lookupdTls } = given.consumer
+  const { tls } = connectionOptionsOf(given)
+  if (typeof tls !== 'object') return lookupdTls
+  const ca = [tls.ca, lookupdTls?.ca].flatMap((one) => one ?? [])
+  return { ...tls, ...(ca.length > 0 && { ca }) }
 }
 
 function checkRange(

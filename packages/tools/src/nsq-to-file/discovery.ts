@@ -12,6 +12,8 @@ interface DiscoverySettings {
   /** `host:port` of every nsqlookupd. */
   readonly lookupds: readonly string[]
   readonly tls?: ConnectionOptions | undefined
+  /** For an nsqd that gossips and asks for it. */
+  readonly nsqdSecret?: string | undefined
   readonly refreshMs: number
   readonly connectTimeoutMs: number
   readonly requestTimeoutMs: number
@@ -31,6 +33,7 @@ export class Discovery {
     this.#cluster = new ClusterInfo({
       lookupds: settings.lookupds,
       ...(settings.tls && { tls: settings.tls }),
+      nsqdSecret: settings.nsqdSecret ?? '',
       connectTimeoutMs: settings.connectTimeoutMs,
       requestTimeoutMs: settings.requestTimeoutMs,
     })

@@ -1,6 +1,7 @@
 import { createLogger, type Logger, MAX_TIMER_MS } from '@tsq/daemon'
 import { named } from '@tsq/protocol/system-errors'
 
+import { httpTlsOf } from '../common/client-options.ts'
 import { checkPort, makeConsumer } from '../common/clients.ts'
 import type { ToolContext } from '../common/run-tool.ts'
 import { failWithoutReplay } from '../common/since.ts'
@@ -44,7 +45,8 @@ export class NsqToFile {
     }
     this.#discovery = new Discovery({
       lookupds: options.lookupdHttpAddresses.map(hostAndPort),
-      tls: options.consumerOpt.consumer.lookupdTls,
+      tls: httpTlsOf(options.consumerOpt),
+      nsqdSecret: options.consumerOpt.connection.authSecret,
       refreshMs: options.topicRefreshMs,
       connectTimeoutMs: options.httpConnectTimeoutMs,
       requestTimeoutMs: options.httpRequestTimeoutMs,

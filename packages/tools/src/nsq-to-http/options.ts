@@ -14,6 +14,7 @@ import {
 
 import { addressProblem, sourceOptions } from '../common/sources.ts'
 import { headerTokens, parseHeader } from './headers.ts'
+import { SECRETS } from './redirects.ts'
 import { parsePostUrl, UrlTemplate } from './url-template.ts'
 
 const DEFAULT_CONTENT_TYPE = 'application/octet-stream'
@@ -146,7 +147,23 @@ export function nsqToHttpProblem(values: NsqToHttpOptions): string | undefined {
   if ((values.tlsCert === '') !== (values.tlsKey === '')) {
     return '--tls-cert and --tls-key must be given together'
   }
-  return undefined
+  return plainSecretProblem(values)
+}
+
+/** With a `--tls-` flag, the user expects that credentials are encrypted. */
+function plainSecretProblem(values: NsqToHttpOptions): string | undefined {
+  if (values.tlsRootCaFile === '' && values.tlsCert === '' && !values.tlsInsecureSkipVerify)
+    return undefined
+  const hasHeader = values.headers.some((one) =>
+    SECRETS.has(one.split(':')[0]!.trim().toLowerCase()),
+  )
+  const plain = [...values.post, ...values.get].find(
+    (url) => /^http:/i.test(url) && (hasHeader || /^[^/]*\/\/[^/?#]*@/.test(url)),
+  )
+  return (
+    plain &&
+    `${maskSecrets(plain)} would get credentials without TLS, although a --tls- flag is given; use an https URL`
+  )
 }
 
 function urlProblem({ post, get }: NsqToHttpOptions): string | undefined {

@@ -9,7 +9,7 @@ const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
 /** How servers reject a POST to a page: by a CSRF check, for lack of a route, or by its method. */
 const POST_REJECTED: ReadonlySet<number> = new Set([403, 404, 405, 501])
 /** Headers that are not passed on to another host. */
-const SECRETS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'www-authenticate'])
+export const SECRETS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'www-authenticate'])
 
 export interface Request {
   readonly method: 'GET' | 'POST'

@@ -31,9 +31,13 @@ void suite('client options by their names in go-nsq', () => {
     assert.deepEqual(consumer, { maxAttempts: 0, maxBackoffMs: 0 })
   })
 
-  void test('only tls_v1 enables TLS, and a certificate needs its key', () => {
+  void test('tls_v1 enables TLS, as does a secret beside other TLS options, and a certificate needs its key', () => {
     const [skip, cert] = ['tls_insecure_skip_verify', `tls_cert,${import.meta.filename}`]
-    assert.equal(connectionOptionsOf(given(skip, cert)).tls, undefined)
+    assert.equal(connectionOptionsOf(given(skip, cert), false).tls, undefined)
+    const unverified = { rejectUnauthorized: false }
+    assert.deepEqual(connectionOptionsOf(given(skip), true).tls, unverified)
+    assert.deepEqual(connectionOptionsOf(given(skip, 'auth_secret,s'), false).tls, unverified)
+    assert.equal(connectionOptionsOf(given(skip, 'tls_v1,false'), true).tls, undefined)
     assert.deepEqual(connectionOptionsOf(given('tls_v1', skip, cert)).tls, {
       rejectUnauthorized: false,
     })

@@ -24,6 +24,12 @@ const CASES: readonly (readonly [string | undefined, readonly string[]])[] = [
   ['ERROR: --sample must be between 0.0 and 1.0', [...source, post, '--sample=1.1']],
   ['ERROR: --sample must be between 0.0 and 1.0', [...source, post, '--sample=-0.1']],
   ['--tls-cert and --tls-key must be given together', [...source, post, '--tls-cert=file']],
+  [
+    'http://h/ would get credentials without TLS, although a --tls- flag is given; use an https URL',
+    [...source, post, '--tls-root-ca-file=ca.pem', '--header=Authorization: Bearer x'],
+  ],
+  [undefined, [...source, post, '--tls-root-ca-file=ca.pem']],
+  [undefined, [...source, '--post=https://u:p@h/', '--tls-root-ca-file=ca.pem']],
   ['--n must be [1,100000]', [...source, post, '--n=0']],
   [undefined, [...source, post, '--content-type=application/json', '--header=a:b']],
   [undefined, ['--topic=t', '--lookupd-http-address=h:1', '--get=http://h/%s']],

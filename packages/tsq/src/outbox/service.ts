@@ -20,7 +20,7 @@ import {
   TopicCheck,
 } from '@tsq/outbox/relay'
 import { VERSION } from '@tsq/protocol'
-import { connectionOptionsOf } from '@tsq/tools'
+import { connectionOptionsOf, httpTlsOf } from '@tsq/tools'
 
 import { relayMetrics } from './metrics.ts'
 import { clusterOf, relayOptions, type RelayOptions, relayRules } from './options.ts'
@@ -65,7 +65,7 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
     ...PRODUCER_DEFAULTS,
     ...POOL_DEFAULTS,
     ...(authSecret !== '' && { authSecret, lookupdAuthorization: false }),
-    ...connectionOptionsOf(options.producerOpt),
+    ...connectionOptionsOf(options.producerOpt, authSecret !== ''),
     nsqd: cluster.nsqd,
     lookupd: cluster.lookupd,
     lookupdTls,
@@ -83,7 +83,7 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
     )
   const servers = nsqdHttp.length > 0 ? { nsqd: nsqdHttp } : { lookupd }
   const topicCheck = new TopicCheck(
-    canCheck ? { ...servers, authSecret, tls: lookupdTls } : undefined,
+    canCheck ? { ...servers, authSecret, tls: httpTlsOf(options.producerOpt) } : undefined,
     () => producer.nodes.length,
     (topic, text) => logger.child({ topic }).warn(text),
   )
