@@ -69,7 +69,7 @@ export class Project {
 
   /** Waits until `tsq status` in nsqd-1 lists this many healthy nodes, and reports no error or warning. */
   settles(nodes: number): Promise<void> {
-    const status = ['podman', 'exec', this.container('nsqd-1'), 'tsq', 'status', '--strict']
+    const status = ['podman', 'exec', this.container('nsqd-1'), 'tsq', 'status']
     return this.engine.shows(
       async () => {
         const { code, stdout } = await this.engine.attempt(...status)

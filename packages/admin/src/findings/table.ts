@@ -122,7 +122,6 @@ export const FINDINGS = {
     advice: {
       absent:
         'Use --lookupd-http-address or --nsqd-http-address, or start a cluster with "tsq up".',
-      other: 'To check that one, give its address or --strict.',
     },
   },
   NO_NODES: {

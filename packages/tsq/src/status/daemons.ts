@@ -46,7 +46,7 @@ export function serversOf(daemons: readonly Daemon[]): { lookupds: string[]; nsq
 
 /**
  * The state of the `tsq up` that runs these nodes, whichever folder it has. Undefined if there is none, or if the first
- * node does not tell its data path or that cannot be read. The caller then says that it found none in its own folder.
+ * node does not tell its data path or that cannot be read. The report then lacks its processes.
  */
 export async function stateOfSupervisor([node]: readonly string[]): Promise<
   ClusterState | undefined

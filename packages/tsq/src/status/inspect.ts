@@ -40,7 +40,6 @@ type Call = Invocation<typeof targetOptions>
 
 interface Scope {
   readonly wholeCluster: boolean
-  readonly strict: boolean
   /** 0 for no limit. */
   readonly maxUnconsumedMs: number
 }
@@ -89,6 +88,10 @@ async function inspect(
   if (state === undefined && data !== '') return noCluster(`no cluster runs on ${folder}`)
   try {
     const cluster = await ask(isRemote ? { lookupds, nsqds } : state && serversOf(daemons))
+    if (state === undefined && !isAddressed && !isRemote) {
+      const elsewhere = await stateOfSupervisor(cluster.nodes.map(({ address }) => address))
+      if (elsewhere !== undefined) return await inspect(call, scope, query, elsewhere)
+    }
     const queues = queueFindings(
       cluster.topics,
       { topicOf: deadTopicName, channel: KEPT },
@@ -101,18 +104,7 @@ async function inspect(
         ? { ...one, level: 'notice' as const }
         : one,
     )
-    const unhealthy = daemonFindings(daemons)
-    const report = reportOf(cluster, daemons, [...unhealthy, ...findings, ...queues])
-    if (isAddressed || isRemote || scope.strict) return report
-    // Scripts use the exit code to decide whether to start or restart `tsq up`.
-    if (state !== undefined) return { ...report, ok: unhealthy.length === 0 }
-    const elsewhere = await stateOfSupervisor(cluster.nodes.map(({ address }) => address))
-    if (elsewhere !== undefined) return await inspect(call, scope, query, elsewhere)
-    const other = finding('NO_CLUSTER', {
-      cause: `no cluster runs on ${folder}; this report is of the one on the default ports`,
-      advice: 'other',
-    })
-    return reportOf(cluster, daemons, [other, ...findings, ...queues])
+    return reportOf(cluster, daemons, [...daemonFindings(daemons), ...findings, ...queues])
   } catch (error) {
     if (!(error instanceof AdminError) || error.code !== 'NO_CLUSTER') throw error
     return noCluster(`no cluster runs on ${folder}; ${error.message}`)

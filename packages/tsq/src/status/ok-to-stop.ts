@@ -33,7 +33,7 @@ export const okToStop = defineVerb({
     'The exit code is 0 if the cluster can do without any one machine now, and 1 if it cannot or if that could not be checked. Run it before you stop a machine, and again before the next. It finds the cluster as `tsq status` does, and stops nothing. See [what it checks](../operations.md#stopping-a-machine).',
   ],
   async run(call) {
-    const inspect = inspector(call, { wholeCluster: true, strict: true, maxUnconsumedMs: 0 })
+    const inspect = inspector(call, { wholeCluster: true, maxUnconsumedMs: 0 })
     const endMs = performance.now() + call.options.waitMs
     let reportedMs = -Infinity
     let answer = (await inspect()).okToStop

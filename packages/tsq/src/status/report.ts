@@ -16,7 +16,7 @@ import type { CheckedDaemon } from './daemons.ts'
 import { type OkToStop, okToStopOf } from './redundancy.ts'
 
 export interface Report {
-  /** Whether there is neither an error nor a warning. For `tsq up` without `--strict`, whether every process is healthy. */
+  /** Whether there is neither an error nor a warning. */
   readonly ok: boolean
   /** Whether there is neither an error nor a warning, and nothing is missing, unchecked or ongoing. */
   readonly healthy: boolean

@@ -20,11 +20,6 @@ const options = defineOptions({
     default: false,
     doc: 'for cron and other monitors: print only what is wrong, and exit with code 0 only if the cluster is healthy',
   }),
-  strict: boolean({
-    flag: 'strict',
-    default: false,
-    doc: 'exit with code 1 for any error or warning even if no address is given; by default only the processes of "tsq up" then decide the exit code',
-  }),
   maxUnconsumedMs: duration({
     flag: 'max-unconsumed',
     default: 0,
@@ -48,13 +43,13 @@ export const status = defineVerb({
   notes: [
     'It lists the nodes, NATS and the leaders of partitions, then every problem with its cause and the next step. Without an address or `--data`, it shows the cluster of `tsq up` in this folder, or else the one in `TSQ_CLI_*`, in the connection file or on the default ports of this machine.',
     'The last line starts with `healthy` only if there is no error or warning, every known node has answered, nothing was left unchecked and nothing keeps failing. The line before it has the answer of [`tsq ok-to-stop`](tsq-ok-to-stop.md).',
-    'With `--check`, the exit code is 0 if the last line would start with `healthy`, and nothing is printed then, unless you add `--json`. Otherwise it is 1.',
-    'Without `--check`, and with an address on the command line or in `TSQ_CLI_*`, a connection file or `--strict`, the exit code is 1 if there is an error or a warning, and 0 if there are only notices. Otherwise it is 1 unless `tsq up` runs, in this folder or on the default ports, and every process is healthy. A running `tsq up` takes precedence over `TSQ_CLI_*`.',
+    'The exit code is 1 if there is an error or a warning, and 0 if there are only notices.',
+    'With `--check`, the exit code is 0 only if the last line would start with `healthy`, and nothing is printed then, unless you add `--json`.',
   ],
   async run(call) {
-    const { check, json, strict, allNotices } = call.options
+    const { check, json, allNotices } = call.options
     if (check) call.ignore(['allNotices'], 'with --check')
-    const report = await inspector(call, { ...call.options, strict: strict || check })()
+    const report = await inspector(call, call.options)()
     const lines = check ? checkLines(report) : reportLines(report, allNotices)
     if (json) printJson(report)
     else if (lines.length > 0) print(...lines.map(printable))

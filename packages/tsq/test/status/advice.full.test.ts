@@ -8,7 +8,6 @@ import { createServer, type Socket } from 'node:net'
 import path from 'node:path'
 import { test, type TestContext } from 'node:test'
 
-import { clusterStatus } from '@tsq/admin'
 import { testAdvice } from '@tsq/admin/testing'
 import type { Clock } from '@tsq/broker'
 import { Consumer } from '@tsq/broker/testing'
@@ -20,7 +19,6 @@ import { Client, findFreePort, makeCertificates, TempFolder, until } from '@tsq/
 import { authorityCertificate } from '../../src/cluster/certificates.ts'
 import { Queue } from '../../src/index.ts'
 import { checkDaemons, daemonFindings } from '../../src/status/daemons.ts'
-import { inspector } from '../../src/status/inspect.ts'
 import type { Report } from '../../src/status/report.ts'
 import { startNsqd, tsq, wordsOf } from '../support/tsq.ts'
 
@@ -353,20 +351,6 @@ testAdvice('NO_CLUSTER.absent', async (follow, t) => {
   await follow(
     () => findingsAt(flag),
     () => (flag = at(nsqd.httpAddress)),
-  )
-})
-
-testAdvice('NO_CLUSTER.other', async (follow, t) => {
-  // A test cannot listen on the default ports, so this node stands in for what is found there.
-  const servers = { lookupds: [], nsqds: [(await startNsqd(t)).httpAddress] }
-  const options = { lookupds: [], nsqds: [], data: '', nsqdSecretFile: '', nsqdCaFile: '' }
-  const scope = { wholeCluster: false, strict: false, maxUnconsumedMs: 0 }
-  const inspect = inspector({ options, isGiven: () => false } as never, scope, (given) =>
-    clusterStatus({ ...given, servers }),
-  )
-  await follow(
-    async () => (await inspect()).findings,
-    () => (scope.strict = true),
   )
 })
 

@@ -163,5 +163,5 @@ test('--check is silent for what is intended, and otherwise prints only what is 
   )
   assert.equal(failed.code, 1)
   assert.equal((await check('--check', '--json')).code, 1)
-  assert.equal((await check('--strict')).code, 0)
+  assert.equal((await check()).code, 0)
 })

@@ -102,7 +102,7 @@ test('a node whose clock differs is named', async (t) => {
   assert.ok(findings[0]!.cause.startsWith(`The clock of ${wrong.httpAddress} is 60 min ahead`))
 })
 
-test('the processes of tsq up decide its exit code, whatever address the environment has', async (t) => {
+test('a warning about tsq up is exit code 1, whatever address the environment has', async (t) => {
   const [right, wrong] = [await startNsqd(t), await startNsqd(t)]
   t.mock.method(wrong.broker.clock as Required<Clock>, 'systemMs', () => Date.now() + 3_600_000)
   using folder = new TempFolder('status')
@@ -121,10 +121,10 @@ test('the processes of tsq up decide its exit code, whatever address the environ
   try {
     const env = { TSQ_CLI_NSQD_HTTP_ADDRESS: `127.0.0.1:${await findFreePort()}` }
     const plain = await tsqWith({ env }, 'status')
-    assert.equal(plain.code, 0, plain.out)
+    assert.equal(plain.code, 1, plain.out)
     assert.match(plain.out, /^nsqd-1 +OK [^]*\n1 warning\b.*\n$/)
-    const strict = await statusOf('--strict')
-    assert.deepEqual([strict.ok, strict.codes[0]], [false, 'warning CLOCK_DIFFERENCE'])
+    const { ok, codes } = await statusOf()
+    assert.deepEqual([ok, codes[0]], [false, 'warning CLOCK_DIFFERENCE'])
     assert.deepEqual((await statusOf(at(right.httpAddress))).daemons, [])
   } finally {
     process.chdir(before)
@@ -132,7 +132,7 @@ test('the processes of tsq up decide its exit code, whatever address the environ
   }
 })
 
-test('a tsq up on the default ports counts, whichever folder it has', async (t) => {
+test('on the default ports it finds a plain nsqd, or a tsq up with any folder', async (t) => {
   using folder = new TempFolder('status')
   mkdirSync(folder.at('nsqd-1'))
   const nsqd = await startNsqd(t, undefined, { dataPath: folder.at('nsqd-1') })
@@ -141,7 +141,7 @@ test('a tsq up on the default ports counts, whichever folder it has', async (t) 
   const options = { lookupds: [], nsqds: [], data: '', nsqdSecretFile: '', nsqdCaFile: '' }
   const inspect = inspector(
     { options, isGiven: () => false } as never,
-    { wholeCluster: false, strict: false, maxUnconsumedMs: 0 },
+    { wholeCluster: false, maxUnconsumedMs: 0 },
     (given) => clusterStatus({ ...given, servers: given.servers ?? found }),
   )
   const daemons = [{ name: 'nsqd-1', state: 'up', host: '127.0.0.1', http: nsqd.httpPort }]
@@ -150,8 +150,8 @@ test('a tsq up on the default ports counts, whichever folder it has', async (t) 
   const supervised = await inspect()
   await lock.release()
   assert.deepEqual([supervised.ok, supervised.daemons.length], [true, 1])
-  const orphaned = await inspect()
-  assert.deepEqual([orphaned.ok, orphaned.findings[0]?.code], [false, 'NO_CLUSTER'])
+  const plain = await inspect()
+  assert.deepEqual([plain.ok, plain.daemons, plain.nodes.length], [true, [], 1])
   await nsqd.close()
 })
 
