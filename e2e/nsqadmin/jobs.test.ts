@@ -189,7 +189,7 @@ describe('jobs in a browser', () => {
       const jobs = await Promise.all(['good', 'discarded', 'retried'].map((id) => other.find(id)))
       return jobs.map((one) => one?.state).join() === 'finished,finished,delayed'
     })
-    await view.open('/topics/sync/workers?view=jobs')
+    await view.open('/topics/sync/workers?view=jobs&state=delayed')
     await job('retried').getByText(`try later ${MARKUP}`).waitFor()
     for (const [id, name] of [
       ['retried', `Error: try later ${MARKUP}`],
@@ -261,7 +261,9 @@ describe('jobs in a browser', () => {
 
   it('have an address whatever their id is, and their text stays text', async () => {
     await queue.add(MARKUP, { id: ODD_ID, name: MARKUP, delay: '1h', priority: 3, attempts: 7 })
-    await view.open(`/topics/mail/workers?view=jobs&name=${encodeURIComponent(MARKUP)}`)
+    await view.open(
+      `/topics/mail/workers?view=jobs&state=delayed&name=${encodeURIComponent(MARKUP)}`,
+    )
     await link(ODD_ID).click()
     await page.reload()
     await heading(ODD_ID).waitFor()

@@ -54,7 +54,13 @@ test('a body that is not JSON is not quoted', async (t) => {
 
 test('cancelling warns of channels that have delivered the message', async (t) => {
   const { admin, cluster } = await startWithCluster(t)
-  cluster.responses.set('/info', { features: ['dead'] })
+  // The stubs share their responses, and a message is on only one node.
+  let asked = 0
+  cluster.responses.set('/info', {
+    get features() {
+      return asked++ === 0 ? ['dead'] : []
+    },
+  })
   cluster.responses.set('/message/cancel', { cancelled: ['a'], late: ['b'] })
   assert.deepEqual(await admin.outcome('POST /api/cancel', { ...CANCEL, channel: 'a' }), [
     400,
@@ -68,7 +74,7 @@ test('cancelling warns of channels that have delivered the message', async (t) =
   assert.match(String(json['message']), /too late for channel b/)
 })
 
-test('finding a message names the nodes that are too old to be searched', async (t) => {
+test('finding a message names the nodes that cannot be searched', async (t) => {
   const { admin, cluster } = await startWithCluster(t)
   let asked = 0
   cluster.responses.set('/info', {

@@ -81,7 +81,7 @@ void suite('settings', () => {
     const { admin, writes, audit } = await startTsqCluster(t)
     const { json } = await admin.request(`PUT ${SETTINGS}`, { max_attempts: '5', ttl: null })
     assert.deepEqual([json['message'], (json['results'] as unknown[]).length], ['', 2])
-    const [first, ...others] = writes()
+    const [first, ...others] = writes().filter((line) => !line.endsWith('dry_run=true'))
     assert.ok(first!.startsWith(`PUT /topic/settings?topic=${TOPIC}&cluster=true&request_id=`))
     assert.deepEqual(others, [first])
     const { action, topic, ok, message } = await audit()
@@ -123,7 +123,7 @@ void suite('replay', () => {
     const [status, message] = await admin.outcome(`GET /api/start?topic=${NAME}&at=soon`)
     assert.deepEqual([status, message], [400, 'INVALID_PLACE'])
     await admin.request(`GET /api/start?topic=${NAME}&channel=channel-0&at=end`)
-    const ofChannel = `POST /channel/seek?topic=${TOPIC}&channel=channel-0&to=end&dry_run=true`
+    const ofChannel = `POST /channel/seek?topic=${TOPIC}&channel=channel-0&keep_unread=false&to=end&dry_run=true`
     assert.deepEqual(writes().slice(2), [ofChannel, ofChannel])
   })
 
@@ -144,7 +144,7 @@ void suite('replay', () => {
       ],
     )
     const time = encodeURIComponent('2026-01-31T07:00:00.000Z')
-    const seek = `POST /channel/seek?topic=${TOPIC}&channel=channel-0&to=${time}`
+    const seek = `POST /channel/seek?topic=${TOPIC}&channel=channel-0&keep_unread=true&to=${time}`
     assert.deepEqual(writes(), [`${seek}&dry_run=true`, `${seek}&dry_run=true`, seek, seek])
     const { action, channel, message } = await audit()
     assert.deepEqual(

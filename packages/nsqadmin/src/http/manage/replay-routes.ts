@@ -31,7 +31,8 @@ async function preview(admin: Admin, { query }: HttpRequest): Promise<Start> {
   const result = await orAbsent(
     channel === undefined
       ? admin.createChannel(topic, PREVIEW_CHANNEL, { from, dryRun: true })
-      : admin.seek(topic, channel, from, { dryRun: true }),
+      : // Counts what the user may choose to skip.
+        admin.seek(topic, channel, from, { dryRun: true, keepUnread: false }),
   )
   return {
     at: parseTime(from) ?? null,
@@ -76,7 +77,7 @@ export function createAt(
 }
 
 function countsOf({ messages, skipped }: ChannelStart): Pick<NodeResult, 'count' | 'skipped'> {
-  return { count: messages, ...(skipped === null ? {} : { skipped }) }
+  return { count: messages, skipped }
 }
 
 /** Converts times to UTC, so that all nodes get the same instant. @throws {HttpError} 400 `INVALID_PLACE` */

@@ -34,7 +34,7 @@ import { deliveryShares } from '../lib/stats/delivery.ts'
 import { queueName } from '../lib/jobs.ts'
 import { maySee } from '../lib/roles.ts'
 import { channelPath, topicPath } from '../lib/routes.ts'
-import { navigate, useParams } from '../state/location.ts'
+import { navigate } from '../state/location.ts'
 import { useMay, useSession } from '../state/session.tsx'
 import { useQueue } from '../state/use-queue.ts'
 import { useRates } from '../state/use-rates.ts'
@@ -60,13 +60,11 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
   const deadLabel = dead.data?.count
     ? `Dead letters (${formatCount(dead.data.count)})`
     : 'Dead letters'
-  // The tab would repeat a queue's list of jobs, but its address still works.
-  const [params] = useParams()
-  const showsMessages = !isQueue || params.get('view') === 'messages'
   const { view, tabs } = useViews('Views of this channel', channelPath(topic, channel), [
     { view: 'jobs', label: 'Jobs', isAvailable: isQueue && mayRead },
     { view: 'overview', label: 'Overview', isAvailable: true },
-    { view: 'messages', label: 'Messages', isAvailable: hasPeek && showsMessages },
+    // For a queue, this tab would repeat its list of jobs.
+    { view: 'messages', label: 'Messages', isAvailable: hasPeek && !isQueue },
     { view: 'jobs', label: 'Jobs', isAvailable: hasDead && features.has('manage_jobs') },
     { view: 'dead', label: deadLabel, isAvailable: hasDead },
     { view: 'replay', label: 'Replay', isAvailable: mayAct && features.has('replay') },

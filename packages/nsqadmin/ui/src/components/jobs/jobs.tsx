@@ -42,10 +42,8 @@ function CountedJobs({
   // This is chosen once, so that the list does not switch tabs while the user reads it.
   const [firstWithJobs] = useState(() => JOB_STATES.find((one) => counts?.[one]) ?? 'waiting')
   const named = params.get('view') === 'dead' ? 'dead' : params.get('state')
-  // The list of all pending messages is a plain channel's first tab. For a queue, only an address
-  // from an earlier release selects it.
-  const isPending = named === 'pending' || params.get('view') === 'jobs'
-  const state = JOB_STATES.find((one) => one === named) ?? (isPending ? 'pending' : firstWithJobs)
+  // The list of all pending messages is a plain channel's first tab.
+  const state = JOB_STATES.find((one) => one === named) ?? (isQueue ? firstWithJobs : 'pending')
   const filter = { name: params.get('name') ?? '', where: params.get('where') ?? '' }
   const selection: JobSelection = { topic, channel, state, ...filter }
   const tab = (to: JobSelection['state']) => ({
@@ -56,7 +54,7 @@ function CountedJobs({
   return (
     <>
       <nav aria-label="States of the jobs" className={styles['states']}>
-        {!isQueue || state === 'pending' ? <Link {...tab('pending')}>All pending</Link> : undefined}
+        {isQueue ? undefined : <Link {...tab('pending')}>All pending</Link>}
         {JOB_STATES.map((one) => (
           <Link key={one} {...tab(one)}>
             {STATE_LABELS[one]}{' '}

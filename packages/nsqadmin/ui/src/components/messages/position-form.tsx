@@ -21,8 +21,8 @@ const KINDS = [
 export interface PositionPreview {
   readonly position: string
   readonly messages: number
-  /** Unread messages before it; null if a node is too old to report them. */
-  readonly skipped: number | null
+  /** Unread messages before it. */
+  readonly skipped: number
 }
 
 interface PositionFormProps {
@@ -37,10 +37,7 @@ export function PositionForm({ queue, children }: PositionFormProps) {
   const position = positionOf(choice)
   const { data, error } = useQuery({ ...startQuery(queue, position), enabled: position !== '' })
   const messages = (data?.nodes ?? []).reduce((sum, one) => sum + one.messages, 0)
-  const skipped = (data?.nodes ?? []).reduce<number | null>(
-    (sum, one) => (sum === null || one.skipped === null ? null : sum + one.skipped),
-    0,
-  )
+  const skipped = (data?.nodes ?? []).reduce((sum, one) => sum + (one.skipped ?? 0), 0)
   const times = (data?.nodes ?? []).map(({ time }) => Date.parse(time)).filter((ms) => ms > 0)
   return (
     <>

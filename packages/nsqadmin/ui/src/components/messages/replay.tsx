@@ -67,16 +67,21 @@ interface ReplayButtonProps extends ReplayProps {
   readonly onSeek: (request: SeekRequest) => void
 }
 
+/** The command keeps unread messages by default, except in a seek that can only be meant to skip them. */
+function flagsOf(position: string, keepsUnread: boolean): string[] {
+  if (position === 'beginning' || keepsUnread !== (position === 'end')) return []
+  return [keepsUnread ? '--keep-unread' : '--keep-unread=false']
+}
+
 /** Keeps unread messages unless the user chooses to skip them, even if the count shown is out of date. */
 function ReplayButton({ topic, channel, found, isBusy, onSeek }: ReplayButtonProps) {
   const [skipsAt, setSkipsAt] = useState<string>()
   const { position, messages, skipped } = found
-  const keepsUnread =
-    skipped !== null && position !== 'beginning' && !(skipped > 0 && skipsAt === position)
-  const flags = keepsUnread ? ['--keep-unread'] : []
+  const keepsUnread = position !== 'beginning' && !(skipped > 0 && skipsAt === position)
+  const flags = flagsOf(position, keepsUnread)
   return (
     <>
-      {skipped === null || skipped === 0 ? undefined : (
+      {skipped === 0 ? undefined : (
         <p>
           <label>
             <input
@@ -109,9 +114,7 @@ function Skipped({ found }: { readonly found: PositionPreview | undefined }) {
   if (found === undefined || found.skipped === 0 || found.position === 'beginning') return undefined
   return (
     <Notice tone="warn">
-      {found.skipped === null
-        ? 'Unread messages before this position may be discarded. An nsqd of this topic is too old to count or keep them.'
-        : `${plural(found.skipped, 'unread message')} before this position will be discarded.`}
+      {`${plural(found.skipped, 'unread message')} before this position will be discarded.`}
     </Notice>
   )
 }
