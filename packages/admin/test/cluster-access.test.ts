@@ -64,14 +64,13 @@ function setUp(
   }
 }
 
-test('one node answers, unless it is too old or another is not in its cluster', async () => {
+test('one node answers, unless another is not in its cluster', async () => {
   assert.deepEqual(await setUp(NODES)('GET'), ['a:1 for all'])
-  assert.deepEqual(await setUp(NODES, [], [])('GET'), NODES)
   assert.deepEqual(await setUp([...NODES, 'c:1'])('GET'), [...NODES, 'c:1'])
 })
 
 test('if a load balancer cannot answer, the nodes are asked at their own addresses', async () => {
-  const refusals = ['INCOMPLETE', 'UPGRADE_PENDING', 'UNSUPPORTED_ARG'].map(refused)
+  const refusals = ['INCOMPLETE', 'UNSUPPORTED_ARG'].map(refused)
   for (const response of [...refusals, {}, { scope: 'node' }])
     assert.deepEqual(await setUp(['lb:1'], [response])('GET'), ['lb:1 for all', ...NODES])
 })

@@ -104,25 +104,17 @@ void suite('writes', () => {
     })
   })
 
-  void test('an older nsqd gets no parameter that it would ignore', async (t) => {
-    const { admin, lookupd, nsqd } = await small(t, {
-      '/info': { features: ['settings', 'headers', 'replay', 'dead'] },
-      '/dead/list': { messages: [], left: 7 },
-      '/channel/seek': { from: null, time: null, messages: 0 },
-    })
+  void test("NSQ's nsqd gets no parameter that it would ignore", async (t) => {
+    const { admin, lookupd, nsqd } = await small(t, { '/info': {} })
     const dryRun = true
     assert.equal((await admin.deleteTopic('t', { dryRun })).messages, 5)
     assert.equal((await admin.emptyChannel('t', 'c', { dryRun })).messages, 5)
-    assert.equal((await admin.dropDeadLetters('t', 'c', { dryRun })).count, 7)
     await admin.createChannel('t', 'new', { dryRun })
-    await assert.rejects(admin.cancel('t', '0140010000000007', { dryRun }), {
-      code: 'NOT_SUPPORTED',
-    })
-    await assert.rejects(admin.seek('t', 'c', '2h', { keepUnread: true }), {
-      code: 'NOT_SUPPORTED',
-    })
+    const unsupported = { code: 'NOT_SUPPORTED' }
+    await assert.rejects(admin.dropDeadLetters('t', 'c', { dryRun }), unsupported)
+    await assert.rejects(admin.cancel('t', '0140010000000007', { dryRun }), unsupported)
+    await assert.rejects(admin.seek('t', 'c', '2h', { dryRun }), unsupported)
     assert.deepEqual([...writesTo(nsqd), ...writesTo(lookupd)], [])
-    assert.equal((await admin.seek('t', 'c', '2h', { dryRun })).skipped, null)
   })
 
   void test('a node that gossip reports as down counts as missed', async (t) => {

@@ -34,8 +34,8 @@ test('a search that runs out of time says so, and the next page continues it', a
   assert.deepEqual([nowMs, second.complete, second.next], [8_000, true, undefined])
 })
 
-test('an older nsqd is not asked what it would ignore', async () => {
-  const admin = adminOf(1, ['jobs', 'dead'], () => assert.fail('it was asked'))
+test("NSQ's nsqd is not asked what it would ignore", async () => {
+  const admin = adminOf(1, [], () => assert.fail('it was asked'))
   const unsupported = { code: 'NOT_SUPPORTED' }
   await assert.rejects(admin.listMessages('t', 'c'), unsupported)
   await assert.rejects(admin.dropDeadLetters('t', 'c', { publishId: 'a' }), unsupported)

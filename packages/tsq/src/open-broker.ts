@@ -30,7 +30,7 @@ type NumericOption =
 interface BrokerLimits extends Readonly<Partial<Record<NumericOption, number>>> {
   /**
    * When a publish is acknowledged: when its message is in memory, written to the operating system, or synced to
-   * the disk.
+   * the disk. With a data path, 'fsync' by default.
    */
   readonly ackAfter?: 'memory' | 'write' | 'fsync'
   /** How long a consumer may take before its message is delivered again; 60 s by default. */

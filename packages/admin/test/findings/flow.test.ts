@@ -141,7 +141,7 @@ test('deeper channels that have just lost their consumers do not hide one beyond
   )
 })
 
-test('the advice for a refusal follows its code, or the text of an nsqd that sends none', () => {
+test('the advice for a refusal follows its code, and not its text', () => {
   for (const [reason, error, expected] of [
     ['disk', 'ENOSPC', /To make room/],
     ['disk', 'EIO', /repair/],
@@ -149,17 +149,16 @@ test('the advice for a refusal follows its code, or the text of an nsqd that sen
     ['unauthorized', 'E_UNAUTHORIZED', /permissions/],
   ] as const) {
     assert.match(nextOf({ refusals: [{ reason, error: 'ENOSPC', code: error }] }), expected)
-    assert.match(nextOf({ refusals: [{ reason, error }] }), expected)
   }
 })
 
 test('the drops of an ephemeral queue name the flag that limits it', () => {
   assert.match(
-    nextOf({ discards: [{ channel: 'c#ephemeral', reason: 'dropped' }] }),
+    nextOf({ discards: [{ channel: 'c#ephemeral', reason: 'dropped', cause: 'limit' }] }),
     /--mem-queue-size/,
   )
   assert.doesNotMatch(
-    nextOf({ discards: [{ channel: 'c', reason: 'dropped' }] }),
+    nextOf({ discards: [{ channel: 'c', reason: 'dropped', cause: 'limit' }] }),
     /--mem-queue-size/,
   )
 })

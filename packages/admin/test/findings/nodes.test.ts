@@ -94,7 +94,12 @@ test('a disk without room is a warning before a write fails, unlike one that is 
 })
 
 const nextOf = (free: number, reserve: number) => {
-  const node = { disk_full: true, disk_free_bytes: free, disk_reserve_bytes: reserve }
+  const node = {
+    disk_full: true,
+    disk_error_code: 'ENOSPC',
+    disk_free_bytes: free,
+    disk_reserve_bytes: reserve,
+  }
   return nodeFindings(report('a:1', { health: 'NOK - ENOSPC', node }))[0]!.next
 }
 
@@ -221,7 +226,12 @@ test("a full disk names NSQ's old files if removing them helps", () => {
     [2e7, /--remove-old-files/],
     [100, /^To make room/],
   ] as const) {
-    const node = { disk_full: true, disk_free_bytes: 0, nsq_file_bytes: bytes }
+    const node = {
+      disk_full: true,
+      disk_error_code: 'ENOSPC',
+      disk_free_bytes: 0,
+      nsq_file_bytes: bytes,
+    }
     assert.match(nodeFindings(report('a:1', { health: 'NOK - ENOSPC', node }))[0]!.next, expected)
   }
 })

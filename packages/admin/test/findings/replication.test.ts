@@ -175,7 +175,6 @@ describe('findings about replication', () => {
       assert.deepEqual(missedNodes([other.replication]), [])
       assert.deepEqual(warningsFor(node('b1:4151'), other), [], 'it has returned')
     }
-    // An earlier release reports the same for a node with --adopt-stopped-after=0.
     const [text] = warningsFor(node('b2:4151', { adopted: [adopted({ drained: true })] }))
     assert.match(text!, /120,431 of 120,431 are left/)
   })

@@ -5,7 +5,7 @@ import { Random, SEED } from '@tsq/testing'
 
 import { readAs, type Schema, type Shape } from '../../src/responses/fields.ts'
 import { RESPONSES } from '../../src/responses/index.ts'
-import { CANCELLED, messagesIn, PEEKED, POSITION } from '../../src/responses/messages.ts'
+import { CANCELLED, messagesIn, PEEKED } from '../../src/responses/messages.ts'
 import { INFO, NODES } from '../../src/responses/nodes.ts'
 import { SCHEDULE } from '../../src/responses/schedules.ts'
 import { countersIn } from '../../src/responses/stats/index.ts'
@@ -54,11 +54,10 @@ test('a wrong value anywhere is either read or refused with a ShapeError', () =>
   assert.ok(refused > 100 && refused < 900, `${refused} were refused`)
 })
 
-test('a field that NSQ or an earlier release omits gets the value that was true there', () => {
+test('a field that NSQ omits gets the value that was true there', () => {
   const { features, peers } = readAs(INFO, { version: '1.3.0', tcp_port: 4150 })
   assert.deepEqual([features, peers], [[], undefined])
   assert.equal(readAs(PEEKED, { messages: null }).complete, true)
-  assert.equal(readAs(POSITION, { messages: 3 }).skipped, null)
 })
 
 test('a field whose zero value would mislead must be present', () => {

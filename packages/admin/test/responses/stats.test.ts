@@ -21,7 +21,7 @@ const sample = () => ({
   gossip: null,
 })
 
-test('what NSQ and earlier releases omit is filled in, and text is made safe to show', () => {
+test('what NSQ omits is filled in, and text is made safe to show', () => {
   const { topics, replication, gossip } = statsIn(sample())
   const [channel] = topics![0]!.channels
   assert.deepEqual(

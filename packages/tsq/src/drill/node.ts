@@ -45,7 +45,7 @@ export class ClusterNode {
     // Suspend it first, so that it neither writes to the old data path nor restarts with it.
     process.kill(this.#pid, 'SIGSTOP')
     renameSync(this.folder, gone)
-    mkdirSync(this.folder)
+    mkdirSync(this.folder, 0o700)
     process.kill(this.#pid, 'SIGKILL')
     rmSync(gone, { recursive: true, force: true })
   }

@@ -76,7 +76,7 @@ const pubOptions = defineOptions({
     flag: 'id',
     default: '',
     group: MESSAGE,
-    doc: 'deduplication id of a single message: topics with dedupe_by=id store it once. It must be unique in the topic, not only within a key, and a repeat must have the same key',
+    doc: 'deduplication id of a single message: a repeat is not stored again, unless the topic has another dedupe_by. It must be unique in the topic, not only within a key, and a repeat must have the same key',
   }),
   ttlMs: duration({
     flag: 'ttl',
@@ -130,8 +130,8 @@ export const pub = defineVerb({
     const empty = bodies.findIndex(({ length }) => length === 0)
     if (empty !== -1) throw new Error(`message ${empty + 1} is empty; nothing was published`)
     const names = options.headers.map((header) => parseHeader(header)[0])
-    for (const name of new Set(names.filter((one, i) => names.indexOf(one) !== i)))
-      warn(`header ${name} is repeated; using its last value`)
+    const twice = names.find((one, i) => names.indexOf(one) !== i)
+    if (twice !== undefined) throw new UsageError(`header ${twice} is given more than once`)
     return publish(options, topic, bodies, messageOptions(options))
   },
 })

@@ -135,10 +135,10 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       const problems = problemsOfSettings(change, subject)
       if (problems.length > 0 && verb === 'set' && Object.values(change).includes(''))
         problems.push('write each setting as one word, name=value, and quote it if it has spaces')
+      for (const [name, value] of call.args.setting)
+        if (value !== change[name])
+          problems.push(`${name} is given as both ${value} and ${change[name]}`)
       if (problems.length > 0) throw new UsageError(problems.join('\n'))
-      for (const [name, value] of call.args.setting) {
-        if (value !== change[name]) call.warn(`${name} is repeated; using ${change[name]}`)
-      }
       const { maxPauseMs } = call.options
       const isPartitioning = Number(change['partitions']) > 0
       if (!isPartitioning && maxPauseMs > 0) call.ignore(['maxPauseMs'], 'without partitions=')

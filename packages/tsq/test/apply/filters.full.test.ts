@@ -53,8 +53,8 @@ for (const mode of MODES) {
       await world.restart(node)
     }
     const late = `apply ${fileWith(t, channel('early', 'a', 'from = "1h"'))}`
-    assert.match(await world.must(late), /no effect.*seek --keep-unread shop early 1h/)
-    await world.must('channel seek --keep-unread shop early 1h')
+    assert.match(await world.must(late), /no effect.*seek shop early 1h/)
+    await world.must('channel seek shop early 1h')
     assert.doesNotMatch(await world.must(late), /no effect/)
   })
 

@@ -1,10 +1,9 @@
 // Without NATS, commands cover the whole cluster or say what they have missed.
 
 import assert from 'node:assert/strict'
-import { test, type TestContext } from 'node:test'
+import { test } from 'node:test'
 
 import { Admin, type Schedule, type TopicSummary } from '@tsq/admin/api'
-import { HttpClient } from '@tsq/daemon'
 import { Nsqadmin } from '@tsq/nsqadmin'
 import { until } from '@tsq/testing'
 
@@ -187,31 +186,15 @@ void test('a retired node is not named afterwards, unless it returns and stops a
   assert.match(await world.must('topic create t'), /not reached/)
 })
 
-for (const isOlder of [false, true]) {
-  const outcome = isOlder ? 'forgotten, if it is too old to say so' : 'remembered'
-  void test(`a node that stops before its drain has ended is ${outcome}`, async (t) => {
-    const world = await PlainWorld.start(t)
-    const { address } = world.first
-    await world.must('channel create t c')
-    await world.http(world.first, 'POST', '/pub?topic=t', 'x')
-    if (isOlder) hideFeature(t, 'announces_drain')
-    await world.must(`drain ${address}`)
-    await world.stop(world.first)
-    assert.deepEqual(await departedAt(world), isOlder ? [[], []] : [[address], [address]])
-  })
-}
-
-/** Makes every node look to the commands like one of a release without this feature. */
-function hideFeature(t: TestContext, feature: string): void {
-  t.mock.method(
-    HttpClient.prototype,
-    'request',
-    async function (this: HttpClient, ...args: Parameters<HttpClient['request']>) {
-      const { status, bytes } = await this.requestBytes(...args)
-      return { status, text: bytes.toString().replace(`,"${feature}"`, '') }
-    },
-  )
-}
+test('a node that stops before its drain has ended is remembered', async (t) => {
+  const world = await PlainWorld.start(t)
+  const { address } = world.first
+  await world.must('channel create t c')
+  await world.http(world.first, 'POST', '/pub?topic=t', 'x')
+  await world.must(`drain ${address}`)
+  await world.stop(world.first)
+  assert.deepEqual(await departedAt(world), [[address], [address]])
+})
 
 void test('the command in the warning ends it, at every nsqlookupd', async (t) => {
   const world = await PlainWorld.start(t)

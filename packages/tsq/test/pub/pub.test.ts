@@ -44,11 +44,11 @@ test('tsq pub drops no input silently, and reports its progress on failure', asy
     pub('one', 'x', '--header=a: 1', '--header=a: 2'),
     pub('some', 'x', 'y', 'z'.repeat(65)),
   ])
-  assert.deepEqual([ttl.code, empty.code, header.code, large.code], [2, 1, 0, 1])
+  assert.deepEqual([ttl.code, empty.code, header.code, large.code], [2, 1, 2, 1])
   assert.match(ttl.err, /--ttl must be at least 10ms/)
   assert.equal(empty.err, 'tsq pub: message 2 is empty; nothing was published\n')
   assert.equal(nsqd.broker.find('none'), undefined)
-  assert.equal(header.err, 'tsq pub: header a is repeated; using its last value\n')
+  assert.match(header.err, /^tsq pub: header a is given more than once/)
   assert.match(
     large.err,
     /\(see nsqd's --max-msg-size\); the first 2 of 3 messages were published\n$/,

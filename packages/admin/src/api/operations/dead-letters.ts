@@ -261,9 +261,7 @@ async function nodesOf(
     (address) => node === undefined || address === nodeNamed(node, having),
   )
   operation.expectSome(chosen, 'NODE_NOT_FOUND', `${node} is not an nsqd with topic ${topic}`)
-  let able = await operation.supporting(chosen, 'dead', 'dead letters', operation.absent)
-  if (publishIdsIn(filter).length > 0)
-    able = await operation.supporting(able, 'manage_jobs', 'selecting dead letters by publish id')
+  const able = await operation.supporting(chosen, 'dead', 'dead letters', operation.absent)
   if (node !== undefined) return { addresses: able, gaps: [] }
   const partitions = await partitionGaps(operation, able, topic)
   operation.warnings.push(...partitions)

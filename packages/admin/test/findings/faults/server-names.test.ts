@@ -3,9 +3,10 @@ import { test } from 'node:test'
 
 import { sentenceOf } from '../../../src/findings/finding.ts'
 import { clusterFindings } from '../../../src/findings/index.ts'
+import { serverName } from '../../../src/responses/stats/index.ts'
 import { report } from '../support.ts'
 
-const PLACEHOLDER = 'Server name unknown at this time (peerID: x1)'
+const PLACEHOLDER = serverName('Server name unknown at this time (peerID: x1)')
 
 for (const [refusing, name] of [
   [['c'], 'c:4222'],

@@ -198,7 +198,7 @@ for (const row of ROWS) {
   })
 }
 
-test('nodes of 0.4.0, which test nothing, get no healthy machine restarted while status reaches them', () => {
+test('nodes whose tests are missing get no healthy machine restarted while status reaches them', () => {
   for (const row of ROWS) {
     assert.deepEqual(harmful(findingsUnder(row, 'desk', true), row.failed), [], row.name)
   }
