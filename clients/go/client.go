@@ -60,6 +60,7 @@ type Client struct {
 	log   *slog.Logger
 
 	declared   sync.Map // of *declaredTopic, by name
+	replicated sync.Map // the topics that a node has called replicated, as keys; see declare
 	schedules  sync.Map // by topic, whether a queue has sent them; see warnOfUnsentSchedules
 	workers    sync.Map // the running ones, as keys
 	warned     sync.Map // see warnOnce

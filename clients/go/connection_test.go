@@ -116,6 +116,39 @@ func TestANodeThatCannotKeepTheDurabilityIsPassedOver(t *testing.T) {
 	equal(t, s.count(tsq.Waiting), 4)
 }
 
+func TestEveryNodeIsToldThatOneReplicatesAQueue(t *testing.T) {
+	s := newStage(t, nil)
+	var told []string
+	level := map[byte]string{'a': `"durability":"synced"`, 'b': `"durability":"replicated"`}
+	s.intercept = func(url string) (int, string) {
+		if !strings.Contains(url, "/declare") {
+			return 0, ""
+		}
+		if strings.Contains(url, "replicated=true") {
+			told = append(told, url[:1])
+		}
+		return 200, `{"settings":{},` + level[url[0]] + `}`
+	}
+	s.connect(tsq.Config{URLs: []string{"a", "b"}}, nil)
+	equal(t, s.queue.Declare(background), nil)
+	level['a'] += `,"durability_gap":"it has no --replicate-to"`
+	must(s.queue.Add(background, 1, nil))
+	equal(t, told, []string{"a"})
+
+	level['a'], level['b'] = `"durability":"synced"`, `"durability":"synced"` // by an operator
+	equal(t, s.client.Declare(background, "q", "audit", nil), nil)
+	equal(t, told, []string{"a", "a"})
+}
+
+func TestAPublishAsksForDurability(t *testing.T) {
+	s := newStage(t, nil)
+	s.intercept = func(url string) (int, string) {
+		equal(t, strings.Contains(url, "durable=true"), strings.Contains(url, "/pub"))
+		return 0, ""
+	}
+	equal(t, s.client.Publish(background, "t", []byte("1"), nil), nil)
+}
+
 func TestAClientWithTLSSendsNoSecretWithoutIt(t *testing.T) {
 	trusting := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: x509.NewCertPool()}}
 	for _, config := range []tsq.Config{

@@ -11,6 +11,7 @@ import (
 
 // A declaredTopic is what a client has declared, so that it creates no deleted topic without that.
 type declaredTopic struct {
+	client   *Client
 	name     string
 	missing  atomic.Bool
 	mu       sync.Mutex
@@ -30,7 +31,7 @@ func (c *Client) declaredTopic(name string) *declaredTopic {
 }
 
 func (c *Client) remember(topic, channel string, settings Settings) {
-	c.declared.LoadOrStore(topic, &declaredTopic{name: topic})
+	c.declared.LoadOrStore(topic, &declaredTopic{client: c, name: topic})
 	t := c.declaredTopic(topic)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -69,7 +70,7 @@ func (t *declaredTopic) declareAgain(ctx context.Context, n *node) error {
 	channels := slices.Clone(t.channels)
 	t.mu.Unlock()
 	for _, channel := range channels {
-		if _, err := n.declare(ctx, channelQuery(t.name, channel.name), declaration{Settings: channel.settings}); err != nil {
+		if _, err := t.client.declare(ctx, n, channelQuery(t.name, channel.name), declaration{Settings: channel.settings}); err != nil {
 			return err
 		}
 	}
@@ -88,7 +89,7 @@ func (c *Client) eventSource(topic, channel string) source {
 		}
 		query := channelQuery(topic, channel)
 		query.Set("events", "true")
-		_, err := n.declare(ctx, query, declaration{})
+		_, err := c.declare(ctx, n, query, declaration{})
 		return err
 	}
 	whileDeclared := func(send attempt) attempt {

@@ -61,7 +61,7 @@ func (q *Queue[T]) readKeyUse(ctx context.Context) error {
 			return nil
 		}
 		// An operator may have changed the settings since.
-		reply, err := n.declare(ctx, channelQuery(q.topic, q.channel), declaration{})
+		reply, err := q.client.declare(ctx, n, channelQuery(q.topic, q.channel), declaration{})
 		if err == nil {
 			q.keys.learn(reply.Settings)
 		}

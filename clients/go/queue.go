@@ -44,17 +44,18 @@ type Job[T any] struct {
 
 // Queue is a queue of jobs whose data has the type T.
 type Queue[T any] struct {
-	client      *Client
-	topic       string
-	channel     string
-	outboxTable string
-	wanted      declaration
-	needed      []string     // the settings that its schedules need
-	invalid     error        // what is wrong with its options
-	declaring   sync.Map     // see declareInBackground
-	incarnation atomic.Value // a string that identifies the topic, from the last declaration
-	keys        keyUse
-	states      map[*node]*queueState
+	client       *Client
+	topic        string
+	channel      string
+	outboxTable  string
+	wanted       declaration
+	needed       []string     // the settings that its schedules need
+	invalid      error        // what is wrong with its options
+	declaring    sync.Map     // see declareInBackground
+	incarnation  atomic.Value // a string that identifies the topic, from the last declaration
+	isReplicated atomic.Bool  // whether a declaration has ever shown that
+	keys         keyUse
+	states       map[*node]*queueState
 }
 
 // queueState is what a queue has declared at one address.
@@ -200,11 +201,16 @@ func (q *Queue[T]) declare(ctx context.Context, n *node) error {
 	if !q.client.keepsSchedules(n) {
 		wanted.Schedules = nil
 	}
-	reply, err := n.declare(ctx, query, wanted)
+	reply, err := q.client.declare(ctx, n, query, wanted)
 	if err != nil {
 		return explainName(err, q.topic, q.channel)
 	}
 	q.incarnation.Store(reply.Incarnation)
+	if reply.Durability == "replicated" && !q.isReplicated.Swap(true) {
+		for _, state := range q.states {
+			state.declared.Store(false) // the other nodes have yet to be told
+		}
+	}
 	q.states[n].longestRunTime.Store(reply.Limits.MaxOwnRunTimeMs * int64(time.Millisecond))
 	q.keys.learn(reply.Settings)
 	q.states[n].unchecked.Store(&reply.Settings)
@@ -226,7 +232,7 @@ func (q *Queue[T]) divideRate(ctx context.Context, n *node, settings Settings) e
 	if n.isReplicated() || settings["rate_scope"] != "cluster" || int(known) >= count {
 		return nil
 	}
-	_, err := n.declare(ctx, channelQuery(q.topic, q.channel), declaration{Settings: Settings{"rate_nodes": count}})
+	_, err := q.client.declare(ctx, n, channelQuery(q.topic, q.channel), declaration{Settings: Settings{"rate_nodes": count}})
 	return err
 }
 
@@ -236,7 +242,7 @@ func (q *Queue[T]) enable(ctx context.Context, n *node, settings []string) error
 		if _, isEnabled := q.states[n].enabled.Load(setting); isEnabled {
 			continue
 		}
-		reply, err := n.declare(ctx, channelQuery(q.topic, q.channel), declaration{Defaults: Settings{setting: "yes"}})
+		reply, err := q.client.declare(ctx, n, channelQuery(q.topic, q.channel), declaration{Defaults: Settings{setting: "yes"}})
 		if err != nil {
 			return err
 		}

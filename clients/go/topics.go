@@ -91,7 +91,7 @@ func (c *Client) Declare(ctx context.Context, topic, channel string, settings Se
 	}
 	for _, scope := range scopes {
 		err := c.call(ctx, scope, func(ctx context.Context, n *node) error {
-			_, err := n.declare(ctx, channelQuery(topic, channel), declaration{Settings: settings})
+			_, err := c.declare(ctx, n, channelQuery(topic, channel), declaration{Settings: settings})
 			return err
 		})
 		if err != nil {
@@ -118,6 +118,7 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, options
 		return errors.New("tsq: Replace needs a Queue")
 	}
 	query := message.publishQuery(topic)
+	query.Set("durable", "true")
 	send := func(ctx context.Context, n *node) error {
 		_, err := n.send(ctx, "POST", "/pub", query, body)
 		if err == nil && options != nil {
@@ -153,20 +154,33 @@ type declaration struct {
 }
 
 type declared struct {
-	Incarnation string   `json:"incarnation"`
-	Settings    Settings `json:"settings"`
-	Warnings    []string `json:"warnings"`
-	Limits      struct {
+	Incarnation   string   `json:"incarnation"`
+	Settings      Settings `json:"settings"`
+	Warnings      []string `json:"warnings"`
+	Durability    string   `json:"durability"`
+	DurabilityGap string   `json:"durability_gap"`
+	Limits        struct {
 		MaxOwnRunTimeMs int64 `json:"max_own_run_time"`
 	} `json:"limits"`
 }
 
-func (n *node) declare(ctx context.Context, query url.Values, wanted declaration) (declared, error) {
+// declare also tells a node if another replicates the topic, so that it does not keep that on one disk.
+func (c *Client) declare(ctx context.Context, n *node, query url.Values, wanted declaration) (declared, error) {
 	var reply declared
 	query.Set("cluster", "true")
+	topic := query.Get("topic")
+	_, wasReplicated := c.replicated.Load(topic)
+	if wasReplicated {
+		query.Set("replicated", "true")
+	}
 	err := n.sendJSON(ctx, "PUT", "/channel/declare", query, wanted, &reply)
+	if reply.Durability == "replicated" {
+		c.replicated.Store(topic, true)
+	} else if err == nil && wasReplicated && reply.DurabilityGap == "" {
+		c.replicated.Delete(topic) // an operator has lowered the level
+	}
 	for _, warning := range reply.Warnings {
-		n.log.Warn("tsq: "+warning, "topic", query.Get("topic"))
+		n.log.Warn("tsq: "+warning, "topic", topic)
 	}
 	return reply, err
 }

@@ -6,7 +6,7 @@ from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
-from support import get, reaches, working
+from support import Nsqd, get, reaches, working
 
 from tsq import Client, NewJob, Queue, RefusedError, Reject, Schedule, UnavailableError
 from tsq._http.address import urls_of
@@ -126,6 +126,28 @@ def test_a_node_that_cannot_keep_the_durability_is_passed_over(proxy, url, topic
     assert queue.find(queue.add(1).id).state == "waiting"
     Client([proxy.url, url]).publish(topic, 2, id="event")
     assert queue.find("event").data == 2 and len(refusals) <= 98
+
+
+def test_a_queue_that_one_node_replicates_is_not_kept_on_one_disk_by_another(
+    proxy, topic, tmp_path_factory
+):
+    proxy.rewrite = lambda body: body.replace(b'"synced"', b'"replicated"')
+    with Nsqd(tmp_path_factory.mktemp("lone")) as lone:
+        queue = Queue(topic, [proxy.url, lone.url], lease=3)
+        queue.add(1)
+        proxy.faults["/pub"] = [(503, b'{"message":"EXITING"}')] * 1000
+        with pytest.raises(UnavailableError):
+            queue.add(2, id="a", enqueue_timeout=2)
+        assert get(f"{lone.url}/topic/settings?topic={topic}")["own"]["durability"] == "replicated"
+        assert Queue(topic, lone.url).find("a") is None
+
+
+def test_events_are_synced_unless_their_topic_states_another_level(url, topic):
+    Client(url).declare(f"{topic}2", "audit", {"durability": "written"})
+    for name, level in (topic, "synced"), (f"{topic}2", "written"):
+        Client(url).publish(name, 1)
+        (stats,) = get(f"{url}/stats?format=json&topic={name}")["topics"]
+        assert stats["durability"] == level
 
 
 FOREIGN = [

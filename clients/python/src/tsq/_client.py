@@ -63,7 +63,7 @@ class _BaseClient:
         if (server := fake.active()) is not None:
             server._topic(name).publish(message)
             return
-        query = {"topic": name, **message.query(message.headers)}
+        query = {"topic": name, "durable": "true", **message.query(message.headers)}
         if topic := self._declared.get(name):
             query["existing"] = topic.channels
 

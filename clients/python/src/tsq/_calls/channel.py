@@ -25,6 +25,9 @@ class Channel:
 
     async def declare(self, node: Node, waiter: Waiter, declaration: Json, **query: str) -> Json:
         query |= {**self.names, "cluster": "true"}
+        replicated = self.transport.replicated_topics
+        if self.topic in replicated:
+            query["replicated"] = "true"
         try:
             declared = await node.send_json("PUT", "/channel/declare", waiter, query, declaration)
         except RefusedError as error:
@@ -32,6 +35,10 @@ class Channel:
                 if error.code == "INVALID_SETTING" and (advice := advice_for_setting(name)):
                     error.detail += f"; for {name}, {advice}"
             raise
+        if declared["durability"] == "replicated":
+            replicated.add(self.topic)
+        elif "replicated" in query and "durability_gap" not in declared:
+            replicated.discard(self.topic)  # An operator has lowered the level.
         for warning in declared["warnings"]:
             log.warning("%s: %s", self.topic, printable(warning))
         return declared

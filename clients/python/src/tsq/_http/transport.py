@@ -92,6 +92,8 @@ class Transport:
             check_all_or_no_tls(urls)
         self.nodes = [Node(one, self.tls, headers) for one in urls]
         self._current = self.nodes[0]
+        self.replicated_topics: set[str] = set()
+        """Those that a node has called replicated. No other node is to keep them on one disk."""
         self._calls = PerProcess(CallLimit)
         self.workers: PerProcess[set[Callable[[], bool]]] = PerProcess(set)
         """For each running worker, what tells whether it has been asked to stop."""
