@@ -84,10 +84,10 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     'true',
   ),
   restore(
-    'runs beside nodes of an earlier release',
+    'runs beside a node that is too old',
     `${BACKUP}/running-nodes.js`,
-    'old.length === 0',
-    'true',
+    'old.length > 0',
+    'false',
   ),
   otherTopics(
     "ignores a fenced leader's lease",

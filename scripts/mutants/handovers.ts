@@ -87,17 +87,11 @@ export const HANDOVER_MUTANTS: readonly Mutant[] = [
     'isListed && this.#openRenewals > 0',
     'false',
   ),
-  workers(
-    'does not wait for leases although the successor knows none',
-    'shards/moves',
-    "'of plain consumers' : 'all'",
-    "'of plain consumers' : 'none'",
-  ),
   plain(
     'stops the last node without waiting for plain handlers',
     'shards/moves',
-    "? 'of plain consumers'",
-    "? 'none'",
+    "AWAITED_LEASES = 'of plain consumers'",
+    "AWAITED_LEASES = 'none'",
   ),
   plain(
     'drops the responses that reach the former leader',
@@ -108,7 +102,7 @@ export const HANDOVER_MUTANTS: readonly Mutant[] = [
   plain(
     'leaves the former leader as the holder for a relay',
     'remote/served-watch',
-    'relay !== undefined && knowsLeases(relay)',
+    'relay !== undefined',
     'false',
   ),
   plain(
@@ -130,9 +124,9 @@ export const HANDOVER_MUTANTS: readonly Mutant[] = [
     'void (',
   ),
   simulation(
-    'waits for handlers although the successor knows leases',
+    'waits for handlers although the successor is ready',
     'shards/moves',
-    'takesLeases || (await',
-    '(await',
+    'if (!isReady) {',
+    'if (!isReady || this.#stop !== undefined) {',
   ),
 ]

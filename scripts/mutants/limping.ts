@@ -179,10 +179,10 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
     'false',
   ),
   slow(
-    'takes a slow link for a backlog of the successor',
+    'takes every response of the successor for a backlog',
     `${PARTITIONS}/shards/handover.js`,
-    'json.tryParse(PREPARED, body)?.readMs ?? ',
-    '',
+    'json.tryParse(PREPARED, body)?.readMs',
+    'READ_MS',
   ),
   slow(
     'counts a shard without a lease as reached',

@@ -46,12 +46,6 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
     '',
   ),
   resized(
-    'resizes while a node runs an older version',
-    `${CLUSTER}/resizer.js`,
-    'old.length > 0',
-    'false',
-  ),
-  resized(
     'does not probe former partitions',
     `${CLUSTER}/forwarding/router.js`,
     'this.#probed.length === 0',

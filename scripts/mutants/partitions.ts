@@ -122,8 +122,8 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   handover(
     'hands over without waiting for handlers',
     `${CLUSTER}/shards/moves.js`,
-    'running === 0 ||',
-    'this.#stop === undefined || running === 0 ||',
+    'led.finishHandlers(this.#stop.graceEndMs,',
+    'led.finishHandlers(0,',
   ),
   handover(
     'gives handlers no grace period',

@@ -20,11 +20,12 @@ import { holdingsOf } from './partitions/coordinator/holdings.ts'
 import type { RouteAnswer, RouteCall } from './partitions/calls/route-calls.ts'
 import { Coordinator } from './partitions/coordinator/coordinator.ts'
 import type { Network } from './partitions/direct/network.ts'
+import { JoinCheck } from './partitions/peers/minimum.ts'
 import { SLOW } from './partitions/peers/pace.ts'
 import { type AskNode, CUT_OFF, NO_REACH, type Reach } from './partitions/reach.ts'
 import { reachText } from './partitions/reach-probe.ts'
 import type { Cluster } from './replication/cluster.ts'
-import type { LocalDisks } from './replication/transport.ts'
+import type { ClusterTransport, LocalDisks } from './replication/transport.ts'
 import type { AdoptedStream } from './replication/adoption/adopted-stream.ts'
 import { Adoptions } from './replication/adoption/adoptions.ts'
 import { ReplicationMetrics } from './replication/metrics.ts'
@@ -33,6 +34,7 @@ import { PrimaryStream } from './replication/primary/primary-stream.ts'
 import { MAX_STOP_MS, type StreamContext } from './replication/term/stream-term.ts'
 import { LIMITS, type Limits } from './replication/compaction/due.ts'
 import type { ReplicationOptions } from './replication/options.ts'
+import { retryForever } from './replication/retry.ts'
 import type { ClusterView, StreamState, ReplicationView } from './replication/stats.ts'
 import { SavedTime } from './time/saved-time.ts'
 import { TimeKeeper } from './time/time-keeper.ts'
@@ -204,6 +206,7 @@ export class Replication implements ReplicationView {
       })
     if (transport !== undefined)
       this.#time?.listen(transport.bus, Math.floor(broker.random() * 2 ** 52).toString(16))
+    if (transport !== undefined) await this.#checkPeers(context, transport)
     await coordinator?.readCatalog(signal, () => this.#endFirstAttempt!())
     // NATS has a quorum now, so after an outage the nodes on its machines can answer.
     await this.#time?.start()
@@ -223,6 +226,21 @@ export class Replication implements ReplicationView {
     this.#adoptions = new Adoptions(this.#own, broker, context, options, signal)
     this.#running = this.#adoptions.run()
     if (coordinator !== undefined) for (const run of this.#onOpen.splice(0)) run(coordinator)
+  }
+
+  /** Must pass before this node writes anything to NATS. @throws {StartupError} or the abort reason. */
+  #checkPeers(context: StreamContext, transport: ClusterTransport): Promise<void> {
+    const { signal } = this.#stopping
+    const check = new JoinCheck(context, transport)
+    return retryForever(
+      context.clock,
+      signal,
+      () => check.run(signal),
+      ({ message }) => {
+        context.logger.warn(`cannot list the other nodes yet - ${message}`, { about: 'cluster' })
+        this.#endFirstAttempt!()
+      },
+    )
   }
 
   /** The broker's own logs must leave space to NATS too. */

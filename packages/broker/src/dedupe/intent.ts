@@ -29,9 +29,8 @@ export class IntentReader {
   readonly #id: ValueFinder
   readonly #mayReadBody: boolean
 
-  /** @param joinsNumbers as for the topic's partitions. Otherwise the other node may run 0.7.0, and know only `"7"`. */
-  constructor(dedupeBy: string, joinsNumbers = true) {
-    this.#id = new ValueFinder(dedupeBy, '##id', joinsNumbers)
+  constructor(dedupeBy: string) {
+    this.#id = new ValueFinder(dedupeBy, '##id')
     this.#mayReadBody = dedupeBy !== 'id'
   }
 

@@ -10,7 +10,7 @@ const CHECK_MS = 20
  * The leases that are waited for besides the plain messages. Those of plain consumers come from an
  * earlier handover, and last only as long as the consumer's connection.
  */
-export type AwaitedLeases = 'none' | 'of plain consumers' | 'all'
+export type AwaitedLeases = 'none' | 'of plain consumers'
 
 /** The shards that a node leads, as its shutdown sees them. */
 interface StoppingShards {
@@ -51,7 +51,6 @@ export function runningHandlers(
   let count = 0
   for (const part of parts) {
     count += part.gate.awaitedCount
-    if (awaited === 'all') count += part.gate.leasedCount
     if (awaited !== 'of plain consumers') continue
     for (const channel of part.channels.values()) {
       if (channel.leasedCount > 0) count += channel.leases.plainCount

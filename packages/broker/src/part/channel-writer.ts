@@ -9,8 +9,6 @@ import { type CheckpointChain, encodeWhole, type Store } from '../checkpoint/cha
 
 /** A channel with more listed messages than this saves only its changes. */
 const MAX_SMALL = 1_024
-/** At shutdown, a checkpoint that lists up to this many messages is written in format 1, which an older release can open. */
-const MAX_PLAIN_AT_CLOSE = 250_000
 /**
  * A file is rewritten once its changes take up twice the size of its whole checkpoint, plus this
  * much.
@@ -22,7 +20,7 @@ export interface WriteOptions {
   readonly isDurable: boolean
   /** Whether the checkpoint is a periodic one, which no operation waits for. */
   readonly isRoutine: boolean
-  readonly isClosing: boolean
+  readonly isClosing?: boolean
   /**
    * Whether to save only the changes even for a small channel, because the channel is being saved
    * many times a second.
@@ -52,8 +50,7 @@ export function* writeChannel(
   const { name, saves } = channel
   const { isDurable, isRoutine } = options
   const attempt = (write: Steps<unknown>): Steps<boolean> => tryWrite(write, saves.file, options)
-  const maxPlain = options.isClosing ? MAX_PLAIN_AT_CLOSE : MAX_SMALL
-  if (!options.isFrequent && channel.checkpoints.listedCount <= maxPlain) {
+  if (!options.isFrequent && isSmall(channel)) {
     const parts = yield* encodeWhole(channel.checkpoints, 'plain')
     if (!(yield* attempt(folder.writeChannelInSteps(name, parts, isDurable)))) return 'failed'
     saves.file.end()
@@ -110,8 +107,8 @@ function* tryWrite(
 }
 
 /**
- * Gives a checkpoint to the replica. An older release ignores frames of changes, so a save that an
- * operator or a handover waits for is sent as a whole checkpoint.
+ * Gives a checkpoint to the replica. A save that an operator or a handover waits for is sent as a
+ * whole checkpoint, so that the stream's next reader has no changes to merge.
  */
 function* replicate(
   channel: CheckpointedChannel,
@@ -123,8 +120,8 @@ function* replicate(
   if (isRoutine && chain.canContinue(channel.checkpoints)) {
     const add: Store = (parts) => inOneStep(() => replica.takeChannelChanges(name, parts))
     if (yield* chain.writeChanges(channel.checkpoints, add)) {
-      // Ask for a whole checkpoint once the changes have grown large. That limits what an older
-      // release would deliver again, and what a reader of the stream has to merge.
+      // Ask for a whole checkpoint once the changes have grown large. That limits what a reader
+      // of the stream has to merge.
       if (chain.added.messages > Math.max(chain.whole.messages, MAX_SMALL)) {
         chain.added.messages = 0
         replica.rewriteChannel(name)

@@ -162,18 +162,6 @@ export class DeliveryGate implements Gate<ChannelLog> {
   }
 
   /**
-   * The number of leased messages. A handover waits for these too if the successor's release does
-   * not support leases.
-   */
-  get leasedCount(): number {
-    let count = 0
-    for (const log of this.#part.channels.values()) {
-      if (this.#delaysHandover(log)) count += log.leasedCount
-    }
-    return count
-  }
-
-  /**
    * Whether a handover waits for the channel's messages in flight. It never waits for an ephemeral
    * topic or channel, whose messages are not redelivered. A channel that is not replicated or
    * ordered stops at once, as in NSQ, unless it has `finish_on_shutdown`.

@@ -21,7 +21,7 @@ export class Partitioner {
   readonly #hash = new Uint32Array(4)
   #formsSeen = 0
 
-  /** @param joinsNumbers whether `"7"` is hashed as `7`. It is fixed when a topic gets its partitions. */
+  /** @param joinsNumbers whether `"7"` is hashed as `7`. False only for a stored layout that is not migrated yet. */
   constructor(count: number, orderBy: string, dedupeBy: string, joinsNumbers: boolean) {
     this.#count = count
     if (orderBy !== 'off') this.#finders.push(new ValueFinder(orderBy, '##key', joinsNumbers))

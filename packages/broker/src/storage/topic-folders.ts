@@ -248,11 +248,11 @@ export class TopicFolders {
    *
    * @param sync whether that write is synced.
    */
-  renew(old: TopicFolder, sync = this.#sync): TopicFolder {
+  renew(old: TopicFolder): TopicFolder {
     old.revoke()
     const { path: folder, name, state } = old
     const epoch = this.#useEpoch(this.#epochAfter(name, this.#epoch))
-    const renewed = new TopicFolder(this.#files, folder, name, epoch, state, sync)
+    const renewed = new TopicFolder(this.#files, folder, name, epoch, state, this.#sync)
     renewed.isStateLost = old.isStateLost
     return renewed
   }

@@ -1,6 +1,5 @@
 import type { TopicName } from '@tsq/protocol'
 
-import { decodeState } from '../storage/stored-state.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'
 import type { TopicFolders } from '../storage/topic-folders.ts'
 import { wantsReplica } from '../part/level.ts'
@@ -167,29 +166,6 @@ export class ReplicatedTopics implements ReplicationState {
       .list()
       .filter((one) => one.isReplicated && !one.settings.isPartitioned && one.endSequence > 1)
       .map(({ name }) => name)
-  }
-
-  /**
-   * Gives a new epoch to each log whose messages have moved into a shard. Call after the broker has closed.
-   *
-   * Releases up to 0.6.0 drop `timesMoved`, and derive a log's id prefix from its epoch alone. The empty
-   * log would then answer "finished" for the messages of its copy. An open log cannot change its epoch,
-   * which names it in the replica stream.
-   */
-  async renewMoved(): Promise<void> {
-    for (const [{ own, log }, folder] of this.#topics.folders) {
-      if (own.timesMoved === 0 || log.countBetween(log.firstSequence, log.endSequence) > 0) continue
-      if (!own.saver.isPersisted) continue
-      try {
-        const { name: _, epoch: __, ...state } = decodeState(own.saver.encodedState())!
-        const renewed = this.#folders.renew(folder, true)
-        await this.#folders.flush()
-        renewed.writeState({ ...state, timesMoved: undefined })
-      } catch (error) {
-        const text = `failed to renew the emptied log, which matters only to 0.6.0 - ${(error as Error).message}`
-        own.logger.warn(text, { about: 'disk' })
-      }
-    }
   }
 
   get areClosed(): boolean {

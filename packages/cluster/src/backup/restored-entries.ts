@@ -71,13 +71,14 @@ export function beginRestore(
   entry.restore = { ...entry.restore, countSince: countSince(saved) }
   // These prefixes are for the empty logs that leaders create until the restored ones replace them.
   const renew = (one: Partition): Partition => ({ ...one, idPrefix: newIdPrefix() })
-  const { partitions, retired, formerCounts, joinsNumbers } = saved.layout
+  const { partitions, retired, formerCounts, joinsNumbers, hadSplitNumbers } = saved.layout
   entry.layout = {
     generation: version,
     partitions: partitions.map(renew),
     retired: retired?.map(renew),
     formerCounts,
     ...(joinsNumbers && { joinsNumbers }),
+    ...(hadSplitNumbers && { hadSplitNumbers }),
     isRestoring: true,
   }
   entry.partitionCount = Math.max(entry.partitionCount, saved.partitionCount)

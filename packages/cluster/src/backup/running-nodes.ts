@@ -1,12 +1,11 @@
-import { STATUS, type Status, STATUS_SUBJECT } from '../partitions/peers/peers.ts'
+import { STATUS, type Status, STATUS_SUBJECT } from '../partitions/peers/status.ts'
+import { isTooOld, LISTEN_MS, tooOldText } from '../partitions/peers/minimum.ts'
 import { type Method, Requests } from '../partitions/peers/requests.ts'
 import * as json from '../json-codec.ts'
 import { pause } from '../replication/retry.ts'
 import { type ClusterContext, NEVER_ABORTED, randomId } from './context.ts'
 import { BackupError } from './envelope.ts'
 
-/** An idle node announces itself every 3 s. */
-const LISTEN_MS = 3_500
 /** A node counts as gone after this many missed announcements. */
 const MISSED_LIMIT = 3
 
@@ -38,14 +37,12 @@ export class RunningNodes {
     )
   }
 
-  /** Waits until every node has announced itself. @throws {BackupError} if one would take publishes during a restore. */
+  /** Waits until every node has announced itself. @throws {BackupError} if one is too old. */
   async checkVersions(): Promise<void> {
     const { clock } = this.#context
     await pause(clock, Math.max(this.#startMs + LISTEN_MS - clock.now(), 0), NEVER_ABORTED)
-    const old = this.all.filter(({ features }) => features?.includes('restore') !== true)
-    if (old.length === 0) return
-    const nodes = old.map(({ address }) => address).join(', ')
-    throw new BackupError(`upgrade or stop every nsqd first; too old for a restore: ${nodes}`)
+    const old = this.all.filter(isTooOld).map(({ address }) => address)
+    if (old.length > 0) throw new BackupError(tooOldText(old))
   }
 
   /** The node that announces this term of a shard. */

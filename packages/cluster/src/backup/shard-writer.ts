@@ -3,7 +3,7 @@ import { versionText } from '@tsq/daemon'
 import { MANDATE_MS } from '../detection/times.ts'
 import { within } from '../partitions/deadline.ts'
 import { TAKE } from '../partitions/peers/messages.ts'
-import type { Status } from '../partitions/peers/peers.ts'
+import type { Status } from '../partitions/peers/status.ts'
 import { RELEASE_GRACE_MS } from '../partitions/shards/times.ts'
 import * as json from '../json-codec.ts'
 import {

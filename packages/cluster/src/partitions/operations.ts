@@ -26,6 +26,7 @@ import { type Growth, growthOf } from './conversion/growth.ts'
 import { shareTopic } from './conversion/sharing.ts'
 import { Deadline } from './deadline.ts'
 import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
+import { NumberKeysMigration } from './migrations/number-keys.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
 import { NO_LOG, SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
@@ -67,12 +68,14 @@ interface KnownLayout {
 /** Changes a topic in the whole cluster. */
 export class Operations {
   readonly resizer: Resizer
+  readonly numberKeys: NumberKeysMigration
   readonly #context: OperationsContext
   readonly #converter: Converter
 
   constructor(context: OperationsContext) {
     this.#context = context
     this.resizer = new Resizer(context)
+    this.numberKeys = new NumberKeysMigration(context, this.resizer)
     this.#converter = new Converter(context, (name) => this.#confirm(name, this.#deadline(), []))
   }
 
@@ -252,8 +255,7 @@ export class Operations {
     const placed = await placement(this.#context, name)
     const count = Number(values['partitions'])
     const prepared = await withStreams(this.#context, { ...placed, requiredShard }, count)
-    const mayJoinNumbers = this.#context.peers.lacking('number_keys').length === 0
-    return { ...prepared, values, local, outside, mayJoinNumbers }
+    return { ...prepared, values, local, outside }
   }
 
   /**

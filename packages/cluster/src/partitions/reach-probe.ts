@@ -16,7 +16,7 @@ export function reachText({ lacking, hasQuorum }: Reach): string {
   return `OK${shards}${hasQuorum ? '' : ' - no quorum'}`
 }
 
-/** Undefined for any other response, such as the 404 of an earlier release. */
+/** Undefined for any other response. */
 export function reachIn(status: number, text: string): Reach | undefined {
   if (status === 503 && text.startsWith('NOK - ')) return NO_REACH
   const match = status === 200 ? BODY.exec(text) : null

@@ -9,7 +9,7 @@ import type { Clock, Logger } from '@tsq/broker'
 import { backoffMs } from '@tsq/daemon'
 
 import { CUT_OFF_AFTER_MS } from '../detection/times.ts'
-import type { Status } from './peers/peers.ts'
+import type { Status } from './peers/status.ts'
 
 export const CUT_OFF = 'cut off from the cluster'
 /** A node that reaches every shard forgets another that has been silent for this long. */
@@ -142,7 +142,7 @@ export class ReachWatch {
     return reach ?? (path.isOpen && !this.#context.isHeard(id) ? 'lost' : 'unknown')
   }
 
-  /** The HTTP ports may be closed between the nodes, and earlier releases lack the route. */
+  /** The HTTP ports may be closed between the nodes. */
   async #test({ id, address, path }: KnownNode, askNode: AskNode): Promise<void> {
     const { clock } = this.#context
     if (clock.now() < path.nextMs || !this.#context.isHeard(id)) return

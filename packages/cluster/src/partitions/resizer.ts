@@ -88,7 +88,7 @@ export class Resizer {
   progressOf(name: TopicName): ResizeProgress | undefined {
     const layout = this.#context.catalog.get(name)?.layout
     if (layout?.resize === undefined) return undefined
-    const { count, untilMs, pauseMs = untilMs - layout.generation } = layout.resize
+    const { count, pauseMs = PAUSE_MS.default } = layout.resize
     const limitMs = Math.min(Math.max(pauseMs, PAUSE_MS.minimum), PAUSE_MS.maximum)
     const pausedMs = this.#ageOf(name, layout.generation)
     return { from: layout.partitions.length, to: count, pausedMs, leftMs: limitMs - pausedMs }
@@ -126,7 +126,7 @@ export class Resizer {
       }
       if (running !== undefined || layout.partitions.length === count) return false
       if (!beginChange(entry, clock.wallMs(), `${requestId}/pause`)) return false
-      setResize(entry, layout, { count, untilMs: clock.wallMs() + maxPauseMs, pauseMs: maxPauseMs })
+      setResize(entry, layout, { count, pauseMs: maxPauseMs })
       return true
     })
     const paused = catalog.get(name)!.layout
@@ -141,6 +141,40 @@ export class Resizer {
     throw new ResizeFailed(
       `the topic still has ${now} partitions, and publishes have resumed: ${cause}`,
     )
+  }
+
+  /**
+   * Gives a layout `joinsNumbers`, by a change to the count that it has. Returns false, and pauses
+   * nothing, while a key is pending or the cluster is not ready for a change.
+   *
+   * @throws if the keys did not finish within the shortest pause, or NATS did not respond.
+   */
+  async joinNumbers(name: TopicName): Promise<boolean> {
+    const { catalog, clock } = this.#context
+    const before = catalog.get(name)!.layout!
+    if (!this.#mayMigrate || before.resize !== undefined || before.isRestoring) return false
+    const count = before.partitions.length
+    const plan = await Promise.all(
+      before.partitions.map(({ shard }) => this.#askToSettle(shard, name, before)),
+    )
+      .then(() => this.#plan(name, count))
+      .catch(() => undefined)
+    if (plan === undefined) return false
+    await this.#edit(name, (entry, layout) => {
+      if (layout.generation !== before.generation) return false
+      beginChange(entry, clock.wallMs())
+      setResize(entry, layout, { count, pauseMs: PAUSE_MS.minimum })
+      return true
+    })
+    const paused = catalog.get(name)!.layout
+    if (paused?.resize?.count !== count || paused.partitions.length !== count) return false
+    const obstacle = await this.#finish(name, paused, plan)
+    if (catalog.get(name)!.layout?.joinsNumbers === true) return true
+    throw new ResizeFailed(obstacle ?? 'the change was given up')
+  }
+
+  get #mayMigrate(): boolean {
+    return this.#context.peers.lacking('migrates_number_keys').length === 0
   }
 
   /** Returns whether the topic has this count now. It needs no other node, since one that is missing may be why the change is stuck. */
@@ -162,14 +196,9 @@ export class Resizer {
     return catalog.get(name)!.layout?.partitions.length === count
   }
 
-  /** An older node would not look for duplicates in the former partitions. */
+  /** @throws while a node is silent, which could not be told of the pause. */
   async #plan(name: TopicName, count: number): Promise<Placement> {
     const { catalog, peers } = this.#context
-    const old = peers.all.filter(({ features }) => features?.includes('resize') !== true)
-    if (old.length > 0) {
-      const nodes = old.map(({ address }) => address).join(', ')
-      throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
-    }
     const announced = new Set(peers.all.map(({ address }) => address))
     const silent = (await liveOwners(this.#context)).filter(({ http }) => !announced.has(http))
     if (silent.length === 0) {
@@ -189,7 +218,7 @@ export class Resizer {
     await this.#edit(name, (entry, layout) => {
       if (layout.generation !== paused.generation) return false
       beginChange(entry, clock.wallMs())
-      if (obstacle === undefined) finishResize(entry, layout, plan)
+      if (obstacle === undefined) finishResize(entry, layout, plan, this.#mayMigrate)
       else setResize(entry, layout, undefined)
       return true
     })
@@ -198,26 +227,29 @@ export class Resizer {
 
   /** Returns undefined once all partitions are settled, and otherwise the reason. */
   async #awaitSettled(topic: TopicName, paused: Layout): Promise<string | undefined> {
-    const { catalog, clock, peers, requests, signal } = this.#context
+    const { catalog, clock, signal } = this.#context
     const endMs = clock.now() + this.progressOf(topic)!.leftMs
     const deadline = new Deadline(clock, endMs - clock.now(), signal)
-    const body = json.toBytes(SYNC_REQUEST, { topic, version: paused.generation })
     const isOver = (): boolean => catalog.get(topic)!.layout?.generation !== paused.generation
-    const settle = async (shard: number): Promise<void> => {
-      const leader = peers.leaderOf(shard)
-      if (leader?.isServing !== true) throw new Error('it has no leader')
-      await requests.send(leader.node.id, 'settle', shard, body, REQUEST_MS)
-    }
     const obstacles = await Promise.all(
       paused.partitions.map(({ shard }, partition) =>
         deadline
-          .retry(() => settle(shard), isOver)
+          .retry(() => this.#askToSettle(shard, topic, paused), isOver)
           .catch((error: unknown) => `partition ${partition}: ${(error as Error).message}`),
       ),
     )
     // Near the limit, another node that runs the same change may have given up first.
     if (isOver() && endMs - clock.now() > ABANDONED_MS) return CANCELLED
     return obstacles.find((one) => typeof one === 'string')
+  }
+
+  /** @throws unless the shard's partition has this layout, and no unfinished keyed message. */
+  async #askToSettle(shard: number, topic: TopicName, { generation }: Layout): Promise<void> {
+    const { peers, requests } = this.#context
+    const leader = peers.leaderOf(shard)
+    if (leader?.isServing !== true) throw new Error('it has no leader')
+    const body = json.toBytes(SYNC_REQUEST, { topic, version: generation })
+    await requests.send(leader.node.id, 'settle', shard, body, REQUEST_MS)
   }
 
   /** The leader's side. Resolves once the stream has the pause, and checkpoints without unfinished keyed messages. */
@@ -266,7 +298,9 @@ export class Resizer {
     if (hasExpired(known) && !this.#editing.has(name)) {
       // No log depends on it, so the version stays.
       this.#editLater(name, (entry, layout) => {
-        entry.layout = { ...layout, formerCounts: Object.fromEntries(recent(layout)) }
+        const left = recent(layout)
+        const hadSplitNumbers = left.length > 0 ? layout.hadSplitNumbers : undefined
+        entry.layout = { ...layout, formerCounts: Object.fromEntries(left), hadSplitNumbers }
         return hasExpired(layout)
       })
     }

@@ -23,7 +23,11 @@ export function natsOptionsOf(
     passwordFile: options.replicatePasswordFile,
     tokenFile: options.replicateTokenFile,
     nkeyFile: options.replicateNkeyFile,
-    isTlsRequired: options.replicateTlsCert !== '' || options.replicateTlsRootCaFile !== '',
+    isTlsRequired:
+      options.replicateTlsCert !== '' ||
+      options.replicateTlsRootCaFile !== '' ||
+      // The same login goes to every server.
+      listOf(options.replicateTo).some((url) => /^tls:/i.test(url)),
     isTlsFirst: options.replicateTlsFirst,
     domain: options.replicateDomain,
     maxBytes: options.replicateMaxBytes,

@@ -21,7 +21,7 @@ export interface ClusterTransport {
   /** The shards' replica streams, named by their numbers. */
   readonly shards: ReplicaStreams
   readonly catalog: CatalogStore
-  /** Apart from the catalog of topics, so that older versions never read them. */
+  /** Apart from the catalog of topics, whose readers take every key for a topic. */
   readonly schedules: CatalogStore
   readonly bus: Bus
 }

@@ -5,7 +5,7 @@ import { SILENT_LOGGER } from '@tsq/broker'
 import { ProcessClock, Timeline } from '@tsq/testing/simulation'
 
 import { isOutpaced, Pace } from '../../src/partitions/peers/pace.ts'
-import type { Status } from '../../src/partitions/peers/peers.ts'
+import type { Status } from '../../src/partitions/peers/status.ts'
 
 const node = (id: string, slowNodes: string[] | undefined, isAvailable = true): Status =>
   ({ id, slowNodes, isAvailable, shards: [] }) as unknown as Status

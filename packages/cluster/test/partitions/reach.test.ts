@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { silentLogger } from '@tsq/daemon'
 import { ProcessClock, Timeline } from '@tsq/testing/simulation'
 
-import type { Status } from '../../src/partitions/peers/peers.ts'
+import type { Status } from '../../src/partitions/peers/status.ts'
 import { reachIn, reachText } from '../../src/partitions/reach-probe.ts'
 import { isWorseOff, NO_REACH, type Reach, ReachWatch } from '../../src/partitions/reach.ts'
 

@@ -59,7 +59,7 @@ test('the stream gets only the changes, and the node that adopts it applies them
   assert.deepEqual(await adopted(), [['three'], DEFERRED + 2])
 })
 
-test('a reader that skips the changes, like an older release, loses nothing', async () => {
+test('a reader that skips the changes loses nothing', async () => {
   const { replicaStreams, adopted } = await withChanges()
   const records = recordsOf(replicaStreams)
   for (const [number, bytes] of records) {

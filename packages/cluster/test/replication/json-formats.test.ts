@@ -13,7 +13,7 @@ import {
   TAKE,
   TARGET,
 } from '../../src/partitions/peers/messages.ts'
-import { STATUS } from '../../src/partitions/peers/peers.ts'
+import { STATUS } from '../../src/partitions/peers/status.ts'
 import * as json from '../../src/json-codec.ts'
 import { encodeOwnerRecord, decodeOwnerRecord } from '../../src/replication/record/owner-record.ts'
 import {
@@ -30,7 +30,7 @@ const STATUS_FIELDS =
 /** Each with its oldest form first. */
 const MESSAGES: readonly (readonly [json.Codec<unknown>, ...string[]])[] = [
   [SYNC_REQUEST, '{"topic":"t","version":17}'],
-  [PREPARE, '{"key":"k","end":9}', '{"key":"k","end":9,"neededBytes":0}'],
+  [PREPARE, '{"key":"k","end":9,"neededBytes":0}'],
   [TAKE, '{"key":"k","last":8,"term":2}'],
   [
     TARGET,
@@ -38,7 +38,7 @@ const MESSAGES: readonly (readonly [json.Codec<unknown>, ...string[]])[] = [
     '{"topic":"t","generation":17,"channel":"c","extraDelayMs":5}',
   ],
   [REFUSALS, '[{"reason":"full","isFull":true}]'],
-  [STATUS, `{${STATUS_FIELDS}}`, `{${STATUS_FIELDS},"startedAt":5,"features":["resize","future"]}`],
+  [STATUS, `{${STATUS_FIELDS},"startedAt":5,"wallMs":6,"features":["resize","future"]}`],
   [
     BACKLOG_REPORT,
     '{"node":"9f","backlogs":[{"topic":"t","shard":2,"depth":0,"channels":[["c",7]]}]}',
@@ -94,8 +94,23 @@ test('an owner record needs only its format and epochs', () => {
   }
 })
 
+test('the decoder of .home fills in the last record and the coverage of a file that lacks them', () => {
+  const { head, lines } = decodeStateFile(withCrc(STATE_FILES[0]!))!
+  assert.deepEqual([head.streamName, head.record, head.last], ['1_abc', 13, 13])
+  assert.deepEqual(lines, [
+    {
+      epoch: 1,
+      end: 6,
+      state: { record: 6, bytes: 247 },
+      channels: [['c', { record: 7, bytes: 78 }]],
+      isCovered: true,
+    },
+    { last: 13, bytes: 24, messages: [] },
+  ])
+})
+
 test('.home round-trips byte for byte', () => {
-  for (const content of STATE_FILES.map(withCrc)) {
+  for (const content of STATE_FILES.slice(1).map(withCrc)) {
     const { head, lines } = decodeStateFile(content)!
     assert.deepEqual([head.streamName, head.record], ['1_abc', 13])
     const encoded = lines.map((line) => ('epoch' in line ? topicLine(line) : purgeRangeLine(line)))

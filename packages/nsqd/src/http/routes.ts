@@ -19,8 +19,8 @@ import { peekRoutes } from './peek-routes.ts'
 import { batchRoute } from './publish/batch-route.ts'
 import { publishRoutes } from './publish/publish-routes.ts'
 import { consumerRoutes } from './receive/receive-route.ts'
+import { checkGivenValues } from './spec/given-values.ts'
 import { inputOf, strict } from './spec/strict.ts'
-import { warnOfUnused } from './spec/unused.ts'
 import { statusRoutes } from './status-routes.ts'
 import { strandedRoutes } from './stranded-routes.ts'
 import { checkStandalone } from './middleware/if-standalone.ts'
@@ -57,7 +57,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
   ]
     .map((route) => checkStandalone(route, nsqd))
     .map((route) => warnOfLocalTimes(route, nsqd.logger))
-    .map((route) => strict(ignored.watch(warnOfUnused(route, nsqd.logger), inputOf(route))))
+    .map((route) => strict(ignored.watch(checkGivenValues(route, nsqd.logger), inputOf(route))))
   // These refuse all input that they do not read.
   return [...routes, ...consumerRoutes(nsqd.httpConsumers, nsqd)]
 }

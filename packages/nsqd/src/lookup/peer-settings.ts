@@ -164,28 +164,18 @@ export class PeerSettings {
 
   /** The answer is empty if the node lacks the topic, or is NSQ's. @throws {Error} */
   async ask(address: string, topic: Topic): Promise<Answer> {
-    const get = async (path: string): Promise<Record<string, unknown>> => {
-      const url = new URL(`http://${address}${path}?topic=${encodeURIComponent(topic.name)}`)
-      const { status, text } = await this.#options.client
-        .request(url, { method: 'GET', signal: this.#options.signal })
-        .catch((error: unknown) => {
-          if (this.#silent.size < MAX_SILENT && isSilence(error)) this.#silent.add(address)
-          else this.#silent.delete(address)
-          throw error
-        })
-      this.#silent.delete(address)
-      const missing = status === 404 ? errorCodeIn(text) : undefined
-      if (missing !== undefined) return { missing }
-      if (status !== 200) throw new Error(`status ${status}`)
-      return parsed(text)
-    }
-    let json = await get('/topic/settings/copy')
-    // Earlier releases have only the route that shows the settings.
-    if (json['missing'] === 'NOT_FOUND') {
-      const view = await get('/topic/settings')
-      json = { ...view, revision: 0, topic: view['own'] }
-    }
-    if (json['missing'] !== undefined) return { kind: 'answered' }
+    const url = new URL(`http://${address}/topic/settings/copy?topic=${encodeURIComponent(topic.name)}`)
+    const { status, text } = await this.#options.client
+      .request(url, { method: 'GET', signal: this.#options.signal })
+      .catch((error: unknown) => {
+        if (this.#silent.size < MAX_SILENT && isSilence(error)) this.#silent.add(address)
+        else this.#silent.delete(address)
+        throw error
+      })
+    this.#silent.delete(address)
+    if (status === 404 && errorCodeIn(text) !== undefined) return { kind: 'answered' }
+    if (status !== 200) throw new Error(`status ${status}`)
+    const json = parsed(text)
     if (json['damaged'] === true) throw new Error('its settings are damaged')
     const found = settingsCopyIn(json)
     if (found === undefined) throw new Error('invalid response')
@@ -219,7 +209,7 @@ function takerFor(topic: Topic): Take {
   }
 }
 
-/** Whether nothing was ever set. A node of 0.3.0 counts no revisions. */
+/** Whether nothing was ever set. Stored settings may have values without a revision. */
 function isUntouched({ revision, topic, channels }: SettingsCopy): boolean {
   return revision === 0 && Object.keys({ ...topic, ...channels }).length === 0
 }

@@ -107,13 +107,7 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
 
   /** Refuses at once where waiting would not help, so that the client tries another node. */
   #checkCluster(): void {
-    const { replication } = this.host
-    // A leader that knows no leases takes responses only from the node that has fetched.
-    const old = replication?.coordinator?.peers.lacking('leases') ?? []
-    const reason =
-      old.length > 0
-        ? `upgrade every nsqd first; too old: ${old.join(', ')}`
-        : replication?.whyNotDelivering
+    const reason = this.host.replication?.whyNotDelivering
     if (reason !== undefined) throw new HttpError(503, 'NOT_DELIVERING', RETRY_SOON, reason)
   }
 

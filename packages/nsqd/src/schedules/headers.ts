@@ -10,9 +10,6 @@ import {
   RUN_TIME_RULE,
 } from '@tsq/protocol'
 
-/** What a node must have to keep an optional field of a schedule. */
-export type FieldFeature = 'schedule_keys' | 'schedule_ids' | 'job_options' | 'own_run_time'
-
 export type HeaderValues = Pick<
   Definition,
   'key' | 'id' | 'jobName' | 'priority' | 'maxAttempts' | 'retry' | 'maxRunTime'
@@ -23,31 +20,23 @@ interface HeaderField {
   /** Its name in HTTP and in the configuration file. */
   readonly name: string
   readonly header: string
-  readonly feature: FieldFeature
   /** The channel setting without which the header has no effect. */
   readonly setting?: string
 }
 
-const feature = 'job_options'
 export const HEADER_FIELDS: readonly HeaderField[] = [
-  { property: 'key', name: 'key', header: '##key', feature: 'schedule_keys' },
-  { property: 'id', name: 'id', header: '##id', feature: 'schedule_ids' },
-  { property: 'jobName', name: 'job_name', header: 'name', feature },
-  { property: 'priority', name: 'priority', header: '##priority', feature, setting: 'priorities' },
+  { property: 'key', name: 'key', header: '##key' },
+  { property: 'id', name: 'id', header: '##id' },
+  { property: 'jobName', name: 'job_name', header: 'name' },
+  { property: 'priority', name: 'priority', header: '##priority', setting: 'priorities' },
   {
     property: 'maxAttempts',
     name: 'max_attempts',
     header: '##max_attempts',
-    feature,
     setting: 'message_retries',
   },
-  { property: 'retry', name: 'retry', header: '##retry', feature, setting: 'message_retries' },
-  {
-    property: 'maxRunTime',
-    name: 'max_run_time',
-    header: RUN_TIME_HEADER,
-    feature: 'own_run_time',
-  },
+  { property: 'retry', name: 'retry', header: '##retry', setting: 'message_retries' },
+  { property: 'maxRunTime', name: 'max_run_time', header: RUN_TIME_HEADER },
 ]
 
 const MAX_ATTEMPTS = 65_535

@@ -12,7 +12,6 @@ import type { Tenure } from '@tsq/cluster/catalog'
 import { HEADERS_LENGTH_BYTES, type TopicName } from '@tsq/protocol'
 
 import type { ScheduledMessage } from './definition.ts'
-import type { FieldFeature } from './headers.ts'
 import { isPendingElsewhere } from './overlap.ts'
 
 /** This node's access to the logs of a shard. Its methods throw once the tenure has ended. */
@@ -26,14 +25,12 @@ export interface LogAccess extends Tenure {
 
 export interface Logs {
   shardOf(topic: TopicName, message: ScheduledMessage): number
-  /** The nodes whose version would drop such a field. */
-  lacking(feature: FieldFeature): string[]
   /** Whether this node writes the logs of any shard. */
   isWriter(): boolean
   /** Undefined unless this node writes the shard's logs. */
   access(shard: number): LogAccess | undefined
-  /** The HTTP address of the shard's leader, and why it runs no schedules, if it does not. */
-  ownerOf(shard: number): { readonly address?: string; readonly problem?: string }
+  /** The HTTP address of the shard's leader; undefined while it has none. */
+  ownerOf(shard: number): string | undefined
 }
 
 export function localLogs(broker: Broker, address: () => string): Logs {
@@ -53,9 +50,8 @@ export function localLogs(broker: Broker, address: () => string): Logs {
   return {
     isWriter: () => true,
     shardOf: () => 0,
-    lacking: () => [],
     access: () => access,
-    ownerOf: () => ({ address: address() }),
+    ownerOf: address,
   }
 }
 
@@ -70,7 +66,7 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
     const entry = catalog.get(topic)
     if (entry?.layout === undefined) return SCHEDULES_SHARD
     const { partitions, joinsNumbers = false } = entry.layout
-    const { order_by: orderBy = 'off', dedupe_by: dedupeBy = 'off' } = settingsOf(entry)
+    const { order_by: orderBy = 'off', dedupe_by: dedupeBy = 'id' } = settingsOf(entry)
     const partitioner = new Partitioner(
       partitions.length,
       String(orderBy),
@@ -133,15 +129,10 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
     }
   }
 
-  function ownerOf(shard: number): ReturnType<Logs['ownerOf']> {
+  function ownerOf(shard: number): string | undefined {
     const leader = peers.leaderOf(shard)
-    if (leader?.isServing !== true) return {}
-    const { address, features } = leader.node
-    if (features?.includes('schedules') === true) return { address }
-    return { problem: `${address} leads shard ${shard} and is too old for schedules: upgrade it` }
+    return leader?.isServing === true ? leader.node.address : undefined
   }
 
-  const lacking = (feature: FieldFeature): string[] => peers.lacking(feature)
-
-  return { isWriter: () => shards.led.size > 0, shardOf, lacking, access, ownerOf }
+  return { isWriter: () => shards.led.size > 0, shardOf, access, ownerOf }
 }

@@ -14,7 +14,6 @@ import { doubtsOf } from './doubts.ts'
 import { MAX_SCHEDULES } from './limits.ts'
 import { ManualRun } from './manual-run.ts'
 import { ScheduleError } from './error.ts'
-import { type FieldFeature, HEADER_FIELDS } from './headers.ts'
 import { clockProblem, isAhead } from './plan.ts'
 import { type RunContext, shardOf } from './run.ts'
 import { Runner } from './runner.ts'
@@ -117,9 +116,8 @@ export class Schedules {
       if (entry.isPaused) return []
       const { name, definition, afterMs } = entry
       const shard = shardOf(logs, entry, afterMs)
-      const { address, problem } = logs.ownerOf(shard)
-      const noOwner = address === undefined ? `shard ${shard} has no leader` : undefined
-      const error = problem ?? noOwner ?? this.#failureOf(entry) ?? entry.error
+      const noOwner = logs.ownerOf(shard) === undefined ? `shard ${shard} has no leader` : undefined
+      const error = noOwner ?? this.#failureOf(entry) ?? entry.error
       return error === undefined ? [] : [{ name, topic: definition!.topic, error }]
     })
   }
@@ -133,7 +131,6 @@ export class Schedules {
   /** Like {@link parse}, but also refuses an ambiguous definition, as {@link set} would. */
   async check(name: string, given: Readonly<Record<string, unknown>>): Promise<void> {
     const definition = this.parse(name, given)
-    if (this.#context.configured.has(name)) return
     if (doubtsOf(definition).some(({ isAmbiguous }) => isAmbiguous))
       checkUnambiguous(definition, await this.definitionOf(name))
   }
@@ -185,26 +182,12 @@ export class Schedules {
         const message = `schedule ${name} publishes to topic ${before.topic}: delete it first`
         throw new ScheduleError('SCHEDULE_CONFLICT', message)
       }
-      // A configuration file that has worked must keep working, also on a new data path.
-      if (!isConfigured) checkUnambiguous(definition, before)
-      for (const { property, name: field, feature } of HEADER_FIELDS) {
-        if (definition[property] !== undefined && definition[property] !== before?.[property])
-          this.#checkIsKnown(field, feature)
-      }
+      checkUnambiguous(definition, before)
       if (before === undefined || !hasSameTiming(before, definition)) startAt(entry, nowMs)
       Object.assign(entry, { definition, isConfigured, error: undefined })
       return true
     })
     return isChanged
-  }
-
-  #checkIsKnown(field: string, feature: FieldFeature): void {
-    const nodes = this.#context.logs.lacking(feature).join(', ')
-    if (nodes === '') return
-    throw new ScheduleError(
-      'SCHEDULE_CONFLICT',
-      `${field}: upgrade every nsqd first; too old: ${nodes}`,
-    )
   }
 
   /** Due times during a pause are never published. */

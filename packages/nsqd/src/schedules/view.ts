@@ -24,7 +24,7 @@ export function viewOf(
   const { definition, afterMs, lastDueMs, skipped, overlaps } = entry
   const { topic, body, key, cron, zone, everyMs, missed, maxMissed } = definition!
   const next = nextTimes(entry, NEXT_COUNT)
-  const { address, problem } = logs.ownerOf(shardOf(logs, entry, next[0] ?? afterMs))
+  const address = logs.ownerOf(shardOf(logs, entry, next[0] ?? afterMs))
   const warnings = doubtsOf(definition!).map(({ text }) => text)
   return {
     name: entry.name,
@@ -51,7 +51,7 @@ export function viewOf(
     requested: entry.requests.length,
     skipped: skipped === undefined ? null : { from: iso(skipped[0]), to: iso(skipped[1]) },
     overlaps: overlaps && { count: overlaps[0], last: iso(overlaps[1]) },
-    error: problem ?? failure ?? entry.error ?? null,
+    error: failure ?? entry.error ?? null,
     warnings: warnings.length > 0 ? warnings : undefined,
   }
 }

@@ -161,15 +161,18 @@ test('a restore that loses NATS says that it is incomplete', async () => {
   )
 })
 
-test('a restore is refused while a node runs that would take publishes during it', async () => {
+test('a restore is refused while a node runs that is too old', async () => {
   const { file } = await backedUp(1)
   const target = emptyCluster()
   await startNodes(target)
   const { link } = target.listening[0]!
   const announce = link.publish.bind(link)
   link.publish = (subject, body) =>
-    announce(subject, Buffer.from(Buffer.from(body).toString().replace(',"restore"', '')))
-  await assert.rejects(restore(target, file), /too old for a restore: node1.*Nothing was changed/)
+    announce(subject, Buffer.from(Buffer.from(body).toString().replace(',"locate"', '')))
+  await assert.rejects(
+    restore(target, file),
+    /older than 0\.8\.0 runs at node1.*Nothing was changed/,
+  )
 })
 
 test('a partition that NATS loses after its restore is reported by a backup and by its leader', async () => {

@@ -6,7 +6,7 @@ import { DeadLetterQueue, doAll } from '@tsq/broker'
 import { TOPIC } from './simulation/clients.ts'
 import type { SimulatedCluster } from './simulation/cluster.ts'
 import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from './support.ts'
-import { partitionWithoutMoving } from './simulation/earlier/earlier-release.ts'
+import { partitionWithoutMoving } from './simulation/earlier/without-moving.ts'
 
 const IDS = Array.from({ length: 30 }, (_, id) => id)
 

@@ -4,8 +4,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { channelIn, settingsOf } from '@tsq/cluster'
-import { beginChange, emptyEntry } from '@tsq/cluster/testing'
-import type { TopicName } from '@tsq/protocol'
 
 import { consume, publish } from '../cluster-backup/support.ts'
 import { type RequestOptions, send } from './operator.ts'
@@ -30,12 +28,4 @@ test('different changes with one id each apply once', async () => {
   await ask(0, '/channel/create?channel=other')
   await ask(0, '/channel/delete?channel=other')
   assert.ok(channelIn(entry(), CHANNEL) && !channelIn(entry(), 'other'))
-})
-
-test('a request counts once if it reaches a node of this release and one of an earlier release', () => {
-  const old = { ...emptyEntry(TOPIC as TopicName), requests: ['job'] }
-  assert.equal(beginChange(old, 1, 'job:empty'), false)
-  const entry = emptyEntry(TOPIC as TopicName)
-  assert.equal(beginChange(entry, 1, 'job:empty'), true)
-  assert.ok(entry.requests.includes('job'))
 })

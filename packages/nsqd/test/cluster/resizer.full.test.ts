@@ -210,10 +210,5 @@ test('nothing is paused for a change that cannot be made', async () => {
   ]) {
     await assert.rejects(cluster.change({ kind: 'set', values }), ChangeRefused)
   }
-  const { features: _, ...old } = cluster.listening[1]!.coordinator.peers.self
-  const status = JSON.stringify({ ...old, id: 'old', address: 'old:4151', shards: [] })
-  cluster.listening[1]!.link.cluster.transport!.bus.publish('status', Buffer.from(status))
-  await cluster.timeline.pass(200)
-  await assert.rejects(resize(cluster, 3), /upgrade every nsqd first; too old: old:4151$/)
   assert.equal(layoutOf(cluster).generation, generation)
 })

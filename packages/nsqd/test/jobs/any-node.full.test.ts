@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { SEED } from '@tsq/testing'
 
 import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
-import { partitionWithoutMoving } from '../cluster/simulation/earlier/earlier-release.ts'
+import { partitionWithoutMoving } from '../cluster/simulation/earlier/without-moving.ts'
 import type { SimulatedNode } from '../cluster/simulation/node.ts'
 import { SimulatedApi } from '../support/simulated-api.ts'
 
@@ -256,20 +256,25 @@ test('a count is right or fails while a node hands its partitions over', async (
   assert.ok([...statuses].every((status) => status === 200 || status === 503))
 })
 
-test('an unpartitioned topic is emptied on one node, and the response says so', async () => {
+test('an unpartitioned topic cannot be emptied for the cluster, and loses nothing', async () => {
   const { nodes } = await start()
   const [asked] = nodes as [Node]
   for (const node of nodes) await publish(node, 'topic=plain&id=a')
   const query = 'topic=plain&channel=c&cluster=true'
-  assert.equal((await send(asked, `POST /channel/empty?${query}&dry_run=true`)).messages, 1)
-  const { status, scope, missing } = await send(asked, `POST /channel/empty?${query}`)
-  assert.deepEqual([status, scope], [200, 'node'])
-  assert.match(String(missing), /not partitioned/)
-  assert.equal((await send(asked, `GET /channel/counts?${query}`))['waiting'], 2)
+  for (const target of [
+    `/channel/empty?${query}`,
+    `/channel/empty?${query}&dry_run=true`,
+    '/topic/empty?topic=plain&cluster=true',
+  ]) {
+    const { status, message, detail } = await send(asked, `POST ${target}`)
+    assert.deepEqual([status, message], [400, 'UNSUPPORTED_ARG'], target)
+    assert.match(String(detail), /Send the request without it to each node/)
+  }
+  assert.equal((await send(asked, `GET /channel/counts?${query}`))['waiting'], 3)
 })
 
-test('while a node is too old, only the requests that it lacks are refused', async (t) => {
-  const [asked, other] = (await start()).nodes as [Node, Node]
+test('a dry run counts all partitions, unless Admin asks each node for its share', async () => {
+  const [asked] = (await start()).nodes as [Node]
   for (const id of IDS) await publish(asked, `topic=parts&id=${id}`)
   const query = 'topic=parts&channel=c&cluster=true'
   const dryRun = `POST /channel/empty?${query}&dry_run=true`
@@ -277,14 +282,6 @@ test('while a node is too old, only the requests that it lacks are refused', asy
   // An Admin that asks each node adds up their shares.
   const share = await send(asked, `${dryRun}&request_id=${crypto.randomUUID()}-empty`)
   assert.equal(share['scope'], 'node')
-
-  t.mock.method(asked.process.coordinator.peers, 'lacking', (feature: string) =>
-    feature === 'routes' ? ['old:4151'] : [],
-  )
-  assert.equal((await send(asked, `POST /dead/drop?${query}`))['message'], 'UPGRADE_PENDING')
-  for (const line of [dryRun, `POST /channel/seek?${query}&to=end`])
-    assert.match(String((await send(asked, line))['missing']), /were not counted/, line)
-  assert.equal((await send(other, `GET /channel/counts?${query}`))['waiting'], 0)
 })
 
 test('a default does not partition a topic whose messages have ids on another node', async () => {

@@ -63,14 +63,11 @@ void test('the settings with the most changes win as a whole, unless they are da
   })
 })
 
-void test("a node of 0.3.0 is a source, and NSQ's has no settings", async (t) => {
+void test("settings without a revision count, and NSQ's nsqd has none", async (t) => {
   const unknown = json(404, { message: 'NOT_FOUND' })
   const { create } = await among(t, {
     nsq: () => unknown,
-    old: (path) =>
-      path === '/topic/settings'
-        ? json(200, { own: { rate: 3 }, channels: { c: { rate: 4 } } })
-        : unknown,
+    tsq: () => json(200, { revision: 0, topic: { rate: 3 }, channels: { c: { rate: 4 } } }),
   })
   const { topic, channels } = (await create()).settings.copy()
   assert.deepEqual([topic, channels], [{ rate: 3 }, { c: { rate: 4 } }])

@@ -259,7 +259,7 @@ for (const remedy of ['pause and unpause', 'delete and set']) {
   })
 }
 
-test('an ambiguous definition that an earlier release has stored can be set again', async () => {
+test('an ambiguous definition that is stored already runs with a warning, and can be set again', async () => {
   const node = await Node.start()
   const given = { cron: '0 2 * * ? *', zone: 'BST' }
   await node.set({ cron: '0 2 * * *', zone: 'Asia/Dhaka' })
@@ -274,18 +274,20 @@ test('an ambiguous definition that an earlier release has stored can be set agai
   assert.equal((await again.set(given)).changed, false)
   assert.equal((await again.set({ ...given, body: 'new' })).changed, true)
   await assert.rejects(again.set({ ...given, zone: 'IST' }), { code: 'INVALID_SCHEDULE' })
+  const configured = await again.restart(0, { configured: { ...given, body: 'configured' } })
+  await configured.pass(HOUR_MS)
+  assert.equal((await configured.wait(configured.schedules.get(JOB))).warnings?.length, 2)
+  assert.deepEqual(configured.stored(), ['configured'])
 })
 
-test('an ambiguous definition is refused if it is new, and otherwise runs with a warning', async () => {
+test('a new ambiguous definition is refused, also from the configuration', async () => {
   const node = await Node.start()
   const given = { cron: '0 2 * * ? *', zone: 'BST' }
   await assert.rejects(node.set(given), { code: 'INVALID_SCHEDULE', message: /Asia\/Dhaka/ })
-  const stored = parseDefinition({ topic: 't', body: 'old', ...given }, 100, START_MS)
-  await node.wait(node.schedules.define(JOB, stored, true))
   const again = await node.restart(0, { configured: { ...given, body: 'new' } })
   await again.pass(HOUR_MS)
-  assert.equal((await again.wait(again.schedules.get(JOB))).warnings?.length, 2)
-  assert.deepEqual(again.stored(), ['new'])
+  assert.match(again.broker.notes.join(), /not created - .*Asia\/Dhaka/)
+  await assert.rejects(again.wait(again.schedules.get(JOB)), { code: 'SCHEDULE_NOT_FOUND' })
 })
 
 const TRACKED = { topics: [{ match: 't', dedupe_by: 'id', track_ids: 'yes', dedupe_for: '1h' }] }

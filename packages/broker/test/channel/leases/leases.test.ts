@@ -250,7 +250,7 @@ describe('the end of a lease', () => {
 describe('handing over', () => {
   test('only plain messages are waited for', () => {
     const [broker] = leasing({ finish_on_shutdown: true }, 'a', 'b')
-    assert.deepEqual([broker.t.own.gate.awaitedCount, broker.t.own.gate.leasedCount], [0, 2])
+    assert.deepEqual([broker.t.own.gate.awaitedCount, broker.c.stats().leasedCount], [0, 2])
   })
 
   test('an unreachable broker applies nothing and lets nothing expire', () => {

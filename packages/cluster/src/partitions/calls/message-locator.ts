@@ -15,7 +15,8 @@ import * as json from '../../json-codec.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import { allPartitions } from '../catalog/entry.ts'
 import { publishedMsOf } from '../catalog/seek.ts'
-import type { Peers, Status } from '../peers/peers.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Status } from '../peers/status.ts'
 import type { Requests } from '../peers/requests.ts'
 
 const TIMEOUT_MS = 3_000
@@ -123,9 +124,7 @@ export class MessageLocator {
     throw new PublishFailure('replication', `from: cannot search for the message: ${reason}`)
   }
 
-  async #ask({ id, address, features }: Status, search: Search): Promise<Answer> {
-    if (features?.includes('locate') !== true)
-      throw new Error(`${address} runs 0.7.0 or earlier; use "tsq channel create"`)
+  async #ask({ id }: Status, search: Search): Promise<Answer> {
     const request = json.toBytes(SEARCH, search)
     return json.parse(
       ANSWER,

@@ -36,7 +36,7 @@ export const ALWAYS: MayDiscard = () => true
 /** For a log that was just created. */
 export const NEVER: MayDiscard = () => false
 /**
- * For a log that may have taken publishes while its node did not follow the catalog: under an older release, without
+ * For a log that may have taken publishes while its node did not follow the catalog: before there was one, without
  * `--replicate-to`, or cut off from NATS. Those may be newer than the change, and must not be discarded. Comparing their
  * timestamps with the version would not tell, because that comes from another node's clock.
  *

@@ -18,13 +18,12 @@ import {
   type Resize,
   type Scope,
   settingsOf,
+  splitsNumbers,
   type TopicEntry,
-  withoutFingerprint,
 } from './entry.ts'
 
 /** A log that misses more operations than this skips the older ones. */
 const MAX_OPERATIONS = 64
-/** A request with a fingerprint takes two. */
 const MAX_REQUESTS = 128
 const MAX_TOMBSTONES = 256
 /** The version of a "not paused" that nobody has asked for. Real versions are times, so it precedes them all. */
@@ -79,8 +78,7 @@ export function addRequests(entry: TopicEntry, requests: readonly string[]): voi
 export function beginChange(entry: TopicEntry, nowMs: number, requestId?: string): boolean {
   if (requestId !== undefined) {
     if (hasApplied(entry, requestId)) return false
-    const ids = new Set([...entry.requests, withoutFingerprint(requestId), requestId])
-    entry.requests = [...ids].slice(-MAX_REQUESTS)
+    entry.requests = [...entry.requests, requestId].slice(-MAX_REQUESTS)
   }
   entry.version = Math.max(entry.version + 1, Math.floor(nowMs))
   return true
@@ -174,6 +172,9 @@ export function checkFixed(entry: TopicEntry, values: Settings, channel?: string
   for (const name of FIXED_SETTINGS) {
     if (!Object.hasOwn(values, name) || (channel !== undefined && values[name] === null)) continue
     if (effective(values, name) === effective(current, name)) continue
+    // The default only routes by id, so giving it up moves nothing.
+    const isDefault = current[name] === undefined && current['track_ids'] !== 'yes'
+    if (name === 'dedupe_by' && values[name] === 'off' && isDefault) continue
     if (name === 'order_by' && channel !== undefined) {
       if (values[name] === 'off') continue
       throw new ChangeRefused(`order_by: ${channelOrderRule(effective(current, name))}`)
@@ -244,8 +245,6 @@ export interface Partitioning extends Placement {
   readonly local: LocalTopic
   /** See `TopicEntry.outside`. */
   readonly outside?: readonly string[]
-  /** Whether every node can route by `Layout.joinsNumbers`. */
-  readonly mayJoinNumbers?: boolean
 }
 
 export function setOutside(entry: TopicEntry, streams: readonly string[]): void {
@@ -274,13 +273,7 @@ export function partition(
   const all = atLeast(entry, count, plan, existing)
   const retired = all.length > count && { retired: all.slice(count) }
   entry.layout = { generation: entry.version, partitions: all.slice(0, count), ...retired }
-  if (plan.mayJoinNumbers === true && routesByBody(values))
-    entry.layout = { ...entry.layout, joinsNumbers: true }
-}
-
-/** Whether a value in the body, which can be a number, may select the partition. */
-function routesByBody(values: Settings): boolean {
-  return ['order_by', 'dedupe_by'].some((name) => String(values[name]).startsWith('json:'))
+  if (splitsNumbers(entry)) entry.layout = { ...entry.layout, joinsNumbers: true }
 }
 
 /** Checks that a topic with these settings and channels can be partitioned. @throws {ChangeRefused} */
@@ -332,18 +325,29 @@ export function setResize(entry: TopicEntry, layout: Layout, resize: Resize | un
   entry.layout = { ...layout, generation: entry.version, resize }
 }
 
-/** Resumes publishes with the new count. */
-export function finishResize(entry: TopicEntry, layout: Layout, placement: Placement): void {
+/**
+ * Resumes publishes with the new count. No key may be pending.
+ *
+ * @param mayMigrate whether every node probes by `Layout.hadSplitNumbers`.
+ */
+export function finishResize(
+  entry: TopicEntry,
+  layout: Layout,
+  placement: Placement,
+  mayMigrate: boolean,
+): void {
   const { version } = entry
   assert(layout.resize !== undefined, `publishes to ${entry.name} are not paused`)
   const { count } = layout.resize
   const all = atLeast(entry, count, placement)
-  entry.settings['partitions'] = { value: count, version }
+  const migrates = mayMigrate && splitsNumbers(entry)
+  if (count !== layout.partitions.length) entry.settings['partitions'] = { value: count, version }
   entry.layout = {
     generation: version,
     partitions: all.slice(0, count),
     retired: all.slice(count),
     formerCounts: { ...layout.formerCounts, [layout.partitions.length]: version },
-    ...(layout.joinsNumbers && { joinsNumbers: true }),
+    ...((layout.joinsNumbers ?? migrates) && { joinsNumbers: true }),
+    ...((layout.hadSplitNumbers ?? migrates) && { hadSplitNumbers: true }),
   }
 }

@@ -70,8 +70,8 @@ const SCOPE = {
 } as const
 
 /**
- * Stores a setting beside `settings`. Older nodes apply none of an unpartitioned topic's settings if one is
- * unknown to them, but they keep unknown fields. They keep it through a deletion too, so an older value is dropped.
+ * Stores a setting beside `settings`, where the format has `protected` and `filter`. A stored value that
+ * is older than the last deletion is dropped, since a deletion may have left it in place.
  */
 function storingApart<T extends Scope>(name: string, codec: Codec<T>): Codec<T> {
   return {
@@ -104,7 +104,8 @@ const LAYOUT = object<Layout>({
   retired: ['retired', PARTITIONS],
   formerCounts: 'formerCounts',
   joinsNumbers: 'joinsNumbers',
-  resize: ['resize', object<Resize>({ count: 'count', untilMs: 'untilMs', pauseMs: 'pauseMs' })],
+  hadSplitNumbers: 'hadSplitNumbers',
+  resize: ['resize', object<Resize>({ count: 'count', pauseMs: 'pauseMs' })],
   isRestoring: 'isRestoring',
   deleteRequests: 'deleteRequests',
 })

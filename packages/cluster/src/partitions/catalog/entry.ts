@@ -60,10 +60,12 @@ export interface Layout {
   /** For each earlier count of partitions, the version that replaced it. A count is removed once its ids have expired. */
   readonly formerCounts?: Readonly<Record<string, number>> | undefined
   /**
-   * Set if a key or id `"7"` selects the partition of the number `7`. It never changes for a topic,
-   * because a key that moved could overtake its waiting messages.
+   * Set if a key or id `"7"` selects the partition of the number `7`. A layout that lacks it gets it
+   * only while no key is pending, because a key that moved could overtake its waiting messages.
    */
   readonly joinsNumbers?: true | undefined
+  /** Set if one of the {@link formerCounts} may have been used without {@link joinsNumbers}. */
+  readonly hadSplitNumbers?: true | undefined
   /** Set while publishes are paused for a change of the count. */
   readonly resize?: Resize | undefined
   /** Set while `tsq restore` has not written every partition. Publishes are refused, or they would overtake the restored messages. */
@@ -74,9 +76,7 @@ export interface Layout {
 
 export interface Resize {
   readonly count: number
-  /** When the change is given up, on the wall clock of the node that began it. Only earlier releases go by it. */
-  readonly untilMs: number
-  /** The longest pause. Earlier releases omit it. */
+  /** The longest pause; the default if it is absent. */
   readonly pauseMs?: number | undefined
 }
 
@@ -228,20 +228,16 @@ export function impliedIn(scope: Scope | undefined): string[] {
   return Object.entries(scope?.settings ?? {}).flatMap(([name, one]) => (one.isImplied ? name : []))
 }
 
-/**
- * Whether the entry records a request. A client's id has the form `id:fingerprint`, since a script may use one id for several changes.
- *
- * Earlier releases know only the bare id, and one request may reach nodes of both kinds. So the bare id is recorded too, and without
- * any fingerprint beside it, it stands for every change.
- */
+/** Whether the entry records a request. A client's id has the form `id:fingerprint`, since a script may use one id for several changes. */
 export function hasApplied({ requests }: TopicEntry, requestId: string): boolean {
-  const bare = withoutFingerprint(requestId)
-  const known = requests.filter((id) => withoutFingerprint(id) === bare)
-  return known.includes(requestId) || (known.length === 1 && known[0] === bare)
+  return requests.includes(requestId)
 }
 
-export function withoutFingerprint(requestId: string): string {
-  return requestId.replace(/:[\w-]+/, '')
+/** Whether a partitioned topic may send the number `7` and the string `"7"` to different partitions. */
+export function splitsNumbers({ layout, settings }: TopicEntry): boolean {
+  if (layout === undefined || layout.joinsNumbers === true) return false
+  // Only a value in the body can be a number.
+  return ['order_by', 'dedupe_by'].some((name) => String(settings[name]?.value).startsWith('json:'))
 }
 
 /** How long a change of the partition count may pause publishes. The default is shorter than the request timeout of `Admin`. */

@@ -316,7 +316,6 @@ export class Conversion {
       ...placed,
       values,
       local: spreads ? withRatesForCluster(local) : local,
-      mayJoinNumbers: this.#context.peers.lacking('number_keys').length === 0,
     }
   }
 

@@ -56,9 +56,6 @@ export function commitConversion(entry: TopicEntry, commit: Commit): void {
     return
   }
   partition(entry, withChangesSince(commit.partitioning!, entry, commit.version), added)
-  // Earlier releases ignore `movedAt`, but find the ids of the first partition by this.
-  if (entry.layout!.partitions.length > 1)
-    entry.layout = { ...entry.layout!, formerCounts: { 1: version } }
 }
 
 function record(entry: TopicEntry, outcome: keyof Conversions, id: string): void {

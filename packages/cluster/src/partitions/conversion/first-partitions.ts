@@ -75,7 +75,7 @@ export async function prepareFirstPartitions(
     found.members.filter(({ report }) => report.isUsed).length <= 1
   return {
     local: isGrowing && spreads ? withRatesForCluster(local) : local,
-    outside: [...outsideOf(found), ...(found.unasked ?? [])],
+    outside: outsideOf(found),
     ifVersion,
   }
 }

@@ -33,8 +33,6 @@ export interface Survey {
   readonly absent: readonly string[]
   /** The replica streams that may have messages of the topic, and for which no node has answered. */
   readonly unseen: readonly string[]
-  /** Likewise, those of running nodes that were not asked because another node is too old. */
-  readonly unasked?: readonly string[]
 }
 
 export interface Source extends SourceReport {
@@ -60,24 +58,14 @@ export async function ask(
 
 /** @throws if NATS does not respond. */
 export async function survey(context: OperationsContext, topic: TopicName): Promise<Survey> {
-  const { peers, replicaStreams } = context
+  const { replicaStreams } = context
   const owners = (await allOwners(replicaStreams)).filter((one) => !one.ownerRecord.isRetired)
   await awaitAnnouncements(context, owners)
-  // Such a node would neither pause its publishes, nor know an unfinished copy in a shard.
-  const old = peers.lacking('conversions')
-  const unseen = (isSeen: (owner: StreamOwner) => boolean): string[] =>
-    owners.filter((one) => !isSeen(one) && mayHave(one, topic)).map((one) => one.streamName)
-  if (old.length > 0) {
-    const absent = [`upgrade every nsqd first; too old: ${old.join(', ')}`]
-    // The old nodes announce their logs once the topic is partitioned. The others take themselves off the
-    // catalog's list if they have none. If they had to add themselves, they could fail before that.
-    const unasked = unseen((one) => !isHeard(context, one) || old.includes(one.ownerRecord.http))
-    return { members: [], absent, unseen: unseen((owner) => isHeard(context, owner)), unasked }
-  }
   const { members, absent } = await askForReports(context, topic, owners)
   const isServed = ({ streamName }: StreamOwner): boolean =>
     members.some(({ report }) => report.streams.includes(streamName))
-  return { members, absent, unseen: absent.length === 0 ? [] : unseen(isServed) }
+  const unseen = absent.length === 0 ? [] : owners.filter((one) => !isServed(one) && mayHave(one, topic))
+  return { members, absent, unseen: unseen.map(({ streamName }) => streamName) }
 }
 
 /**

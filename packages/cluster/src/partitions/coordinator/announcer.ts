@@ -3,7 +3,8 @@ import { systemMsOf } from '@tsq/broker'
 import { PROBATION } from '../../detection/times.ts'
 import { NO_INHERITED_STATE } from '../../replication/record/owner-record.ts'
 import { ClockDifferences } from '../peers/clock-differences.ts'
-import { FEATURES, type Status } from '../peers/peers.ts'
+import { FEATURES } from '../peers/peers.ts'
+import type { Status } from '../peers/status.ts'
 import type { CatalogFollower } from './catalog-follower.ts'
 import type { Components, CoordinatorContext } from './context.ts'
 import type { Routing } from './routing.ts'
@@ -14,8 +15,6 @@ const OLDER_MS = 1_000
 
 /** Composes this node's announcement, and passes on those that it hears. */
 export class Announcer {
-  /** The addresses of the nodes up to 0.6.0 that last announced messages outside the partitions. */
-  readonly withEarlierLogs = new Set<string>()
   readonly #context: CoordinatorContext
   readonly #components: Components
   readonly #id: string
@@ -80,14 +79,11 @@ export class Announcer {
 
   /** Call with every announcement, also this node's own. */
   heard(status: Status): void {
-    const { catalog, direct, idRequests, pace, reachWatch, remote, shards, trust } =
+    const { catalog, direct, pace, reachWatch, remote, shards, trust } =
       this.#components
-    const { upMs, startedAt = 0 } = status
+    const { upMs, startedAt } = status
     this.#clocks.observe(status)
     if (status.id !== this.#id) {
-      const isOld = status.features?.includes('conversions') !== true
-      if (isOld && status.earlierLogs !== undefined) this.withEarlierLogs.add(status.address)
-      else this.withEarlierLogs.delete(status.address)
       reachWatch.heard(status)
       trust.heard(status)
     }
@@ -96,7 +92,6 @@ export class Announcer {
     if (status.catalog > catalog.position) void this.#follower.refresh()
     pace?.statusChanged()
     shards.statusChanged()
-    idRequests.statusChanged()
     direct?.statusChanged()
     remote.statusChanged(status)
     this.#routing.statusChanged()

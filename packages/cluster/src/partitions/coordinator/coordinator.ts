@@ -16,6 +16,7 @@ import { IdLocks } from '../shards/id-locks.ts'
 import { IdRequests } from '../ids/id-requests.ts'
 import { Operations } from '../operations.ts'
 import { Backlogs } from '../peers/backlogs.ts'
+import { tooOldText } from '../peers/minimum.ts'
 import { NodeTrust } from '../peers/node-trust.ts'
 import { Pace } from '../peers/pace.ts'
 import { Peers } from '../peers/peers.ts'
@@ -65,6 +66,7 @@ export class Coordinator {
     const catalog = new Catalog(transport.catalog, clock, streams.logger, TOPICS)
     catalog.onLoss = (loss) => streams.metrics.addLoss(loss)
     const peers = new Peers(transport.bus, clock, () => this.#announcer.status())
+    peers.onRefused = ({ address }) => streams.logger.error(tooOldText([address]))
     const trust = new NodeTrust(clock, peers)
     const { signal } = this.#stopping
     const direct = network && new DirectLinks({ network, clock, logger: streams.logger }, peers)
@@ -88,7 +90,6 @@ export class Coordinator {
       catalog,
       folder: path.join(context.dataPath, COPIES_FOLDER),
       isStandby: context.isStandby,
-      allKnowOpening: () => peers.lacking('opening').length === 0,
       onOpened: (shard: number, parts: readonly TopicPart[]): void => {
         this.#components.remote.opened(shard, parts)
         this.backlogs.reportOpened(shard, parts)
@@ -232,10 +233,6 @@ export class Coordinator {
   /** Whether this node serves messages of a topic outside the shards. */
   hasEarlierLog(topic: TopicName): boolean {
     return this.#components.remote.earlierLogs.has(topic)
-  }
-
-  get withEarlierLogs(): Announcer['withEarlierLogs'] {
-    return this.#announcer.withEarlierLogs
   }
 
   /** Makes sure that a shard exists and has a leader. */

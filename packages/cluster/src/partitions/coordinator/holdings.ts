@@ -22,7 +22,7 @@ export function holdingsOf(
 ): Holdings {
   if (coordinator === undefined)
     return { shards: [], streams: [], neededShards: [], neededStreams: [own], isRestoring: false }
-  const { catalog, shards, withEarlierLogs } = coordinator
+  const { catalog, shards } = coordinator
   const { layout, outside } = catalog.get(topic ?? '') ?? {}
   // Whoever gets an incomplete answer will ask again.
   if (topic !== undefined) shards.prioritize(topic, 'request')
@@ -46,7 +46,7 @@ export function holdingsOf(
           ),
         ]
       : allPartitions(layout).map(({ shard }) => shard),
-    neededStreams: layout === undefined ? streams : withMessages(streams, outside, withEarlierLogs),
+    neededStreams: layout === undefined ? streams : withMessages(streams, outside),
     isRestoring: layout?.isRestoring === true,
   }
 }
@@ -55,15 +55,11 @@ export function holdingsOf(
  * The streams that have messages of a partitioned topic, which no conversion has moved yet.
  *
  * @param outside their names according to the catalog.
- * @param announced the addresses of the nodes that are too old to keep that list.
  */
 function withMessages(
   streams: readonly KnownOwner[] | undefined,
   outside: readonly string[] | undefined,
-  announced: ReadonlySet<string>,
 ): KnownOwner[] | undefined {
   if (streams === undefined) return outside === undefined ? [] : undefined
-  return streams.filter(
-    ({ streamName, address }) => outside?.includes(streamName) === true || announced.has(address),
-  )
+  return streams.filter(({ streamName }) => outside?.includes(streamName) === true)
 }

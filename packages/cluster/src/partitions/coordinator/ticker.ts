@@ -87,6 +87,7 @@ export class Ticker {
     const { catalog, operations, shards, topics } = this.#components
     topics.createPartitioned()
     operations.resizer.resumeAbandoned()
+    operations.numberKeys.tick()
     this.#routing.expireProbes()
     const used = [...usedShards(catalog.entries), ...this.#otherShards]
     shards.poll(used).catch((error: unknown) => this.#context.broker.onDefect(error))

@@ -10,7 +10,7 @@ export interface LeaseCall {
   readonly topic: string
   readonly channel: ChannelName
   readonly action: LeaseAction
-  /** Whether no slot of the holder waits for the answer, so that later calls may share the save. 0.7.0 ignores it. */
+  /** Whether no slot of the holder waits for the answer, so that later calls may share the save. */
   readonly mayWait?: boolean | undefined
 }
 
@@ -32,7 +32,7 @@ interface Renewal {
   readonly by?: Renewer | undefined
   /** Whether the call lists all that the holder has, so that its other leases end. */
   readonly reclaims: boolean
-  /** Whether their holder, a worker that polls over HTTP, is stopping. 0.6.0 ignores it. */
+  /** Whether their holder, a worker that polls over HTTP, is stopping. */
   readonly isClosing?: boolean | undefined
 }
 

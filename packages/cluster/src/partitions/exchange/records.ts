@@ -31,7 +31,7 @@ const HEADER_BYTES = 13
 /** Names one of a topic's logs on a node. It has exactly one of the two fields. */
 export interface Source {
   readonly shard?: number | undefined
-  /** One of the node's `earlierLogs`. Nodes up to 0.4.0 announce none, so they never get this. */
+  /** One of the node's `earlierLogs`. */
   readonly log?: number | undefined
 }
 
@@ -71,7 +71,7 @@ export interface Fetch extends OfFetch {
   readonly takesHeaders: boolean
   readonly mayDiscard: boolean
   readonly takesSuspect: boolean
-  /** Set if it has asked for leases. Leaders up to 0.4.0 ignore that. */
+  /** Set if it has asked for leases. */
   readonly holder?: LeaseHolder | undefined
 }
 

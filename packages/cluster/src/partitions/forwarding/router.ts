@@ -31,8 +31,8 @@ import type { SharedIds } from './id-queue.ts'
 import { RoutedPublisher, type Routes } from './routed-publisher.ts'
 
 const MIXED_NUMBERS =
-  'gets both numbers, such as 7, and strings or headers such as "7". This topic was partitioned while a node ran 0.7.0 or earlier, so those go to different partitions, ' +
-  'with no order or deduplication between them. Write the value in one form, in the body only, or create the topic again'
+  'gets both numbers, such as 7, and strings or headers such as "7". Those still go to different partitions, with no order or deduplication between them. ' +
+  'nsqd migrates the topic at a moment when it has no unfinished message. Until then, write the value in one form, in the body only'
 
 /** How the topic was routed under an earlier partition count. */
 interface FormerRouting {
@@ -81,34 +81,38 @@ export class Router implements TopicRouter, Routes {
   /** Set if messages with one id can belong to different partitions, because they are routed by key. */
   readonly #sharedIds: SharedIds | undefined
   readonly #isRoutedById: boolean
+  readonly #isIdInHeader: boolean
   #lastUnkeyed = 0
 
   constructor(entry: TopicEntry, layout: Layout, host: RouterHost) {
     const { generation, partitions, formerCounts = {}, resize } = layout
-    const { order_by: orderBy = 'off', dedupe_by: dedupeBy = 'off' } = settingsOf(entry)
+    const { order_by: orderBy = 'off', dedupe_by: stated } = settingsOf(entry)
+    const dedupeBy = stated ?? 'id'
     this.name = entry.name
     this.generation = generation
     this.target = this.targetFor(undefined)
     this.joinsNumbers = layout.joinsNumbers === true
     this.#host = host
     this.#routes = partitions.map(({ shard }) => ({ shard, forwarder: host.forwarderOf(shard) }))
-    const partitionerOf = (count: number): Partitioner =>
-      new Partitioner(count, String(orderBy), String(dedupeBy), this.joinsNumbers)
+    const partitionerOf = (count: number, joinsNumbers = this.joinsNumbers): Partitioner =>
+      new Partitioner(count, String(orderBy), String(dedupeBy), joinsNumbers)
     this.#partitioner = partitionerOf(partitions.length)
     const [setting, source] = orderBy === 'off' ? ['dedupe_by', dedupeBy] : ['order_by', orderBy]
     if (!this.joinsNumbers && partitions.length > 1 && String(source).startsWith('json:')) {
       this.#partitioner.onMixedNumbers = () =>
         host.warn(entry.name, `${setting}=${source} ${MIXED_NUMBERS}`)
     }
-    this.#isRoutedById = orderBy === 'off' && dedupeBy !== 'off'
+    // Without a stated `dedupe_by`, the topic may have stored messages that were not routed by their id.
+    this.#isRoutedById = orderBy === 'off' && (stated ?? 'off') !== 'off'
+    this.#isIdInHeader = dedupeBy === 'id'
     this.#pause =
       resize && `topic ${entry.name}${CHANGING_PARTITIONS}${resize.count} partitions; retry`
     this.#pause ??= unfinishedRestore(entry)
     this.#shards = allPartitions(layout).map(({ shard }) => shard)
-    this.#former = Object.keys(dedupeBy === 'off' ? {} : formerCounts).map((count) => ({
-      partitioner: partitionerOf(Number(count)),
-      count,
-    }))
+    const formerRules = layout.hadSplitNumbers ? [true, false] : [this.joinsNumbers]
+    this.#former = Object.keys(dedupeBy === 'off' ? {} : formerCounts).flatMap((count) =>
+      formerRules.map((joins) => ({ partitioner: partitionerOf(Number(count), joins), count })),
+    )
     this.#probed = this.#former
     const moved = allPartitions(layout).filter(({ movedAt }) => movedAt !== undefined)
     const mayMissIds = dedupeBy !== 'off' && this.#shards.length > 1
@@ -117,7 +121,7 @@ export class Router implements TopicRouter, Routes {
     this.#sharedIds = {
       target: { topic: entry.name, generation },
       shards: this.#shards,
-      intents: new IntentReader(String(dedupeBy), this.joinsNumbers),
+      intents: new IntentReader(String(dedupeBy)),
       requests: host.idRequests,
       running: new Set(),
       waitingBytes: 0,
@@ -135,9 +139,8 @@ export class Router implements TopicRouter, Routes {
   }
 
   get sharedIds(): SharedIds | undefined {
-    const shared = this.#sharedIds
-    return shared?.requests.areSupported === true && this.#host.tracksIds(this.name)
-      ? shared
+    return this.#sharedIds !== undefined && this.#host.tracksIds(this.name)
+      ? this.#sharedIds
       : undefined
   }
 
@@ -168,6 +171,7 @@ export class Router implements TopicRouter, Routes {
     const probers = this.#probers
     if (probers.length > 0) probers.length = 0
     if (this.#probed.length === 0 && this.#moved.length === 0) return probers
+    if (this.#isIdInHeader && headers === body) return probers
     const current = this.#partitioner.partitionOf(source, headers, body, end)
     for (const shard of this.#moved)
       if (current !== -1 && shard !== this.#shards[current])

@@ -47,18 +47,12 @@ interface Attempt {
 }
 
 export class IdRequests {
-  /** False while a node runs 0.6.0 or earlier. Each partition then knows only its own ids. */
-  areSupported = true
+  readonly areSupported: boolean = true
   readonly #context: IdRequestsContext
   #lastAttempt = 0
 
   constructor(context: IdRequestsContext) {
     this.#context = context
-  }
-
-  /** Must be called when a node has announced itself. */
-  statusChanged(): void {
-    this.areSupported = this.#context.peers.lacking('id_locks').length === 0
   }
 
   /** @throws {PublishFailure} if not even the first id is locked within the quorum timeout. */

@@ -7,7 +7,7 @@ import type { LeaseOutcome } from '@tsq/broker'
 import { backoffMs } from '@tsq/daemon'
 
 import { allPartitions } from '../catalog/entry.ts'
-import { knowsLeases, takesRequests } from '../peers/peers.ts'
+import { takesRequests } from '../peers/peers.ts'
 import type { RemoteContext } from '../exchange/context.ts'
 import type { QueueOf } from '../exchange/record-queue.ts'
 import { type LeaseCall, OUTCOMES } from '../exchange/lease-formats.ts'
@@ -138,7 +138,7 @@ export class LeaseCalls {
     leases: readonly string[],
   ): Map<string, readonly string[]> {
     const { catalog, peers } = this.#context
-    const nodes = peers.all.filter(knowsLeases).map(({ id }) => id)
+    const nodes = peers.all.map(({ id }) => id)
     // A reclaim or a disconnect also acts on leases that are not listed, so it goes to every node.
     // Each node gets the whole list, since any node may have taken over a shard without this node
     // knowing.

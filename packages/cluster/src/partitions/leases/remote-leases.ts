@@ -26,14 +26,6 @@ const TRY_MS = 2_000
  */
 const MAX_OPEN = 2 * MAX_RENEWED_LEASES
 
-/** Takes the responses to messages from a leader whose release does not support leases. */
-export interface PlainSource {
-  finish(source: Buffer, offset: number): boolean
-  sendFinished(): void
-  requeue(source: Buffer, offset: number, delayMs: number, how: RequeueKind): boolean
-  touch(source: Buffer, offset: number): boolean
-}
-
 interface Held {
   readonly deadline: number
   /**
@@ -41,11 +33,6 @@ interface Held {
    * holder no longer has it.
    */
   readonly isListed: boolean
-  /**
-   * Set if the leader runs 0.4.0, which has no leases. This source then counts the message towards
-   * RDY.
-   */
-  readonly plain?: PlainSource | undefined
 }
 
 /**
@@ -81,8 +68,8 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
   // ---- RDY ------------------------------------------------------------------------------------------------------
 
   /** Counts a lease that another node has delivered through this node. */
-  received(lease: string, plain?: PlainSource): void {
-    this.#hold(lease, false, plain)
+  received(lease: string): void {
+    this.#hold(lease, false)
   }
 
   /** Counts a lease whose log this node has handed over. */
@@ -98,9 +85,9 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
   forgetLocal(): void {
     if (this.#held.size === 0) return
     const prefixes = new Set(this.#context.topic.parts.flatMap(({ idPrefixes }) => idPrefixes))
-    for (const [lease, { plain, isListed }] of this.#held) {
+    for (const [lease, { isListed }] of this.#held) {
       if (isListed && this.#openRenewals > 0) continue
-      if (plain === undefined && prefixes.has(prefixOf(lease))) this.#release(lease)
+      if (prefixes.has(prefixOf(lease))) this.#release(lease)
     }
   }
 
@@ -112,43 +99,32 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     return Infinity
   }
 
-  #hold(lease: string, isListed: boolean, plain?: PlainSource): void {
+  #hold(lease: string, isListed: boolean): void {
     // Count nothing for a holder without a connection. Such a holder has no RDY, and its responses
     // may go through any node.
     if (!hasConnection(this.#sender.holder)) return
     const { alarms, clock } = this.#context.broker
     const deadline = clock.now() + this.#sender.msgTimeoutMs
-    if (!this.#held.delete(lease) && plain === undefined) this.#sender.inFlightElsewhere += 1
-    this.#held.set(lease, { deadline, isListed, plain })
+    if (!this.#held.delete(lease)) this.#sender.inFlightElsewhere += 1
+    this.#held.set(lease, { deadline, isListed })
     this.#hasHeld = true
     alarms.set(this, deadline)
   }
 
-  /**
-   * Stops counting a lease. Returns the message's source if the leader has no leases, so that the
-   * message only looks like a lease.
-   */
-  #release(lease: string): PlainSource | undefined {
-    const held = this.#held.get(lease)
-    this.#held.delete(lease)
-    if (held === undefined || held.plain !== undefined) return held?.plain
+  /** Stops counting a lease. */
+  #release(lease: string): void {
+    if (!this.#held.delete(lease)) return
     this.#sender.inFlightElsewhere -= 1
+    if (this.#isClosed) return
     const { channel } = this.#context
-    if (this.#isClosed) return undefined
     channel.ready(this.#sender)
     channel.own.requestTurn()
-    return undefined
   }
 
   // ---- The holder's commands ------------------------------------------------------------------------------------
 
   finish(lease: string): void {
-    const plain = this.#release(lease)
-    if (plain !== undefined) {
-      if (plain.finish(bytesOf(lease), 0)) plain.sendFinished()
-      else this.#sender.refused(lease, 'lost')
-      return
-    }
+    this.#release(lease)
     this.#finished.push(lease)
     // Collect the FINs of a turn into one call, which shares a batch with the next fetch.
     if (!this.isDirty) this.#context.broker.turn.addChannel(this)
@@ -163,9 +139,8 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
   }
 
   requeue(lease: string, delayMs: number, how: RequeueKind): void {
-    const plain = this.#release(lease)
-    if (plain === undefined) this.#respond({ requeue: { delayMs, how } }, [lease])
-    else if (!plain.requeue(bytesOf(lease), 0, delayMs, how)) this.#sender.refused(lease, 'lost')
+    this.#release(lease)
+    this.#respond({ requeue: { delayMs, how } }, [lease])
   }
 
   #respond(action: LeaseAction, leases: readonly string[]): void {
@@ -181,7 +156,8 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     for (const [lease, { isListed }] of this.#held) {
       if (isListed && !all.has(lease)) this.#release(lease)
     }
-    const leases = [...all].filter((lease) => this.#renewHere(lease))
+    const leases = [...all]
+    for (const lease of leases) if (!this.#responded.has(lease)) this.#hold(lease, true)
     const { holder, name, msgTimeoutMs } = this.#sender
     const reclaims = holder.connection > 1 && this.#mayHaveLeases()
     if (leases.length > 0 || reclaims) {
@@ -199,19 +175,6 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     this.#reported = this.#reported.then(() => this.#isClosed || confirm())
   }
 
-  /**
-   * Notes the renewal of a lease on this node. Returns whether the renewal must also be passed on
-   * to the serving node.
-   */
-  #renewHere(lease: string): boolean {
-    const plain = this.#held.get(lease)?.plain
-    if (plain?.touch(bytesOf(lease), 0) === false) {
-      this.#release(lease)
-      this.#sender.refused(lease, 'lost')
-    } else if (!this.#responded.has(lease)) this.#hold(lease, true, plain)
-    return plain === undefined
-  }
-
   #mayHaveLeases(): boolean {
     return this.#hasHeld || this.#context.topic.router !== undefined
   }
@@ -220,7 +183,7 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     const { broker, calls, topic, channel } = this.#context
     const { holder, isSilent = false, isClosing } = this.#sender
     const inFlight = totalInFlight(this.#sender)
-    const leases = [...this.#held].flatMap(([lease, { plain }]) => (plain ? [] : lease))
+    const leases = [...this.#held.keys()]
     this.#isClosed = true
     this.dispatch()
     this.wake(Infinity)
@@ -269,8 +232,4 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     })
     this.#reported = this.#reported.then(() => ended)
   }
-}
-
-function bytesOf(lease: string): Buffer {
-  return Buffer.from(lease, 'latin1')
 }

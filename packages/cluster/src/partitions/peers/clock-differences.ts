@@ -1,7 +1,7 @@
 import { type Clock, type Logger, systemMsOf } from '@tsq/broker'
 import { formatDuration } from '@tsq/protocol'
 
-import type { Status } from './peers.ts'
+import type { Status } from './status.ts'
 
 /** As in `tsq status` and the alert rules. */
 const MAX_DIFFERENCE_MS = 2_000
@@ -14,7 +14,7 @@ interface Samples {
   aheadMs: number
 }
 
-/** Warns of a node whose system clock differs from this one's. It may be of a release that does not use the cluster's time. */
+/** Warns of a node whose system clock differs from this one's. */
 export class ClockDifferences {
   readonly #clock: Clock
   readonly #logger: Logger
@@ -29,7 +29,6 @@ export class ClockDifferences {
 
   /** Call with every announcement. */
   observe({ id, address, wallMs }: Status): void {
-    if (wallMs === undefined) return
     const nowMs = this.#clock.now()
     const aheadMs = wallMs - systemMsOf(this.#clock)
     const samples = this.#samples.get(id)

@@ -45,23 +45,23 @@ export const TOPIC_NAMES = json.array(json.string)
 export interface Prepare {
   readonly key: string
   readonly end: number
-  /** The free disk space that the successor needs to begin. Older versions neither send nor check it. */
-  readonly neededBytes?: number
+  /** The free disk space that the successor needs to begin. */
+  readonly neededBytes: number
 }
 
 export const PREPARE = json.object<Prepare>({
   key: ['key', json.string],
   end: ['end', json.number],
-  neededBytes: ['neededBytes', json.optional(json.number)],
+  neededBytes: ['neededBytes', json.number],
 })
 
-/** The response to {@link PREPARE}. Older versions send an empty one. */
+/** The response to {@link PREPARE}. */
 export const PREPARED = json.object<{ readonly readMs: number }>({
   readMs: ['readMs', json.number],
 })
 
 /** Asks a node to be the standby of a shard, and to read on. The response is empty, or the reason why it refuses. */
-export interface Follow extends Required<Prepare> {
+export interface Follow extends Prepare {
   readonly term: number
   /** The random id of that term. */
   readonly writer: string
@@ -83,9 +83,9 @@ export interface Take {
   readonly key: string
   readonly last: number
   readonly term: number
-  /** The random id of that term. Earlier releases omit it. */
+  /** The random id of that term. Absent for an empty stream. */
   readonly writer?: string | undefined
-  /** The terms before it. Likewise optional. */
+  /** The terms before it. Absent if they are unknown. */
   readonly history?: History | undefined
 }
 
@@ -103,9 +103,9 @@ export interface Target {
   readonly generation: number
   /** Set if only this channel gets them. */
   readonly channel?: ChannelName | undefined
-  /** Added to a delay of 2^32 - 1 ms, the maximum of a message. Older leaders ignore it. */
+  /** Added to a delay of 2^32 - 1 ms, the maximum of a message. */
   readonly extraDelayMs?: number | undefined
-  /** Set for returned dead letters, which a full channel must refuse instead of dropping messages. Older leaders ignore it. */
+  /** Set for returned dead letters, which a full channel must refuse instead of dropping messages. */
   readonly isReturn?: boolean | undefined
 }
 
@@ -121,7 +121,7 @@ export const TARGET = json.object<Target>({
 export interface Refusal {
   readonly reason: string
   readonly isFull: boolean
-  /** Whether the topic is being deleted or resized. Nodes up to 0.4.0 never say so. */
+  /** Whether the topic is being deleted or resized. */
   readonly isMaintenance?: boolean | undefined
 }
 

@@ -7,7 +7,8 @@ import type { Clock } from '@tsq/broker'
 
 import { MISSED_LIMIT, POLL_MS, PROBATION, SILENT_MS } from '../../detection/times.ts'
 import { type Delay, type Probation, Trust } from '../../detection/trust.ts'
-import type { Peers, Status } from './peers.ts'
+import type { Peers } from './peers.ts'
+import type { Status } from './status.ts'
 
 /**
  * A node counts as failed this many ticks after its announcement has expired, which is when its

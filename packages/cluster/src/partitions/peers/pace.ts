@@ -24,7 +24,8 @@ import {
 } from '../../detection/times.ts'
 import type { Delay } from '../../detection/trust.ts'
 import { pause } from '../../replication/retry.ts'
-import type { Peers, Status } from './peers.ts'
+import type { Peers } from './peers.ts'
+import type { Status } from './status.ts'
 import type { Requests } from './requests.ts'
 
 export const SLOW = 'much slower than the other nodes'

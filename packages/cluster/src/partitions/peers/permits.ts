@@ -12,7 +12,8 @@ import type { ChannelName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
 import { NotDelivered } from '../../replication/transport.ts'
-import type { Peers, Status } from './peers.ts'
+import type { Peers } from './peers.ts'
+import type { Status } from './status.ts'
 import type { Requests } from './requests.ts'
 
 const TIMEOUT_MS = MAX_PERMIT_WAIT_MS + 1_000
@@ -67,7 +68,6 @@ export class PermitRequests implements PermitSource {
   /** The node that has run longest, so that the role moves only when its holder has gone. */
   get #keeper(): Status {
     return this.#peers.others
-      .filter(({ features }) => features?.includes('job_options'))
       .reduce((oldest, one) => (isOlder(one, oldest) ? one : oldest), this.#peers.self)
   }
 
@@ -80,5 +80,5 @@ export class PermitRequests implements PermitSource {
 }
 
 function isOlder(a: Status, b: Status): boolean {
-  return a.startedAt === b.startedAt ? a.id < b.id : a.startedAt! < b.startedAt!
+  return a.startedAt === b.startedAt ? a.id < b.id : a.startedAt < b.startedAt
 }

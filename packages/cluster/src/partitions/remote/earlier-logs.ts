@@ -1,5 +1,5 @@
-// A node's own log or an adopted one can have messages of a partitioned topic: if an earlier release
-// has partitioned it, or the node was down at the time. Until a conversion moves those into a shard,
+// A node's own log or an adopted one can have messages of a partitioned topic: if a node was down
+// when it was partitioned, or they could not be moved then. Until a conversion moves those into a shard,
 // other nodes fetch them like a partition's.
 
 import { AdoptedTopics, type Broker, type TopicPart } from '@tsq/broker'

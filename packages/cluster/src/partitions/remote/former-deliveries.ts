@@ -6,7 +6,7 @@
 //   passes responses to the successor ◄──── the responses so far
 //   forgets the rest ◄───────────────────── took(consumer, token)
 //
-// A relay of 0.4.0 gets no `moved`, so the former leader stays the holder.
+// A relay that is not heard gets no `moved`, so the former leader stays the holder.
 
 import type { Subscriber } from '@tsq/broker'
 import { MESSAGE_ID_BYTES } from '@tsq/protocol'

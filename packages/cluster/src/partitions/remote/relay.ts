@@ -111,7 +111,6 @@ export class Relay {
       const leader = peers.leaderOf(shard)
       if (leader === undefined || !takesRequests(leader) || leader.node.id === peers.self.id)
         return []
-      if (leader.node.features?.includes('remote_delivery') !== true) return []
       return { node: leader.node.id, shard }
     })
     return [...earlier, ...partitions]

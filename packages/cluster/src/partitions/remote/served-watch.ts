@@ -16,7 +16,6 @@ import { isEphemeralName, MESSAGE_ID_BYTES, readSequence } from '@tsq/protocol'
 import { FormerDeliveries } from './former-deliveries.ts'
 import type { Moved } from '../exchange/lease-formats.ts'
 import { MovedMessages } from '../leases/moved-messages.ts'
-import { knowsLeases } from '../peers/peers.ts'
 import type { EarlierLogs } from './earlier-logs.ts'
 import { Offers, type OfferTaker } from './offers.ts'
 import {
@@ -163,7 +162,7 @@ export class ServedWatch implements OfferTaker {
       if (moved.sequences.length === 0) continue
       this.former ??= new FormerDeliveries()
       this.former.add(consumer, subscriber, new MovedMessages(context, subscriber, moved))
-      if (relay !== undefined && knowsLeases(relay)) {
+      if (relay !== undefined) {
         queueOf(this.#node).send('moved', this.#id, { consumer, moved })
       }
     }

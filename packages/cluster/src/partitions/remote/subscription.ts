@@ -12,7 +12,6 @@ import {
   frameBytesAt,
   MESSAGE_ID_BYTES,
   MESSAGE_ID_OFFSET,
-  TOKEN_LIMIT,
 } from '@tsq/protocol'
 
 import type { Moved } from '../exchange/lease-formats.ts'
@@ -114,7 +113,7 @@ export class Subscription implements AlarmTarget {
     for (let i = 0; i < count; i++) end += frameBytesAt(frames, end)
     const accepted = frames.subarray(0, end)
     if (messages.token === undefined) this.#track(accepted, nowMs)
-    if (subscriber.holder !== undefined) this.#lease(accepted, messages.token)
+    else this.#lease(accepted, messages.token)
     if (open.takesSuspect) host.deliveredSuspect(subscriber)
     subscriber.deliver(accepted, count, undefined)
   }
@@ -128,18 +127,13 @@ export class Subscription implements AlarmTarget {
     this.#host.broker.alarms.set(this, deadline)
   }
 
-  /**
-   * @param given undefined if the leader knows no leases. The consumer still needs a token, so it
-   *   gets one that only this node knows.
-   */
-  #lease(frames: Buffer, given: number | undefined): void {
-    const token = given ?? Math.floor(this.#host.broker.random() * TOKEN_LIMIT)
+  #lease(frames: Buffer, token: number): void {
     const digits = formatToken(token)
     const leases = this.#host.leasesOf(this.#subscriber)
     for (let at = 0; at < frames.length; at += frameBytesAt(frames, at)) {
       const start = at + MESSAGE_ID_OFFSET
       const id = frames.toString('latin1', start, start + MESSAGE_ID_BYTES)
-      leases.received(id + digits, given === undefined ? this : undefined)
+      leases.received(id + digits)
     }
     this.#subscriber.leased!(token)
   }

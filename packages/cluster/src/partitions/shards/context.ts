@@ -21,8 +21,6 @@ export interface ShardContext extends StreamContext {
   readonly isStandby: boolean
   /** Builds the owner record that starts a term. */
   ownerRecord(): OwnerRecord
-  /** Whether every node can reach the open partitions of a shard whose others are not open yet. */
-  allKnowOpening(): boolean
   /** Called with the logs that are served from now on, in a shard that has several topics to open. */
   onOpened(shard: number, parts: readonly TopicPart[]): void
   /** Called for the frozen copy of a node's log, while the catalog has no outcome for it. */

@@ -8,7 +8,7 @@
 // If the successor knows no leases, the leader first stops delivering and waits for the handlers. It
 // repeats `prepare` meanwhile.
 
-import type { Clock, TopicPart } from '@tsq/broker'
+import type { TopicPart } from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
 import { PREPARE, type Prepare, PREPARED, TAKE, type Take } from '../peers/messages.ts'
@@ -26,15 +26,13 @@ export interface Successor {
  * Asks the successor to read ahead. Returns for how long the successor has read, without the time
  * that the request spent on the network. Undefined if the successor refuses or does not respond.
  */
-export function requestReadAhead(
-  clock: Clock,
+function requestReadAhead(
   led: ShardLeader,
   { id, requests, neededBytes }: Successor,
 ): Promise<number | undefined> {
-  const startMs = clock.now()
   const prepare: Prepare = { key: led.localCopy.key, end: led.lastRecord + 1, neededBytes }
   return requests.send(id, 'prepare', led.shard, json.toBytes(PREPARE, prepare), REQUEST_MS).then(
-    (body) => json.tryParse(PREPARED, body)?.readMs ?? clock.now() - startMs,
+    (body) => json.tryParse(PREPARED, body)?.readMs,
     () => undefined,
   )
 }
@@ -46,7 +44,6 @@ export function requestReadAhead(
  * to read, rather than merely being slow to respond.
  */
 export async function prepareSuccessor(
-  clock: Clock,
   led: ShardLeader,
   successor: Successor,
   isOver: (isBehind: boolean) => boolean,
@@ -54,7 +51,7 @@ export async function prepareSuccessor(
   let tookMs = 0
   // A successor with a backlog responds after `READ_MS`, give or take its timer's precision.
   while (led.takesPublishes && !isOver(tookMs >= READ_MS - CAUGHT_UP_MS)) {
-    const readMs = await requestReadAhead(clock, led, successor)
+    const readMs = await requestReadAhead(led, successor)
     if (readMs === undefined) return false
     tookMs = readMs
     if (tookMs < CAUGHT_UP_MS) return true

@@ -207,7 +207,7 @@ function conflicts(a: Lock, b: Lock): boolean {
   return a.request !== b.request && (a.shard !== b.shard || a.isExclusive || b.isExclusive)
 }
 
-/** The sender may have the id `7` as a string, if the topic's layout lacks `joinsNumbers`. */
+/** The sender may have the id `7` as a string, as a schedule does. */
 function idIn(part: TopicPart, id: Buffer): Buffer {
   return asFoundBy(part.settings.forTopic().dedupeBy, id)
 }

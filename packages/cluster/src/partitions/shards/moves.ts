@@ -1,28 +1,26 @@
-import type { AwaitedLeases, TopicPart } from '@tsq/broker'
+import type { TopicPart } from '@tsq/broker'
 
-import { ANNOUNCED_MS, POLL_MS } from '../../detection/times.ts'
+import { ANNOUNCED_MS } from '../../detection/times.ts'
 import { MAX_STOP_MS } from '../../replication/term/stream-term.ts'
-import { knowsLeases, type Peers } from '../peers/peers.ts'
+import type { Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
-import { requestReadAhead, handOver, prepareSuccessor, type Successor } from './handover.ts'
+import { handOver, prepareSuccessor, type Successor } from './handover.ts'
 import type { ShardLeader } from './shard-leader.ts'
 import { nextMove, shouldHandOver, standbyOf, successors } from './placement.ts'
 import type { RoleContext } from './roles.ts'
-import {
-  BACKOFF_MS,
-  MOVE_PREPARE_MS,
-  OPTIONAL_WAIT_MS,
-  POSTPONED_MS,
-  READ_MS,
-  RELEASE_MS,
-  STOP_PREPARE_MS,
-} from './times.ts'
+import { BACKOFF_MS, MOVE_PREPARE_MS, READ_MS, RELEASE_MS, STOP_PREPARE_MS } from './times.ts'
 
 /**
  * For an optional move, the successor needs this many times the stream's size in free space.
  * Otherwise the successor's disk would be the next to fill.
  */
 export const ROOM_FACTOR = 2
+
+/**
+ * The leases that a shutdown without a successor waits for. The shard may be without a leader for a
+ * long time, and only a worker's leases outlast that.
+ */
+const AWAITED_LEASES = 'of plain consumers'
 
 export interface MovesHost {
   readonly led: ReadonlyMap<number, ShardLeader>
@@ -44,7 +42,6 @@ export class Moves {
   /** When a successor was last asked to read ahead. */
   #preparedMs = -Infinity
   #nextMs = 0
-  #nextOptionalMs = 0
 
   constructor(context: RoleContext, peers: Peers, requests: Requests, host: MovesHost) {
     this.#context = context
@@ -72,23 +69,10 @@ export class Moves {
    * together with their shards.
    */
   get runningHandlers(): number {
-    const awaited = this.#awaitedLeases
-    return [...this.#host.led.values()].reduce((sum, led) => sum + led.runningHandlers(awaited), 0)
-  }
-
-  /**
-   * Which leases a handover waits for, if it waits for the messages in flight. If any node does not
-   * support leases, that node would redeliver leased messages, so all leases are awaited. Otherwise
-   * only the leases of plain consumers are: the shard may be without a leader for a long time, and
-   * only a worker's leases outlast that.
-   */
-  get #awaitedLeases(): AwaitedLeases {
-    return this.#peers.all.every(knowsLeases) ? 'of plain consumers' : 'all'
-  }
-
-  #takesLeases(id: string | undefined): boolean {
-    const node = id === undefined ? undefined : this.#peers.find(id)
-    return node !== undefined && knowsLeases(node)
+    return [...this.#host.led.values()].reduce(
+      (sum, led) => sum + led.runningHandlers(AWAITED_LEASES),
+      0,
+    )
   }
 
   /**
@@ -99,7 +83,7 @@ export class Moves {
     const { broker, clock, table } = this.#context
     const { led, isLeaving } = this.#host
     if (this.#stop !== undefined || clock.now() < this.#nextMs) return
-    if (!isLeaving && (this.isMoving || clock.now() < this.#nextOptionalMs)) return
+    if (!isLeaving && this.isMoving) return
     const serving = [...led.values()].filter(
       (one) => one.state === 'serving' && table.of(one.shard).move?.led !== one,
     )
@@ -135,9 +119,8 @@ export class Moves {
     const prepareEndMs = this.#context.clock.now() + STOP_PREPARE_MS
     this.#stop = { prepareEndMs, graceEndMs }
     const ids = successors([...led.keys()], this.#peers.others, this.#peers.all)
-    // If the successor cannot take over leases, stop delivering at once, so that every handler has
-    // the whole grace period.
-    for (const one of led.values()) if (!this.#takesLeases(ids.get(one.shard))) one.stopDeliveries()
+    // Without a successor, stop delivering at once, so that every handler has the whole grace period.
+    for (const one of led.values()) if (!ids.has(one.shard)) one.stopDeliveries()
     // Plain connections to this node end when the node stops. Stop delivering to them soon, so that
     // a slow successor does not use up their handlers' grace period.
     const cancel = this.#context.clock.after(READ_MS, () => {
@@ -168,16 +151,26 @@ export class Moves {
   async #run(led: ShardLeader, id: string | undefined): Promise<void> {
     const { clock, logger, quorumTimeoutMs } = this.#context
     const { successor, isReady = false } = id === undefined ? {} : await this.#prepare(led, id)
-    const takesLeases = isReady && this.#takesLeases(successor?.id)
-    const mayGo = takesLeases || (await this.#finishHandlers(led, isReady ? successor : undefined))
-    if (!mayGo || led.state === 'ended') return
+    if (!isReady) {
+      // Only a shutdown gives up a shard that no successor is ready to take.
+      if (this.#stop === undefined) {
+        this.#nextMs = clock.now() + BACKOFF_MS
+        return
+      }
+      const left = await led.finishHandlers(this.#stop.graceEndMs, AWAITED_LEASES)
+      if (left > 0)
+        logger.warn(
+          `--shutdown-grace has passed; ${left} messages in flight from shard ${led.shard} will be redelivered`,
+        )
+    }
+    if (led.state === 'ended') return
     this.#nextMs = clock.now() + ANNOUNCED_MS
     const address = this.#peers.others.find((node) => node.id === successor?.id)?.address
     logger.info(`handing shard ${led.shard} over to ${address ?? 'the next node that claims it'}`)
     // Without the last checkpoints, the successor repeats finished messages. So wait for NATS as
     // long as a publish does, unless this process has to exit.
     const limitMs = this.#stop === undefined ? quorumTimeoutMs : MAX_STOP_MS
-    await handOver(led, successor, limitMs, takesLeases ? this.#host.leaseInFlight : undefined)
+    await handOver(led, successor, limitMs, isReady ? this.#host.leaseInFlight : undefined)
   }
 
   /**
@@ -205,7 +198,7 @@ export class Moves {
     for (let id = firstId; ;) {
       const neededBytes = this.#isOptional ? ROOM_FACTOR * led.streamBytes : 0
       const successor = { id, requests: this.#requests, neededBytes }
-      const isReady = await prepareSuccessor(clock, led, successor, isOver)
+      const isReady = await prepareSuccessor(led, successor, isOver)
       if (isReady) return { successor, isReady }
       const mayTryAnother =
         led.takesPublishes && clock.now() < (this.#stop?.prepareEndMs ?? -Infinity)
@@ -220,40 +213,5 @@ export class Moves {
       }
       id = next
     }
-  }
-
-  /**
-   * Waits for the shard's messages in flight, while the successor keeps reading. Returns false if
-   * the shard stays on this node.
-   *
-   * @param ready undefined if no successor has caught up.
-   */
-  async #finishHandlers(led: ShardLeader, ready: Successor | undefined): Promise<boolean> {
-    const { clock } = this.#context
-    const startMs = clock.now()
-    let successor = ready
-    for (;;) {
-      if (successor === undefined && this.#stop === undefined) {
-        return this.#keep(led, 'its successor is not ready')
-      }
-      const endMs = Math.min(clock.now() + POLL_MS, this.#stop?.graceEndMs ?? Infinity)
-      const running = await led.finishHandlers(endMs, this.#awaitedLeases)
-      if (running === 0 || clock.now() >= (this.#stop?.graceEndMs ?? Infinity)) return true
-      if (this.#isOptional && clock.now() - startMs >= OPTIONAL_WAIT_MS) {
-        this.#nextOptionalMs = clock.now() + POSTPONED_MS
-        return this.#keep(led, `${running} messages are still in flight`)
-      }
-      const readMs = successor && (await requestReadAhead(clock, led, successor))
-      if (readMs === undefined) successor = undefined
-    }
-  }
-
-  #keep(led: ShardLeader, reason: string): false {
-    const { clock, logger } = this.#context
-    if (led.state === 'finishing')
-      logger.warn(`keeping shard ${led.shard} for now: ${reason}`, { about: 'cluster' })
-    led.resumeDeliveries()
-    this.#nextMs = clock.now() + BACKOFF_MS
-    return false
   }
 }

@@ -3,7 +3,7 @@
 import { PROBATION } from '../../detection/times.ts'
 import { hasRelapsed, shouldVacate } from '../../detection/trust.ts'
 import { probationOf, recordOf } from '../peers/node-trust.ts'
-import type { StandbyStatus, Status } from '../peers/peers.ts'
+import type { StandbyStatus, Status } from '../peers/status.ts'
 
 function byLoad(a: Status, b: Status): number {
   return a.shards.length - b.shards.length || (a.id < b.id ? -1 : 1)

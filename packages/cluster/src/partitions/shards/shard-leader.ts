@@ -316,13 +316,8 @@ export class ShardLeader implements Leadership {
 
   /** Stops the deliveries of durable channels. Publishes and responses are still accepted. */
   stopDeliveries(): void {
-    if (this.#term.setFinishing(true)) this.onChange()
+    if (this.#term.beginFinishing()) this.onChange()
     this.#logs.setHandingOver(true)
-  }
-
-  resumeDeliveries(): void {
-    if (this.#term.setFinishing(false)) this.onChange()
-    this.#logs.setHandingOver(false)
   }
 
   /**

@@ -15,7 +15,8 @@ import {
   type Take,
   TOPIC_NAMES,
 } from '../peers/messages.ts'
-import type { Peers, ShardStatus, StandbyStatus } from '../peers/peers.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { ShardStatus, StandbyStatus } from '../peers/status.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import { ReadAhead } from './standby/read-ahead.ts'

@@ -67,8 +67,5 @@ export const RELEASE_MS = MANDATE_MS
  * handlers have finished.
  */
 export const HANDOVER_MS = STOP_PREPARE_MS + RELEASE_MS
-/** An optional move holds back deliveries for at most this long, and is then postponed. */
-export const OPTIONAL_WAIT_MS = 60_000
-export const POSTPONED_MS = 10 * OPTIONAL_WAIT_MS
 /** How long handlers may finish before a shard is released to `tsq restore`. */
 export const RELEASE_GRACE_MS = 5_000

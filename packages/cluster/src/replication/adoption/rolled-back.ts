@@ -14,7 +14,7 @@ export async function isAheadOfStream(
   streamName: string,
   views: readonly StreamView[],
 ): Promise<boolean> {
-  const last = ownerIn(files, folder)?.adoptedUpTo?.[streamName] ?? 0
+  const last = ownerIn(files, folder)?.adoptedUpTo[streamName] ?? 0
   if (last === 0) return false
   // The listing may be older than the adoption.
   const isShorter = views.some((view) => view.streamName === streamName && view.last < last)

@@ -11,7 +11,7 @@ export class Names {
 
   /**
    * @param cluster `--cluster-name`; empty for the default cluster.
-   * @param kind of the replica streams. Older versions take every stream that starts with `TSQ_` for a node's, and would adopt it.
+   * @param kind of the replica streams. Every stream that starts with `TSQ_` counts as a node's, and can be adopted.
    */
   constructor(cluster: string, kind: 'node' | 'shard' = 'node') {
     const suffix = cluster === '' ? '' : `-${cluster}`

@@ -40,7 +40,7 @@ export class DivergenceCheck {
   /** Takes the records after the saved position, in order. */
   checkRecord({ number, record: { term, entries } }: FetchedRecord): void {
     const kind = entries[0]?.kind
-    // Older versions did not save the term.
+    // `.home` may lack the term, which then follows from the records.
     if (number <= this.#saved.coverage.lastRecord) this.#term = term
     this.#term ??= kind === ENTRY.owner ? term - 1 : term
     // A run saves its term before it writes anything but owner records and heartbeats.

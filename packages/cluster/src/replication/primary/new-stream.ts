@@ -41,10 +41,10 @@ export async function beginStream(primary: PrimaryContext, renews = false): Prom
   primary.records.allowForOpening(primary.broker)
   const { offer, ...request } = await emptyStream(primary)
   const name = request.streamName
-  const reselectedAt = offer?.reselectedAt?.[name]
+  const reselectedAt = offer?.reselectedAt[name]
   if (reselectedAt !== undefined) primary.records.reselectedAt = { [name]: reselectedAt }
   // Until `.home` is replaced, a restart must still learn how much of the stream its adopter received.
-  const adoptedUpTo = offer?.adoptedUpTo?.[name]
+  const adoptedUpTo = offer?.adoptedUpTo[name]
   const own = primary.records.current()
   const ownerRecord = adoptedUpTo === undefined ? own : withAdoption(own, name, adoptedUpTo)
   const claim = await claimStream(primary.streams, request, ownerRecord, primary.signal)

@@ -2,6 +2,7 @@ import type { Broker } from '@tsq/broker'
 
 import {
   FORMAT,
+  PEER_PROTOCOL,
   type InheritedState,
   mergeInheritedStates,
   NO_INHERITED_STATE,
@@ -35,7 +36,7 @@ export class OwnRecords {
   epochs: Epochs | undefined
   inherited = NO_INHERITED_STATE
   /** The entry of the own stream in `OwnerRecord.reselectedAt`, if it has one. */
-  reselectedAt: InheritedState['reselectedAt']
+  reselectedAt: InheritedState['reselectedAt'] = {}
   /** As in the owner record. */
   replaces: string | undefined
   /** `OwnerRecord.waitMs` from the claim until the topics are open. */
@@ -56,6 +57,7 @@ export class OwnRecords {
     return {
       key: this.key,
       nodeId,
+      peerProtocol: PEER_PROTOCOL,
       ...identity,
       process,
       catalog: this.catalogRevision,
@@ -70,7 +72,7 @@ export class OwnRecords {
   /** The owner record of the node's own stream. */
   readonly current = (): OwnerRecord => {
     const epochs = { [this.#node.nodeId]: this.epochs!.wanted }
-    const inherited = mergeInheritedStates(this.inherited, { epochs, settled: [] })
+    const inherited = mergeInheritedStates(this.inherited, { ...NO_INHERITED_STATE, epochs })
     const reselectedAt = { ...inherited.reselectedAt, ...this.reselectedAt }
     return {
       ...this.of({ ...inherited, reselectedAt }),

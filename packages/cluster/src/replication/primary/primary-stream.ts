@@ -118,9 +118,6 @@ export class PrimaryStream implements Replicator {
     const { replicated } = this.#broker
     const used = replicated.usedTopics()
     await term.stop(waitMs, used && used.length <= MAX_USED_TOPICS ? used : undefined)
-    // Renew the epochs only if the stop is recorded in the stream. Otherwise the next start could
-    // mistake the new epochs for those of a restored backup.
-    if (term.isStopRecorded) await replicated.renewMoved()
   }
 
   /** Whether an owner record with this key was written from this data path. */

@@ -171,8 +171,8 @@ export class Startup {
     primary.records.inherited = owner.ownerRecord
     primary.records.replaces = owner.ownerRecord.replaces
     const isReselected = (saved.patterns ?? primary.patterns) !== primary.patterns
-    const at = isReselected ? last + 1 : owner.ownerRecord.reselectedAt?.[saved.streamName]
-    primary.records.reselectedAt = at === undefined ? undefined : { [saved.streamName]: at }
+    const at = isReselected ? last + 1 : owner.ownerRecord.reselectedAt[saved.streamName]
+    primary.records.reselectedAt = at === undefined ? {} : { [saved.streamName]: at }
     primary.records.epochs = new Epochs(primary.broker.replicated.lastEpoch, 0, () =>
       primary.writeOwnerRecord(),
     )

@@ -9,7 +9,7 @@ export type History = readonly (readonly [writer: string, last: number])[]
 
 export const HISTORY: json.Codec<History> = json.array(json.pair(json.string, json.number))
 
-/** The end of the term that a claim follows. Earlier releases provide no history, and some no `writer`. */
+/** The end of the term that a claim follows. Its `writer` and `history` are absent if they are unknown. */
 export interface TermEnd {
   readonly last: number
   readonly writer?: string | undefined

@@ -8,8 +8,14 @@ import { HISTORY, type History } from './history.ts'
  */
 export const FORMAT = 2
 
+/** A node whose owner records state this number or a higher one is new enough for this node's cluster. See `JoinCheck`. */
+export const PEER_PROTOCOL = 1
+
 /** The highest reserved epoch of each node id. That node's new topics start after it. */
 export type Epochs = Readonly<Record<string, number>>
+
+/** A record's number for each name of a stream. */
+type RecordsByStream = Readonly<Record<string, number>>
 
 /** Identifies the owner of a stream. */
 export interface OwnerRecord {
@@ -22,6 +28,8 @@ export interface OwnerRecord {
   readonly http: string
   readonly version: string
   readonly format: number
+  /** The owner's {@link PEER_PROTOCOL}. Without it, only the owner's announcements show its release. */
+  readonly peerProtocol?: number | undefined
   readonly epochs: Epochs
   /**
    * Streams that were adopted, fully delivered and deleted. Without this list, a returning node would assume that its stream was
@@ -30,18 +38,18 @@ export interface OwnerRecord {
   readonly settled: readonly string[]
   /**
    * For this stream and the settled ones: the last record that their adopters received without a gap. NATS may have lost later ones,
-   * for example when it was restored from a backup. Older versions omit it.
+   * for example when it was restored from a backup.
    */
-  readonly adoptedUpTo?: Readonly<Record<string, number>> | undefined
+  readonly adoptedUpTo: RecordsByStream
   /** For the same streams: the record from which `--replicated-topics` last differed, which may have removed topics. */
-  readonly reselectedAt?: Readonly<Record<string, number>> | undefined
+  readonly reselectedAt: RecordsByStream
   /** The earlier stream of the owner's data path that this one replaces, with its messages copied from the local log. */
   readonly replaces?: string | undefined
-  /** The owner's `Presence.id`. Older versions omit it. */
+  /** The owner's `Presence.id`. Without it, only the stream's growth shows whether the owner is running. */
   readonly process?: string | undefined
-  /** The revision of the catalog that the owner has applied. Versions without a catalog omit it. */
+  /** The revision of the catalog that the owner has applied. Absent if the owner follows no catalog. */
   readonly catalog?: number | undefined
-  /** For a shard: the terms before this one. Older versions omit it. */
+  /** For a shard: the terms before this one. Absent if they are unknown. */
   readonly history?: History | undefined
   /** For an adopted stream: the HTTP address of the node that created it. */
   readonly from?: string
@@ -51,8 +59,14 @@ export interface OwnerRecord {
   readonly usedTopics?: readonly string[] | undefined
   /** The stream is retired: it has unreadable records, and stays in NATS until an operator deletes it. */
   readonly isRetired?: boolean
-  /** The adopter has delivered everything, and the node that created the stream may claim it again. Older versions ignore this. */
+  /** The adopter has delivered everything, and the node that created the stream may claim it again. */
   readonly isOffered?: boolean | undefined
+}
+
+/** An empty one is not stored. */
+const RECORDS_BY_STREAM: json.Codec<RecordsByStream> = {
+  ...json.withFallback(json.numbersByKey, {}),
+  encode: (records) => (Object.keys(records).length === 0 ? undefined : records),
 }
 
 /**
@@ -69,10 +83,11 @@ const OWNER_RECORD = json.object<OwnerRecord>({
   process: ['process', json.withFallback(json.optional(json.string), undefined)],
   catalog: ['catalog', json.withFallback(json.optional(json.number), undefined)],
   format: ['format', json.number],
+  peerProtocol: ['peerProtocol', json.withFallback(json.optional(json.number), undefined)],
   epochs: ['epochs', json.numbersByKey],
   settled: ['settled', json.withFallback(json.array(json.string), [])],
-  adoptedUpTo: ['adoptedUpTo', json.withFallback(json.optional(json.numbersByKey), undefined)],
-  reselectedAt: ['reselectedAt', json.withFallback(json.optional(json.numbersByKey), undefined)],
+  adoptedUpTo: ['adoptedUpTo', RECORDS_BY_STREAM],
+  reselectedAt: ['reselectedAt', RECORDS_BY_STREAM],
   replaces: ['replaces', json.withFallback(json.optional(json.string), undefined)],
   history: ['history', json.withFallback(json.optional(HISTORY), undefined)],
   from: ['from', json.withFallback(json.optional(json.string), undefined)],
@@ -100,17 +115,17 @@ export type InheritedState = Pick<
   'epochs' | 'settled' | 'adoptedUpTo' | 'reselectedAt'
 >
 
-export const NO_INHERITED_STATE: InheritedState = { epochs: {}, settled: [] }
+export const NO_INHERITED_STATE: InheritedState = { epochs: {}, settled: [], adoptedUpTo: {}, reselectedAt: {} }
 
 export function mergeInheritedStates(...all: readonly InheritedState[]): InheritedState {
   const settled = [...new Set(all.flatMap((inherited) => inherited.settled))].slice(-MAX_SETTLED)
   const adoptedUpTo: Record<string, number> = {}
   const reselectedAt: Record<string, number> = {}
   for (const streamName of settled) {
-    const first = Math.max(...all.map((inherited) => inherited.reselectedAt?.[streamName] ?? 0))
+    const first = Math.max(...all.map((inherited) => inherited.reselectedAt[streamName] ?? 0))
     if (first > 0) reselectedAt[streamName] = first
     const last = Math.min(
-      ...all.map((inherited) => inherited.adoptedUpTo?.[streamName] ?? Infinity),
+      ...all.map((inherited) => inherited.adoptedUpTo[streamName] ?? Infinity),
     )
     if (last < Infinity) adoptedUpTo[streamName] = last
   }
@@ -128,7 +143,7 @@ export function hasLostSince(
   streamName: string,
   last: number,
 ): boolean {
-  return (adoptedUpTo?.[streamName] ?? Infinity) < last || (reselectedAt?.[streamName] ?? 0) > last
+  return (adoptedUpTo[streamName] ?? Infinity) < last || (reselectedAt[streamName] ?? 0) > last
 }
 
 /** Whether an adopter found a stream without gaps that ended before `record`. */
@@ -137,13 +152,13 @@ export function wasAdoptedBefore(
   streamName: string,
   record: number,
 ): boolean {
-  const last = adoptedUpTo?.[streamName] ?? 0
+  const last = adoptedUpTo[streamName] ?? 0
   return last > 0 && last < record
 }
 
 /** Records that an adopter received a stream only up to record `last`. */
 export function withAdoption(owner: OwnerRecord, streamName: string, last: number): OwnerRecord {
-  const upTo = Math.min(last, owner.adoptedUpTo?.[streamName] ?? Infinity)
+  const upTo = Math.min(last, owner.adoptedUpTo[streamName] ?? Infinity)
   return { ...owner, adoptedUpTo: { ...owner.adoptedUpTo, [streamName]: upTo } }
 }
 

@@ -45,7 +45,7 @@ export const ENTRY = {
   topicGone: 7,
   /** The content of `settings.json`. */
   settings: 8,
-  /** A channel's name and the changes since its previous entry. Older releases skip it, and resume from the checkpoint. */
+  /** A channel's name and the changes since its previous entry. */
   channelChanges: 9,
 } as const
 

@@ -7,10 +7,10 @@ import type { StreamIndex, TopicIndex } from './stream-index.ts'
 
 /** The stream held every pending message of a topic below `end`, for these channels. */
 export interface TopicCoverage {
-  /** Undefined in files of older versions. */
+  /** Undefined if `.home` does not say. The topic's epoch alone then identifies it. */
   readonly name: string | undefined
   readonly end: number
-  /** Channel epochs by name; undefined in files of older versions. */
+  /** Channel epochs by name. An epoch is undefined if `.home` does not say, and then matches any. */
   readonly channels: ReadonlyMap<string, number | undefined>
 }
 

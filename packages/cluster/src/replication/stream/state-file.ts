@@ -40,9 +40,9 @@ export interface KnownStream {
   readonly streamName: string
   /** A random id of the data path. */
   readonly key: string
-  /** The `--replicated-topics` that the stream was written with; undefined in files of older versions. */
+  /** The `--replicated-topics` that the stream was written with; undefined if the file does not say. */
   readonly patterns: string | undefined
-  /** The term of the run that wrote the file; undefined in files of older versions. */
+  /** The term of the run that wrote the file; undefined if the file does not say. */
   readonly term?: number | undefined
   /** The local disk has synced the content of all records up to this one. */
   readonly record: number
@@ -248,11 +248,11 @@ export function readStateFile(
   const topics = new Map<number, TopicCoverage>()
   for (const line of saved.lines) {
     addLine(streamIndex, line)
-    if (!('epoch' in line) || !(line.isCovered ?? hasAll)) continue
+    if (!('epoch' in line) || !line.isCovered) continue
     topics.set(line.epoch, topicCoverage(line.name, streamIndex.topics.get(line.epoch)!))
   }
-  const lastRecord = last ?? Math.max(record, owner?.record ?? 0)
-  return { streamName, key, patterns, term, record, streamIndex, coverage: { topics, lastRecord } }
+  const coverage = { topics, lastRecord: last }
+  return { streamName, key, patterns, term, record, streamIndex, coverage }
 }
 
 function addLine(streamIndex: StreamIndex, line: SavedTopic | SavedPurgeRange): void {
@@ -263,7 +263,7 @@ function addLine(streamIndex: StreamIndex, line: SavedTopic | SavedPurgeRange): 
   }
   const purgeRange = new PurgeRange(line.last, line.bytes)
   for (const [epoch, ranges] of line.messages) {
-    // Older versions kept the ranges of topics that had been removed from the stream.
+    // A file may still have the ranges of topics that were removed from the stream.
     if (!streamIndex.topics.has(epoch)) continue
     for (const range of ranges) purgeRange.add(epoch, range)
   }

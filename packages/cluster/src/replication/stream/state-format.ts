@@ -19,17 +19,17 @@ export interface SavedStream {
   readonly term?: number | undefined
   readonly record: number
   readonly hasAll: boolean
-  /** The last acknowledged record. Missing in files of older versions. */
-  readonly last?: number
+  /** The last acknowledged record. */
+  readonly last: number
   readonly owner: RecordLocation | undefined
 }
 
 export interface SavedTopic {
   readonly epoch: number
   readonly end: number
-  /** Both are missing in files of older versions, where `hasAll` applies to every topic. */
+  /** Undefined if the file does not say. */
   readonly name?: string | undefined
-  readonly isCovered?: boolean
+  readonly isCovered: boolean
   readonly state: RecordLocation | undefined
   readonly settings?: RecordLocation | undefined
   readonly channels: readonly (readonly [name: string, location: RecordLocation])[]
@@ -40,6 +40,9 @@ export interface SavedPurgeRange {
   readonly bytes: number
   readonly messages: readonly (readonly [epoch: number, ranges: readonly Messages[]])[]
 }
+
+/** A line as a file has it. `decodeStateFile` fills in the field that may be missing. */
+type Stored<Line, Field extends keyof Line> = Omit<Line, Field> & Partial<Pick<Line, Field>>
 
 const LOCATION = json.object<RecordLocation>({
   record: ['record', json.number],
@@ -53,7 +56,7 @@ const MESSAGES = json.object<Messages>({
   bytes: ['bytes', json.number],
 })
 
-const STREAM = json.object<SavedStream>({
+const STREAM = json.object<Stored<SavedStream, 'last'>>({
   version: ['version', json.number],
   streamName: ['home', json.string],
   key: ['key', json.string],
@@ -65,7 +68,7 @@ const STREAM = json.object<SavedStream>({
   owner: ['owner', json.optional(LOCATION)],
 })
 
-const TOPIC = json.object<SavedTopic>({
+const TOPIC = json.object<Stored<SavedTopic, 'isCovered'>>({
   epoch: ['epoch', json.number],
   name: ['name', json.optional(json.string)],
   isCovered: ['isCovered', json.optional(json.boolean)],
@@ -106,8 +109,13 @@ export function decodeStateFile(
     const [first, ...rest] = texts.map((text) => JSON.parse(text) as object)
     const head = STREAM.decode(first)
     if (head.version !== STATE_VERSION) return undefined
-    const lines = rest.map((line) => ('epoch' in line ? TOPIC : PURGE_RANGE).decode(line))
-    return { head, lines }
+    const lines = rest.map((line) => {
+      if (!('epoch' in line)) return PURGE_RANGE.decode(line)
+      const topic = TOPIC.decode(line)
+      return { ...topic, isCovered: topic.isCovered ?? head.hasAll }
+    })
+    const last = head.last ?? Math.max(head.record, head.owner?.record ?? 0)
+    return { head: { ...head, last }, lines }
   } catch {
     return undefined
   }

@@ -70,7 +70,7 @@ export class PurgeRange {
 export interface RecordLocation {
   readonly record: number
   readonly bytes: number
-  /** Set for checkpoints, except in files of older versions. */
+  /** Set for checkpoints, unless the location is from a `.home` that lacks it. */
   readonly channelEpoch?: number | undefined
 }
 

@@ -34,7 +34,7 @@ const POSITION = json.object<Position>({
   record: ['record', json.number],
 })
 
-/** Undefined if the file is damaged, or an earlier release wrote the folder. @throws what the file system reports. */
+/** Undefined if the file is missing or damaged. @throws what the file system reports. */
 export function readPosition(files: LogFiles, folder: string): Position | undefined {
   const [head = '', ...lines] =
     files.readWhole(path.join(folder, FILE))?.toString().split('\n') ?? []

@@ -97,7 +97,7 @@ export type TermState = 'restoring' | 'serving' | 'finishing' | 'closing' | 'end
 const TRANSITIONS: Readonly<Record<TermState, readonly TermState[]>> = {
   restoring: ['serving', 'closing', 'ended'],
   serving: ['finishing', 'closing', 'ended'],
-  finishing: ['serving', 'closing', 'ended'],
+  finishing: ['closing', 'ended'],
   closing: ['ended'],
   ended: [],
 }
@@ -122,8 +122,6 @@ export class StreamTerm {
   isPreserved = false
   /** How many logs are being copied into the stream. Nothing is purged meanwhile. */
   incomingCopies = 0
-  /** Whether the stream has the record that ends the term on {@link stop}. */
-  isStopRecorded = false
   /** Called after each acknowledged record. */
   onRecord: (() => void) | undefined
   readonly #context: StreamContext
@@ -232,10 +230,9 @@ export class StreamTerm {
     return this.#positionFile?.position
   }
 
-  /** Switches between `serving` and `finishing`. Returns whether the state changed. */
-  setFinishing(isFinishing: boolean): boolean {
-    if (isFinishing) return this.#enter('finishing')
-    return this.#state === 'finishing' && this.#enter('serving')
+  /** Goes from `serving` to `finishing`. Returns whether the state changed. */
+  beginFinishing(): boolean {
+    return this.#enter('finishing')
   }
 
   /**
@@ -546,7 +543,6 @@ export class StreamTerm {
     this.#compactor?.stop()
     this.#slicer.stop()
     const isWritten = await this.#written({ ...this.#ownerRecord(), waitMs, usedTopics }, limitMs)
-    this.isStopRecorded = isWritten
     this.writer.close()
     this.#end('stopped')
     if (isWritten) this.#file?.stop()
@@ -555,8 +551,7 @@ export class StreamTerm {
 
   /** Ends the term and leaves the stream in NATS for an operator. Waits for the quorum without a timeout. */
   async retire(): Promise<void> {
-    // Older versions do not know `isRetired`, so an endless `waitMs` keeps them from adopting the
-    // stream.
+    // Like a shutdown, this ends the term, but the wait before an adoption never ends.
     const ownerRecord = {
       ...this.#ownerRecord(),
       waitMs: Number.MAX_SAFE_INTEGER,

@@ -40,7 +40,7 @@ test('protected is stored outside the settings, and ends with a deletion by a ve
   assert.equal(deleted.settings['protected'], undefined)
 })
 
-test("a channel's filter is stored outside its settings, where 0.6.0 would refuse it", () => {
+test("a channel's filter is stored outside its settings", () => {
   const entry = json.parse(TOPIC_ENTRY, STORED)
   entry.channels[0]!.settings['filter'] = { value: 'name in a', version: 9 }
   const text = json.stringify(TOPIC_ENTRY, entry)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { NodeTrust, probationOf } from '../../../src/partitions/peers/node-trust.ts'
-import type { Status } from '../../../src/partitions/peers/peers.ts'
+import type { Status } from '../../../src/partitions/peers/status.ts'
 import { nextMove, shouldHandOver, successors } from '../../../src/partitions/shards/placement.ts'
 
 /** @param failures by address, how often this node has seen another fail. */
@@ -15,7 +15,8 @@ function node(
     ([address, count]) => [address, { failures: count, healthyMs: 5_000, leftMs: 1 }] as const,
   )
   const idle = { intervalMs: 1_000, catalog: 0, isMoving: false, shards: [] }
-  return { id, address: id, upMs: 1e6, isAvailable: true, ...idle, probations, ...rest }
+  const process = { upMs: 1e6, startedAt: 0, wallMs: 0, features: [] }
+  return { id, address: id, ...process, isAvailable: true, ...idle, probations, ...rest }
 }
 
 const [A, B] = [node('a'), node('b')]

@@ -321,6 +321,8 @@ export const OWNER_RECORD: OwnerRecord = {
   format: 1,
   epochs: {},
   settled: [],
+  adoptedUpTo: {},
+  reselectedAt: {},
 }
 
 /** A clock that advances during work, so that long tasks yield. */

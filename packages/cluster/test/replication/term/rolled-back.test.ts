@@ -19,6 +19,8 @@ const OWNER = {
   format: 1,
   epochs: {},
   settled: [],
+  adoptedUpTo: {},
+  reselectedAt: {},
 }
 
 function heartbeat({ appender, term }: Claim): Promise<void> {

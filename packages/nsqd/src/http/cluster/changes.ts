@@ -12,18 +12,18 @@ import { isDeclaredQueue } from '../../declare/declaration.ts'
 import { changeIn } from '../admin/change-preview.ts'
 import { mayRead, requireReader, revealsContent } from '../admin/filter-changes.ts'
 import { channelsIn } from '../admin/initial-settings.ts'
+import { forwardedSeekParams } from '../admin/seek-routes.ts'
 import { paramsOf } from '../params.ts'
 import { checkChange, settingsIn } from '../setting-checks.ts'
 import type { HttpHost } from '../host.ts'
 import { declarationIn } from '../jobs/declare-route.ts'
-import { invalidArg, readersOf } from '../spec/parameter.ts'
+import { readersOf } from '../spec/parameter.ts'
 import { dryRun, filterPreview } from '../spec/parameters.ts'
 import { incomplete, Inquiry, localMarks, type Marks, total } from './inquiry.ts'
 
 type Response = Promise<object | undefined>
 
 const DRY_RUN = { params: { dry_run: 'true' } }
-const NOT_COUNTED = 'the other nodes were not counted, because one runs 0.5.0 or earlier'
 const isPreview = readersOf({ optional: filterPreview }).preview
 const changing = paramsOf('PUT /topic/settings')
 const isDryRun = readersOf({ optional: dryRun }).dry_run
@@ -77,23 +77,12 @@ function namesOf(inquiry: Inquiry, { path }: Route): ReturnType<Inquiry['given']
 
 export async function changeSettings(inquiry: Inquiry, host: HttpHost, route: Route): Response {
   const { request, members } = inquiry
-  // Release 0.6.0 would take a dry run for the change itself.
-  const older = host.replication?.coordinator?.peers.lacking('filter') ?? []
   if (!request.query.has('channel')) {
     const asksAll = members.isReplicated && isPreview(request) && isDryRun(request)
-    if (!asksAll) return here(inquiry, host, route)
-    // Release 0.7.0 answers the same by itself.
-    if (older.length > 0) throw invalidArg('preview', 'false until every nsqd is upgraded')
-    return previewChange(inquiry, host)
+    return asksAll ? previewChange(inquiry, host) : here(inquiry, host, route)
   }
-  if (members.isReplicated && isPreview(request)) {
-    if (older.length === 0) return previewFilter(inquiry, host)
-    throw new HttpError(
-      400,
-      `INVALID_SETTING filter: upgrade every nsqd first; too old: ${older.join(', ')}`,
-    )
-  }
-  if (members.isReplicated && older.length === 0 && isFilterOfProtected(request, host)) {
+  if (members.isReplicated && isPreview(request)) return previewFilter(inquiry, host)
+  if (members.isReplicated && isFilterOfProtected(request, host)) {
     // Whether a node refuses would tell as much as a preview.
     if (!mayRead(request, changing.topic(request), changing.channel(request)!))
       await previewFilter(inquiry, host)
@@ -147,20 +136,33 @@ export function remove(inquiry: Inquiry, host: HttpHost, route: Route): Response
   return (inquiry.request.query.has('tombstone') ? here : atHolder)(inquiry, host, route)
 }
 
-/** Released versions empty an unpartitioned topic on one node whatever `cluster` says, and the same request must not discard more. */
-export function empty(inquiry: Inquiry, host: HttpHost, route: Route): Response {
-  if (inquiry.members.isReplicated && !isPartitioned(inquiry, host))
-    return here(
-      alone(inquiry, 'the topic is not partitioned, so each node is emptied by itself'),
-      host,
-      route,
-    )
-  return (isDryRun(inquiry.request) ? countDiscarded : here)(inquiry, host, route)
+/** Only a partitioned topic can be emptied as a whole. For any other, the request is refused unless this is its only node. */
+export async function empty(inquiry: Inquiry, host: HttpHost, route: Route): Response {
+  const { request } = inquiry
+  const topic = request.query.get('topic')
+  const isWhole = topic === undefined || host.broker.find(topic)?.settings.isPartitioned === true
+  if (!isWhole && (await mayBeElsewhere(inquiry, host, topic))) {
+    const detail =
+      'parameter "cluster" cannot empty a topic without partitions, which other nodes may have too; nothing was discarded. ' +
+      'Send the request without it to each node, or use "tsq topic empty" or "tsq channel empty"'
+    throw new HttpError(400, 'UNSUPPORTED_ARG', {}, detail)
+  }
+  return (isDryRun(request) ? countDiscarded : here)(inquiry, host, route)
+}
+
+/** Whether another node, running or not, may have messages of an unpartitioned topic. */
+async function mayBeElsewhere(
+  { members }: Inquiry,
+  { replication }: HttpHost,
+  topic: string,
+): Promise<boolean> {
+  if ((await members.outsiders(topic)).length > 0) return true
+  if (!members.isReplicated) return false
+  return members.all().length > 1 || replication!.holdingsOf(topic).neededStreams?.length !== 1
 }
 
 async function countDiscarded(inquiry: Inquiry, host: HttpHost, route: Route): Response {
   if (!inquiry.members.isReplicated) return here(inquiry, host, route)
-  if (hasOlderNode(host)) return here(alone(inquiry, NOT_COUNTED), host, route)
   const { bodies, marks } = (await inquiry.askAll<ResponseBody<'Discarded'>>()).require()
   return { messages: total(bodies, 'messages'), ...marks }
 }
@@ -168,11 +170,6 @@ async function countDiscarded(inquiry: Inquiry, host: HttpHost, route: Route): R
 /** The same request, for a response that says why it covers no other node. */
 function alone({ request, members }: Inquiry, reason: string): Inquiry {
   return new Inquiry(request, { ...members, outsiders: () => Promise.resolve([reason]) })
-}
-
-/** Such a node cannot be asked. The requests that its release took with `cluster=true` must work during an upgrade all the same. */
-function hasOlderNode({ replication }: HttpHost): boolean {
-  return (replication?.coordinator?.peers.lacking('routes').length ?? 0) > 0
 }
 
 function isPartitioned({ request }: Inquiry, { broker }: HttpHost): boolean {
@@ -194,20 +191,21 @@ export async function move(inquiry: Inquiry, host: HttpHost, route: Route): Resp
     const reason = 'the topic is not partitioned, so a position holds on one node only'
     return here(alone(inquiry, reason), host, route)
   }
-  if (hasOlderNode(host)) return here(alone(inquiry, NOT_COUNTED), host, route)
   type Position = Partial<ResponseBody<'Position'>>
-  const { found, bodies } = (await inquiry.askAll<Position>(DRY_RUN)).require()
+  const stated = forwardedSeekParams(request, host.broker.clock.wallMs())
+  const counting = { ...DRY_RUN.params, ...stated }
+  const { found, bodies } = (await inquiry.askAll<Position>({ params: counting })).require()
   const [first] = found.toSorted((a, b) => ((a.body.time ?? '~') < (b.body.time ?? '~') ? -1 : 1))
   const { member, body } = first!
   // Only its leader knows a message id. The other partitions move to the time of that message.
   const others = body.time
     ? members.all().filter(({ node }) => !found.some((one) => one.node === node))
     : []
-  const params = { ...DRY_RUN.params, [route.path === '/channel/seek' ? 'to' : 'from']: body.time! }
+  const params = { ...counting, [route.path === '/channel/seek' ? 'to' : 'from']: body.time! }
   bodies.push(
     ...(await Promise.all(others.map((one) => inquiry.askOne<Position>(one, { params })))),
   )
-  if (!isDryRun(request)) await inquiry.askOne(member)
+  if (!isDryRun(request)) await inquiry.askOne(member, { params: stated })
   // A channel that exists already is not moved.
   if (body.messages === undefined) return undefined
   const counts = { messages: total(bodies, 'messages'), skipped: total(bodies, 'skipped') }

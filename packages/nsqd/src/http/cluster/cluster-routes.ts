@@ -69,7 +69,7 @@ const HANDLERS: Readonly<Record<ClusterRoute, Handler>> = {
 
 /**
  * The `request_id` of a change that Admin sends to every node itself, with `cluster=true` for the
- * catalog. It adds up their responses, and released versions have no other way to say so.
+ * catalog. It adds up their responses, so no node may answer for the others.
  */
 const SENT_TO_EVERY_NODE =
   /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}-(?:topic|create|settings|undo|move|pause|unpause|empty|delete)/

@@ -89,9 +89,6 @@ export function joinMembers(
   function others(): Member[] {
     const coordinator = replication!.coordinator
     if (coordinator === undefined) throw new HttpError(503, 'INCOMPLETE', {}, NO_NATS)
-    const old = coordinator.peers.lacking('routes').join(', ')
-    if (old !== '')
-      throw new HttpError(503, 'UPGRADE_PENDING', {}, `too old for cluster=true: ${old}`)
     return coordinator.peers.others.map(({ id, address }) => ({
       node: address,
       run: (call) => coordinator.routes.send(id, call, call.method === 'GET' ? READ_MS : CHANGE_MS),

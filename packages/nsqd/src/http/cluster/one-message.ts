@@ -7,7 +7,7 @@ import { goJson, hostPort, HttpReply, JSON_TYPE } from '@tsq/daemon'
 
 import type { HttpHost } from '../host.ts'
 import { grantOf } from '../middleware/require-auth.ts'
-import { checkExisting, paramsOf } from '../params.ts'
+import { paramsOf } from '../params.ts'
 import { withHeadersJson } from '../peek-routes.ts'
 import { incomplete, type Inquiry } from './inquiry.ts'
 import type { Member } from './members.ts'
@@ -93,15 +93,10 @@ export async function rerun(inquiry: Inquiry): Promise<ResponseBody<'Rerun'>> {
 export async function replace(inquiry: Inquiry, host: HttpHost): Promise<ResponseBody<'Replaced'>> {
   const { request, members } = inquiry
   const topic = host.broker.find(replacing.topic(request))
-  const send = async (member: Member): Promise<ResponseBody<'Replaced'>> => {
-    // This node checks the channels, because a member of release 0.7.0 would refuse the parameter.
-    if (topic !== undefined) checkExisting(host, topic.name, replacing.existing(request))
-    const question = { params: { existing: undefined } }
-    return {
-      ...(await inquiry.askOne<ResponseBody<'Replaced'>>(member, question)),
-      node: member.node,
-    }
-  }
+  const send = async (member: Member): Promise<ResponseBody<'Replaced'>> => ({
+    ...(await inquiry.askOne<ResponseBody<'Replaced'>>(member)),
+    node: member.node,
+  })
   const key = replacing.key(request) ?? replacing.publish_id(request)
   // No search is needed in two cases. For a partitioned topic, any node forwards the replacement to
   // its partition. Without `track_ids`, any node refuses the replacement.

@@ -53,7 +53,7 @@ export function replaceRoute(host: ReplaceHost): Route {
       const json = encodeHeaders({ ...headers, ...Object.fromEntries(given) })
       const message = extMessage(json, body, limits, topic.name)
       const isConditional = own['##expects'] !== undefined
-      checkTracked(host, topic, isConditional ? 'job_options' : 'jobs')
+      checkTracked(topic)
       try {
         const adopted = topic.parts.filter(({ kind }) => kind === 'adopted')
         const publisher = topic.openPublisher()
@@ -87,11 +87,7 @@ async function confirmRemovals(adopted: readonly TopicPart[]): Promise<void> {
   await Promise.all(adopted.map((part) => confirmChannels(part, [...part.channels.values()])))
 }
 
-function checkTracked(
-  { replication }: ReplaceHost,
-  { intake, name, router, settings }: Topic,
-  feature: 'jobs' | 'job_options',
-): void {
+function checkTracked({ intake, name, settings }: Topic): void {
   if (intake.tracked === undefined || settings.forTopic().dedupeBy === 'body')
     throw new HttpError(
       409,
@@ -99,7 +95,4 @@ function checkTracked(
       {},
       `topic ${name} needs dedupe_by=id and track_ids=yes`,
     )
-  const old = router && replication?.coordinator?.peers.lacking(feature).join(', ')
-  if (old)
-    throw new HttpError(409, 'IDS_NOT_TRACKED', {}, `upgrade every nsqd first; too old: ${old}`)
 }

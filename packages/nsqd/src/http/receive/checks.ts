@@ -53,8 +53,8 @@ export function checkLease(
 }
 
 /**
- * The id by which a client asks to be treated as a worker; empty if it does not. It is a header
- * because 0.6.0 refuses unknown parameters, and a load balancer may lead to either release.
+ * The id by which a client asks to be treated as a worker; empty if it does not. It is a header,
+ * and not a parameter.
  *
  * @throws {HttpError} 400
  */

@@ -49,7 +49,7 @@ function withCluster(endpoint: Endpoint): Endpoint {
   return {
     ...endpoint,
     optional: { ...optional, cluster: optional?.['cluster'] ?? forCluster },
-    errors: { ...errors, 503: `${errors?.[503] ?? ''} INCOMPLETE UPGRADE_PENDING`.trim() },
+    errors: { ...errors, 503: `${errors?.[503] ?? ''} INCOMPLETE`.trim() },
   }
 }
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
-import { partitionWithoutMoving } from '../simulation/earlier/earlier-release.ts'
+import { partitionWithoutMoving } from '../simulation/earlier/without-moving.ts'
 import { joinedWorld, type World } from './world.ts'
 
 /** Sets `partitions`, and runs `meanwhile` before the first machine can finish its copy. Returns the status. */

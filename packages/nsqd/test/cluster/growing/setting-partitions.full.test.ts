@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { partitionWithoutMoving } from '../simulation/earlier/earlier-release.ts'
+import { partitionWithoutMoving } from '../simulation/earlier/without-moving.ts'
 import { joinedWorld, QUEUE, type Reply } from './world.ts'
 
 const [FOUND, NOT_FOUND, CANNOT_TELL] = [200, 404, 503]
@@ -62,7 +62,7 @@ test('a stopped node does not affect a queue that it has never had', async () =>
   assert.equal(await world.find(1, 'new'), NOT_FOUND)
 })
 
-test('a log that an earlier release has left is known after a full restart, until it is empty', async () => {
+test('a log that was left outside the partitions is known after a full restart, until it is empty', async () => {
   const world = await joinedWorld({ dedupe_for: '1s' })
   const { a, b, c, cluster } = world
   await partitionWithoutMoving(cluster, 2, 'q')

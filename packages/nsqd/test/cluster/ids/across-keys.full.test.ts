@@ -296,14 +296,4 @@ describe('one id under several keys, with track_ids', () => {
     await publish(...jobs.map((job): Publish => [job]))
     assert.equal((await client.drain()).length, KEYS.length)
   })
-
-  it('is not looked for in other partitions while a node is too old', async (t) => {
-    const { timeline, via, earlier, later, publish, deliveries } = await start()
-    t.mock.method(via.coordinator.peers, 'lacking', (feature: string) =>
-      feature === 'id_locks' ? ['old:4151'] : [],
-    )
-    await timeline.pass(1_000)
-    await publish([earlier], [later, { '##replace': 'token' }], [earlier])
-    assert.deepEqual((await deliveries()).toSorted(), ['earlier', 'later'])
-  })
 })

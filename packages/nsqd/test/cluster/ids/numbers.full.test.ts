@@ -3,6 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { beginChange } from '@tsq/cluster/testing'
+import type { TopicName } from '@tsq/protocol'
+
 import { TOPIC } from '../simulation/clients.ts'
 import type { SimulatedCluster } from '../simulation/cluster.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
@@ -70,18 +73,71 @@ test('both forms of an id are one id', async () => {
   )
 })
 
-test('a topic that is partitioned beside an older node keeps its rule for good, and warns', async (t) => {
-  const cluster = await clusterWith({})
+/** A cluster whose topic has a stored layout that sends the two forms to different partitions. */
+async function withSplitNumbers(values: object): Promise<SimulatedCluster> {
+  const cluster = await clusterWith(values)
+  const { coordinator, clock } = cluster.listening[0]!
+  const updated = coordinator.catalog.update(TOPIC as TopicName, (entry) => {
+    beginChange(entry, clock.wallMs())
+    entry.layout = { ...entry.layout!, generation: entry.version, joinsNumbers: undefined }
+    return true
+  })
+  await cluster.timeline.wait(updated)
+  await cluster.timeline.pass(2_000)
+  return cluster
+}
+
+test('a stored layout with one partition is migrated at once, without a pause', async () => {
+  const cluster = await withSplitNumbers({ partitions: 1 })
+  await cluster.timeline.pass(5_000)
+  assert.deepEqual(
+    [layoutOf(cluster).joinsNumbers, layoutOf(cluster).formerCounts],
+    [true, undefined],
+  )
+})
+
+test('a stored layout is not paused while a key is pending, warns, and is migrated once none is', async () => {
+  const cluster = await withSplitNumbers({ partitions: 6 })
+  const { generation } = layoutOf(cluster)
+  const bodies = KEYS.flatMap((key) => [
+    { id: 200 + key, key },
+    { id: 300 + key, key: String(key) },
+  ])
+  await publish(cluster, cluster.listening[0]!, bodies)
+  await cluster.timeline.pass(70_000)
+  assert.deepEqual([layoutOf(cluster).generation, warningsOf(cluster).length], [generation, 1])
+
+  const deliveries = subscribe(cluster, ({ id, respond }) => id >= 200 && respond('FIN'))
+  assert.ok(await cluster.timeline.until(() => layoutOf(cluster).joinsNumbers === true, 70_000))
+  assert.equal(deliveries.splice(0).length, bodies.length)
+  await cluster.timeline.pass(1_000)
+  const others = await deliveredAtOnce(cluster)
+  assert.deepEqual(
+    [...others, ...idsOf(deliveries)].toSorted((a, b) => a - b),
+    KEYS,
+  )
+})
+
+for (const by of ['itself', 'a change of the count']) {
+  test(`ids from before a migration by ${by} are still known`, async () => {
+    const cluster = await withSplitNumbers({ partitions: 6, order_by: 'off', dedupe_for: '1h' })
+    const bodies = KEYS.map((id) => ({ id: String(id) }))
+    await publish(cluster, cluster.listening[0]!, bodies)
+    if (by !== 'itself') await cluster.change({ kind: 'set', values: { partitions: 4 } })
+    assert.ok(await cluster.timeline.until(() => layoutOf(cluster).joinsNumbers === true, 70_000))
+    await cluster.timeline.pass(1_000)
+    await publish(cluster, cluster.listening[1]!, bodies)
+    const deliveries = subscribe(cluster)
+    await cluster.timeline.pass(2_000)
+    assert.equal(deliveries.length, KEYS.length)
+  })
+}
+
+test('a stored layout keeps its rule while a node could not probe it', async (t) => {
+  const cluster = await withSplitNumbers({ partitions: 2 })
   for (const { coordinator } of cluster.listening)
-    t.mock.method(coordinator.peers, 'lacking', (name: string) =>
-      name === 'number_keys' ? ['old'] : [],
-    )
-  await cluster.change({ kind: 'set', values: { partitions: 2 } })
-  t.mock.restoreAll()
-  await cluster.timeline.pass(2_000)
+    t.mock.method(coordinator.peers, 'lacking', () => ['previous:4151'])
   await cluster.change({ kind: 'set', values: { partitions: 6 } })
-  await cluster.timeline.pass(2_000)
+  await cluster.timeline.pass(70_000)
   assert.equal(layoutOf(cluster).joinsNumbers, undefined)
-  assert.ok((await deliveredAtOnce(cluster)).length > KEYS.length)
-  assert.equal(warningsOf(cluster).length, 1)
 })

@@ -9,7 +9,7 @@ import { TOPIC } from '../simulation/clients.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
 import { serverOf } from '../simulation/receive/servers.ts'
 import { CHANNEL } from '../support.ts'
-import { moveTo, poseAsOld } from './support.ts'
+import { moveTo } from './support.ts'
 
 const seenIn = ({ messages }: Reply): string[] =>
   messages.map(({ body, attempts }) => `${JSON.parse(body!).id}/${attempts}`)
@@ -114,14 +114,6 @@ test('a receive creates its channel in the whole cluster', async () => {
   assert.equal((await receive(relay, { channel: 'new' })).status, 200)
   await publish([0])
   assert.deepEqual(seenIn(await receive(other, { channel: 'new' })), ['1/1'])
-})
-
-test('a receive names the nodes that are too old for leases', async () => {
-  const { cluster, leader, relay, receive } = await setUp()
-  await poseAsOld(cluster, leader)
-  const { status, message, detail } = await receive(relay)
-  assert.deepEqual([status, message], [503, 'NOT_DELIVERING'])
-  assert.equal(detail, `upgrade every nsqd first; too old: ${leader.name}`)
 })
 
 test("a worker's crashes and stops are told apart through other nodes, and across a handover", async () => {

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { consumerOn, stage } from '../remote/support.ts'
 import { leaderOf } from '../support.ts'
-import { FLAGS, moveTo, poseAsOld, TIMEOUT_MS } from './support.ts'
+import { FLAGS, moveTo, TIMEOUT_MS } from './support.ts'
 
 /** Message 1 is in flight, and message 2 of its key waits. */
 async function withRunningHandler(where: 'leader' | 'relay') {
@@ -113,19 +113,6 @@ test("a shutdown does not wait for another node's connection", async () => {
   consumer.respond('FIN')
   await pass(500)
   assert.deepEqual(consumer.seen(), ['1/1', '2/1'])
-})
-
-test('the former leader stays the holder for a relay of 0.4.0, also in a shutdown', async () => {
-  const { cluster, consumer, leader, relay, other, pass } = await withRunningHandler('relay')
-  await poseAsOld(cluster, relay)
-  await moveTo(cluster, other)
-  void leader.stop()
-  await pass(15_000)
-  assert.ok(!leader.clock.isDead)
-  consumer.respond('FIN')
-  await pass(1_000)
-  assert.deepEqual(consumer.seen(), ['1/1', '2/1'])
-  assert.ok(leader.clock.isDead)
 })
 
 test('the last node to stop waits for the handlers of a former leader', async () => {

@@ -31,17 +31,3 @@ export async function moveTo(cluster: SimulatedCluster, successor: SimulatedNode
     node.coordinator.shards.standsDown = () => node !== successor
   assert.ok(await cluster.timeline.until(() => leaderOf(cluster) === successor, 20_000, 1))
 }
-
-/** Makes the other nodes take this one for release 0.4.0. */
-export async function poseAsOld(cluster: SimulatedCluster, ...nodes: SimulatedNode[]) {
-  for (const { coordinator } of nodes) {
-    const { bus } = coordinator.transport
-    const publish = bus.publish.bind(bus)
-    bus.publish = (subject, body) => {
-      const text = Buffer.from(body).toString().replace(',"leases"', '')
-      publish(subject, subject === 'status' ? Buffer.from(text) : body)
-    }
-    coordinator.peers.announce()
-  }
-  await cluster.timeline.pass(100)
-}

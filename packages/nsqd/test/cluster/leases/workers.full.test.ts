@@ -9,7 +9,7 @@ import { consumerOn, stage } from '../remote/support.ts'
 import { TOPIC } from '../simulation/clients.ts'
 import { GRACE_MS, Worker } from '../simulation/leases/worker.ts'
 import { CHANNEL, clusterWith, leaderOf, publishTo } from '../support.ts'
-import { FLAGS, moveTo, poseAsOld, TIMEOUT_MS, workerOn } from './support.ts'
+import { FLAGS, moveTo, TIMEOUT_MS, workerOn } from './support.ts'
 
 /** Job 1 is running, and job 2 of its key waits. */
 async function withRunningJob(where: 'leader' | 'relay') {
@@ -176,33 +176,6 @@ test('a holder on a relay is told when its lease is void, and gets its RDY back'
   await publish([0])
   await pass(1_500)
   assert.deepEqual([runs[0]!.isLost, seen()], [true, ['1/1', '3/1']])
-})
-
-test('a successor of 0.4.0 gets the shard only once the job has ended', async () => {
-  const { cluster, leader, relay, other, runs, pass } = await withRunningJob('leader')
-  await poseAsOld(cluster, relay, other)
-  leader.broker.isDraining = true
-  await pass(10_000)
-  assert.equal(leaderOf(cluster), leader)
-  runs[0]!.respond('FIN')
-  await pass(1_000)
-  assert.notEqual(leaderOf(cluster) ?? leader, leader)
-})
-
-test('a worker gets the messages of a leader of 0.4.0 through a relay', async () => {
-  const { cluster, leader, relay, channel, publish, pass } = await stage({}, FLAGS)
-  await poseAsOld(cluster, leader)
-  const dispatchTo = channel.dispatchTo.bind(channel)
-  channel.dispatchTo = (remote) => dispatchTo(Object.assign(remote, { holder: undefined }))
-  const { worker, runs, seen } = workerOn(cluster, relay)
-  await publish([0, 0])
-  await pass(TIMEOUT_MS + 5_000)
-  assert.deepEqual([seen(), channel.leasedCount], [['1/1'], 0])
-  runs[0]!.respond('REQ')
-  await pass(200)
-  runs[1]!.respond('FIN')
-  await pass(200)
-  assert.deepEqual([seen(), worker.errors], [['1/1', '1/2', '2/1'], []])
 })
 
 test('an adopted log keeps its leases, and any node reaches it', async () => {

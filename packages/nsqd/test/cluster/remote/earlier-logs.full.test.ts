@@ -4,12 +4,12 @@ import { test } from 'node:test'
 import { type ChannelName } from '@tsq/protocol'
 
 import { TOPIC } from '../simulation/clients.ts'
-import { partitionWithoutMoving } from '../simulation/earlier/earlier-release.ts'
+import { partitionWithoutMoving } from '../simulation/earlier/without-moving.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
 import { CHANNEL, clusterWith, leaderOf, publishTo } from '../support.ts'
 import { consumerOn } from './support.ts'
 
-/** A topic that an earlier release has partitioned after each node has taken `count` messages of one key: 10…, 20… and 30…. */
+/** A topic that was partitioned without a conversion after each node has taken `count` messages of one key: 10…, 20… and 30…. */
 async function stage(count: number, values: object = {}) {
   const cluster = await clusterWith(values)
   const { nodes, timeline } = cluster

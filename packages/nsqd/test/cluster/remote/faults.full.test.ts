@@ -3,7 +3,6 @@ import { test } from 'node:test'
 
 import type { Scheduler } from '@tsq/testing/simulation'
 
-import { poseAsOld } from '../leases/support.ts'
 import { TOPIC } from '../simulation/clients.ts'
 import { MSG_TIMEOUT_MS } from '../simulation/node.ts'
 import { CHANNEL } from '../support.ts'
@@ -205,19 +204,24 @@ for (const role of ['relay', 'leader'] as const) {
   test(`a ${role} that shuts down waits for the remote handler, and delivers no more`, async () => {
     const staged = await stage()
     const { cluster, relay, other, publish, pass } = staged
-    // A leader waits only if its successor knows no leases.
-    if (role === 'leader') await poseAsOld(cluster, relay, other)
+    // A leader waits only if it has no successor.
+    const standDown = (value: boolean): void => {
+      for (const { coordinator } of [relay, other]) coordinator.shards.standsDown = () => value
+    }
+    standDown(role === 'leader')
+    await pass(1_100)
     await publish([0, 0])
     const first = consumerOn(relay, { ready: 2 })
     await pass(200)
     const stopped = staged[role].stop()
     await publish([1])
     await pass(3_000)
+    standDown(false)
     first.connection.send('RDY 0\n')
     first.respond('FIN')
     await cluster.timeline.wait(stopped)
     const second = consumerOn(other, { finishes: true })
-    await pass(1_000)
+    await pass(role === 'leader' ? 10_000 : 1_000)
     assert.deepEqual([first.seen(), second.seen().toSorted()], [['1/1'], ['2/1', '3/1']])
   })
 }

@@ -1,11 +1,9 @@
-// A successor that knows no leases gets a shard only once its handlers have finished.
+// Without a successor, a node gives up a shard only at a shutdown, once its handlers have finished.
 // `../leases/` has the other handovers.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { poseAsOld } from '../leases/support.ts'
-import type { SimulatedCluster } from '../simulation/cluster.ts'
 import { clusterWith, idsOf, leaderOf, publishTo, subscribe } from '../support.ts'
 
 const FLAGS = { msgTimeoutMs: 60_000 }
@@ -15,101 +13,62 @@ async function withRunningHandler() {
   const cluster = await clusterWith({ partitions: 1 }, FLAGS)
   const leader = leaderOf(cluster)!
   const others = cluster.listening.filter((node) => node !== leader)
-  await poseAsOld(cluster, ...others)
+  const standDown = (value: boolean): void => {
+    for (const { coordinator } of others) coordinator.shards.standsDown = () => value
+  }
+  standDown(true)
+  await cluster.timeline.pass(1_100)
   for (const id of [1, 2]) assert.ok(await publishTo(cluster, leader, { id, key: 0 }))
   const deliveries = subscribe(cluster)
   await cluster.timeline.pass(100)
   assert.deepEqual(idsOf(deliveries), [1])
-  return { cluster, timeline: cluster.timeline, leader, others, deliveries }
+  return { cluster, timeline: cluster.timeline, leader, others, deliveries, standDown }
 }
 
-const loads = ({ listening }: SimulatedCluster) =>
-  listening.map(({ coordinator }) => coordinator.shards.led.size)
-
-test('a drain waits for a handler that extends its timeout, and publishes continue', async () => {
-  const { cluster, timeline, leader, others, deliveries } = await withRunningHandler()
-  const tail = subscribe(cluster, ({ respond }) => respond('FIN'), 'tail#ephemeral')
+test('a drain keeps delivering until it has a successor', async () => {
+  const { cluster, timeline, leader, others, deliveries, standDown } = await withRunningHandler()
   leader.broker.isDraining = true
-  for (const id of [3, 4, 5]) {
-    await timeline.pass(40_000)
-    deliveries[0]!.respond('TOUCH')
-    const startMs = timeline.now
-    assert.ok(await publishTo(cluster, others[0]!, { id, key: id }))
-    assert.ok(timeline.now - startMs < 500)
-  }
-  assert.deepEqual(idsOf(deliveries), [1])
-  assert.deepEqual(idsOf(tail), [3, 4, 5])
+  await timeline.pass(5_000)
+  assert.ok(await publishTo(cluster, others[0]!, { id: 3, key: 3 }))
+  await timeline.pass(500)
+  assert.deepEqual([idsOf(deliveries), leaderOf(cluster)], [[1, 3], leader])
+  standDown(false)
+  assert.ok(await timeline.until(() => others.includes(leaderOf(cluster)!), 10_000))
   deliveries[0]!.respond('FIN')
   await timeline.pass(1_000)
-  assert.deepEqual(
-    idsOf(deliveries).toSorted((a, b) => a - b),
-    [1, 2, 3, 4, 5],
-  )
-  assert.ok(deliveries.slice(1).every(({ node }) => node !== leader))
+  assert.deepEqual(idsOf(deliveries), [1, 3, 2])
 })
 
-test('a drain waits no longer than the message timeout', async () => {
-  const { timeline, leader, deliveries } = await withRunningHandler()
-  leader.broker.isDraining = true
-  await timeline.pass(59_000)
-  assert.deepEqual(idsOf(deliveries), [1])
-  await timeline.pass(2_000)
-  assert.deepEqual(idsOf(deliveries), [1, 1])
-  assert.notEqual(deliveries[1]!.node, leader)
-})
-
-test('deliveries resume when the successor dies during the wait', async () => {
-  const { cluster, timeline, leader, others, deliveries } = await withRunningHandler()
-  leader.broker.isDraining = true
-  await timeline.pass(3_000)
-  assert.ok(await publishTo(cluster, others[0]!, { id: 3, key: 3 }))
-  for (const node of others) node.kill()
-  await timeline.pass(5_000)
-  assert.deepEqual(idsOf(deliveries), [1, 3])
-  assert.match(leader.notes.join('\n'), /keeping shard 0 for now: its successor is not ready/)
-})
-
-test('a shutdown waits for a handler within the grace period', async () => {
-  const { timeline, leader, deliveries } = await withRunningHandler()
+test('a shutdown waits for a handler within the grace period, and delivers no more', async () => {
+  const { cluster, timeline, leader, others, deliveries, standDown } = await withRunningHandler()
   void leader.stop()
-  await timeline.pass(19_000)
+  await timeline.pass(100)
+  assert.ok(await publishTo(cluster, others[0]!, { id: 3, key: 3 }))
+  standDown(false)
+  await timeline.pass(18_000)
+  assert.deepEqual(idsOf(deliveries), [1])
   deliveries[0]!.respond('FIN')
   await timeline.pass(900)
-  assert.deepEqual(idsOf(deliveries), [1, 2])
   assert.ok(leader.clock.isDead)
+  await timeline.until(() => deliveries.length >= 3, 10_000)
+  assert.deepEqual(
+    idsOf(deliveries).toSorted((a, b) => a - b),
+    [1, 2, 3],
+  )
 })
 
 test('a shutdown redelivers after the grace period, also during a drain, and logs it', async () => {
-  const { timeline, leader, deliveries } = await withRunningHandler()
+  const { timeline, leader, deliveries, standDown } = await withRunningHandler()
   leader.broker.isDraining = true
   await timeline.pass(5_000)
   void leader.stop()
+  await timeline.pass(100)
+  standDown(false)
   await timeline.pass(21_000)
-  assert.deepEqual(idsOf(deliveries), [1, 1])
   assert.ok(leader.clock.isDead)
+  await timeline.until(() => deliveries.length >= 2, 10_000)
+  assert.deepEqual(idsOf(deliveries), [1, 1])
   assert.match(leader.notes.join('\n'), /--shutdown-grace has passed/)
-})
-
-test('a rebalance redelivers nothing, and is put off rather than stall deliveries', async () => {
-  const cluster = await clusterWith({ partitions: 12 }, FLAGS)
-  const { timeline } = cluster
-  for (let id = 0; id < 80; id++) await publishTo(cluster, cluster.listening[0]!, { id, key: id })
-  const added = cluster.add(undefined, undefined, FLAGS)
-  await timeline.pass(1_000)
-  await poseAsOld(cluster, added)
-  const deliveries = subscribe(cluster)
-  const all = () =>
-    cluster.listening.flatMap(({ coordinator }) => [...coordinator.shards.led.values()])
-  for (let i = 0; i < 9; i++) {
-    await timeline.pass(30_000)
-    for (const { respond } of deliveries) respond('TOUCH')
-  }
-  assert.deepEqual(loads(cluster), [4, 4, 4, 0])
-  assert.ok(all().every(({ state }) => state === 'serving'))
-  assert.match(cluster.listening.flatMap(({ notes }) => notes).join(), /still in flight/)
-  for (const { respond } of deliveries) respond('FIN')
-  assert.ok(await timeline.until(() => loads(cluster).every((count) => count === 3), 700_000))
-  assert.equal(deliveries.length, 80)
 })
 
 for (const whose of ['its own', 'an adopted']) {

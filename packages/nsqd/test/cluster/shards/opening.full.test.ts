@@ -14,15 +14,7 @@ import type { SimulatedCluster } from '../simulation/cluster.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
 import { runScenario } from '../simulation/scenario.ts'
 import { addIdleTopics, slowOpenings, workOf } from '../simulation/slow-openings.ts'
-import {
-  beginPublish,
-  CHANNEL,
-  clusterWith,
-  idsOf,
-  leaderOf,
-  publishTo,
-  subscribe,
-} from '../support.ts'
+import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from '../support.ts'
 
 /** It comes first in the order of a takeover, and {@link TOPIC} last. */
 const LARGE = 'idle-0'
@@ -172,7 +164,6 @@ test('a partition that is not open counts as unknown, and neither as absent nor 
   const isSearched = (topic?: string) =>
     leader.replication.holdingsOf(topic).shards.some(([shard]) => shard === 0)
   for (const { broker, clock, coordinator } of cluster.listening) {
-    // This is all that 0.6.0 reads.
     assert.equal(coordinator.peers.leaderOf(0)!.isServing, false)
     const [partition] = partitionSnapshots(coordinator, broker.find(TOPIC)!, new Lags(clock))!
     assert.deepEqual([partition!.stale, partition!.last_known_depth], [true, 1])
@@ -235,24 +226,6 @@ for (const end of ['kill', 'stop'] as const) {
     assert.deepEqual(cluster.history.violations, [])
   })
 }
-
-test('beside an older node, nothing is served until the whole shard is open', async (t) => {
-  const cluster = await setUp()
-  for (const { coordinator } of cluster.nodes)
-    t.mock.method(coordinator.peers, 'lacking', (feature: string) =>
-      feature === 'opening' ? ['old'] : [],
-    )
-  using backlog = withBacklog(cluster)
-  leaderOf(cluster)!.kill()
-  await cluster.timeline.pass(5_000)
-  const deliveries = subscribe(cluster, ({ respond }) => respond('FIN'))
-  const responses = beginPublish(cluster.listening[0]!, 1)
-  await cluster.timeline.pass(3_000)
-  assert.deepEqual([responses, idsOf(deliveries)], [[], []])
-  backlog.end()
-  await cluster.timeline.pass(500)
-  assert.deepEqual(idsOf(deliveries), [0, 1])
-})
 
 test('the guarantees hold through faults while takeovers are slow', async () => {
   const { violations } = await runScenario(SEED, ['kill', 'stall', 'cut'], true)

@@ -228,6 +228,8 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'preview_settings',
       'replace_existing',
       'announces_drain',
+      'durability',
+      'watching',
       'receive',
       'unregister',
       'cluster',

@@ -83,7 +83,7 @@ export class CatalogUpdates {
     if (!this.#settleCopy(topics, topics.find(name))) return
     const entry = this.#context.catalog.get(name)
     let part = topics.find(name)
-    // Earlier releases create a dead-letter log without a catalog version. Such a log may be newer
+    // A stored dead-letter log may lack a catalog version. Such a log may be newer
     // than the deletion of its topic, so it is deleted only if it is empty.
     const may = isDeadLetterTopic(name) && part?.catalogVersion === undefined ? IF_EMPTY : ALWAYS
     if (part !== undefined && entry !== undefined && isDeleted(part, entry, may)) {

@@ -169,9 +169,7 @@ export class ShardLogs {
     this.#topics = topics
     this.#opening = opening
     this.#term.beginOpening(streamIndex, opening)
-    // Serve early only if every node supports it. An older node waits for the whole shard, so its
-    // workers' leases would expire, and its ephemeral channels would miss messages.
-    if (opening.leftCount > 1 && this.#context.allKnowOpening()) void this.#serveEarly()
+    if (opening.leftCount > 1) void this.#serveEarly()
     return opening
   }
 

@@ -4,7 +4,8 @@ import { NotDelivered } from '../../../replication/transport.ts'
 import type { StreamView } from '../../../replication/stream/replica-streams.ts'
 import { within } from '../../deadline.ts'
 import type { Follow, Prepare, Take } from '../../peers/messages.ts'
-import type { Peers, StandbyStatus } from '../../peers/peers.ts'
+import type { Peers } from '../../peers/peers.ts'
+import type { StandbyStatus } from '../../peers/status.ts'
 import type { Copy, RoleContext } from '../roles.ts'
 import { type CopyKeeper, LocalCopy } from '../local-copy.ts'
 import { ABANDONED_MS, MAX_FAILING_REQUESTS, READ_MS } from '../times.ts'
@@ -49,7 +50,7 @@ export class ReadAhead {
    *
    * @throws if the copy cannot be written.
    */
-  async prepare(shard: number, { key, end, neededBytes = 0 }: Prepare): Promise<void> {
+  async prepare(shard: number, { key, end, neededBytes }: Prepare): Promise<void> {
     this.#dropIfForClaim(shard)
     const known = this.#find(shard, key)
     // Count the standby copies as free space, because they are deleted if the read needs the room.

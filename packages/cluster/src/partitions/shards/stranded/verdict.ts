@@ -19,7 +19,7 @@ export interface StreamFacts {
 
 /**
  * - `undecided`: the stream looks as it once did, so the server may lag. The next claim decides.
- * - `unknown`: the histories do not reach that far, for example because an earlier release has led the shard.
+ * - `unknown`: the histories do not reach that far, for example because a term has recorded none.
  */
 export type Containment = 'contained' | 'lost' | 'undecided' | 'unknown'
 

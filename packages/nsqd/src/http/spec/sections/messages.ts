@@ -126,7 +126,7 @@ export const MESSAGES = {
         ).schema,
         false,
       ),
-      // Earlier releases ignored it, so an empty one stays harmless.
+      // NSQ ignores it, so an empty one stays harmless.
       key: textIfAny('The key by which `order_by` and `fair_by` group messages.'),
       ttl,
       priority,

@@ -68,7 +68,7 @@ export const TOPICS = {
   'POST /topic/empty': {
     summary: 'Discard the messages that no channel has received',
     notes:
-      '`cluster` matters only for a partitioned topic. Any other is emptied on this node alone.',
+      'With `cluster=true`, a topic without partitions is refused if other nodes may have it too.',
     ...onTopic,
     discards: true,
     ...discarding,

@@ -1,4 +1,4 @@
-// One random scenario: an earlier release partitions a topic while every node has a backlog of it, and its consumer
+// One random scenario: a topic is partitioned without a conversion while every node has a backlog of it, and its consumer
 // is ready on only one node during a few faults.
 
 import type { ChannelName } from '@tsq/protocol'
@@ -8,7 +8,7 @@ import { TOPIC } from '../clients.ts'
 import { SimulatedCluster } from '../cluster.ts'
 import type { SimulatedNode } from '../node.ts'
 import { subscribeAtOneAddress, subscribeWithOneReady } from '../remote/subscriptions.ts'
-import { partitionWithoutMoving } from './earlier-release.ts'
+import { partitionWithoutMoving } from './without-moving.ts'
 
 const CHANNEL = 'billing' as ChannelName
 const FAULTS = ['kill', 'replace', 'stop', 'stall', 'cut', 'cutDirect', 'isolate', 'resetDirect']

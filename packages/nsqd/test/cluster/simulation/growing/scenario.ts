@@ -9,7 +9,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import { ACTIONS } from '../actions/index.ts'
 import { subscribeEverywhere, TOPIC } from '../clients.ts'
 import { SimulatedCluster } from '../cluster.ts'
-import { partitionWithoutMoving } from '../earlier/earlier-release.ts'
+import { partitionWithoutMoving } from '../earlier/without-moving.ts'
 import type { SimulatedNode } from '../node.ts'
 import { CONVERSION_STEPS, hasReached } from './steps.ts'
 
