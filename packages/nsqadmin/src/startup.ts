@@ -31,7 +31,7 @@ export interface Settings {
   readonly basePath: string
   /** For requests to nsqlookupd and nsqd. */
   readonly upstreamTls: ConnectionOptions
-  /** For tails over TCP: the same if any of its options is set, otherwise false for no TLS. */
+  /** For tails over TCP: the same if TLS was asked for, otherwise false. */
   readonly nsqdTls: ConnectionOptions | false
   /** For the listener; undefined for plain HTTP. */
   readonly serverTls: SecureContextOptions | undefined
@@ -57,7 +57,7 @@ export async function prepare(options: NsqadminOptions, logger: Logger): Promise
   return {
     basePath: normalBasePath(options.basePath),
     upstreamTls,
-    nsqdTls: isUpstreamTlsSet(options) ? upstreamTls : false,
+    nsqdTls: needsUpstreamTls(options) ? upstreamTls : false,
     serverTls,
     nsqdSecret: readNsqdSecret(options.nsqdSecretFile),
     configFrom: cidrOf(options.allowConfigFromCidr),
@@ -99,11 +99,13 @@ function upstreamTlsOf(options: NsqadminOptions): ConnectionOptions {
   }
 }
 
-function isUpstreamTlsSet(options: NsqadminOptions): boolean {
+function needsUpstreamTls(options: NsqadminOptions): boolean {
   const { httpClientTlsCert, httpClientTlsRootCaFile, httpClientTlsInsecureSkipVerify } = options
-  return (
-    httpClientTlsCert !== '' || httpClientTlsRootCaFile !== '' || httpClientTlsInsecureSkipVerify
-  )
+  if (httpClientTlsCert !== '' || httpClientTlsRootCaFile !== '' || httpClientTlsInsecureSkipVerify)
+    return true
+  // A secret that goes over HTTPS must not go in plain text to the TCP port.
+  const addresses = [...options.lookupdHttpAddresses, ...options.nsqdHttpAddresses]
+  return options.nsqdSecretFile !== '' && addresses.some((one) => one.startsWith('https://'))
 }
 
 function loadPair(certFile: string, keyFile: string): SecureContextOptions {

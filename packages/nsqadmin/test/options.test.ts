@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 
-import { resolveOptions } from '@tsq/daemon'
+import { resolveOptions, silentLogger, withDefaults } from '@tsq/daemon'
 import { TempFolder } from '@tsq/testing'
 
 import { nsqadminOptions } from '../src/options.ts'
+import { prepare } from '../src/startup.ts'
 
 test('with a secret and no logins it listens on loopback, unless it is given an address', () => {
   using folder = new TempFolder('secret')
@@ -26,5 +27,18 @@ test('with a secret and no logins it listens on loopback, unless it is given an 
   ] as const) {
     const resolved = resolveOptions(nsqadminOptions, { program: 'nsqadmin', argv, env: {} })
     assert.equal(resolved.kind === 'options' && resolved.values.httpAddress, expected, argv.join())
+  }
+})
+
+test('a tail sends the secret over TLS if the other requests use HTTPS', async () => {
+  using folder = new TempFolder('secret')
+  writeFileSync(folder.at('secret'), 'admin:password')
+  for (const [address, usesTls] of [
+    ['127.0.0.1:4151', false],
+    ['https://127.0.0.1:4152', true],
+  ] as const) {
+    const given = { nsqdHttpAddresses: [address], nsqdSecretFile: folder.at('secret') }
+    const { nsqdTls } = await prepare(withDefaults(nsqadminOptions, given), silentLogger())
+    assert.equal(nsqdTls !== false, usesTls, address)
   }
 })
