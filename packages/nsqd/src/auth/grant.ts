@@ -28,7 +28,7 @@ export class Grant {
   readonly identity: string
   readonly identityUrl: string
   readonly ttlMs: number
-  /** Whether it may drain, reconfigure and profile the node. Auth servers cannot say, so their grants all may. */
+  /** Whether it may drain, reconfigure and profile the node. An auth server says so with `"operate": true`. */
   readonly mayOperate: boolean
   /** Whether it is refused everything. A user without authorizations may still read statistics. */
   readonly isEmpty: boolean
@@ -48,7 +48,9 @@ export class Grant {
     this.#authorizations = listOf(fields['authorizations'], 'authorizations').map((entry) =>
       readAuthorization(objectOf(entry, 'an authorization'), budget),
     )
-    this.mayOperate = user?.mayOperate ?? true
+    const operate = fields['operate'] ?? false
+    if (typeof operate !== 'boolean') throw new Error('operate is not true or false')
+    this.mayOperate = user?.mayOperate ?? operate
     this.isEmpty = user === undefined && this.#authorizations.length === 0
   }
 

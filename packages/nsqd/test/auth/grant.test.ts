@@ -8,6 +8,13 @@ function response(fields: object): string {
 }
 
 void suite('the response of an auth server', () => {
+  void test('allows operating the node only if it says so', () => {
+    const authorizations = [{ topic: '.*', channels: ['.*'], permissions: ['publish'] }]
+    assert.equal(new Grant(response({ authorizations })).mayOperate, false)
+    assert.equal(new Grant(response({ authorizations, operate: true })).mayOperate, true)
+    assert.throws(() => new Grant(response({ authorizations, operate: 'no' })), /operate/)
+  })
+
   void test('allows an action only if a single entry matches it completely', () => {
     const grant = new Grant(
       response({

@@ -109,7 +109,7 @@ test('a replaced password stops working, also while it is being hashed', async (
   )
 })
 
-test('an auth server still decides on every other secret, and its grants may operate', async () => {
+test('an auth server still decides on every other secret', async () => {
   const grant = new Grant('{"ttl": 1, "identity": "server"}')
   const { users, logIn } = setUp(
     { ann: 'a' },
@@ -124,7 +124,7 @@ test('an auth server still decides on every other secret, and its grants may ope
     ],
     ['ann', 'server', 'server', 'server'],
   )
-  assert.equal(users.current(grant)?.mayOperate, true)
+  assert.equal(users.current(grant), grant)
 })
 
 test('a mistaken entry is an error that names the cause and quotes no password', () => {

@@ -66,6 +66,7 @@ export function allowAll(fields: object = {}): string {
     identity: 'bob',
     identity_url: 'http://example/bob',
     authorizations: [everything],
+    operate: true,
     ...fields,
   })
 }
