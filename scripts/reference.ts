@@ -93,7 +93,7 @@ function settingsText(): string {
         '| A node that is listed for the topic does not respond | After `--http-client-request-timeout` the topic delivers. If it has no settings yet, it logs a warning and asks again for 10 minutes |',
         '| `--http-auth`, or client certificates with `--tls-required` | Nodes do not ask each other, and the command warns. Repeat it after adding a node |',
         '| Publishes to a node that is still asking | `dedupe_by`, `max_depth` and `max_delay` do not refuse them yet |',
-        '| NSQ, or tsq 0.3.0 | It keeps no settings for later, and the command warns. Newer nodes take settings from 0.3.0 |',
+        '| NSQ | It keeps no settings for later, and the command warns |',
         "| The topic is deleted by NSQ's nsqadmin, on single nodes, or while a node is down | Nodes that were missed keep the settings, and pass them on if the topic returns. `tsq topic delete` removes them |",
         "| NSQ's nsqadmin | It does not see unlisted nodes. Use `tsq` to undo what `tsq` did there, such as a pause |",
       ].join('\n'),

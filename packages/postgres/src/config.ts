@@ -22,7 +22,7 @@ export interface PostgresConfig {
   readonly targets: readonly Target[]
   readonly hasSeveralHosts: boolean
   readonly database: string
-  /** The database that tsq 0.2.0 used with this URL. */
+  /** Another database in which this URL's tables may be stored; see `UrlParts`. */
   readonly formerDatabase: string
   /** The other options of pg's client. */
   readonly client: Postgres.ClientConfig

@@ -56,7 +56,7 @@ export class PostgresDatabase {
     this.#context.server.onChange = listener
   }
 
-  /** Data that an earlier release stored in another database, because it read the URL differently, stays in use. */
+  /** A table in the database that the path names stays in use, since the other database would start empty. */
   async #choose(): Promise<string> {
     const { database, formerDatabase } = this.#context.config
     if (database === formerDatabase) return database
@@ -65,7 +65,7 @@ export class PostgresDatabase {
     const { table, warn } = this.#options
     const ignored = isInBoth ? `the one in "${database}"` : `the database "${database}"`
     warn(
-      `using the table ${table} in the database "${formerDatabase}", where tsq 0.2.0 put it, and not ${ignored}; to choose, name the database in the URL's path only`,
+      `using the table ${table} in the database "${formerDatabase}", where it already exists, and not ${ignored}; to choose, name the database in the URL's path only`,
     )
     return formerDatabase
   }

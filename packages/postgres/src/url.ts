@@ -3,7 +3,7 @@
 export interface UrlParts {
   /** By libpq's names. `host` and `port` are lists with commas. The query overrides the other parts. */
   readonly params: Map<string, string>
-  /** The database of the path as tsq 0.2.0 read it, which ignored `dbname` and decoded only some characters. */
+  /** The database of the path, regardless of `dbname` and with only some characters decoded. Existing tables may be there. */
   readonly formerDatabase: string
   readonly warnings: string[]
 }
