@@ -79,7 +79,7 @@ export type { Topic } from './topic/topic.ts'
 
 // Topic and channel settings.
 export type { Setting, SettingLimits, RawValue } from './settings/values/kinds.ts'
-export { type ChannelValues, MAX_PARTITIONS } from './settings/table.ts'
+export { type ChannelValues, expectsIds, MAX_PARTITIONS } from './settings/table.ts'
 export { checkRule, TopicRules } from './settings/rules.ts'
 export type { TopicRule } from './settings/rules.ts'
 export {

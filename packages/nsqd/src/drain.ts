@@ -30,7 +30,7 @@ const HELD: Readonly<Record<string, (topic: Topic) => boolean>> = {
   'the finished records': ({ name, isReplicated, own }) =>
     isRecordTopic(name) && !isReplicated && (own.kept?.channel?.pendingCount ?? 0) > 0,
   'the ids for deduplication': (topic) =>
-    topic.settings.forTopic().dedupeBy !== 'off' && hasHadMessages(topic),
+    topic.parts.some(({ intake }) => intake.keepsIds) && hasHadMessages(topic),
   'any settings that no other node has,': ({ isReplicated, isUnlisted, settings }) => {
     const { topic, channels } = settings.copy()
     return !isReplicated && !isUnlisted && Object.keys({ ...topic, ...channels }).length > 0

@@ -23,13 +23,12 @@ export const MOVED = new HeaderFinder('##moved')
 const TRUE = Buffer.from('true')
 /**
  * Begins the body of a record that spares channels, whose names follow with a space between them.
- * Releases up to 0.7.0 take it for a record without a kind, and remove the message from all channels.
  */
 const SPARING = 'cancelled except '
 export const NO_CHANNELS: readonly ChannelName[] = []
 
 /**
- * A cancellation is stored as a message for a channel that cannot exist, which every release skips.
+ * A cancellation is stored as a message for a channel that cannot exist, so that every channel skips it.
  * The channel's name is part of the format on disk.
  */
 export const CANCELLATION_MARKER = singleChannelMarkerOf('#tombstone/1')
@@ -51,7 +50,7 @@ export function isSet(flag: HeaderFinder, source: Buffer, headers: number, body:
 
 /**
  * What a record says of the message that it names. With `freed`, only its id is given up, and a replay
- * includes it. The kind is stored as the record's body, which releases up to 0.6.0 do not read.
+ * includes it. The kind is stored as the record's body.
  */
 export type RecordKind = 'cancelled' | 'freed'
 
@@ -79,7 +78,7 @@ export function sparedBy(source: Buffer, body: number, end: number): readonly Ch
   return text.slice(SPARING.length).split(' ') as ChannelName[]
 }
 
-/** Undefined for a record that spares channels, and for one of release 0.6.0 or earlier, which may be of either kind. */
+/** Undefined for a record that spares channels, and for one whose body names no kind, which may be of either. */
 export function recordKindOf(source: Buffer, body: number, end: number): RecordKind | undefined {
   const kind = source.toString('latin1', body, end)
   return kind === 'cancelled' || kind === 'freed' ? kind : undefined

@@ -6,11 +6,20 @@ import { SequenceSet } from '../window/sequence-set.ts'
 import type { Clock } from '../time/clock.ts'
 import type { JsonValue } from '../json/json-value.ts'
 import type { Holes } from '../log/holes.ts'
-import type { TopicValues } from '../settings/table.ts'
+import { dedupesByDefault, type TopicValues } from '../settings/table.ts'
 import { ValueFinder } from '../json/value-finder.ts'
 import { isRerun } from '../base/repeats.ts'
 import { WarningThreshold } from '../base/warning-threshold.ts'
-import { CANCEL, cancelledBy, directiveIn, ONCE, REPLACE, recordKindOf } from './directives.ts'
+import {
+  CANCEL,
+  cancelledBy,
+  directiveIn,
+  isSet,
+  ONCE,
+  REPLACE,
+  REUSE,
+  recordKindOf,
+} from './directives.ts'
 import { KeyedIds } from './keyed-ids.ts'
 import { KEY_BYTES } from './pair-reader.ts'
 import { MAX_STAGED, PublishedIds } from './published-ids.ts'
@@ -23,6 +32,7 @@ export type DedupeSettings = Pick<
   'dedupeBy' | 'dedupeForMs' | 'dedupeCount' | 'dedupeWithin'
 > & {
   readonly trackIds?: boolean | undefined
+  readonly statesDedupe?: boolean | undefined
 }
 
 /** Detects duplicate publishes to a topic. */
@@ -35,6 +45,8 @@ export class Duplicates {
   freed: Holes | undefined
   /** Without `track_ids`: the cancellations that {@link restore} has found. A crash may have interrupted them. */
   readonly restoredCancellations: { readonly sequence: number; readonly record: number }[] = []
+  /** See {@link dedupesByDefault}. A message without an id is then nothing to report. */
+  readonly isDefault: boolean
   readonly #missingThreshold = new WarningThreshold()
   readonly #clock: Clock
   readonly #random: () => number
@@ -64,6 +76,7 @@ export class Duplicates {
 
   /** @param isPartition whether `dedupeWithin` applies. A partition never uses {@link publishNew}. */
   constructor(settings: DedupeSettings, clock: Clock, random: () => number, isPartition = false) {
+    this.isDefault = dedupesByDefault(settings)
     this.#isPartition = isPartition
     this.#settings = settings
     this.#clock = clock
@@ -74,6 +87,7 @@ export class Duplicates {
   /** Applies new settings. Returns false if they need a new instance, because `dedupe_by` changed. */
   change(settings: DedupeSettings): boolean {
     if (settings.dedupeBy !== this.#settings.dedupeBy) return false
+    if (dedupesByDefault(settings) !== this.isDefault) return false
     if (settings.dedupeWithin !== this.#settings.dedupeWithin) this.#keyed = undefined
     this.#settings = settings
     for (const ids of [this.#ids, this.#tokens])
@@ -92,6 +106,17 @@ export class Duplicates {
   /** The first message whose id is remembered now; Infinity if there is none. */
   firstValidSequence(): number {
     return this.#ids?.firstValidSequence(this.#clock.now()) ?? Infinity
+  }
+
+  /** Whether the window had an id at the last lookup or {@link sweep}. */
+  get hasIds(): boolean {
+    return (this.#ids?.validFromSequence ?? Infinity) < Infinity
+  }
+
+  /** Frees the memory of a default window whose ids have all expired. */
+  sweep(): void {
+    if (this.isDefault && this.firstValidSequence() === Infinity)
+      this.#ids = this.#keyed = this.#released = undefined
   }
 
   /**
@@ -177,11 +202,6 @@ export class Duplicates {
     this.#tokens!.add(sequence, nowMs)
   }
 
-  /** The messages that have an id in the window, latest first. */
-  latestSequences(): Iterable<number> {
-    return this.#ids?.latestSequences() ?? []
-  }
-
   /** Frees the id of a cancelled message. Returns false if it has left the window anyway. */
   release(sequence: number): boolean {
     const oldest = this.#ids?.oldestSequence ?? Infinity
@@ -204,7 +224,7 @@ export class Duplicates {
 
   /** Records that the last message checked was stored under this sequence number. */
   stored(sequence: number): void {
-    if (!this.#hasId) this.missingCount += 1
+    if (!this.#hasId && !this.isDefault) this.missingCount += 1
     this.#add(sequence, this.#checkedMs)
   }
 
@@ -356,6 +376,19 @@ export class Duplicates {
   }
 
   #firstOf(source: Buffer, headers: number, body: number, end: number, nowMs: number): number {
+    const first = this.#lookUp(source, headers, body, end, nowMs)
+    if (!this.isDefault || !this.#hasId) return first
+    // A job may arrive before its queue is declared. It is no duplicate if it names an earlier one on purpose.
+    const directive = directiveIn(source, headers, body)
+    if (directive === CANCEL) {
+      this.release(first)
+      this.#hasId = false
+      return 0
+    }
+    return first > 0 && (directive === REPLACE || isSet(REUSE, source, headers, body)) ? 0 : first
+  }
+
+  #lookUp(source: Buffer, headers: number, body: number, end: number, nowMs: number): number {
     const id = this.#id
     this.#checkedMs = nowMs
     this.#hasId = id.find(source, headers, body, end)

@@ -4,6 +4,7 @@ import { BATCH_SPAN_MS } from '../log/batch.ts'
 import type { LogFiles } from '../log/files.ts'
 import { BatchScanner } from '../log/reading/scan.ts'
 import type { Steps } from '../base/steps.ts'
+import { dedupesByDefault } from '../settings/table.ts'
 import { type DedupeSettings, Duplicates } from './duplicates.ts'
 import { restoreBatch } from './restore-ids.ts'
 
@@ -21,8 +22,8 @@ export class PreparedIds {
   readonly #clockOffsetMs: number
 
   constructor(settings: DedupeSettings, clock: Clock, random: () => number) {
-    const { dedupeBy, dedupeCount, dedupeForMs, dedupeWithin, trackIds } = settings
-    this.#settings = { dedupeBy, dedupeCount, dedupeForMs, dedupeWithin, trackIds }
+    const { dedupeBy, dedupeCount, dedupeForMs, dedupeWithin, trackIds, statesDedupe } = settings
+    this.#settings = { dedupeBy, dedupeCount, dedupeForMs, dedupeWithin, trackIds, statesDedupe }
     this.#clock = clock
     this.#clockOffsetMs = clock.wallMs() - clock.now()
     this.duplicates = new Duplicates(this.#settings, clock, random, true)
@@ -35,12 +36,14 @@ export class PreparedIds {
     dedupeForMs,
     dedupeWithin,
     trackIds,
+    statesDedupe,
   }: DedupeSettings): boolean {
     const own = this.#settings
     const stepMs = this.#clock.wallMs() - this.#clock.now() - this.#clockOffsetMs
     return (
       Math.abs(stepMs) <= MAX_CLOCK_STEP_MS &&
       Boolean(own.trackIds) === Boolean(trackIds) &&
+      dedupesByDefault({ trackIds, statesDedupe }) === this.duplicates.isDefault &&
       own.dedupeBy === dedupeBy &&
       own.dedupeWithin === dedupeWithin &&
       own.dedupeCount === dedupeCount &&

@@ -227,13 +227,6 @@ export class PublishedIds {
     return number === this.#next ? Infinity : this.#sequenceAt(number % this.#capacity)
   }
 
-  /** The messages whose ids have not expired as of the last lookup, latest first. */
-  *latestSequences(): Iterable<number> {
-    const oldest = Math.max(this.#oldest, this.#expired)
-    for (let number = this.#next - 1; number >= oldest; number--)
-      yield this.#sequenceAt(number % this.#capacity)
-  }
-
   /** Forgets the ids of the messages `from`…`to` (exclusive). */
   forget(from: number, to: number): void {
     for (let number = this.#next - 1; number >= this.#oldest; number--) {

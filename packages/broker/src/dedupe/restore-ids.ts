@@ -72,8 +72,8 @@ export function restoreBatch(
   scanner: BatchScanner,
   wanted: WantedIds,
 ): void {
-  const { firstSequence, count } = scanner.header
-  if (firstSequence + count <= wanted.from) return
+  const { firstSequence, count, hasHeaders } = scanner.header
+  if (firstSequence + count <= wanted.from || (duplicates.isDefault && !hasHeaders)) return
   const frames = scanner.frames()
   for (let i = 0, at = 0; i < count; i++, at += frameBytesAt(frames, at))
     restoreFrame(duplicates, firstSequence + i, frames, at, scanner.header, wanted)

@@ -65,10 +65,10 @@ export class Retention implements AlarmTarget {
     this.#onCheck = onCheck
   }
 
-  apply({ retainForMs, retainBytes, dedupeBy, dedupeForMs }: TopicValues): void {
+  /** @param keepsIds whether a restart must find the deduplication window in the log. */
+  apply({ retainForMs, retainBytes, dedupeForMs }: TopicValues, keepsIds: boolean): void {
     this.#forMs = retainForMs
-    // The deduplication window is rebuilt from the log at startup.
-    this.#dedupeMs = dedupeBy === 'off' ? 0 : dedupeForMs
+    this.#dedupeMs = keepsIds ? dedupeForMs : 0
     this.#maxBytes = retainBytes === 0 ? Infinity : retainBytes
     this.#log.limitSegments(this.#maxBytes / SEGMENTS_BY_BYTES)
     this.#checkSoon()
@@ -115,6 +115,11 @@ export class Retention implements AlarmTarget {
     if (intervalMs === Infinity) return Infinity
     const skippedMs = (this.#clock.jumpLeftMs?.() ?? 0) * SHARE_OF_JUMP
     return now + Math.max(Math.min(intervalMs, MAX_INTERVAL_MS), skippedMs)
+  }
+
+  /** Whether it keeps finished messages for their ids. */
+  get keepsIds(): boolean {
+    return this.#dedupeMs > 0
   }
 
   /** Whether `retain_for` is on. */

@@ -454,6 +454,11 @@ export class TopicSaver {
     return this.#context.retryQueue.attempt('save state', () => this.#writeState()) === undefined
   }
 
+  /** The format version in `topic.json`. */
+  get version(): number {
+    return this.#folder?.state.version ?? PLAIN_FORMAT
+  }
+
   /**
    * Raises the topic's format version, so that releases that do not support the format refuse to
    * open the topic. Must be called before anything is written in that format.
@@ -538,7 +543,7 @@ export class TopicSaver {
     // replica may still have messages in that range.
     if (this.#topic.isReplicated) holes.unshift([1, log.firstSequence])
     return {
-      version: this.#folder?.state.version ?? PLAIN_FORMAT,
+      version: this.version,
       isPaused,
       releasedSequence,
       holes,

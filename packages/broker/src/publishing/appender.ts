@@ -26,6 +26,8 @@ export interface IntakePart extends LimitedPart, TrackedPart {
   readonly hasMaxDepth: boolean
   readonly level: { readonly ackAfter: string; readonly refusal: PublishFailure | undefined }
   ensureChannel(name: ChannelName): void
+  /** Applies the topic's settings again, because the log is about to get its first headers. */
+  onFirstHeaders(): void
   commit(): void
 }
 

@@ -7,23 +7,18 @@ import { Holes, type Range } from '../log/holes.ts'
 import { PublishFailure, whenStored } from '../log/outcomes.ts'
 import type { Intake } from './intake.ts'
 
-/** Each record takes time and disk space, and emptying is often meant to free the latter. */
-export const MAX_RECORDED = 20_000
-
 interface EmptiedPart extends TrackedPart {
   readonly intake: Intake
 }
 
 /** Frees the ids of messages that no channel has received. */
-export function freeUnreleasedIds(part: EmptiedPart, from: number, to: number): Range[] {
-  if (!hasIds(part) || from >= to) return []
-  part.removals.free([[from, to]])
-  return [[from, to]]
+export function freeUnreleasedIds(part: EmptiedPart, from: number, to: number): void {
+  if (hasIds(part) && from < to) part.removals.free([[from, to]])
 }
 
 /**
  * Calls `discard`, which empties, moves or deletes a channel. Frees the ids of the messages that were
- * waiting there before and are gone after, and returns those messages.
+ * waiting there before and are gone after. They are saved in `topic.json` before the channel's next checkpoint.
  *
  * It frees none if the topic has another durable channel. That one may have handled the messages, and
  * a repeated publish would reach it again.
@@ -32,10 +27,10 @@ export function freeDiscardedIds(
   part: EmptiedPart,
   channel: ChannelLog,
   discard: () => void,
-): Range[] {
+): void {
   if (!hasIds(part) || !isOnlyChannel(part, channel)) {
     discard()
-    return []
+    return
   }
   const gone = waitingIn(channel)
   discard()
@@ -46,9 +41,7 @@ export function freeDiscardedIds(
     gone.subtract(replayed)
     gone.subtract(listedAsWaitingIn(channel))
   }
-  const ranges = gone.ranges()
-  part.removals.free(ranges)
-  return ranges
+  part.removals.free(gone.ranges())
 }
 
 function hasIds({ intake, traits }: EmptiedPart): boolean {
@@ -85,22 +78,6 @@ function listedAsWaitingIn(channel: ChannelLog): Holes {
   const ranges = new Holes()
   ranges.addSorted([...listed.ranges()])
   return ranges
-}
-
-/**
- * Also appends a record for each of the latest freed ids. Releases up to 0.6.0 read only those, and
- * one of them may open the log after a rollback or during a rolling upgrade.
- */
-export async function recordFreedIds(part: EmptiedPart, freed: readonly Range[]): Promise<void> {
-  const { intake, log } = part
-  const from = log.endSequence
-  try {
-    for (const sequence of intake.latestRecentIn(freed, MAX_RECORDED))
-      intake.appendRecordOf(sequence, 'freed')
-  } catch (error) {
-    if (!(error instanceof PublishFailure)) throw error
-  }
-  await whenRecorded(part, from, log.endSequence)
 }
 
 /**

@@ -3,7 +3,7 @@
 import { type ChannelName, HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protocol'
 
 import type { ChannelLog } from '../channel/channel-log.ts'
-import { Holes, type Range } from '../log/holes.ts'
+import { Holes } from '../log/holes.ts'
 import { FOR_PUBLISH, FOR_RETURN } from '../compaction/disk-reserve.ts'
 import { encodeCancellation, isSet, type RecordKind, REUSE } from '../dedupe/directives.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
@@ -22,7 +22,8 @@ import {
   WANTS_RESULT,
 } from '../dedupe/tracked-publishes.ts'
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
-import type { TopicValues } from '../settings/table.ts'
+import { dedupesByDefault, type TopicValues } from '../settings/table.ts'
+import { HEADERS_FORMAT } from '../storage/stored-state.ts'
 import { isDefect } from '../base/assert.ts'
 import { doAll, type Steps } from '../base/steps.ts'
 import type { IntakeHost } from './host.ts'
@@ -53,8 +54,12 @@ export class Intake extends Appender {
   replayReader: ReplayReader | undefined
   readonly #topic: IntakePart
   readonly #host: IntakeHost
-  /** The ids published within `dedupe_for`. Undefined while `dedupe_by` is off. */
+  /** The ids published within `dedupe_for`. Undefined while the log does not {@link deduplicates}. */
   #duplicates: Duplicates | undefined
+  /** Whether a message with headers has been published since the log was opened. */
+  #hasHeaders = false
+  /** Whether the log may have ids that {@link restoreIds} has not read yet. */
+  #isUnrestored = true
   /**
    * The messages that may not have been stored. Their ids must stay out of any new deduplication
    * window, or a publisher's retry would be discarded.
@@ -73,9 +78,38 @@ export class Intake extends Appender {
     this.#host = host
   }
 
-  /** Whether `dedupe_by` is on. */
+  /** Whether publishes are checked for duplicates. See {@link needsWindow}. */
   get deduplicates(): boolean {
     return this.#duplicates !== undefined
+  }
+
+  /**
+   * Whether the log needs a deduplication window under these settings. By default an id is in a
+   * header, so a log that has never had headers needs none. Its format version tells that after a restart.
+   */
+  needsWindow(values: TopicValues): boolean {
+    if (values.dedupeBy === 'off') return false
+    if (!dedupesByDefault(values)) return true
+    return this.#hasHeaders || this.#topic.saver.version >= HEADERS_FORMAT
+  }
+
+  /** Whether finished messages must stay in the log, so that a restart finds their ids. */
+  get keepsIds(): boolean {
+    const duplicates = this.#duplicates
+    if (duplicates === undefined) return false
+    return !duplicates.isDefault || this.#isUnrestored || duplicates.hasIds
+  }
+
+  /** Forgets the ids that are no longer needed. An idle topic has no publish that would do so. */
+  sweep(): void {
+    if (!this.#isUnrestored) this.#duplicates?.sweep()
+    this.tracked?.pending.sweep()
+  }
+
+  #noteHeaders(): void {
+    if (this.#hasHeaders) return
+    this.#hasHeaders = true
+    if (this.#duplicates === undefined) this.#topic.onFirstHeaders()
   }
 
   /** Publishes that `dedupe_by` discarded as duplicates. */
@@ -108,8 +142,7 @@ export class Intake extends Appender {
     const { channels, log, saver } = this.#topic
     const { tracked } = this
     const duplicates = this.#duplicates
-    if (this.isDirty && (values.dedupeBy !== 'off' || duplicates !== undefined))
-      this.#topic.commit()
+    if (this.isDirty && (this.needsWindow(values) || duplicates !== undefined)) this.#topic.commit()
     if (duplicates?.growsWith(values) === true)
       this.#endWindowAt(Math.min(this.oldestRecentSequence, log.endSequence))
     apply()
@@ -191,10 +224,10 @@ export class Intake extends Appender {
     const { clock, random } = this.#host
     const isKept = this.#duplicates?.change(values) === true
     if (!isKept)
-      this.#duplicates =
-        values.dedupeBy === 'off'
-          ? undefined
-          : new Duplicates(values, clock, random, this.#host.kind === 'partition')
+      this.#duplicates = this.needsWindow(values)
+        ? new Duplicates(values, clock, random, this.#host.kind === 'partition')
+        : undefined
+    if (this.#duplicates === undefined) this.#isUnrestored = false
     if (this.#duplicates !== undefined) this.#duplicates.freed = this.#topic.removals.freed
     const within = this.#host.kind === 'partition' ? values.dedupeWithin : undefined
     if (!isKept || !values.trackIds || within !== this.tracked?.pending.pairs?.orderBy) {
@@ -234,6 +267,7 @@ export class Intake extends Appender {
     for (const { sequence, record } of this.#duplicates.restoredCancellations.splice(0))
       removals.completeRecorded(sequence, record)
     if (replica !== undefined) this.#duplicates.forget(replica.endAtStart, Infinity)
+    this.#isUnrestored = false
     if (original !== undefined && this.tracked?.pending.copyFrom(original) === true) return
     if (this.tracked !== undefined) yield* this.tracked.pending.restore(wanted.sinceMs)
   }
@@ -293,6 +327,7 @@ export class Intake extends Appender {
     delayMs: number,
     isContinued = false,
   ): number {
+    this.#noteHeaders()
     const flags = HAS_HEADERS | (isContinued ? IS_CONTINUED : 0)
     return this.#publish(source, start, end, delayMs, flags)
   }
@@ -300,7 +335,8 @@ export class Intake extends Appender {
   #publish(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
     if (this.tracked !== undefined) return this.tracked.publish(source, start, end, delayMs, flags)
     const duplicates = this.#duplicates
-    if (duplicates === undefined) return this.store(source, start, end, delayMs, flags)
+    if (duplicates === undefined || (duplicates.isDefault && (flags & HAS_HEADERS) === 0))
+      return this.store(source, start, end, delayMs, flags)
     const first = firstWithId(duplicates, source, start, end, flags)
     if (first > 0 && !this.#topic.isExiting) return this.repeated(first)
     const sequence = this.store(source, start, end, delayMs, flags)
@@ -356,18 +392,6 @@ export class Intake extends Appender {
     return this.#duplicates?.find(id) ?? 0
   }
 
-  /** Up to `limit` of the latest messages in these ascending ranges whose ids are in the window. */
-  latestRecentIn(ranges: readonly Range[], limit: number): number[] {
-    const found: number[] = []
-    let index = ranges.length - 1
-    for (const sequence of this.#duplicates?.latestSequences() ?? []) {
-      while (index >= 0 && ranges[index]![0] > sequence) index -= 1
-      if (index < 0 || found.length === limit) break
-      if (sequence < ranges[index]![1]) found.push(sequence)
-    }
-    return found
-  }
-
   /** Like {@link findRecent}, followed by the earlier messages that have the id under other keys. */
   findAllRecent(id: Buffer): number[] {
     return this.#duplicates?.findAll(id) ?? []
@@ -411,6 +435,7 @@ export class Intake extends Appender {
    * @throws {PublishFailure}
    */
   publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean, isOwn = false): number {
+    if (hasHeaders) this.#noteHeaders()
     if (!isOwn) this.refuseIf(this.fullFilters()?.refusalFor(channel))
     this.open(isOwn ? 0 : 1, isOwn ? this.#host.ownRefusal : this.#host.refusal, isOwn)
     this.takeSpace(1, message.length, false, isOwn ? FOR_RETURN : FOR_PUBLISH)
@@ -433,6 +458,7 @@ export class Intake extends Appender {
    */
   publishMarked(publisher: string, id: string, message: Buffer, hasHeaders = false): number {
     const { log, marks, saver } = this.#topic
+    if (hasHeaders) this.#noteHeaders()
     this.refuseIf(this.fullFilters()?.refusalOf(message, 0, message.length, hasHeaders))
     this.open(1, this.#host.refusal)
     this.takeSpace(1, message.length, false)
@@ -481,7 +507,7 @@ export class Intake extends Appender {
     if (!isContinued)
       this.refuseIf(this.fullFilters()?.refusalOfAny(source, start, count, false), count)
     const next = this.#topic.log.endSequence
-    if (this.#duplicates === undefined || this.#topic.isExiting) {
+    if (this.#duplicates === undefined || this.#duplicates.isDefault || this.#topic.isExiting) {
       this.open(isContinued ? 0 : count, this.#host.refusal)
       this.takeSpace(count, bodyBytes, isContinued)
       this.appendMany(source, start, count, bodyBytes)
@@ -544,7 +570,7 @@ export class Intake extends Appender {
     // After a failed sync the messages are still delivered, so simply forgetting their ids would
     // let a retry store a second copy. With `track_ids` that cannot happen, because the retry
     // replaces the message.
-    const mayRepeat = this.deduplicates && this.tracked === undefined && from < to
+    const mayRepeat = this.keepsIds && this.tracked === undefined && from < to
     if (syncError === undefined || !mayRepeat || this.#topic.replica !== undefined) {
       this.#forget(from, to)
       return

@@ -1,6 +1,7 @@
 import path from 'node:path'
 
 import type { DedupeSettings } from '../dedupe/duplicates.ts'
+import { dedupesByDefault } from '../settings/table.ts'
 import { PreparedIds } from '../dedupe/prepared-ids.ts'
 import { BATCH_HEADER_BYTES, type BatchHeader } from '../log/batch.ts'
 import type { LogContext } from '../log/context.ts'
@@ -32,6 +33,8 @@ export class RestoredLog {
   #series: SegmentWriter[]
   #pendingBytes = 0
   #ids: PreparedIds | undefined
+  /** Whether a message with headers was added. No other has an id by default. */
+  #hasHeaders = false
 
   /** @param folder that does not exist yet. */
   constructor(folder: string, context: LogContext) {
@@ -70,6 +73,7 @@ export class RestoredLog {
     if (this.#series[0]!.has(firstSequence, firstSequence + count)) return
     // Ids must be added in order.
     if (firstSequence < (this.#ids?.endSequence ?? 0)) this.#ids = undefined
+    this.#hasHeaders ||= hasHeaders
     const run = {
       chunk: { bytes: batch },
       start: BATCH_HEADER_BYTES,
@@ -143,7 +147,7 @@ export class RestoredLog {
   /** Adds the ids of the messages since the last call to {@link ids}. @throws if the files are unreadable or damaged. */
   *prepareIds(settings: DedupeSettings, random: () => number): Steps<void> {
     if (this.#ids?.isValidFor(settings) !== true) this.#ids = undefined
-    if (settings.dedupeBy === 'off') return
+    if (settings.dedupeBy === 'off' || (dedupesByDefault(settings) && !this.#hasHeaders)) return
     this.#ids ??= new PreparedIds(settings, this.#context.clock, random)
     yield* this.#ids.addFrom(this.#series[0]!.segments, this.#files)
   }

@@ -56,7 +56,7 @@ export function effectWarnings(change: SettingOverrides, scope: SettingsScope): 
     ],
     [
       names('track_ids', 'dedupe_by') && topic.trackIds && topic.dedupeBy === 'off',
-      'track_ids has no effect without dedupe_by',
+      'track_ids has no effect with dedupe_by=off',
     ],
     [
       names('keep_finished') &&
@@ -72,7 +72,7 @@ export function effectWarnings(change: SettingOverrides, scope: SettingsScope): 
   ]
 }
 
-/** Warns if the change leaves a channel with more attempts than NSQ's clients make, and shows them the count. */
+/** Warns if a stated `max_reported_attempts` lets NSQ's clients discard a message before its last attempt. */
 export function attemptsWarning(
   change: SettingOverrides,
   channels: readonly Pick<ChannelValues, 'maxAttempts' | 'maxReportedAttempts'>[],
@@ -85,7 +85,7 @@ export function attemptsWarning(
   )
   if (exposed === undefined) return []
   return [
-    `max_attempts=${exposed.maxAttempts}: go-nsq and pynsq finish a message unprocessed after ${CLIENT_MAX_ATTEMPTS} attempts by default, so it is lost instead of dead-lettered. Use ${CLIENT_MAX_ATTEMPTS} or less, or raise the clients' limit, or set max_reported_attempts=${CLIENT_MAX_ATTEMPTS}`,
+    `max_attempts=${exposed.maxAttempts}: go-nsq and pynsq finish a message unprocessed after ${CLIENT_MAX_ATTEMPTS} attempts by default, so it is lost instead of dead-lettered. Unset max_reported_attempts, or raise the clients' limit`,
   ]
 }
 

@@ -203,23 +203,34 @@ export function mergeOverrides(
 }
 
 export function topicValues(overrides: SettingOverrides, limits: SettingLimits): TopicValues {
-  return valuesOf(topicTable, overrides, limits) as TopicValues
+  const statesDedupe = Object.hasOwn(overrides, topicTable.dedupeBy.name)
+  return Object.freeze({ ...valuesOf(topicTable, overrides, limits), statesDedupe }) as TopicValues
 }
 
 export function channelValues(overrides: SettingOverrides, limits: SettingLimits): ChannelValues {
-  return valuesOf(channelTable, overrides, limits) as ChannelValues
+  return Object.freeze(valuesOf(channelTable, withImplied(overrides), limits)) as ChannelValues
+}
+
+/**
+ * Adds the defaults that depend on other settings. Where nsqd limits the attempts, a client must not
+ * discard the message first, since it would then never become a dead letter.
+ */
+export function withImplied(overrides: SettingOverrides): SettingOverrides {
+  const limitsAttempts =
+    Number(overrides['max_attempts']) > 0 || overrides['message_retries'] === 'yes'
+  return limitsAttempts ? { max_reported_attempts: CLIENT_MAX_ATTEMPTS, ...overrides } : overrides
 }
 
 function valuesOf(
   table: Readonly<Record<string, Setting<unknown>>>,
   overrides: SettingOverrides,
   limits: SettingLimits,
-): unknown {
+): object {
   const entries = Object.entries(table).map(([key, row]) => {
     const raw = overrides[row.name]
     return [key, raw === undefined ? row.default : row.read(raw, limits)]
   })
-  return Object.freeze(Object.fromEntries(entries))
+  return Object.fromEntries(entries) as object
 }
 
 export const CHANNEL_DEFAULTS = channelValues({}, { maxReqTimeoutMs: 0 })

@@ -34,8 +34,8 @@ export const topicTable = {
   dedupeBy: source({
     name: 'dedupe_by',
     words: ['off', 'id', 'body'],
-    default: 'off',
-    doc: 'what identifies a message for deduplication; a duplicate is acknowledged but not stored. An id must be unique in the topic, not only within a key, and a repeat must have the same key',
+    default: 'id',
+    doc: 'what identifies a message for deduplication; a duplicate is acknowledged but not stored. By default it is the id that a publisher gives, and a message without one is always stored. An id must be unique in the topic, not only within a key, and a repeat must have the same key',
   }),
   dedupeForMs: span({
     name: 'dedupe_for',
@@ -84,7 +84,7 @@ export const topicTable = {
   trackIds: yesOrNo({
     name: 'track_ids',
     default: false,
-    doc: 'remember each id for as long as its message is pending, even beyond dedupe_for, so that the message can be found, cancelled and replaced. Requires dedupe_by. Turning it on blocks nsqd while it reads the backlog',
+    doc: 'remember each id for as long as its message is pending, even beyond dedupe_for, so that the message can be found, cancelled and replaced. Has no effect with dedupe_by=off. Turning it on blocks nsqd while it reads the backlog',
   }),
   maxTrackedIds: number({
     name: 'max_tracked_ids',
@@ -213,7 +213,7 @@ export const channelTable = {
     max: 65_535,
     zero: 'unlimited',
     default: 0,
-    doc: 'dead-letter a message after this many failed deliveries; go-nsq and pynsq discard a message after 5 attempts, unless max_reported_attempts is 5',
+    doc: 'dead-letter a message after this many failed deliveries',
   }),
   retry,
   countRequeues: yesOrNo({
@@ -285,7 +285,7 @@ export const channelTable = {
     max: 65_535,
     zero: 'unlimited',
     default: 0,
-    doc: 'highest attempt count that is sent to consumers; clients of tsq, nsqjs and nsq-j always get the true count. 5 keeps go-nsq and pynsq from discarding a message',
+    doc: 'highest attempt count that is sent to consumers; clients of tsq, nsqjs and nsq-j always get the true count. With max_attempts or message_retries it defaults to 5, which keeps go-nsq and pynsq from discarding a message',
   }),
   maxDead,
   keepDeadForMs: span({
@@ -338,6 +338,8 @@ type ValuesOf<T extends Table> = { readonly [K in keyof T]: T[K]['default'] }
 export type TopicValues = ValuesOf<typeof topicTable> & {
   /** The topic's `order_by`, if its partitions compare ids only within a key. */
   readonly dedupeWithin?: string | undefined
+  /** Whether an operator, a declaration or the configuration file has given `dedupe_by` a value. */
+  readonly statesDedupe: boolean
 }
 /** The effective settings of a channel, parsed. */
 export type ChannelValues = ValuesOf<typeof channelTable> & {
@@ -345,6 +347,21 @@ export type ChannelValues = ValuesOf<typeof channelTable> & {
   readonly isDamaged?: true
   /** For a channel that keeps dead letters: the topic that gets a record of each dropped one. */
   readonly droppedTo?: string | undefined
+}
+
+/**
+ * Whether a topic deduplicates only by default. Its publishers may then send no ids at all, so it
+ * spends nothing on deduplication until they do.
+ */
+export function dedupesByDefault(
+  values: Partial<Record<'statesDedupe' | 'trackIds', boolean | undefined>>,
+): boolean {
+  return values.statesDedupe === false && values.trackIds !== true
+}
+
+/** Whether a topic was set up for messages with ids. */
+export function expectsIds(values: TopicValues): boolean {
+  return values.dedupeBy !== 'off' && !dedupesByDefault(values)
 }
 
 /** What a full channel compares its keys by. Undefined unless it drops from the largest. */

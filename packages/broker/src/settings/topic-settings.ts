@@ -7,7 +7,6 @@ import { NO_DEAD_LIMITS, withDeadLimits } from './dead-limits.ts'
 import { refuseNewer } from '../base/newer-format.ts'
 import { type SettingsCopy, type SharedPauses, sharedPausesIn } from './copy.ts'
 import { DECLARED, HOLD_UNTIL, holdEndOf, splitDeclared } from './declared.ts'
-import { attemptsWarning } from './effects.ts'
 import type { RawValue } from './values/kinds.ts'
 import type { TopicRules } from './rules.ts'
 import {
@@ -20,6 +19,7 @@ import {
   SettingsError,
   topicValues,
   warningsOf,
+  withImplied,
 } from './overrides.ts'
 import { decodeSettings } from './settings-file.ts'
 import type { ChannelValues, TopicValues } from './table.ts'
@@ -57,8 +57,11 @@ interface Origin {
 type Unrecognized = Readonly<Record<string, unknown>>
 
 const NOTHING: SettingOverrides = {}
-/** Dead letters never expire by default, even if their messages have a TTL. */
-const DEAD_LETTER_DEFAULTS: Layer = { from: 'dead letters', overrides: { ttl: 'off' } }
+/** Dead letters never expire by default, even if their messages have a TTL, and several may have one id. */
+const DEAD_LETTER_DEFAULTS: Layer = {
+  from: 'dead letters',
+  overrides: { ttl: 'off', dedupe_by: 'off' },
+}
 /** Overrides every setting that discards messages while the real settings are unknown. */
 const KEEP_EVERYTHING: Layer = {
   from: `damaged ${SETTINGS_FILE}`,
@@ -272,10 +275,11 @@ export class TopicSettings {
     const settings: Record<string, RawValue> = {}
     const from: Record<string, string> = {}
     const ownLayer = channel === undefined ? 'the topic' : 'the channel'
-    const layers = this.#layersOf(channel).toReversed()
+    const layers = this.#layersOf(channel)
+    const effective = withImplied(merge(layers))
     for (const row of rows) {
-      const layer = layers.find(({ overrides }) => Object.hasOwn(overrides, row.name))
-      settings[row.name] = layer === undefined ? row.write(row.default) : layer.overrides[row.name]!
+      const layer = layers.findLast(({ overrides }) => Object.hasOwn(overrides, row.name))
+      settings[row.name] = effective[row.name] ?? row.write(row.default)
       if (layer !== undefined && layer.from !== ownLayer) from[row.name] = layer.from
     }
     const channels = channel === undefined ? Object.fromEntries(this.#channels) : {}
@@ -490,9 +494,6 @@ export class TopicSettings {
     // Written by hand, so an entry that makes no sense is a typo and not from a newer release.
     if (this.ignored.length > 0) this.#fileDamaged('it has invalid entries')
     this.#warnings.push(...[file.topic, ...Object.values(file.channels)].flatMap(warningsOf))
-    this.#warnings.push(...attemptsWarning(this.#topic, [this.forChannel()]))
-    for (const [name, overrides] of this.#channels)
-      this.#warnings.push(...attemptsWarning(overrides, [this.forChannel(name as ChannelName)]))
   }
 
   #fileDamaged(reason: string): void {

@@ -22,7 +22,7 @@ import { UnmatchedCounter } from '../channel/filter/unmatched-counter.ts'
 import { Intake } from '../publishing/intake.ts'
 import { Marks } from '../storage/marks.ts'
 import type { DeadLetterTopic, Pin } from '../channel/dead/dead-letters.ts'
-import { freeDiscardedIds, freeUnreleasedIds, recordFreedIds } from '../publishing/emptied-ids.ts'
+import { freeDiscardedIds, freeUnreleasedIds } from '../publishing/emptied-ids.ts'
 import { keepLostRetention, type LastRetention, retentionOf } from '../settings/last-retention.ts'
 import { moveTo, ResolvedPosition } from '../history/positions.ts'
 import { LogCleaner } from '../history/log-cleaner.ts'
@@ -314,6 +314,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const deferred: [number, number][] = []
     log.forEachPendingDeferred((sequence, dueMs) => deferred.push([sequence, dueMs]))
     this.intake.commit()
+    if (!this.retention.keepsIds) this.#followIds()
     this.cancellations.flush()
     this.fanout.committed(log.countBetween(before, log.committedSequence), deferred)
     this.reusedIds?.committed(before)
@@ -626,6 +627,19 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#changeLevel()
     const values = this.settings.forTopic()
     this.intake.change(values, () => this.#apply(values))
+    this.#followIds()
+  }
+
+  onFirstHeaders(): void {
+    const values = this.settings.forTopic()
+    if (this.intake.needsWindow(values)) this.#apply(values)
+  }
+
+  /** A topic that deduplicates by default keeps finished messages only while its window has an id. */
+  #followIds(): void {
+    const { keepsIds } = this.intake
+    if (keepsIds === this.retention.keepsIds || !this.traits.appliesTopicSettings) return
+    this.retention.apply(this.settings.forTopic(), keepsIds)
   }
 
   /**
@@ -634,7 +648,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    */
   #apply(values: TopicValues): void {
     const { dedupeBy } = values
-    const hasIds = dedupeBy !== 'off' && dedupeBy !== 'body'
+    const hasIds = this.intake.needsWindow(values) && dedupeBy !== 'body'
     this.#dedupeBy = dedupeBy
     this.reusedIds = hasIds ? new ReusedIds(this, this.#host, dedupeBy) : undefined
     if (!this.traits.appliesTopicSettings) {
@@ -646,8 +660,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.hasMaxDepth = this.settings.mentions('max_depth')
     this.keepsTraces = values.traceHeaders
     this.maxDelayMs = values.maxDelayMs
-    this.retention.apply(values)
     this.intake.apply(values)
+    this.retention.apply(values, this.intake.keepsIds)
     if (!this.traits.recordsRetention || this.settings.isDamaged) return
     const retention = values.retainForMs === 0 ? undefined : retentionOf(this.settings)
     if (JSON.stringify(retention) === JSON.stringify(this.lastRetention)) return
@@ -660,10 +674,9 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     if (this.log.countBetween(this.releasedSequence, endSequence) > 0)
       for (const { recorder } of this.channels.values()) recorder?.noteGap()
     this.fanout.hideAll()
-    const freed = freeUnreleasedIds(this, this.releasedSequence, endSequence)
+    freeUnreleasedIds(this, this.releasedSequence, endSequence)
     this.log.holes.add(this.releasedSequence, endSequence)
     this.fanout.releasedSequence = endSequence
-    void recordFreedIds(this, freed)
     this.saver.syncMoves()
     this.saver.saveState()
     this.deleteUnneeded()
@@ -684,11 +697,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   emptyChannel(channel: ChannelLog): void {
-    const freed = freeDiscardedIds(this, channel, () => {
+    freeDiscardedIds(this, channel, () => {
       channel.admin.empty()
       channel.saves.confirmedEnd = this.log.endSequence
     })
-    void recordFreedIds(this, freed)
     this.saver.saveChannel(channel, true)
     this.deleteUnneeded()
   }
@@ -745,7 +757,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    * do so.
    */
   #expire(): void {
-    this.intake.tracked?.pending.sweep()
+    this.intake.sweep()
+    this.#followIds()
     this.kept?.sweep()
     this.fanout.releaseExpired(this.#host.clock)
     for (const channel of this.channels.values()) channel.usage.passExpired()

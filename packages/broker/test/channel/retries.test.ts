@@ -73,6 +73,24 @@ test('max_reported_attempts changes what consumers see, and not when a message i
   assert.equal(broker.c.stats().deadCount, 1)
 })
 
+test('max_attempts implies max_reported_attempts, unless that is stated', () => {
+  for (const [settings, highest] of [
+    [{ max_attempts: 7 }, 5],
+    [{ message_retries: true }, 5],
+    [{ max_attempts: 7, max_reported_attempts: 0 }, 7],
+    [{}, 7],
+  ] as const) {
+    const broker = new MemoryBroker()
+    broker.t.changeSettings(settings)
+    const consumer = broker.consume('c', { mayDiscard: true })
+    broker.pub('m')
+    const seen = Array.from({ length: 7 }, () => fail(broker, consumer))
+    assert.equal(seen.at(-1), highest, JSON.stringify(settings))
+    const shown = broker.t.settings.view(broker.c.name).settings['max_reported_attempts']
+    assert.equal(shown, highest === 5 ? 5 : 0)
+  }
+})
+
 test('retry also applies to timeouts and lost connections', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ retry: '1s..10s' })

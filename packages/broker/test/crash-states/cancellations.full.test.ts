@@ -55,7 +55,7 @@ async function checkEveryCrash(
   assert.equal(outcomes.at(-1), 'new new')
 }
 
-for (const settings of [{}, { dedupe_by: 'id' }, TRACKED]) {
+for (const settings of [{}, { dedupe_by: 'off' }, { dedupe_by: 'id' }, TRACKED]) {
   for (const isPaused of [false, true]) {
     const where = `${isPaused ? 'a paused' : 'a'} topic with ${JSON.stringify(settings)}`
     test(`a kill leaves all of a cancellation or none, in ${where}`, () =>

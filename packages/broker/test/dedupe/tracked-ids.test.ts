@@ -155,7 +155,7 @@ test('the retry of a publish whose sync has failed is stored in its place', () =
 })
 
 test('turning it on finds the backlog, and discards none of it', () => {
-  const broker = new MemoryBroker({ ackAfter: 'memory' })
+  const broker = withSettings({ dedupe_by: 'off' }, { ackAfter: 'memory' })
   add(broker, 'a', 'first')
   add(broker, 'a', 'second')
   broker.pass(3_000)

@@ -130,10 +130,10 @@ test('a value that --max-req-timeout no longer allows is kept until it is change
   assert.deepEqual(broker.t.settings.view(c).own, { retry: 'off' })
 })
 
-test('max_attempts above the limit of go-nsq and pynsq causes a warning', () => {
+test('max_attempts causes a warning only if go-nsq and pynsq are shown more than their limit', () => {
   const topics = [
-    { match: 'a', max_attempts: 5 },
-    { match: 'b', max_attempts: 6 },
+    { match: 'a', max_attempts: 6 },
+    { match: 'b', max_attempts: 6, max_reported_attempts: 0 },
   ]
   const [warning, ...others] = new MemoryBroker({ topics }).notes
   assert.match(warning!, /^topics "b": max_attempts=6: go-nsq and pynsq finish/)

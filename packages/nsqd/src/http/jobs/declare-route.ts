@@ -1,7 +1,6 @@
 import { REQUIRED, SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
 import type { ResponseBody } from '@tsq/admin/responses'
 import {
-  attemptsWarning,
   HOLD_UNTIL,
   holdEndOf,
   maxDeferMs,
@@ -128,7 +127,6 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     checkSaved(declaration.topic.own.saver.creationError(channel))
   const effective = declaration.topic.settings
   const { maxDelayMs } = effective.forTopic()
-  const defaultAttempts = 'max_attempts' in settings ? null : (defaults['max_attempts'] ?? null)
   return {
     changed: declaration.isChanged,
     ...(isDryRun && declaration.widensFilter && { widens_filter: true }),
@@ -147,7 +145,6 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     warnings: [
       ...warnings,
       ...warningsOf({ ...fields.defaults, ...fields.settings }),
-      ...attemptsWarning({ max_attempts: defaultAttempts }, [effective.forChannel(channel)]),
       // `Admin.declare` sends `rate_nodes` in a second request, once it has counted the nodes.
       ...warningsAfter(host, declaration.topic, channel, settings, true),
     ],

@@ -1,4 +1,4 @@
-import { type Broker, resolvePublishId, type Topic } from '@tsq/broker'
+import { type Broker, expectsIds, resolvePublishId, type Topic } from '@tsq/broker'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 
 import type { AdminHost } from '../params.ts'
@@ -15,8 +15,9 @@ export function messageIdsOf(
     return [id]
   }
   if (id !== undefined) refuse('give either id or publish_id')
-  const { dedupeBy } = topic.settings.forTopic()
-  if (dedupeBy === 'off' || dedupeBy === 'body')
+  const values = topic.settings.forTopic()
+  // By default an id is forgotten within minutes, so "not found" would often be wrong.
+  if (!expectsIds(values) || values.dedupeBy === 'body')
     refuse(
       `a message id has 16 hexadecimal digits, and topic ${topic.name} knows no other ids: set dedupe_by=id and track_ids=yes`,
     )
