@@ -81,6 +81,7 @@ export type { Topic } from './topic/topic.ts'
 export type { Setting, SettingLimits, RawValue } from './settings/values/kinds.ts'
 export { type ChannelValues, expectsIds, MAX_PARTITIONS } from './settings/table.ts'
 export { checkRule, TopicRules } from './settings/rules.ts'
+export type { ChannelMigration, StoredChannel } from './settings/migration.ts'
 export type { TopicRule } from './settings/rules.ts'
 export {
   attemptsWarning,
@@ -224,6 +225,7 @@ export {
   waitOutGrace,
 } from './mounts/running-handlers.ts'
 export {
+  ASSUMED_SCOPE,
   DECLARED,
   type DeclaredValues,
   decodeDeclared,
@@ -231,6 +233,7 @@ export {
   holdEndOf,
   encodeDeclared,
   splitDeclared,
+  withoutAssumedScope,
 } from './settings/declared.ts'
 export {
   DEFAULT_MAX_MSG_TIMEOUT_MS,

@@ -37,6 +37,7 @@ import { hasNsqFiles } from './offline/import/nsq/queue-files.ts'
 import { lockForWriting, ownershipAdvice } from './offline/owned-data-path.ts'
 import type { HttpHost } from './http/host.ts'
 import { memoryBytes } from './system/memory.ts'
+import { migrateChannel } from './migrations/index.ts'
 import { NodeFiles } from './system/node-files.ts'
 import { PinnedVolume } from './system/pinned-volume.ts'
 import { explainFailedStart } from './system/read-advice.ts'
@@ -272,6 +273,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
         ...options,
         maxOpenFiles: segmentLimit(descriptors, 0),
         prefersNear: prefersNear(options),
+        migrateChannel,
       },
       {
         files,

@@ -326,7 +326,6 @@ export class TopicSaver {
       // Whether a channel is paused must survive a power cut.
       isDurable: mustBeDurable || saves.awaitedCount > 0 || isPaused || saves.isPaused,
       isRoutine: isRoutine && saves.awaitedCount === 0 && isPaused === saves.isPaused,
-      isClosing: folder.skipsUnchanged,
       isFrequent,
       onFailure: (error) => this.#writeFailed(checkpointOf(channel.name), error),
       beforeWrite: () => this.#beforeCheckpoint(channel, isRoutine),

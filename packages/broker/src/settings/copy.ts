@@ -47,7 +47,7 @@ export function settingsCopyIn({ revision, topic, channels }: Fields): SettingsC
   }
 }
 
-/** Positive if `a` is newer. Earlier releases count no changes, so at the same revision the one with more values is. */
+/** Positive if `a` is newer. A file may lack its revision, so at the same revision the one with more values is. */
 export function compareCopies(a: SettingsCopy, b: SettingsCopy): number {
   return a.revision - b.revision || sizeOf(a) - sizeOf(b)
 }

@@ -6,6 +6,8 @@ import { isObject } from '@tsq/protocol'
 import type { RawValue, Setting } from './values/kinds.ts'
 
 export const DECLARED = 'declared'
+/** Among the declared values: the `rate_scope` that a migration has given to an existing rate. */
+export const ASSUMED_SCOPE = 'assumed:rate_scope'
 const VERSION = 1
 
 export type DeclaredValues = Readonly<Record<string, RawValue>>
@@ -45,6 +47,12 @@ export function splitDeclared(
     Object.fromEntries(entries.filter(([name, value]) => value === declared[name])),
     Object.fromEntries(entries.filter(([name, value]) => value !== declared[name])),
   ]
+}
+
+/** A channel's overrides without a `rate_scope` that a migration has declared, and so nobody has chosen. */
+export function withoutAssumedScope(overrides: DeclaredValues): DeclaredValues {
+  const { rate_scope: scope, ...others } = overrides
+  return scope === decodeDeclared(overrides[DECLARED])[ASSUMED_SCOPE] ? others : overrides
 }
 
 export const HOLD_UNTIL = 'hold_until'

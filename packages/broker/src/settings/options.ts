@@ -1,4 +1,5 @@
 import type { AckAfter, PaddingOptions } from '../log/context.ts'
+import type { ChannelMigration } from './migration.ts'
 import type { TopicRule } from './rules.ts'
 
 const MIB = 1024 * 1024
@@ -40,6 +41,8 @@ export interface BrokerOptions {
   readonly hasLocalHolders?: boolean
   /** Settings by topic name pattern; later rules win. */
   readonly topics: readonly TopicRule[]
+  /** Converts the stored settings of each channel when they are read. Has no flag. */
+  readonly migrateChannel?: ChannelMigration
   /** Has no flag. Simulations use small values, so that short runs have padding. */
   readonly padding?: PaddingOptions
 }

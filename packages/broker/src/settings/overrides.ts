@@ -65,15 +65,14 @@ export class SettingsError extends Error {
  *
  * @param given values by setting name; `null` removes an override.
  * @param of the target. Topics also accept channel settings.
- * @param source an ambiguous value is refused in a request. A file or a declaration gets a warning, since
- *   the daemon or the application that has it must still start.
+ * @param source an ambiguous value is refused, unless it is stored already. Its topic must still open.
  * @throws {SettingsError}
  */
 export function checkSettings(
   given: Readonly<Record<string, unknown>>,
   of: 'topic' | 'channel',
   limits: SettingLimits,
-  source: 'request' | 'file' | 'declaration' = 'request',
+  source: 'given' | 'stored' = 'given',
 ): SettingOverrides {
   const problems: string[] = []
   const unknown: string[] = []
@@ -89,7 +88,7 @@ export function checkSettings(
       overrides[name] = null
     } else {
       const value = row.read(raw, limits)
-      const ambiguity = source === 'request' ? ambiguityOf(row, raw) : undefined
+      const ambiguity = source === 'given' ? ambiguityOf(row, raw) : undefined
       if (value === undefined) problems.push(`${name}=${shown(raw)}: ${problemOf(row, raw)}`)
       else if (ambiguity !== undefined) problems.push(`${name}=${shown(raw)}: ${ambiguity}`)
       else overrides[name] = row.write(value)

@@ -1,7 +1,8 @@
-import { EPHEMERAL_SUFFIX, MAX_NAME_BYTES, typographyHint } from '@tsq/protocol'
+import { type ChannelName, EPHEMERAL_SUFFIX, MAX_NAME_BYTES, typographyHint } from '@tsq/protocol'
 
 import { isKeptTopic } from '../base/dead-letter-names.ts'
 import { checkFilterable, checkProtectable, checkStorable, effectWarnings } from './effects.ts'
+import type { ChannelMigration } from './migration.ts'
 import type { SettingLimits } from './values/kinds.ts'
 import {
   channelValues,
@@ -28,12 +29,30 @@ export class TopicRules {
   readonly limits: SettingLimits
   readonly #rules: readonly Rule[]
   readonly #hasReplication: boolean
+  readonly #migrate: ChannelMigration | undefined
 
   /** @throws {SettingsError} */
-  constructor(rules: readonly TopicRule[], limits: SettingLimits, hasReplication = false) {
+  constructor(rules: readonly TopicRule[], limits: SettingLimits, hasReplication = false, migrate?: ChannelMigration) {
     this.limits = limits
     this.#rules = rules.map((rule) => checkRule(rule, limits))
     this.#hasReplication = hasReplication
+    this.#migrate = migrate
+  }
+
+  /** The overrides that bring a channel's stored ones up to date. Empty if they are. */
+  migrationOf(
+    topic: string,
+    ofTopic: SettingOverrides,
+    name: ChannelName,
+    own: SettingOverrides,
+  ): SettingOverrides {
+    if (this.#migrate === undefined) return {}
+    const configured = ofTopic['partitions'] ? {} : this.#merged(topic)
+    return this.#migrate({ name, own, ofTopic, configured })
+  }
+
+  #merged(topic: string): SettingOverrides {
+    return this.of(topic).reduce((sum, rule) => mergeOverrides(sum, rule.overrides), {})
   }
 
   get warnings(): string[] {
@@ -47,7 +66,7 @@ export class TopicRules {
   /** A rule is judged together with those that match all of its topics. */
   #effectWarnings({ match, overrides }: Rule): string[] {
     const { limits } = this
-    const all = this.of(match).reduce((sum, rule) => mergeOverrides(sum, rule.overrides), {})
+    const all = this.#merged(match)
     return effectWarnings(overrides, {
       name: match,
       topic: topicValues(all, limits),
@@ -75,7 +94,7 @@ export function checkRule({ match, ...given }: TopicRule, limits: SettingLimits)
     throw new SettingsError([problem], [])
   }
   if (typeof match === 'string' && match !== '') {
-    const overrides = checkSettings(given, 'topic', limits, 'file')
+    const overrides = checkSettings(given, 'topic', limits)
     checkProtectable(overrides, match)
     checkStorable(overrides, match)
     checkFilterable(overrides, match)

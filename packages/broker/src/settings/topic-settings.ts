@@ -84,6 +84,8 @@ export class TopicSettings {
   hasOverrides: boolean
   /** Set while the file on disk is damaged. It must not be overwritten, since the operator may want to fix it. */
   preservesFile = false
+  /** Whether reading has converted the overrides, so that the file is out of date. */
+  isMigrated = false
   /** Counts the changes, so that nodes can tell whose are newer. It stays 0 for a replicated topic. */
   revision = 0
   /** See `Topic.isUnlisted`. */
@@ -265,8 +267,15 @@ export class TopicSettings {
       ),
       ...[...this.#channels]
         .filter(([name]) => !isEphemeralName(name))
-        .flatMap(([name, overrides]) => Object.entries(overrides).map((entry) => [name, ...entry])),
+        .flatMap(([name, own]) => this.#comparable(name, own).map((entry) => [name, ...entry])),
     ].filter((row) => row.at(-2) !== DECLARED)
+  }
+
+  /** Leaves out how a queue would divide a rate that it does not have. Nodes may learn that at different times. */
+  #comparable(channel: string, own: SettingOverrides): [string, RawValue][] {
+    const entries = Object.entries(own)
+    if (!('rate_scope' in own) || merge(this.#layersOf(channel))['rate']) return entries
+    return entries.filter(([name]) => name !== 'rate_scope' && name !== 'rate_nodes')
   }
 
   view(channel?: ChannelName): SettingsView {
@@ -490,10 +499,20 @@ export class TopicSettings {
       if (Object.keys(overrides).length > 0) this.#channels.set(name, overrides)
       if (Object.keys(unrecognized).length > 0) this.#unrecognized.channels.set(name, unrecognized)
     }
+    this.#migrate()
     if (file.checksum !== 'absent') return
     // Written by hand, so an entry that makes no sense is a typo and not from a newer release.
     if (this.ignored.length > 0) this.#fileDamaged('it has invalid entries')
     this.#warnings.push(...[file.topic, ...Object.values(file.channels)].flatMap(warningsOf))
+  }
+
+  #migrate(): void {
+    for (const [name, own] of this.#channels) {
+      const change = this.#rules.migrationOf(this.#name, this.#topic, name as ChannelName, own)
+      if (Object.keys(change).length === 0) continue
+      this.#channels.set(name, { ...own, ...change })
+      this.isMigrated = true
+    }
   }
 
   #fileDamaged(reason: string): void {
@@ -512,7 +531,7 @@ export class TopicSettings {
       try {
         overrides = mergeOverrides(
           overrides,
-          checkSettings({ [name]: raw }, of, this.#rules.limits, 'file'),
+          checkSettings({ [name]: raw }, of, this.#rules.limits, 'stored'),
         )
       } catch (error) {
         unrecognized[name] = raw

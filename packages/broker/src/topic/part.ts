@@ -188,10 +188,9 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.saver = new TopicSaver(this, opened?.folder, context)
     this.lastRetention = this.traits.recordsRetention ? folder?.state.retention : undefined
     const warning = keepLostRetention(name, this.settings, this.lastRetention)
-    if (warning !== undefined) {
-      this.logger.warn(warning)
-      this.saver.saveSettings()
-    }
+    if (warning !== undefined) this.logger.warn(warning)
+    // Other parts follow the settings of their topic or of the catalog.
+    if (warning !== undefined || (this.settings.isMigrated && this.kind === 'own')) this.saver.saveSettings()
     const events = {
       onAcked: (): void => this.#synced(),
       onFailed: (from: number, to: number, error?: Error): void => this.#failed(from, to, error),

@@ -14,16 +14,14 @@ for (const [name, text, stored] of [
   ['keep_finished', '1,5d', '5d,1'],
   ['keep_finished', '1,095d', '95d,1'],
 ] as const) {
-  test(`${name}=${text} is refused in a request, and loads from a file with a warning`, () => {
+  test(`${name}=${text} is refused from every source, and still opens where it is stored`, () => {
     const topic = { [name]: text }
     assert.throws(() => checkSettings(topic, 'topic', LIMITS), /; write /)
     assert.match(warningsOf(topic).join(), new RegExp(`is read as ${stored}:`))
     const file = Buffer.from(JSON.stringify({ version: 1, topic, channels: {} }))
-    for (const settings of [
-      new TopicSettings('t', new TopicRules([], LIMITS), file),
-      new TopicSettings('t', new TopicRules([{ match: 't', ...topic }], LIMITS), undefined),
-    ])
-      assert.deepEqual([settings.view().settings[name], settings.isDamaged], [stored, false])
+    assert.throws(() => new TopicRules([{ match: 't', ...topic }], LIMITS), /; write /)
+    const settings = new TopicSettings('t', new TopicRules([], LIMITS), file)
+    assert.deepEqual([settings.view().settings[name], settings.isDamaged], [stored, false])
   })
 }
 

@@ -25,9 +25,9 @@ import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol
 import { untrackedIdWarning } from '../schedules/headers.ts'
 import type { Schedules } from '../schedules/schedules.ts'
 import { DeclaredRecord, INITIAL, withInitial } from './declared-record.ts'
+import { areOfQueue, WHOLE_QUEUE } from './implied.ts'
 import { merge, type Scope, type Values, type Wanted } from './merge.ts'
 import { outsideWarning } from './outside-warning.ts'
-import { areOfQueue, needsRateScope, WHOLE_QUEUE } from './rate-scope.ts'
 import { declareSchedules, type WantedSchedules } from './schedules.ts'
 import { isForTopic, select } from './scopes.ts'
 import { isVersioned, SCHEDULES, versionOf, withVersion } from './versions.ts'
@@ -147,7 +147,7 @@ export class Declaration {
 
   /** @param names what this declaration states. */
   #recordVersion(names: readonly string[]): Promise<void> {
-    return this.#record(() => withVersion(this.#stored.versions, names, this.#version))
+    return this.#record(() => withVersion(this.#stored.values, names, this.#version))
   }
 
   /** Stores the result of `edit`, which runs again if another node has changed the values. */
@@ -265,13 +265,10 @@ export class Declaration {
     return Object.fromEntries(Object.entries(own).filter(([name]) => !implied.includes(name)))
   }
 
-  /** Decided for each write, since a new node may learn of the queue's earlier rate only from the catalog. */
+  /** An ephemeral channel belongs to one node, so the node that counts for the cluster would not know it. */
   #withRateScope(wanted: Wanted): Wanted {
-    if (!this.#isOfQueue || !needsRateScope(this.topic, this.#channel, wanted)) return wanted
-    // The catalog refuses the setting while a node runs 0.4.0, and the queue must start all the same.
-    const peers = this.#isReplicated ? this.#host.replication!.coordinator?.peers : undefined
-    if (peers?.lacking('job_options').length) return wanted
-    return { ...wanted, defaults: { ...wanted.defaults, ...WHOLE_QUEUE } }
+    if (!this.#isOfQueue || isEphemeralName(this.#channel)) return wanted
+    return { ...wanted, implied: { ...wanted.implied, ...WHOLE_QUEUE } }
   }
 
   #planChannel(wanted: Wanted): Plan {
@@ -296,7 +293,7 @@ export class Declaration {
     const stated = Object.keys(given.settings)
     this.#statesPartitions = stated.includes('partitions')
     this.#isOfQueue = areOfQueue(given.settings)
-    this.#earlier = this.#stored.exists ? this.#stored.versions : undefined
+    this.#earlier = this.#stored.exists ? this.#stored.values : undefined
     this.#wasTopicDeclared = DECLARED in this.topic.settings.view().own
     if (!this.#isReplicated && given.settings['partitions'])
       this.warnings.push('partitions is not applied: the topic is local')
@@ -334,10 +331,9 @@ export class Declaration {
       this.#host.replication!.coordinator?.operations.checkSettings(this.#name, values)
     this.widensFilter = widensFilter(this.topic, this.#channel, values)
     if (isDryRun) return
-    // First, so that older code on another node cannot undo the changes below. This also converts
-    // the record of nsqd 0.5.0, so a declaration without a version needs it too.
+    // First, so that older code on another node cannot undo the changes below.
     // The version of a filter follows its change, or a repeated request would not count as newer.
-    if (this.#stored.exists || this.#stored.versions !== this.#stored.values)
+    if (this.#stored.exists && this.#version > 0)
       await this.#recordVersion(stated.filter((name) => name !== 'filter'))
     // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
     if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))

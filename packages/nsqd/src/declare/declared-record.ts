@@ -10,7 +10,7 @@ import type { ChannelName } from '@tsq/protocol'
 
 import type { Values } from './merge.ts'
 import { isForTopic } from './scopes.ts'
-import { versionOf, withVersionsByName } from './versions.ts'
+import { versionOf } from './versions.ts'
 
 /** Among the declared values of a channel that was created ahead of its first declaration. */
 export const INITIAL = 'initial'
@@ -43,12 +43,6 @@ export class DeclaredRecord {
     return this.#decoded.values
   }
 
-  /** The declared values, with a version for each name that has one. */
-  get versions(): Values {
-    const ofTopic = decodeDeclared(this.#topic().settings.view().own[DECLARED])
-    return withVersionsByName(this.values, ofTopic)
-  }
-
   /** Why a declaration of this version may not change a setting or the schedules, if so. */
   veto(name: string, version: number): string | undefined {
     const ofChannel = versionOf(this.values, name)
@@ -63,13 +57,11 @@ export class DeclaredRecord {
   /** A setting of the topic has one version: the highest with which any channel has stated it. */
   highestOfOthers(name: string): { version: number; channel?: string } {
     if (!isForTopic(name)) return { version: 0 }
-    const { own, channels } = this.#topic().settings.view()
-    const ofTopic = decodeDeclared(own[DECLARED])
+    const { channels } = this.#topic().settings.view()
     let highest: { version: number; channel?: string } = { version: 0 }
     for (const [channel, overrides] of Object.entries(channels)) {
       if (channel === this.#channel) continue
-      const declared = withVersionsByName(decodeDeclared(overrides[DECLARED]), ofTopic)
-      const version = versionOf(declared, name)
+      const version = versionOf(decodeDeclared(overrides[DECLARED]), name)
       if (version > highest.version) highest = { version, channel }
     }
     return highest

@@ -1,6 +1,6 @@
 // The defaults that nsqd adds to a declaration, so that they are the same for every language.
 
-import { DEFAULTS } from '@tsq/admin/queue-settings'
+import { DEFAULTS, REQUIRED } from '@tsq/admin/queue-settings'
 
 import type { Values } from './merge.ts'
 
@@ -10,4 +10,12 @@ export const FOR_EVENTS: Values = {
   retry: DEFAULTS.retry,
   retry_jitter: DEFAULTS.retry_jitter,
   max_run_time: DEFAULTS.max_run_time,
+}
+
+/** A queue's rate is that of the whole queue. See docs/dev/jobs.md#a-rate-for-the-whole-cluster. */
+export const WHOLE_QUEUE: Values = { rate_scope: 'cluster' }
+
+/** Whether these are the settings that every queue states, and no other declaration needs. */
+export function areOfQueue(settings: Values): boolean {
+  return Object.entries(REQUIRED).every(([name, value]) => settings[name] === value)
 }

@@ -4,9 +4,15 @@ import { DECLARED, decodeDeclared, type Topic } from '@tsq/broker'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import { INITIAL } from './declared-record.ts'
+import type { Values } from './merge.ts'
 
 /** Every queue declares these defaults, and other declarations have little use for them. */
 const OF_QUEUE = ['max_reported_attempts', 'finish_on_shutdown']
+
+/** Whether a channel's declared values are those of a queue. */
+export function isOfQueue(declared: Values): boolean {
+  return OF_QUEUE.some((setting) => setting in declared)
+}
 
 /** The topic's other durable channels of queues, if a declaration is about to create this durable one. */
 export function queuesBesideNew(topic: Topic, channel: ChannelName): ChannelName[] {
@@ -16,7 +22,7 @@ export function queuesBesideNew(topic: Topic, channel: ChannelName): ChannelName
   if (!isNew || isEphemeralName(channel)) return []
   return [...topic.channels.keys()]
     .filter((name) => name !== channel && !isEphemeralName(name))
-    .filter((name) => OF_QUEUE.some((setting) => setting in declaredFor(name)))
+    .filter((name) => isOfQueue(declaredFor(name)))
     .toSorted()
 }
 

@@ -1,20 +1,19 @@
 // Records which version of an application has stated each setting, so that a version decides only
 // between values that conflict. The record is among the channel's declared values. See docs/dev/jobs.md#versions.
 
-import { HOLD_UNTIL, SETTINGS } from '@tsq/broker'
+import { HOLD_UNTIL } from '@tsq/broker'
 
 import type { Values } from './merge.ts'
-import { hasSchedules } from './schedules.ts'
 
 /** A declaration lists all its schedules, so they have one version together, under this name. */
 export const SCHEDULES = 'schedules'
 
-/** The key of the highest version so far. nsqd 0.5.0 reads and writes only this one. */
-const HIGHEST = 'version'
+/** The key of the highest version so far. */
+export const HIGHEST = 'version'
 /** Followed by a name, the key of the highest version that has stated it. */
 const PREFIX = 'version:'
-/** The key of the highest version that was recorded by name. */
-const HIGHEST_BY_NAME = `${PREFIX}*`
+/** The key of the highest version that was recorded by name. A record in which it is lower needs a migration. */
+export const HIGHEST_BY_NAME = `${PREFIX}*`
 /** The settings that any version may declare, because they are not choices of the application's code. */
 const UNVERSIONED = new Set(['dedupe_by', 'track_ids', 'rate_nodes', HOLD_UNTIL])
 
@@ -38,19 +37,4 @@ export function withVersion(declared: Values, names: readonly string[], version:
     [HIGHEST]: highest,
     [HIGHEST_BY_NAME]: highest,
   }
-}
-
-/**
- * Converts a version that nsqd 0.5.0 has recorded. What that version stated is unknown, so it counts
- * for everything that has a declared value.
- *
- * @param ofTopic the declared values of the channel's topic.
- */
-export function withVersionsByName(declared: Values, ofTopic: Values): Values {
-  if (declared[HIGHEST] === declared[HIGHEST_BY_NAME]) return declared
-  const names = SETTINGS.map(({ name }) => name).filter(
-    (name) => name in declared || name in ofTopic,
-  )
-  if (hasSchedules(declared)) names.push(SCHEDULES)
-  return withVersion(declared, names, Number(declared[HIGHEST] ?? 0))
 }

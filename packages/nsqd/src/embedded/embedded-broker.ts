@@ -21,6 +21,7 @@ import { importAtStart } from '../offline/import/at-start.ts'
 import { lockForWriting } from '../offline/owned-data-path.ts'
 import { DiskSpace } from '../stats/disk-space.ts'
 import { memoryBytes } from '../system/memory.ts'
+import { migrateChannel } from '../migrations/index.ts'
 import { NodeFiles } from '../system/node-files.ts'
 import { PinnedVolume } from '../system/pinned-volume.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../options/options.ts'
@@ -86,7 +87,7 @@ export class EmbeddedBroker implements AsyncDisposable {
     this.#options = options
     this.#graceMs = options.shutdownGraceMs
     this.#broker = new Broker(
-      { ...options, prefersNear: false, hasLocalHolders: true },
+      { ...options, prefersNear: false, hasLocalHolders: true, migrateChannel },
       {
         files,
         clock,

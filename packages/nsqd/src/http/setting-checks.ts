@@ -35,10 +35,9 @@ export function checkChange(
   given: Readonly<Record<string, unknown>>,
   { topic, channel, of }: Target,
   limits: SettingLimits,
-  source: 'request' | 'declaration' = 'request',
 ): Values {
   try {
-    const values = checkSettings(given, of, limits, source)
+    const values = checkSettings(given, of, limits)
     checkProtectable(values, topic, channel)
     checkStorable(values, topic)
     checkFilterable(values, topic, channel)

@@ -26,12 +26,12 @@ test('a declaration applies once, and an instance without options undoes nothing
   await assert.rejects(admin.listChannels('u'), { code: 'TOPIC_NOT_FOUND' })
 })
 
-test('an ambiguous value, which an operator cannot set, is declared with a warning', async (t) => {
-  const { admin } = await withAdmin(t)
+test('an ambiguous value is refused before anything is declared', async (t) => {
+  const { admin, nsqd } = await withAdmin(t)
   const given = { rate: '1000/1M', keep_finished: '1,5d' }
-  const { settings, warnings } = await admin.declare('t', 'c', { settings: given })
-  assert.deepEqual([settings['rate'], settings['keep_finished']], ['1000/m', '5d,1'])
-  assert.equal(warnings.filter((text) => text.includes('is read as')).length, 2)
+  await assert.rejects(admin.declare('t', 'c', { settings: given }), /minutes or months/)
+  assert.equal(nsqd.broker.find('t'), undefined)
+  await admin.declare('t', 'c', {})
   await assert.rejects(admin.setChannelSettings('t', 'c', given), /minutes or months/)
 })
 

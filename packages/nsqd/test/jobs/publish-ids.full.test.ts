@@ -125,7 +125,7 @@ test("a publish id is a position in nsqd's routes and in SUB", async (t) => {
     (await admin.listMessages('t', channel)).messages.map(({ body }) => String(body)).join('')
 
   await post(nsqd, '/channel/create?topic=t&channel=created&from=id:b')
-  await post(nsqd, '/channel/seek?topic=t&channel=c&to=id:c')
+  await post(nsqd, '/channel/seek?topic=t&channel=c&to=id:c&keep_unread=false')
   await post(nsqd, '/receive?topic=t&channel=received&from=id:b&max=1')
   using client = await Client.open(nsqd.tcpAddress)
   client.command('SUB t subscribed from=id:c')

@@ -1,4 +1,4 @@
-// A queue's rate is the whole queue's, unless it had one per node or someone has chosen a scope.
+// A queue's rate is the whole queue's, unless someone has chosen another scope.
 
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
@@ -27,9 +27,9 @@ async function queueOn(t: TestContext, options = {}) {
   return { admin, nsqd, declare, scope }
 }
 
-test("a queue's first rate is the whole queue's, and a later declaration changes nothing", async (t) => {
+test("a queue's rate is the whole queue's, and a later declaration changes nothing", async (t) => {
   const { admin, declare, scope } = await queueOn(t)
-  assert.equal(await declare({}), 'node')
+  assert.equal(await declare({}), 'cluster')
   assert.equal(await declare({ rate: '10/h' }), 'cluster')
   const again = await admin.declare('t', 'c', { settings: { rate: '10/h', ...REQUIRED } })
   assert.deepEqual([again.changed, again.warnings], [false, []])
@@ -49,25 +49,10 @@ test('so is that of a queue from Python or Go, and of one that starts at a posit
   assert.deepEqual([await scope(), await scope('late')], ['cluster', 'cluster'])
 })
 
-test('a rate that was per node stays so', async (t) => {
-  const { admin, declare, scope } = await queueOn(t)
-  // This leaves what nsqd 0.7.0 stored for a queue with a rate.
-  await admin.declare('t', 'c', { settings: { rate: 5 } })
-  for (const settings of [{ rate: 5 }, { rate: 9 }, { rate: 9, rate_scope: null }])
-    assert.equal(await declare(settings), 'node')
-  await admin.setChannelSettings('t', 'c', { rate: 0 })
-  assert.equal(await declare({ rate: 9 }), 'node')
-  await admin.setChannelSettings('t', 'c', { rate: 2 })
-  assert.equal(await scope(), 'node')
-  assert.equal(await declare({ rate: 9, rate_scope: 'cluster' }), 'cluster')
-})
-
-test("the configuration's rate or scope stays as it is, and so does an ephemeral channel", async (t) => {
-  for (const rule of [{ rate: 5 }, { rate_scope: 'node' }]) {
-    const { admin } = await queueOn(t, { topics: [{ match: 't', ...rule }] })
-    const declared = await admin.declare('t', 'c', { settings: { rate: 5, ...REQUIRED } })
-    assert.deepEqual([declared.settings['rate_scope'], declared.warnings], ['node', []])
-  }
+test("the configuration's scope wins without a warning, and an ephemeral channel counts for itself", async (t) => {
+  const { admin } = await queueOn(t, { topics: [{ match: 't', rate_scope: 'node' }] })
+  const declared = await admin.declare('t', 'c', { settings: { rate: 5, ...REQUIRED } })
+  assert.deepEqual([declared.settings['rate_scope'], declared.warnings], ['node', []])
   assert.equal(await (await queueOn(t)).declare({ rate: 5 }, 'c#ephemeral'), 'node')
 })
 
@@ -121,3 +106,19 @@ for (const partitions of [6, 0]) {
     }
   })
 }
+
+test('a node applies a rate that only it has, whichever node counts for the cluster', async () => {
+  for (const limited of [0, 1, 2]) {
+    const cluster = await SimulatedCluster.start(SEED)
+    const { timeline, nodes } = cluster
+    const node = nodes[limited]!
+    const declaration = new Declaration(node, TOPIC as TopicName, CHANNEL)
+    await timeline.wait(declaration.applySettings({ settings: REQUIRED, defaults: {} }))
+    await timeline.pass(2_000)
+    node.broker.find(TOPIC)!.changeSettings({ rate: '3/h' }, CHANNEL)
+    for (let id = 0; id < 10; id++) assert.ok(await publishTo(cluster, node, { id, key: id }))
+    const { received } = consumerOn(node, { ready: 20, finishes: true })
+    await timeline.pass(10_000)
+    assert.equal(received.length, 3, `node ${limited}`)
+  }
+})

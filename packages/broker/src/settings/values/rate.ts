@@ -18,7 +18,7 @@ const perSecond = number({
   max: 1_000_000,
   zero: 'unlimited',
   default: 0,
-  doc: 'maximum rate of deliveries, including redeliveries. It holds on each nsqd, or on all together with rate_scope=cluster, which a job queue gets with its first rate. A number means per second, evenly spaced. A quota such as 30/m, 5000/d or 10/5s may be used up at once, and applies to a sliding window of that length',
+  doc: 'maximum rate of deliveries, including redeliveries. It holds on each nsqd, or on all together with rate_scope=cluster, which a job queue gets by default. A number means per second, evenly spaced. A quota such as 30/m, 5000/d or 10/5s may be used up at once, and applies to a sliding window of that length',
 })
 
 export const rate: Setting<number | QuotaText> = {
@@ -40,7 +40,7 @@ export const rate: Setting<number | QuotaText> = {
     const isPeriod =
       Number.isInteger(periodMs) && periodMs >= MIN_PERIOD_MS && periodMs <= MAX_PERIOD_MS
     if (!isPeriod || !Number.isInteger(count) || count < 0 || count > MAX_QUOTA) return undefined
-    // Earlier releases read a minute, an hour and a day only without a number.
+    // The canonical form of one minute, hour or day has no number.
     return `${count}/${formatSpan(periodMs).replace(/^1(?=[mhd]$)/, '')}`
   },
   write: (value) => value,

@@ -1,4 +1,4 @@
-// How durations and sizes are written in settings.json and API responses. Earlier releases must be able to read them.
+// How durations and sizes are written in settings.json and API responses.
 
 type Units = Readonly<Record<string, number>>
 

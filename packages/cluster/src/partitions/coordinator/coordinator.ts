@@ -6,7 +6,8 @@ import type { TopicName } from '@tsq/protocol'
 import { NO_INHERITED_STATE } from '../../replication/record/owner-record.ts'
 import { COPIES_FOLDER } from '../../replication/term/kept-copy.ts'
 import { RouteCalls } from '../calls/route-calls.ts'
-import { Catalog, TOPICS } from '../catalog/catalog.ts'
+import { Catalog } from '../catalog/catalog.ts'
+import { migratingTopics } from '../catalog/migrating.ts'
 import { usedShards } from '../catalog/entry.ts'
 import { LocalTopics } from '../catalog/local-topics.ts'
 import { RestoredNode } from '../catalog/restored-node.ts'
@@ -63,7 +64,12 @@ export class Coordinator {
     const { clock, random } = broker
     this.#context = context
     const ownId = Math.floor(random() * 2 ** 52).toString(16)
-    const catalog = new Catalog(transport.catalog, clock, streams.logger, TOPICS)
+    const catalog = new Catalog(
+      transport.catalog,
+      clock,
+      streams.logger,
+      migratingTopics(broker.topicRules),
+    )
     catalog.onLoss = (loss) => streams.metrics.addLoss(loss)
     const peers = new Peers(transport.bus, clock, () => this.#announcer.status())
     peers.onRefused = ({ address }) => streams.logger.error(tooOldText([address]))
@@ -71,7 +77,7 @@ export class Coordinator {
     const { signal } = this.#stopping
     const direct = network && new DirectLinks({ network, clock, logger: streams.logger }, peers)
     const requests = new Requests(transport.bus, { clock, random, signal, direct }, ownId)
-    broker.channelLimits.permits = new PermitRequests(broker, peers, requests)
+    broker.channelLimits.permits = new PermitRequests(broker, catalog, peers, requests)
     this.routes = new RouteCalls({ clock, peers, requests, answer: context.answerRoute })
     const restored = new RestoredNode(streams.files, context.dataPath, streams.logger)
     const topics = new LocalTopics(broker, catalog, restored, {

@@ -17,6 +17,8 @@ import type { Status } from './status.ts'
 import type { Requests } from './requests.ts'
 
 const TIMEOUT_MS = MAX_PERMIT_WAIT_MS + 1_000
+/** Part of the protocol between nodes. */
+const NO_SUCH_RATE = 'this node does not have the rate limit'
 
 const USAGE = json.optional(json.array(json.pair(json.number, json.number)))
 
@@ -35,10 +37,12 @@ const PERMITS = json.object<Permits>({
 
 export class PermitRequests implements PermitSource {
   readonly #broker: Broker
+  readonly #catalog: Catalog
   readonly #peers: Peers
   readonly #requests: Requests
 
-  constructor(broker: Broker, peers: Peers, requests: Requests) {
+  constructor(broker: Broker, catalog: Catalog, peers: Peers, requests: Requests) {
+    this.#catalog = catalog
     this.#broker = broker
     this.#peers = peers
     this.#requests = requests
@@ -62,20 +66,34 @@ export class PermitRequests implements PermitSource {
     const { id } = this.#keeper
     if (id === this.#peers.self.id) return { count: (await this.#grant(request)).count }
     const body = json.toBytes(REQUEST, request)
-    return json.parse(PERMITS, await this.#requests.send(id, 'permits', 0, body, TIMEOUT_MS))
+    try {
+      return json.parse(PERMITS, await this.#requests.send(id, 'permits', 0, body, TIMEOUT_MS))
+    } catch (error) {
+      // A rate that the catalog lacks may be this node's alone, which then applies it itself.
+      if ((error as Error).message !== NO_SUCH_RATE || this.#isInCatalog(request)) throw error
+      return { count: (await this.#grant(request)).count }
+    }
+  }
+
+  #isInCatalog({ topic, channel }: PermitRequest): boolean {
+    const entry = this.#catalog.get(topic)
+    const scopes = [entry, channelIn(entry, channel as ChannelName)]
+    return scopes.some((scope) => scope !== undefined && Boolean(settingsOf(scope)['rate']))
   }
 
   /** The node that has run longest, so that the role moves only when its holder has gone. */
   get #keeper(): Status {
-    return this.#peers.others
-      .reduce((oldest, one) => (isOlder(one, oldest) ? one : oldest), this.#peers.self)
+    return this.#peers.others.reduce(
+      (oldest, one) => (isOlder(one, oldest) ? one : oldest),
+      this.#peers.self,
+    )
   }
 
   #grant(request: PermitRequest): Promise<Permits> {
     const channel = this.#broker.find(request.topic)?.channels.get(request.channel as ChannelName)
     const rate = channel?.throttle.clusterRate
     if (rate !== undefined) return rate.grant(request)
-    return Promise.reject(new NotDelivered('this node does not have the rate limit'))
+    return Promise.reject(new NotDelivered(NO_SUCH_RATE))
   }
 }
 

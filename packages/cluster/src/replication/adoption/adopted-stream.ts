@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import { AdoptedTopics, type Broker, type LogFiles } from '@tsq/broker'
+import { AdoptedTopics, type Broker, expectsIds, type LogFiles } from '@tsq/broker'
 
 import { ADOPTION_POLL_MS } from '../../detection/times.ts'
 import type { Claim } from '../term/claim.ts'
@@ -205,7 +205,7 @@ export class AdoptedStream implements AdoptedView {
     )
     log(
       'ids for deduplication',
-      topics.filter(({ settings }) => settings.forTopic().dedupeBy !== 'off'),
+      topics.filter(({ settings }) => expectsIds(settings.forTopic())),
     )
   }
 

@@ -19,7 +19,6 @@ import { impliedPartitions } from '../../declare/durability.ts'
 import { widensFilter } from '../../declare/widening.ts'
 import { previewOfChange } from './change-preview.ts'
 import { checkFilterChange, previewOf } from './filter-changes.ts'
-import { declareRateScope } from './first-rate.ts'
 import { checkInitial, createChannels, permittedChannels } from './initial-settings.ts'
 import { invalidArg } from '../spec/parameter.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
@@ -97,14 +96,6 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         if (pending !== undefined && !mustNotWait) await pending
         if (opened?.isExiting === true) throw new HttpError(404, 'TOPIC_NOT_FOUND')
         if (channel !== undefined) channelOf(opened!, channel)
-        // A rate that only this node of a cluster gets cannot be counted together with the others.
-        const isForQueue =
-          opened !== undefined &&
-          (!opened.isReplicated ||
-            opened.router !== undefined ||
-            changing.cluster(request) === true)
-        const unscoped =
-          isForQueue && values['rate'] ? await declareRateScope(nsqd, opened, channel, values) : []
         await changeTopic(nsqd, request, { kind: 'set', channel, values, initial }, () => {
           const target = opened ?? openTopic(nsqd, name)
           change(target, withCatalogValues(request, values, channel), channel)
@@ -113,7 +104,6 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const topic = opened ?? openTopic(nsqd, name)
         if (channel === undefined && values[HOLD_UNTIL]) await endDeclaredHolds(request, topic)
         const warnings = [...warningsOf(given), ...warningsAfter(nsqd, topic, channel, values)]
-        warnings.push(...unscoped)
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.logger.warn(scope + text, { about: 'request' })
         if (values['partitions'])

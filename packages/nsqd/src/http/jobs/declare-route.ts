@@ -7,6 +7,7 @@ import {
   maxInFlightMs,
   maxOwnRunMs,
   maxRequeueMs,
+  PublishFailure,
   SettingsError,
   type TimeFlags,
   warningsOf,
@@ -23,10 +24,9 @@ import {
 } from '@tsq/protocol'
 
 import { Declaration } from '../../declare/declaration.ts'
-import { FOR_EVENTS } from '../../declare/implied.ts'
 import { impliedPartitions, replicateDeclared } from '../../declare/durability.ts'
+import { areOfQueue, FOR_EVENTS } from '../../declare/implied.ts'
 import type { Values } from '../../declare/merge.ts'
-import { areOfQueue } from '../../declare/rate-scope.ts'
 import type { WantedSchedules } from '../../declare/schedules.ts'
 import { queuesBesideNew, secondChannelWarning } from '../../declare/second-channel.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
@@ -82,6 +82,8 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   const repeat = params.repeat(request)
   const isDryRun = params.dry_run(request)
   const fields = declarationIn(request)
+  // Like its subscription, a consumer's declaration creates no topic with `--auto-create-topics=false`.
+  if (isOnlyConsumer(request)) host.broker.checkExists(topic)
   const declaration = new Declaration(host, topic, channel, fields.version)
   const { warnings } = declaration
   if (grantOf(request)?.allows('subscribe', topic, channel) === false)
@@ -89,12 +91,13 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   const check = checkerFor(request)
   const stated = valuesOf(check, fields.settings, flags, warnings)
   const settings = withHold(stated, params.hold_for(request), host.broker.clock.wallMs())
-  const given = valuesOf(check, fields.defaults, flags, [])
+  const asked = valuesOf(check, fields.defaults, flags, [])
   const defaults: Values = {
-    ...given,
-    ...(!isEphemeralName(channel) && impliedPartitions(host, topic, { ...given, ...settings })),
+    ...asked,
+    ...(!isEphemeralName(channel) && impliedPartitions(host, topic, { ...asked, ...settings })),
     // Other nodes replicate the topic, so this node must not store it on one disk.
     ...(params.replicated(request) &&
+      !isOnlyConsumer(request) &&
       host.replication === undefined && { durability: 'replicated' }),
   }
   const implied = valuesOf(check, fields.implied, flags, [])
@@ -137,10 +140,10 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
       max_delay: Math.floor(maxDeferMs(flags, maxDelayMs)),
       max_requeue_delay: Math.floor(maxRequeueMs(flags, maxDelayMs)),
       max_run_time: Math.floor(maxInFlightMs(flags, effective.forChannel(channel).maxRunTimeMs)),
-      ...(readsOwnRunTime(host, topic) && { max_own_run_time: Math.floor(maxOwnRunMs(flags)) }),
+      max_own_run_time: Math.floor(maxOwnRunMs(flags)),
     },
     ...(effective.isPartitioned && {
-      ids_across_keys: host.replication?.coordinator?.idRequests.areSupported === true,
+      ids_across_keys: true,
     }),
     warnings: [
       ...warnings,
@@ -149,12 +152,6 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
       ...warningsAfter(host, declaration.topic, channel, settings, true),
     ],
   }
-}
-
-/** Whether every node that may come to serve the topic's messages reads their `##max_run_time`. */
-function readsOwnRunTime({ replication }: DeclareHost, topic: TopicName): boolean {
-  if (replication?.isReplicated(topic) !== true) return true
-  return replication.coordinator?.peers.lacking('own_run_time').length === 0
 }
 
 /** The overrides with which a channel is created ahead of the declaration in the request's body. */
@@ -176,7 +173,7 @@ function checkerFor(request: HttpRequest): (given: Fields) => Values {
     channel: params.channel(request),
     of: 'topic',
   } as const
-  return (given) => checkChange(given, target, { maxReqTimeoutMs: undefined }, 'declaration')
+  return (given) => checkChange(given, target, { maxReqTimeoutMs: undefined })
 }
 
 /**
@@ -196,6 +193,11 @@ function checkCreation(host: DeclareHost, topic: TopicName, channel: ChannelName
     local.every(isEphemeralName) && !entry?.channels.some(({ name }) => channelIn(entry, name))
   if (isFirst) return [`${detail}, unless it is the topic's first`]
   throw new HttpError(403, 'UNAUTHORIZED', {}, detail)
+}
+
+/** Whether the request was admitted only as a consumer's; see `consumesEvents`. */
+function isOnlyConsumer(request: HttpRequest): boolean {
+  return grantOf(request)?.allows('declare', params.topic(request), '') === false
 }
 
 /** The body of a declaration, with what `queue=true` or `events=true` adds. @throws {HttpError} 400 */
@@ -218,6 +220,8 @@ export function declarationIn(request: HttpRequest): {
     const detail = `schedule ${name} must be an object with a string as its body, and without a topic`
     throw new HttpError(400, 'INVALID_SCHEDULE', {}, detail)
   }
+  if (isOnlyConsumer(request) && (Object.keys(fields).length > 0 || request.query.has('hold_for')))
+    throw new HttpError(403, 'UNAUTHORIZED', {}, 'stating values needs the permission "declare"')
   const isForEvents = params.events(request)
   if (!params.queue(request)) return isForEvents ? { ...fields, implied: FOR_EVENTS } : fields
   if (isForEvents) throw invalidArg('events', 'false for a queue')
@@ -264,6 +268,8 @@ function invalid(text: string): never {
 }
 
 function refusalOf(error: Error, { replication }: DeclareHost): HttpError {
+  if (error instanceof PublishFailure && error.reason === 'no_topic')
+    return new HttpError(404, 'TOPIC_NOT_FOUND', {}, error.message)
   if (error instanceof SettingsError) return new HttpError(409, `SETTINGS_DAMAGED ${error.message}`)
   if (error instanceof ChangeRefused && !(error instanceof ChangeOutdated))
     return new HttpError(400, `INVALID_SETTING ${error.message}`)

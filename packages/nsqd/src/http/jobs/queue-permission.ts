@@ -1,5 +1,6 @@
 import type { Broker } from '@tsq/broker'
 import type { HttpRequest, Route } from '@tsq/daemon'
+import { parseBoolean } from '@tsq/protocol'
 
 import type { Grant } from '../../auth/grant.ts'
 
@@ -23,4 +24,14 @@ export function runsQueue(
   if (path === '/message/cancel') return [...(topic?.channels.keys() ?? [''])].some(consumes)
   if (path === '/dead/drop' && !query.get('id') && !query.get('publish_id')) return false
   return consumes(query.get('channel') ?? '')
+}
+
+/**
+ * Whether a request to a route with `isForEvents` comes from a consumer of the channel, which asks for
+ * nsqd's own defaults. The body is not read yet, so the handler must refuse anything more.
+ */
+export function consumesEvents(grant: Grant, { query }: HttpRequest): boolean {
+  if (parseBoolean(query.get('events') ?? '') !== true) return false
+  if ((query.get('with') ?? 'declaration') !== 'declaration') return false
+  return grant.allows('subscribe', query.get('topic') ?? '', query.get('channel') ?? '')
 }

@@ -5,7 +5,7 @@ import { parseBoolean } from '@tsq/protocol'
 import type { Grant } from '../../auth/grant.ts'
 import type { HttpAuth } from '../../auth/http-auth.ts'
 import { isForPublishers } from '../jobs/message-ids.ts'
-import { runsQueue } from '../jobs/queue-permission.ts'
+import { consumesEvents, runsQueue } from '../jobs/queue-permission.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 
 const MAX_WARNINGS = 100
@@ -68,8 +68,9 @@ export function requireAuth(
   return routes.map((route) => {
     const usual = guarded(route)
     const endpoint = endpointOf(route)
-    if (broker === undefined || !(endpoint.isForPublishers ?? endpoint.isForQueues)) return usual
+    if (broker === undefined || !(endpoint.isForPublishers ?? endpoint.isForQueues ?? endpoint.isForEvents)) return usual
     const needsNoMore = (grant: Grant, request: HttpRequest): boolean => {
+      if (endpoint.isForEvents && consumesEvents(grant, request)) return true
       if (endpoint.isForQueues && runsQueue(broker, grant, route, request)) return true
       const mayPublish = grant.allows('publish', request.query.get('topic') ?? '', '')
       return endpoint.isForPublishers === true && mayPublish && isForPublishers(broker, request)

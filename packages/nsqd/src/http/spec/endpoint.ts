@@ -20,6 +20,8 @@ export interface Endpoint extends Declared {
   readonly isForPublishers?: true
   /** Whether a `Queue` needs it, so that `declare` with `subscribe_only` is enough for a topic with `track_ids`. */
   readonly isForQueues?: true
+  /** Whether `subscribe_only` is enough for a declaration with `events=true` that states nothing. */
+  readonly isForEvents?: true
   /** Whether it discards messages of a whole topic. nsqd logs a warning if only the permission `publish` allows that. */
   readonly discards?: true
   /** Which unlisted parameters are refused. NSQ ignores them all, so its routes refuse only selectors or a dry run. */

@@ -20,6 +20,7 @@ import { Random } from '@tsq/testing'
 import { ProcessClock } from '@tsq/testing/simulation'
 
 import { jobSettingsOn } from '../../../src/declare/job-settings.ts'
+import { migrateChannel } from '../../../src/migrations/index.ts'
 import { FlowMonitor } from '../../../src/flow/monitor.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { type OpenSchedules, openShared } from '../../../src/schedules/open.ts'
@@ -56,6 +57,8 @@ export type Flags = Partial<NsqdOptions> & {
   readonly usesSystemClock?: boolean
   /** The HTTP address that it announces, for tests whose clients dial it. */
   readonly address?: string
+  /** Whether its owner records leave its release open, as those of other releases do. */
+  readonly omitsPeerProtocol?: boolean
   /** How far its clock may be off, either way; 200 by default. */
   readonly maxSkewMs?: number
 }
@@ -122,7 +125,13 @@ export class SimulatedNode {
     const options = { ...OPTIONS, ...flags, nodeId }
     // A machine keeps its address through restarts, and with it its record of failures.
     const http = flags.address ?? (nats.machines === undefined ? name : `node${nodeId}:4151`)
-    const identity = { node: name, tcp: name, http, version: 'test' }
+    const identity = {
+      node: name,
+      tcp: name,
+      http,
+      version: 'test',
+      ...(flags.omitsPeerProtocol && { peerProtocol: undefined }),
+    }
     const ownRandom = new Random(random.below(2 ** 30))
     this.nodeId = nodeId
     this.name = name
@@ -153,7 +162,7 @@ export class SimulatedNode {
       isReplicated: (topic: TopicName) => topic !== LOCAL_TOPIC && isSelected(topic),
     })
     const broker = new Broker(
-      { ...options, prefersNear: false },
+      { ...options, prefersNear: false, migrateChannel },
       {
         files: disk,
         clock: flags.usesSystemClock === true ? clock : this.replication.clockFrom(clock),

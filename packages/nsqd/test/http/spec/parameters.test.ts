@@ -67,6 +67,7 @@ const VALUES: Record<string, string> = {
   declared: 'false',
   existing: '',
   queue: 'false',
+  partitions: '1',
   events: 'false',
   if_id: '0'.repeat(16),
   if_standalone: 'true',

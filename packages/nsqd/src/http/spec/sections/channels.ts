@@ -49,6 +49,7 @@ export const CHANNELS = {
       events: flag('With `with=declaration`: as for `PUT /channel/declare`.'),
     },
     declaresWith: 'with',
+    isForEvents: true,
     body: 'application/json',
     isBodyOptional: true,
     errors: {
@@ -63,6 +64,7 @@ export const CHANNELS = {
     notes:
       'Applications call this at every start. It creates the topic and the channel, and writes only the values that differ; with replication it writes them to the catalog. A value that an operator has set, by a request or in the configuration file, is kept and named in `warnings` until the operator unsets it. Of two values of `hold_until`, the later time wins, whoever has set it. A schedule that an operator has edited is also kept and named there. A declaration does not change pauses, or the partition count of a partitioned topic. If two declarations conflict, the one with the higher `version` wins, also if they are of different channels. With equal versions the later one wins, and `warnings` names what it has changed. With `--http-auth`, creating the channel also needs `subscribe_only` for it, unless it is the first channel of the topic.',
     permission: 'declare',
+    isForEvents: true,
     required: topicAndChannel,
     optional: {
       repeat: textIfAny(
@@ -72,7 +74,7 @@ export const CHANNELS = {
         "Declare a job queue: adds `dedupe_by=id` and `track_ids=yes` to `settings`, and uses a `Queue`'s `defaults` if the body has none. Needs the feature `queues`.",
       ),
       events: flag(
-        'Declare a consumer of events: unless it has other values, the channel gets `max_attempts=5`, `retry=10s..1h`, `retry_jitter=0.25` and `max_run_time=1d`.',
+        'Declare a consumer of events: unless it has other values, the channel gets `max_attempts=5`, `retry=10s..1h`, `retry_jitter=0.25` and `max_run_time=1d`. With the body `{}`, the permission `subscribe_only` for the channel is enough.',
       ),
       replicated: flag(
         'Another node has answered that it replicates the topic. A node without replication then declares `durability=replicated`, and so refuses publishes instead of storing them on one disk.',
@@ -111,7 +113,7 @@ export const CHANNELS = {
   'POST /channel/empty': {
     summary: "Discard a channel's waiting, in-flight and deferred messages",
     notes:
-      '`cluster` matters only for a partitioned topic. Any other is emptied on this node alone.',
+      'With `cluster=true`, a topic without partitions is refused if other nodes may have it too.',
     ...onChannel,
     ...discarding,
     errors: { ...onChannel.errors, ...PROTECTED },
