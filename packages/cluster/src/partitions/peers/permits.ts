@@ -12,6 +12,8 @@ import type { ChannelName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
 import { NotDelivered } from '../../replication/transport.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import { channelIn, settingsOf } from '../catalog/entry.ts'
 import type { Peers } from './peers.ts'
 import type { Status } from './status.ts'
 import type { Requests } from './requests.ts'
@@ -77,7 +79,7 @@ export class PermitRequests implements PermitSource {
 
   #isInCatalog({ topic, channel }: PermitRequest): boolean {
     const entry = this.#catalog.get(topic)
-    const scopes = [entry, channelIn(entry, channel as ChannelName)]
+    const scopes = [entry, channelIn(entry, channel)]
     return scopes.some((scope) => scope !== undefined && Boolean(settingsOf(scope)['rate']))
   }
 
