@@ -1,4 +1,4 @@
-// `topics/.restored` marks a data path that `tsq restore` has created. Older versions ignore it.
+// `topics/.restored` marks a data path that `tsq restore` has created.
 
 import { decodeChecked, encodeChecked } from '../json/checked-json.ts'
 

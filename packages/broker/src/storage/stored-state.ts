@@ -13,8 +13,8 @@ import { isStoredRemovals, type StoredRemovals } from './stored-removals.ts'
 export const PLAIN_FORMAT = 1
 
 /**
- * The format of a topic whose messages may have headers, which an older release would deliver as
- * part of the body.
+ * The format of a topic whose messages may have headers. A reader that knows no headers must
+ * refuse it, or it would deliver them as part of the body.
  */
 export const HEADERS_FORMAT = 2
 
@@ -41,8 +41,7 @@ export interface TopicState {
    */
   readonly channels: readonly string[]
   /**
-   * The version of the topic's catalog entry that was last applied. Older releases ignore and drop
-   * this field and the optional ones after it.
+   * The version of the topic's catalog entry that was last applied.
    */
   readonly catalogVersion?: number | undefined
   /** A copy of the retention settings, in case `settings.json` is lost. */

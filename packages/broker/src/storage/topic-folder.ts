@@ -45,7 +45,7 @@ import { decodeState, type TopicState } from './stored-state.ts'
 
 const CHANNEL_SUFFIX = '.channel'
 export const STATE_FILE = 'topic.json'
-/** Relative to the data path. It is among the topics, since older versions restore nothing else from a backup. */
+/** Relative to the data path. It is among the topics, so that a backup of those includes it. */
 export const SCHEDULES_FOLDER = 'topics/.schedules'
 
 interface Saved {
@@ -324,7 +324,7 @@ export class TopicFolder {
     if (!hasEarlierVersions(name, names)) return this.#files.readWhole(file)
     if (names.has(name) || this.lists(channelOf(name) ?? ''))
       return readCheckpointFile(this.#files, file)
-    // An earlier release leaves the earlier versions behind when it deletes a channel.
+    // The earlier versions of a deleted channel's file may have been left behind.
     if (!isBeingReplaced(name, names)) return undefined
     // The channel exists even if no version is intact. Empty content is read as damaged.
     return readCheckpointFile(this.#files, file) ?? Buffer.alloc(0)

@@ -59,7 +59,7 @@ export function publishExtMessage(
 ): number {
   const json = start + HEADERS_LENGTH_BYTES
   const body = bodyStartOf(source, start)
-  // Stored as a plain message, so that the topic keeps the format that older versions can read.
+  // Stored as a plain message, so that the topic keeps the format without headers.
   if (body - json <= EMPTY_BYTES)
     return topic.intake.publish(source, body, end, delayMs ?? 0, isContinued)
   const dueMs = delayMs ?? delayOf(source, json, body)

@@ -54,7 +54,7 @@ export class SharedNames {
       context.logger.warn(`${this.#file} is damaged, and will be rebuilt from the other nodes`)
       return
     }
-    // An earlier release may have deleted some, or they may be replicated now.
+    // Some may have been deleted without a record here, or may be replicated now.
     for (const key of stored.shared) if (this.#exists(key)) this.#shared.add(key)
     for (const key of stored.deleted) this.#deleted.add(key)
   }

@@ -25,8 +25,7 @@ export interface LeaseHolder {
 
 /**
  * The `graceMs` of a single worker that polls over HTTP, and renews its leases for as long as it
- * runs. The value is finite so that release 0.6.0 also treats the holder as a worker, when it leads
- * the partition or reads the checkpoint.
+ * runs. The value is finite because checkpoints store it, and other nodes get it in JSON.
  */
 export const POLLING_WORKER = 2 ** 40
 

@@ -104,7 +104,7 @@ export function readMessage(frames: Buffer, start: number, hasHeaders: boolean):
   }
   const bytes = changeHeaders(frames, start, hasHeaders, isDeadLetterHeader, {})
   const body = HEADERS_LENGTH_BYTES + bytes.readUInt16BE(0)
-  // The headers are `{}`. Omitting them keeps the topic in the format that older versions can read.
+  // The headers are `{}`. Omitting them keeps the topic in the format without headers.
   if (body === HEADERS_LENGTH_BYTES + 2) return { bytes: bytes.subarray(body), hasHeaders: false }
   return { bytes, hasHeaders: true }
 }

@@ -226,7 +226,7 @@ function leasedIn(leases: SavedLeases | undefined): SequenceSet {
 }
 
 /**
- * When a checkpoint was written. Earlier releases did not store that time, and the publish time of
+ * When a checkpoint was written. If it lacks that time, the publish time of
  * the newest message is the best substitute.
  */
 function writtenMsOf(saved: SavedChannel, log: TopicLog): number {

@@ -17,7 +17,7 @@ const RETRY_MS = 200
 export interface PermitRequest {
   readonly topic: string
   readonly channel: string
-  /** 0 returns one permit. A keeper of 0.5.0 ignores that. */
+  /** 0 returns one permit. */
   readonly count: number
   /** How long the node has been asking in vain. The one that has waited longest is served first. */
   readonly waitedMs: number

@@ -8,7 +8,7 @@
 //
 // interruption => sequence stops is-started crash candidates 0 0
 //
-// 0.5.0 reads an interruption as a holder without leases, which it ignores and never writes.
+// An interruption has the form of a holder without leases, which is not written otherwise.
 
 const VERSION = 1
 const HEAD_NUMBERS = 3

@@ -25,7 +25,7 @@ const NAME = /^(\d{16})\.log$/
 //          (from(uint64) to(uint64))*             gaps: sequence numbers without a message
 const INDEX_MAGIC = 'TSQI0001'
 const INDEX_GAPS_OFFSET = 12
-/** Added to the gap count if the segment is doubtful. Older versions treat such an index as damaged and rebuild it. */
+/** Added to the gap count if the segment is doubtful. */
 const DOUBTFUL = 2 ** 31
 const INDEX_CHECKED_OFFSET = 16
 const INDEX_HEADER_BYTES = 48

@@ -44,7 +44,7 @@ export function describeUnimported(dataPath: string): string[] {
     const problems = doubtful.length > 0 ? [describeDoubt(doubtful)] : []
     return [...problems, ...compareWithNsq(dataPath)].map((text) => `${dataPath} ${text}`)
   } catch (error) {
-    // A data path that an earlier release has imported must open, even if NSQ's files cannot be read.
+    // A data path whose import has recorded no hashes must open, even if NSQ's files cannot be read.
     return [
       `${dataPath} has files of NSQ that cannot be compared with their import: ${(error as Error).message}`,
     ]

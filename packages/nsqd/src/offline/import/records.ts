@@ -32,11 +32,11 @@ export interface ImportReport {
   readonly leftAlone: readonly string[]
   /** Messages that say what has become of an earlier import. */
   readonly replaced: readonly string[]
-  /** Modification time of `nsqd.dat`. Releases up to 0.5.0 have only this to tell whether NSQ has run again. */
+  /** Modification time of `nsqd.dat`. Without hashes of the files, only this tells whether NSQ has run again. */
   readonly metadataTimeMs: number
 }
 
-/** The content of {@link MARKER_FILE}. Releases up to 0.5.0 wrote no `files` or `leftAlone`, and a damaged one has nothing. */
+/** The content of {@link MARKER_FILE}. A stored one may lack `files` and `leftAlone`, and a damaged one has nothing. */
 export interface Marker extends Partial<ImportReport> {
   /** All files of NSQ at the time of the import. */
   readonly files?: Fingerprints
@@ -50,7 +50,7 @@ export interface TopicSource {
   readonly files: Fingerprints
 }
 
-/** The content of {@link IMPORTED_FILE}. Releases up to 0.5.0 wrote neither of these fields. */
+/** The content of {@link IMPORTED_FILE}. A stored one may lack both of these fields. */
 export interface TopicRecord extends ImportedTopic {
   readonly source?: TopicSource
   /** Of the last imported message. A log that has lost its end can give that sequence number to another one. */

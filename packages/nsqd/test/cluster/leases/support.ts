@@ -27,7 +27,13 @@ export function workerOn(
 
 /** Makes shard 0 move to this node, and returns once that leads it. Its leader keeps running. */
 export async function moveTo(cluster: SimulatedCluster, successor: SimulatedNode): Promise<void> {
-  for (const node of cluster.listening)
+  // A leader that asked a node which has stood down would be refused, and wait long for its next attempt.
+  const leader = leaderOf(cluster)
+  for (const node of cluster.listening.filter((one) => one !== leader)) {
     node.coordinator.shards.standsDown = () => node !== successor
+    node.coordinator.peers.announce()
+  }
+  await cluster.timeline.pass(200)
+  if (leader !== undefined) leader.coordinator.shards.standsDown = () => leader !== successor
   assert.ok(await cluster.timeline.until(() => leaderOf(cluster) === successor, 20_000, 1))
 }
