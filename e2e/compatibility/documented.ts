@@ -27,7 +27,7 @@ export function isShownIn(docs: string): (line: string) => boolean {
 }
 
 function wordsOf(line: string): string[] {
-  const [kind, ...parts] = line.split(' ')
+  const [kind = '', ...parts] = line.split(' ')
   const last = parts.at(-1)!
   switch (kind) {
     case 'command':
