@@ -257,8 +257,10 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 		c.greet(limited, timeout)
 	}
 	var err error = &Error{Code: CodeTimeout, Detail: "the request was not sent", temporary: true}
+	var reconnected []*node
+	var sameNode *node
 	for failures := 0; limited.Err() == nil; failures++ {
-		n := only
+		n := cmp.Or(only, sameNode)
 		if n == nil {
 			n = c.pick(c.nodes[0])
 		}
@@ -267,6 +269,10 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 		}
 		if hasCode(err, CodeTimeout) {
 			timeout += timeout / 2 // nsqd may be slow rather than gone
+		}
+		// Only this node may know that it has stored the message. If it is down, the next attempt tells at once.
+		if sameNode = nil; hasCode(err, CodeDisconnected) && !slices.Contains(reconnected, n) {
+			sameNode, reconnected = n, append(reconnected, n)
 		}
 		if only != nil {
 			only = cmp.Or(c.standIn(limited, only), only)

@@ -123,6 +123,8 @@ def test_a_harmless_guess_works_and_is_logged_once(server, caplog, options, advi
         ({"priority": -1.5}, "priority=-1"),
         ({"priority": "high"}, "priority=-1"),
         ({"priority": True}, "priority=-1"),
+        ({"headers": {"##priority": "high"}}, "priority=-1"),
+        ({"headers": {"##max_attempts": "many"}}, "an integer"),
         ({"priority": 2**22}, "2097152"),
         ({"retry": "exponential"}, "10s..1h"),
         ({"retry": "1h..1s"}, "10s..1h"),

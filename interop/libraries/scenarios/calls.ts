@@ -172,11 +172,13 @@ export const CALLS: Scenarios = {
 
   async 'stores a publish once whose response is lost'(stage) {
     const proxy = await stage.proxy()
-    proxy.fail({ '/pub': ['cut', 'cut'] })
+    proxy.fail({ '/pub': ['cut'] })
     await stage.nsqd.postOk(`/topic/create?topic=${stage.topic}`)
     await stage.nsqd.postOk(`/channel/create?topic=${stage.topic}&channel=workers`)
-    await stage.caller({ urls: [proxy.url] }).publish('00')
-    assert.deepEqual([proxy.count('/pub'), await stage.counts()], [3, [1, 0, 0]])
+    const { other } = stage.servers
+    await stage.caller({ urls: [proxy.url, other.httpAddress] }).publish('00')
+    assert.deepEqual([proxy.count('/pub'), await stage.counts()], [2, [1, 0, 0]])
+    assert.ok(!(await other.get('/stats?format=json')).includes(`"${stage.topic}"`))
   },
 
   async "gives a consumed channel the defaults of Node's EventBus, also after a deletion"(stage) {

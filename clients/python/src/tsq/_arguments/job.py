@@ -11,7 +11,7 @@ from .values import check_unicode, describe, integer_of
 
 C = TypeVar("C", bound=type)
 
-_MAX_ATTEMPTS = 65_535
+MAX_ATTEMPTS = 65_535
 _MAX_PRIORITY = 2**21
 _MIN_RETRY = 0.01
 _OFF = re.compile(r"(?i)\s*(?:off|no|false|n|f|0)\s*")
@@ -25,7 +25,7 @@ _PRIORITY_ADVICE = "; the lowest runs first, so write priority=-1 for an urgent 
 
 def attempts_of(attempts: object) -> int:
     advice = "; it counts the first run, and a queue's setting max_attempts=0 has no limit"
-    return integer_of(attempts, "attempts", 1, _MAX_ATTEMPTS, advice)
+    return integer_of(attempts, "attempts", 1, MAX_ATTEMPTS, advice)
 
 
 def warns_if_attempts_is_none(cls: C) -> C:

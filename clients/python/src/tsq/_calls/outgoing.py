@@ -12,8 +12,8 @@ from .._arguments.durations import (
     signed_seconds_of,
     warn_if_timestamp,
 )
-from .._arguments.job import attempts_of, check_job_name, format_retry, priority_of
-from .._arguments.values import check_id, check_unicode, describe, dict_of
+from .._arguments.job import MAX_ATTEMPTS, attempts_of, check_job_name, format_retry, priority_of
+from .._arguments.values import check_id, check_unicode, describe, dict_of, integer_of
 from .._models import Added, AddStatus, Json, NewJob, encode_json, new_added
 from .._runtime import running_job, warn_once
 from .data import encode_data
@@ -141,6 +141,8 @@ def _headers_of(job: NewJob) -> dict[str, str]:
         # The id and the token belong to the call that has added the received job.
         headers.pop("##id", None)
         headers.pop("##once", None)
+    elif headers:
+        _check_option_headers(headers)
     if job.name is not None:
         check_job_name(job.name)
         headers["name"] = job.name
@@ -151,6 +153,14 @@ def _headers_of(job: NewJob) -> dict[str, str]:
     if job.retry is not None:
         headers["##retry"] = format_retry(job.retry)
     return headers
+
+
+def _check_option_headers(headers: Json) -> None:
+    """nsqd would store an invalid one, and ignore it."""
+    if "##priority" in headers:
+        priority_of(headers["##priority"])
+    if "##max_attempts" in headers:
+        integer_of(headers["##max_attempts"], "the header ##max_attempts", 0, MAX_ATTEMPTS)
 
 
 def _are_received(given: object, names: Iterable[str]) -> bool:

@@ -200,8 +200,10 @@ class Transport:
                         await self._greet(waiter, timeout, deadline)
             pauses = self.pauses()
             left = deadline - time.monotonic()
+            reconnected: list[Node] = []
+            same_node = None
             while left > 0:
-                node = only or self.pick()
+                node, same_node = only or same_node or self.pick(), None
                 waiter.timeout = min(timeout, left)
                 try:
                     # A repeat must not depend on a second request. An attempt that decides
@@ -214,6 +216,10 @@ class Transport:
                         raise
                     if error.code == "TIMEOUT":
                         timeout *= 1.5  # nsqd may be slow rather than gone.
+                    # Only this node may know that it has stored the message. If it is down, the
+                    # next attempt tells at once.
+                    if error.code == "DISCONNECTED" and node not in reconnected:
+                        reconnected.append(same_node := node)
                     await waiter.sleep(min(next(pauses), deadline - time.monotonic()))
                     if (left := deadline - time.monotonic()) <= 0:
                         raise
