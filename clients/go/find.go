@@ -157,7 +157,7 @@ func (q *Queue[T]) cancel(ctx context.Context, scope *node, by, id string) (bool
 	// nsqd may wait for a silent node, and giving up would leave the outcome in doubt.
 	err := q.ask(ctx, scope, 3*q.client.requestTimeout, func(ctx context.Context, n *node) error {
 		err := n.sendJSON(ctx, "POST", "/message/cancel", inScope(q.messageQuery(by, id), scope, n), nil, &reply)
-		hadNoEffect := hasCode(err, CodeUnreachable, "HTTP_404", "INCOMPLETE", "UPGRADE_PENDING", "TOO_MANY_ATTEMPTS")
+		hadNoEffect := hasCode(err, CodeUnreachable, "HTTP_404", "INCOMPLETE", "TOO_MANY_ATTEMPTS")
 		if errors.Is(err, ErrUnavailable) && !hadNoEffect {
 			doubt = err
 		}

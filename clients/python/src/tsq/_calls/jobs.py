@@ -22,7 +22,7 @@ _BATCH_BYTES = 256 * 1024
 _NO_BATCHES = ("NOT_FOUND", "BODY_TOO_BIG", "HTTP_413")
 """A proxy may not pass the route on, and it or nsqd may have a low limit."""
 _PENDING = ("waiting", "delayed", "running")
-_WITHOUT_EFFECT = ("UNREACHABLE", "INCOMPLETE", "UPGRADE_PENDING", "TOO_MANY_ATTEMPTS")
+_WITHOUT_EFFECT = ("UNREACHABLE", "INCOMPLETE", "TOO_MANY_ATTEMPTS")
 
 
 class Jobs:
