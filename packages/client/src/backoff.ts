@@ -1,6 +1,8 @@
 // How long to wait after failures: between reconnects, and in a consumer's back-off.
 
-import { expecting, RULES, warnOfArguments } from '@tsq/protocol/calls'
+import { expecting, RULES, checkCall } from '@tsq/protocol/calls'
+
+import { invalidArgument } from './api/constructors.ts'
 
 const MULTIPLIER = expecting('multiplierMs', RULES.milliseconds, { isOptional: true })
 const RANDOM = expecting('random', RULES.function, { isOptional: true })
@@ -20,10 +22,8 @@ export type BackoffStrategy = (level: number) => number
  * @category Consumer
  */
 export function exponentialBackoff(multiplierMs = 1_000): BackoffStrategy {
-  warnOfArguments(
-    { name: 'exponentialBackoff', parameters: [MULTIPLIER], hint: LIMIT_HINT },
-    arguments,
-  )
+  checkCall(
+    { name: 'exponentialBackoff', parameters: [MULTIPLIER], hint: LIMIT_HINT }, arguments, invalidArgument)
   return (level) => multiplierMs * 2 ** level
 }
 
@@ -36,10 +36,8 @@ export function fullJitterBackoff(
   multiplierMs = 1_000,
   random: () => number = Math.random,
 ): BackoffStrategy {
-  warnOfArguments(
-    { name: 'fullJitterBackoff', parameters: [MULTIPLIER, RANDOM], hint: LIMIT_HINT },
-    arguments,
-  )
+  checkCall(
+    { name: 'fullJitterBackoff', parameters: [MULTIPLIER, RANDOM], hint: LIMIT_HINT }, arguments, invalidArgument)
   return (level) => random() * multiplierMs * 2 ** level
 }
 

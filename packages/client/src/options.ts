@@ -1,7 +1,7 @@
 // Option tables. Each option is declared once, with its default, its validation and its
 // documentation. The types and the pages in docs/reference/client are derived from these tables.
 
-import { type Advice, unknownOption, warnOnce } from '@tsq/protocol/calls'
+import { type Advice, unknownOption } from '@tsq/protocol/calls'
 
 import { OptionError } from './errors.ts'
 import { isThenable } from './thenable.ts'
@@ -133,7 +133,7 @@ export function resolveOptions<T extends OptionTable>(
     resolved[name] = chosen === undefined ? spec.default : chosen
     const problem = chosen === undefined ? undefined : spec.check(chosen)
     if (problem !== undefined) problems.push(`invalid ${name}: ${problem}`)
-    else if (isThenable(chosen)) warnOnce(name, `the option ${name} is a Promise; await it`)
+    else if (isThenable(chosen)) problems.push(`invalid ${name}: it is a Promise; await it`)
   }
   const options = resolved as OptionsOf<T>
   if (problems.length === 0) problems.push(...rules(options))

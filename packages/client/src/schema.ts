@@ -1,6 +1,8 @@
 // Validation with any library that implements Standard Schema (https://standardschema.dev), version
 // 1.
 
+import { parseExactJson } from '@tsq/protocol'
+
 import { type SchemaIssue, ValidationError } from './errors.ts'
 
 /**
@@ -56,7 +58,7 @@ export function validateJson(
 ): SchemaResult<unknown> | Promise<SchemaResult<unknown>> {
   let value: unknown
   try {
-    value = JSON.parse(text)
+    value = parseExactJson(text)
   } catch (error) {
     return { issues: [{ message: `not JSON: ${(error as SyntaxError).message}` }] }
   }

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto'
 
 import type { MessageHeaders, Tracing } from '@tsq/client'
+import { parseExactJson } from '@tsq/protocol'
 
 import { checkTable, DEFAULT_TABLE, quoted } from './names.ts'
 import { insertSql, type OutboxMessageOptions, rowValues } from './outbox.ts'
@@ -125,7 +126,7 @@ export class OutboxJobs {
         body: body ?? undefined,
         due: due === null ? undefined : new Date(due),
         delayMs: Math.max(row.delay ?? 0, 0),
-        headers: JSON.parse(row.headers ?? '{}'),
+        headers: parseExactJson(row.headers ?? '{}') as MessageHeaders,
         seq: row.seq,
       })
     }

@@ -11,8 +11,7 @@ import {
   optionsOf,
   RULES,
   unknownOption,
-  warnOfArguments,
-  warnOnce,
+  checkCall,
 } from '@tsq/protocol/calls'
 
 import { checkTable, DEFAULT_TABLE, quoted } from './names.ts'
@@ -84,8 +83,8 @@ export class Outbox<Topics extends object = Record<string, unknown>> {
 
   /** @throws {TypeError} for an invalid table name or `tracing`. */
   constructor(options: OutboxOptions = {}) {
-    warnOfArguments(NEW_OUTBOX, arguments)
-    const { table = DEFAULT_TABLE, tracing } = options ?? {}
+    checkCall(NEW_OUTBOX, arguments, invalid)
+    const { table = DEFAULT_TABLE, tracing } = options
     if (tracing && tracing.kind !== 'tsq tracing')
       throw new TypeError('tracing must be the result of tracing() from tsq/otel')
     this.#tracing = tracing
@@ -176,7 +175,7 @@ function checkOptions(options: OutboxMessageOptions): void {
   if (typeof key === 'function' || typeof id === 'function')
     throw new TypeError('key and id must be strings, not functions')
   if (headers !== undefined && !isOptions(headers))
-    warnOnce('outbox', `the option headers must be a plain object, not ${kindOf(headers)}`)
+    throw new TypeError(`the option headers must be a plain object, not ${kindOf(headers)}`)
   if (!Number.isSafeInteger(delayMs) || delayMs < 0)
     throw new TypeError(`delayMs ${delayMs} is not a non-negative integer`)
   if ([key, id].some((text) => typeof text === 'string' && text.includes('\0')))

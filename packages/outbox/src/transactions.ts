@@ -23,8 +23,6 @@ interface Library {
   readonly matches: (given: Shape) => boolean
   /** False if it would take any connection of a pool. */
   readonly isBound: (given: Shape) => boolean
-  /** Whether that gets a warning instead of an error, because programs written for tsq 0.2.0 may rely on it. */
-  readonly allowsUnbound?: boolean
   /** What was passed then, and what to pass instead. */
   readonly advice: readonly [string, string]
   readonly run: (given: Shape, text: string, values: unknown[]) => unknown
@@ -42,7 +40,6 @@ const LIBRARIES: readonly Library[] = [
   {
     matches: (given) => managerOf(given)['@instanceof'] === Symbol.for('EntityManager'),
     isBound: (given) => managerOf(given)['queryRunner'] !== undefined,
-    allowsUnbound: true,
     advice: ["TypeORM's DataSource or its manager", 'the manager from dataSource.transaction()'],
     async run(given, text, values) {
       await call(given, 'query', text, values)
@@ -109,13 +106,8 @@ export function runnerFor(transaction: OutboxTransaction): Run {
     )
   }
   const [wrong, right] = library.advice
-  if (!library.isBound(given)) {
-    if (!library.allowsUnbound)
-      throw new TypeError(`${wrong} would insert outside your transaction; pass ${right}`)
-    warnOnce(
-      `${wrong} inserts outside your transaction, so the row survives a rollback; pass ${right}`,
-    )
-  }
+  if (!library.isBound(given))
+    throw new TypeError(`${wrong} would insert outside your transaction; pass ${right}`)
   return (text, values) => library.run(given, text, values)
 }
 

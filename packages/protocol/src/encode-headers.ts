@@ -1,3 +1,5 @@
+import { stringifyExactJson } from './exact-json.ts'
+
 /** A header value that is already JSON and is written as it is. */
 export class RawJson {
   readonly text: string
@@ -11,7 +13,7 @@ export class RawJson {
 export function encodeHeaders(headers: Readonly<Record<string, unknown>>): string {
   const members: string[] = []
   for (const [name, value] of Object.entries(headers)) {
-    const json: string | undefined = value instanceof RawJson ? value.text : JSON.stringify(value)
+    const json = value instanceof RawJson ? value.text : stringifyExactJson(value)
     if (json !== undefined) members.push(`${JSON.stringify(name)}:${json}`)
   }
   return `{${members.join(',')}}`

@@ -135,6 +135,7 @@ export {
 } from './run-time.ts'
 export { limitHint, withLimitHint } from './limit-hint.ts'
 export { secretHint } from './secret-hint.ts'
+export { parseExactJson, stringifyExactJson } from './exact-json.ts'
 export { encodeHeaders, RawJson } from './encode-headers.ts'
 export { FALLBACK_ID_END, fallbackIdOf, isFallbackId } from './fallback-id.ts'
 export { Histogram } from './histogram.ts'

@@ -14,7 +14,7 @@ import {
 } from '@tsq/admin/api'
 import { canRetryHelp } from '@tsq/daemon/error-codes'
 import type { JobWrite } from '@tsq/outbox'
-import { addedMsOf, parseInteger } from '@tsq/protocol'
+import { addedMsOf, parseExactJson, parseInteger } from '@tsq/protocol'
 
 import { failureOf, ignoreDeparted, type QueueConnector, Unsettled } from './connector.ts'
 import type { AddResult, CancelResult, FoundJob } from './types.ts'
@@ -297,7 +297,7 @@ async function waitForHolder(
  */
 export function dataOf(text: string | undefined): unknown {
   try {
-    return text === undefined ? undefined : JSON.parse(text)
+    return text === undefined ? undefined : parseExactJson(text)
   } catch {
     return undefined
   }

@@ -1,7 +1,7 @@
 // A message as a handler or a listener sees it.
 
 import type { Message } from '@tsq/client'
-import { guard, type Signature, warnOfArguments } from '@tsq/protocol/calls'
+import { guard, type Signature, checkCall } from '@tsq/protocol/calls'
 
 import { JOB_API, JOB_CALLS } from './arguments/api.ts'
 import { holdMsOf, retryAfterMsOf } from './arguments/delay.ts'
@@ -124,13 +124,13 @@ export class MessageJob<Data> implements Job<Data> {
   }
 }
 
-/** Makes a function of one argument warn of further ones. */
+/** Makes a function of one argument refuse further ones. */
 function checking<Argument, Result>(
   signature: Signature,
   call: (argument: Argument) => Result,
 ): (...given: [argument?: Argument]) => Result {
   return (...given) => {
-    warnOfArguments(signature, given)
+    checkCall(signature, given, JOB_API.invalid)
     return call(given[0] as Argument)
   }
 }

@@ -3,7 +3,7 @@
 import { ArgumentError, encodeJson, OptionError } from '@tsq/client'
 import { connectionProblems, type Declaration } from '@tsq/admin/api'
 import { DEFAULTS, REQUIRED, SERVER_DEFAULTS } from '@tsq/admin/queue-settings'
-import { isObject, parseChannelName, parseTopicName } from '@tsq/protocol'
+import { isObject, parseChannelName, parseExactJson, parseTopicName } from '@tsq/protocol'
 import {
   type Advice,
   isOptions,
@@ -93,8 +93,12 @@ export function checkOptions(name: string, options: AnyOptions): void {
     'attempts must be at least 1; for no limit, set settings.max_attempts to 0',
   )
   expect(
-    (schedules !== null && !schedules) || isOptions(schedules) || Array.isArray(schedules),
-    "schedules must be an object, as in { nightly: { cron: '0 2 * * *', data } }",
+    schedules === undefined || isOptions(schedules),
+    `schedules must be an object, as in { nightly: { cron: '0 2 * * *', data } }, not ${kindOf(schedules)}; {} deletes the queue's schedules, and undefined keeps them`,
+  )
+  expect(
+    settings === undefined || settings === null || isOptions(settings),
+    `settings must be an object such as { ttl: '1h' }, not ${kindOf(settings)}`,
   )
   for (const [key, one] of Object.entries(schedules ?? {})) {
     expect(
@@ -126,9 +130,9 @@ export function limitProblems(options: Pick<AnyOptions, (typeof LIMITS)[number]>
   })
 }
 
-/** Warns of the options that are valid, or were once accepted, but probably mean something else. */
+/** Warns of the options that are valid, but probably mean something else. */
 function warnOfOptions(options: AnyOptions): void {
-  const { retry, settings, schedules } = options
+  const { retry, schedules } = options
   if (meansNoRetry(options))
     warn(
       'retry: false is read as attempts: 1; write that, because retry is the delay before a retry',
@@ -139,15 +143,6 @@ function warnOfOptions(options: AnyOptions): void {
     )
   else warnOfRetryAsCount(retry, attemptsOf(options))
   for (const one of Object.values(schedules ?? {})) warnOfRetryAsCount(one.retry, one.attempts)
-  // An untyped caller may pass false, as `condition && { … }` gives.
-  if (schedules !== undefined && !schedules)
-    warn(
-      `schedules: ${JSON.stringify(schedules)} is read as {}, which deletes the queue's schedules; write that, or undefined to keep them`,
-    )
-  if (Array.isArray(schedules))
-    warn('the schedules in an array are named by their index; write schedules: { nightly: { … } }')
-  if (settings !== undefined && settings !== null && !isOptions(settings))
-    warn(`new Queue takes an object such as { ttl: '1h' } as settings, not ${kindOf(settings)}`)
 }
 
 function warn(text: string): void {
@@ -187,8 +182,12 @@ export function checkText(name: string, text: unknown): void {
     )
 }
 
+export function invalidArgument(text: string): Error {
+  return new ArgumentError('ERR_ARGUMENT', text)
+}
+
 export function refuse(text: string): never {
-  throw new ArgumentError('ERR_ARGUMENT', text)
+  throw invalidArgument(text)
 }
 
 /** @throws {ArgumentError} if JSON has no form for the data, as for `undefined`. */
@@ -249,7 +248,7 @@ export async function declarationOf(
       .replaceAll('{{due}}', new Date().toISOString())
       .replaceAll('{{due_ms}}', String(Date.now()))
     const schema = schemaFor(options, jobName)
-    if (schema !== undefined) await encodeJson({ topic, schema }, JSON.parse(example))
+    if (schema !== undefined) await encodeJson({ topic, schema }, parseExactJson(example))
     schedules[`${topic}.${name}`] = {
       ...rest,
       every: typeof every === 'number' ? `${every}ms` : every,

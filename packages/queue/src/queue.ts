@@ -6,13 +6,14 @@ import { EventEmitter } from 'node:events'
 import { encodeJson, QueueFullError } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
 import { type JobWrite, type OutboxClient, OutboxJobs, type OutboxTransaction } from '@tsq/outbox'
+import { parseExactJson } from '@tsq/protocol'
 import {
   ClosedAtOnce,
   guard,
   isOptions,
   kindOf,
   unboundText,
-  warnOfArguments,
+  checkCall,
 } from '@tsq/protocol/calls'
 
 import { addJobs } from './adding.ts'
@@ -26,10 +27,10 @@ import {
   explainAddResult,
   explainCounts,
   explainFoundJob,
-  warnOfIdleKeys,
   warnOfRunningId,
   warnOfScheduleName,
 } from './arguments/likely-mistakes.ts'
+import { KeyUseCheck } from './arguments/key-use.ts'
 import { MissingKeyCheck } from './arguments/missing-key.ts'
 import { hasSchema, schemaFor, withSchemas } from './arguments/schemas.ts'
 import { cancelJob, dataOf, findJob, hasNotStarted, labelsOf } from './by-id.ts'
@@ -114,6 +115,7 @@ export class Queue<Input = unknown, Output = Input>
   readonly #drains: DrainWatcher
   readonly #ended: EndedRuns
   readonly #ownRunTime = new OwnRunTimeCheck()
+  readonly #keyUse: KeyUseCheck
   readonly #missingKey = new MissingKeyCheck()
   readonly #releaseClock: (() => void) | undefined
   /** Resolves when the latest add has reached the producer, or has failed before reaching it. */
@@ -128,10 +130,8 @@ export class Queue<Input = unknown, Output = Input>
    */
   constructor(name: string, options: CheckedQueueOptions<Input, Output> = {}) {
     super()
-    // An untyped caller may pass false, as `condition && { … }` gives.
-    options ||= {}
     checkOptions(name, options)
-    warnOfArguments(NEW_QUEUE, arguments)
+    checkCall(NEW_QUEUE, arguments, QUEUE_API.invalid)
     const { outbox, tracing } = options
     this.name = name
     this.#options = options
@@ -143,6 +143,7 @@ export class Queue<Input = unknown, Output = Input>
       onError: (error) => this.#onError(error),
       onWarning: (text) => void this.#events.report(text, 'warning', text),
     })
+    this.#keyUse = new KeyUseCheck(this.#connector, name, options)
     this.#drains = new DrainWatcher()
     this.#ended = new EndedRuns(this.#connector, name)
     this.#releaseClock = this.#connector.broker?.clock?.waitFor?.({
@@ -487,11 +488,12 @@ export class Queue<Input = unknown, Output = Input>
   #add(jobs: readonly NewJob[], transaction: OutboxTransaction | undefined): Promise<AddResult[]> {
     this.#idleListener.onAdd(this.listenerCount('completed') > 0)
     if (transaction !== undefined) {
-      // Send the INSERT before any await, unless the schema needs one. Otherwise the caller may
+      // Send the INSERT before any await, unless a check needs one. Otherwise the caller may
       // roll back first, and the INSERT would commit by itself.
       return this.#track(async () => {
         const validating = this.#validate(jobs)
         if (validating !== undefined) await validating
+        if (this.#keyUse.isInDoubt(jobs)) await this.#keyUse.checkIfReachable()
         await this.#write(transaction, jobs)
         this.#enableLater(jobs)
         return jobs.map(({ id }) => ({ id, status: 'outbox' }))
@@ -529,13 +531,13 @@ export class Queue<Input = unknown, Output = Input>
     onSent?: () => void,
   ): Promise<AddResult[]> {
     await this.#validate(jobs)
+    if (this.#keyUse.isInDoubt(jobs)) await this.#keyUse.check()
     const enabling = this.#enable(jobs)
     if (enabling !== undefined) await enabling
     const diverted = await this.#divert(jobs)
     const direct = diverted.size > 0 ? jobs.filter((job) => !diverted.has(job)) : jobs
     const clients = direct.length > 0 && (await this.#connector.ready())
     this.#ownRunTime.check(this.#connector, direct)
-    warnOfIdleKeys(this.#connector, direct)
     this.#missingKey.check(this.#connector, direct[0])
     await turn
     // The next add can be released before this one is sent. The next add resumes only at this
@@ -568,13 +570,13 @@ export class Queue<Input = unknown, Output = Input>
   #validate(jobs: readonly NewJob[]): Promise<unknown> | undefined {
     if (!hasSchema(this.#options)) return undefined
     const schemas = jobs.map(({ headers }) => schemaFor(this.#options, headers?.['name'])!)
-    const results = jobs.map(({ body }, i) => schemas[i]!['~standard'].validate(JSON.parse(body)))
+    const results = jobs.map(({ body }, i) => schemas[i]!['~standard'].validate(parseExactJson(body)))
     if (results.every((result) => !('then' in result) && !result.issues)) return undefined
     return Promise.all(
       results.map(async (result, i) => {
         // `encodeJson` validates again, and throws the same ValidationError as a producer would.
         if ((await result).issues)
-          await encodeJson({ topic: this.name, schema: schemas[i]! }, JSON.parse(jobs[i]!.body))
+          await encodeJson({ topic: this.name, schema: schemas[i]! }, parseExactJson(jobs[i]!.body))
       }),
     )
   }

@@ -3,10 +3,11 @@
 import { randomUUID } from 'node:crypto'
 
 import type { Message } from '@tsq/client'
-import { optionsOf, RULES, type Rule, warnOfArguments } from '@tsq/protocol/calls'
+import { parseExactJson, stringifyExactJson } from '@tsq/protocol'
+import { optionsOf, RULES, type Rule, checkCall } from '@tsq/protocol/calls'
 
 import { holdMsOf, retryAfterMsOf } from './arguments/delay.ts'
-import { refuse } from './options.ts'
+import { invalidArgument, refuse } from './options.ts'
 import type { Job } from './types.ts'
 
 const FIELDS = optionsOf({
@@ -35,7 +36,7 @@ export function createTestJob<Data, const Name extends string | undefined = unde
   fields: Partial<Job<Data>> & { readonly data: Data; readonly name?: Name },
 ): Job<Data> & { readonly name: NoInfer<Name> } {
   if (fields === undefined || fields === null) refuse('write createTestJob({ data })')
-  warnOfArguments({ name: 'createTestJob', parameters: [FIELDS] }, arguments)
+  checkCall({ name: 'createTestJob', parameters: [FIELDS] }, arguments, invalidArgument)
   const {
     data,
     name,
@@ -65,7 +66,7 @@ function messageOf<Data>(
   const { id, name, key, data, attempts, signal } = job
   const headersText = JSON.stringify({ name, '##id': id, '##key': key })
   // On demand, since a schema may have turned the data into something that JSON has no form for.
-  const text = (): string => JSON.stringify(data)
+  const text = (): string => stringifyExactJson(data)!
   const respond = (): void => void (message.hasResponded = true)
   const publishedAt = new Date()
   const message: { -readonly [Member in keyof Message]?: Message<Data>[Member] } = {
@@ -82,7 +83,7 @@ function messageOf<Data>(
       return Buffer.from(text())
     },
     text,
-    json: () => JSON.parse(text()),
+    json: () => parseExactJson(text()) as never,
     address: 'test',
     publishedAt,
     timestampNs: BigInt(publishedAt.getTime()) * 1_000_000n,

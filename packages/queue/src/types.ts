@@ -188,7 +188,7 @@ export interface JobOptions {
    * that takes longer has failed, and its signal aborts.
    */
   readonly maxRunTime?: Duration | undefined
-  /** The value by which `orderBy: 'key'` and `fairBy: 'key'` group jobs. */
+  /** The value by which `orderBy: 'key'` and `fairBy: 'key'` group jobs. A queue with neither refuses it. */
   readonly key?: string | undefined
   /**
    * Removes the pending job with this `id`, if there is one, and adds this one, atomically. The new
@@ -196,6 +196,7 @@ export interface JobOptions {
    * So a job that is always replaced before its turn never runs.
    * To change only some options, call `update()`. If the pending job is running, `true` changes nothing.
    * With `after` the new job then runs when that run has ended, and the earlier one is not retried.
+   * A replacement that goes through the outbox always does that.
    */
   readonly replace?: boolean | 'after' | undefined
 }

@@ -61,11 +61,10 @@ export async function updateRow(
     await validateFor?.(row.headers['name'])
     const body = changes.data === undefined ? row.body : changed.body
     if (body === undefined) refuse(`job ${id} has binary data, so an update must replace that too`)
-    // The relay skips the earlier row, so the new one must also wait for the run that it waits for.
     const kept = keptOf(
       row.headers,
       changes,
-      keepsDelay && delayMs ? ['##after', '##added', '##due'] : ['##after', '##added'],
+      keepsDelay && delayMs ? ['##added', '##due'] : ['##added'],
     )
     const headers = { ...kept, ...changed.headers }
     if (!(await outbox.replaceRow(row, { id, key: row.key, body, delayMs, headers }))) continue

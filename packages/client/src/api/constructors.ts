@@ -1,6 +1,6 @@
 // Explains the mistakes that programs make when they create a client.
 
-import { type Advice, isOptions, kindOf, warnOfArguments } from '@tsq/protocol/calls'
+import { type Advice, isOptions, kindOf, checkCall } from '@tsq/protocol/calls'
 import { listedAddresses } from '@tsq/protocol/values'
 
 import { ArgumentError, OptionError } from '../errors.ts'
@@ -17,7 +17,7 @@ export function invalidArgument(text: string): Error {
 export function checkConstructor(name: string, given: IArguments, example: string): void {
   if (!isOptions(given[0]))
     throw new OptionError([`write new ${name}(${example}); its argument is ${kindOf(given[0])}`])
-  warnOfArguments({ name: `new ${name}`, parameters: ['options'] }, given)
+  checkCall({ name: `new ${name}`, parameters: ['options'] }, given, (text) => new OptionError([text]))
 }
 
 /**

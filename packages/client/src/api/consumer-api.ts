@@ -43,6 +43,7 @@ export const CONSUMER_API = {
       ),
     ],
   },
+  rejecting: ['queryLookupd', 'close'],
   hints: { pause: 'it lasts until resume()', addNsqd: "write addNsqd('host:port')" },
   events: {
     emits: {

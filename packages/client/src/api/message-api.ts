@@ -1,6 +1,6 @@
 // The calls of `Message`, for the checks of `guard`.
 
-import { expecting, optionsOf, type Parameter, RULES, type Signature } from '@tsq/protocol/calls'
+import { expecting, optionsOf, type Parameter, type Rule, RULES, type Signature } from '@tsq/protocol/calls'
 
 import { invalidArgument } from './constructors.ts'
 
@@ -8,6 +8,8 @@ const inline = (name: string, parameters: Parameter[], hint?: string): { inline:
   inline: { name: `message.${name}`, parameters, hint },
 })
 
+/** A computed delay may be NaN, which gets the default delay and is reported. */
+const DELAY: Rule = [RULES.milliseconds[0], (value) => typeof value === 'number']
 const REQUEUE_OPTIONS = optionsOf(
   { backoff: RULES.boolean, counts: RULES.boolean },
   { 'delay delayMs': 'the delay comes first, in milliseconds' },
@@ -22,7 +24,7 @@ export const MESSAGE_API = {
     touch: inline('touch', [], "it restarts the consumer's msgTimeoutMs"),
     disableAutoResponse: inline('disableAutoResponse', []),
     requeue: inline('requeue', [
-      expecting('delayMs', RULES.milliseconds, { isOptional: true }),
+      expecting('delayMs', DELAY, { isOptional: true }),
       REQUEUE_OPTIONS,
     ]),
     deadLetter: ['reason'],

@@ -8,7 +8,7 @@ import {
   type Parameter,
   RULES,
   type Signature,
-  warnOfArguments,
+  problemsOf,
 } from '@tsq/protocol/calls'
 
 import { invalidArgument } from './constructors.ts'
@@ -16,6 +16,9 @@ import { invalidArgument } from './constructors.ts'
 const OPTIONS = expecting('options', ['an object such as { delayMs: 5000 }', isOptions], {
   isOptional: true,
 })
+
+const BODY_AS_OPTIONS =
+  "the body comes right after the topic, and there is no routing key; put the event's type in the body, where a channel's filter can select by it"
 
 const publishing = (name: string, ...parameters: Parameter[]): { inline: Signature } => ({
   inline: {
@@ -35,13 +38,20 @@ export const PUBLISH_METHODS = {
   publishManyJson: publishing('publishManyJson', 'values'),
 } as const
 
-/** Whether a publish certainly has no argument to warn of. Hot: it allocates nothing. */
+/** Whether a publish certainly has no argument to refuse. Hot: it allocates nothing. */
 export function isUsualCall(extraArguments: number, options: unknown): boolean {
   return extraArguments <= 0 && (options === undefined || isOptions(options))
 }
 
-export function warnOfPublish(method: keyof typeof PUBLISH_METHODS, given: IArguments): void {
-  warnOfArguments(PUBLISH_METHODS[method].inline, given)
+/** The rejection of a publish whose arguments do not fit; undefined if they do. */
+export function refusalOf(
+  method: keyof typeof PUBLISH_METHODS,
+  given: IArguments,
+): Promise<never> | undefined {
+  const problems = problemsOf(PUBLISH_METHODS[method].inline, given)
+  if (problems.length === 0) return undefined
+  const hasBodyAsOptions = ArrayBuffer.isView(given[2])
+  return Promise.reject(invalidArgument(hasBodyAsOptions ? BODY_AS_OPTIONS : problems.join('; ')))
 }
 
 export const SIGNAL_OPTION = optionsOf(
@@ -61,6 +71,7 @@ const EVENT_ADVICE: Advice = {
 export const PRODUCER_API = {
   name: 'producer',
   methods: { ...PUBLISH_METHODS, flush: [], close: [] },
+  rejecting: ['connect', 'flush', 'close'],
   hints: { close: 'the option closeTimeoutMs limits its wait' },
   events: {
     emits: { connect: ['address'], disconnect: ['address', 'error'], error: ['error'] },

@@ -7,7 +7,7 @@
 
 import { EventEmitter } from 'node:events'
 import type { ChannelName, TopicName } from '@tsq/protocol'
-import { ClosedAtOnce, guard } from '@tsq/protocol/calls'
+import { ClosedAtOnce, guard, handlerProblem } from '@tsq/protocol/calls'
 import { onAbort } from '../abort.ts'
 import { addressesIn, checkConstructor } from '../api/constructors.ts'
 import { BATCH_HELP, checkHandler, CONSUMER_API } from '../api/consumer-api.ts'
@@ -36,7 +36,7 @@ import { splitting } from './handling/batch-splitter.ts'
 import { Batches } from './handling/batches.ts'
 import {
   type BatchHandler,
-  Handlers,
+  Handlers, withOutcome,
   type HandlersSettings,
   type MessageHandler,
 } from './handling/handlers.ts'
@@ -129,6 +129,8 @@ export class Consumer<Data = unknown>
     this.#options = resolveConsumerOptions({ ...given, maxAttempts }, schema)
     if (onGiveUp && typeof onGiveUp !== 'function')
       throw new OptionError(['onGiveUp must be a function'])
+    const problem = onGiveUp ? handlerProblem('onGiveUp', 'message', onGiveUp) : undefined
+    if (problem !== undefined) throw new OptionError([problem])
     this.topic = checkedTopic(topic)
     this.channel = checkedChannel(channel)
     const named = addressesIn('nsqd', nsqd, true).map((one) => addressOf(one))
@@ -258,7 +260,7 @@ export class Consumer<Data = unknown>
   run(handler: MessageHandler<Data>, options: RunOptions = {}): void {
     checkHandler('run', 'message', handler)
     const guarded = this.#admission.guard(handler as MessageHandler)
-    this.#run(this.#spans?.around(guarded) ?? guarded, options.signal, undefined)
+    this.#run(this.#spans?.around(withOutcome(guarded)) ?? guarded, options.signal, undefined)
     const { concurrency } = this.#options
     if (concurrency > this.maxInFlight && this.maxInFlight > 0) {
       this.#reporter.warnOnce(
@@ -293,12 +295,13 @@ export class Consumer<Data = unknown>
       isExhausted: () => ready.isExhausted,
       onDue: () => this.#handlers?.schedule(),
     })
-    const splitter = splitting(handler as BatchHandler, {
+    const handle = withOutcome(handler as BatchHandler)
+    const splitter = splitting(handle, {
       onClosing: this.#onClosing,
       isClosing: () => this.#shutdown !== undefined,
       onHandlerError: (error, message) => this.#onHandlerError(error, message),
     })
-    const guarded = this.#admission.guardBatch(split ? splitter : (handler as BatchHandler))
+    const guarded = this.#admission.guardBatch(split ? splitter : handle)
     const traced = this.#spans?.aroundBatch(guarded) ?? guarded
     this.#run((_, batch) => traced(batch!), signal, batches)
     if (this.#hasDefaultMaxInFlight) ready.setMaxInFlight(size * (this.#options.concurrency || 1))

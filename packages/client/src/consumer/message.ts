@@ -7,8 +7,9 @@ import {
   JSON_HEADERS,
   MESSAGE_HEADER_BYTES,
   MESSAGE_ID_BYTES,
+  parseExactJson,
 } from '@tsq/protocol'
-import { guard, warnOfArguments } from '@tsq/protocol/calls'
+import { guard, checkCall } from '@tsq/protocol/calls'
 
 import { MESSAGE_API } from '../api/message-api.ts'
 import { MessageTimeoutError } from '../errors.ts'
@@ -216,7 +217,7 @@ export class Message<Data = unknown> {
 
   /** The body as UTF-8 text; decoded at every call. */
   text(): string {
-    if (arguments.length > 0) warnOfArguments(CALLS.text.inline, arguments)
+    if (arguments.length > 0) checkCall(CALLS.text.inline, arguments, MESSAGE_API.invalid)
     return this.buffer.toString('utf8', this.bodyStart, this.end)
   }
 
@@ -227,15 +228,15 @@ export class Message<Data = unknown> {
 
   /**
    * The body as JSON; parsed at every call. The type argument, given or inferred, is not checked at
-   * run time. It defaults to `unknown`.
+   * run time. It defaults to `unknown`. An integer whose digits a number would change is a bigint.
    *
    * @throws {SyntaxError} when the body is not JSON.
    */
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the call site determines the type
   json<T = unknown>(): T {
-    if (arguments.length > 0) warnOfArguments(CALLS.json.inline, arguments)
+    if (arguments.length > 0) checkCall(CALLS.json.inline, arguments, MESSAGE_API.invalid)
     try {
-      return JSON.parse(this.text()) as T
+      return parseExactJson(this.text()) as T
     } catch (error) {
       this.isUnparsable = true
       throw error
@@ -282,7 +283,7 @@ export class Message<Data = unknown> {
    * option `headers`. Empty if the message has none.
    */
   get headers(): MessageHeaders {
-    return JSON.parse(this.headersText)
+    return parseExactJson(this.headersText) as MessageHeaders
   }
 
   /**
@@ -295,7 +296,7 @@ export class Message<Data = unknown> {
     )
   }
 
-  /** The {@link headers} as JSON text, in which numbers above 2^53 keep their digits. */
+  /** The {@link headers} as the JSON text that nsqd has sent. */
   get headersText(): string {
     const at = this.start + MESSAGE_HEADER_BYTES
     if (!this.source.hasHeaders) this.source.onHeadersMissed?.()
@@ -347,7 +348,7 @@ export class Message<Data = unknown> {
 
   /** Finishes the message: FIN. */
   finish(): void {
-    if (arguments.length > 0) warnOfArguments(CALLS.finish.inline, arguments)
+    if (arguments.length > 0) checkCall(CALLS.finish.inline, arguments, MESSAGE_API.invalid)
     if (this.hasResponded) return
     this.state = 'settled'
     this.source.finish(this, this.buffer, this.start + ID_AT)
@@ -364,13 +365,9 @@ export class Message<Data = unknown> {
    */
   requeue(delayMs = -1, options: RequeueOptions = {}): void {
     if (arguments.length > 1 || typeof delayMs !== 'number')
-      warnOfArguments(CALLS.requeue.inline, arguments)
+      checkCall(CALLS.requeue.inline, arguments, MESSAGE_API.invalid)
     if (this.hasResponded) return
-    // Convert the arguments first. An untyped caller may pass anything, and an exception must come
-    // before the state changes.
-    const { counts = true, backoff = counts } = options ?? {}
-    const given: unknown = delayMs
-    const numericMs = Number(given)
+    const { counts = true, backoff = counts } = options
     this.state = 'settled'
     if (
       this.owningJob === undefined ||
@@ -378,10 +375,10 @@ export class Message<Data = unknown> {
       this.isAutoResponseDisabled ||
       this.handlerError !== undefined
     ) {
-      this.source.requeue(this, numericMs, counts, backoff, this.handlerError)
+      this.source.requeue(this, delayMs, counts, backoff, this.handlerError)
       return
     }
-    this.lateRequeue = [numericMs, backoff]
+    this.lateRequeue = [delayMs, backoff]
     this.watcher?.stop()
     if (!this.owningJob.isLastAttempt) setImmediate(() => this.sendLateRequeue())
   }
@@ -440,7 +437,7 @@ export class Message<Data = unknown> {
    * aborted. A lease is renewed without it.
    */
   touch(): void {
-    if (arguments.length > 0) warnOfArguments(CALLS.touch.inline, arguments)
+    if (arguments.length > 0) checkCall(CALLS.touch.inline, arguments, MESSAGE_API.invalid)
     if (this.hasResponded || this.heldLease !== undefined) return
     this.watcher?.check()
     if (this.watcher?.signal.aborted === true) return
@@ -455,7 +452,7 @@ export class Message<Data = unknown> {
    * any time.
    */
   disableAutoResponse(): void {
-    if (arguments.length > 0) warnOfArguments(CALLS.disableAutoResponse.inline, arguments)
+    if (arguments.length > 0) checkCall(CALLS.disableAutoResponse.inline, arguments, MESSAGE_API.invalid)
     this.isAutoResponseDisabled = true
   }
 
@@ -467,7 +464,7 @@ export class Message<Data = unknown> {
    */
   timeUntilTimeoutMs(hard = false): number | undefined {
     if (arguments.length > 1 || typeof hard !== 'boolean')
-      warnOfArguments(CALLS.timeUntilTimeoutMs.inline, arguments)
+      checkCall(CALLS.timeUntilTimeoutMs.inline, arguments, MESSAGE_API.invalid)
     if (this.hasResponded) return undefined
     const nowMs = performance.now()
     const limit = hard

@@ -81,6 +81,7 @@ export const READER_API = {
       nsqd_closed: ['host', 'port'],
     },
   },
+  isLenient: true,
   invalid,
 } as const
 
@@ -94,6 +95,7 @@ export const WRITER_API = {
   },
   hints: { connect: "listen for 'ready'", close: "listen for 'closed'" },
   events: { emits: { ready: [], closed: [], error: ['error'] } },
+  isLenient: true,
   invalid,
 } as const
 
@@ -117,5 +119,6 @@ export const MESSAGE_API = {
     ],
   },
   events: { emits: { backoff: [], respond: ['type', 'data'] } },
+  isLenient: true,
   invalid,
 } as const

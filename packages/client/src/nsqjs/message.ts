@@ -61,7 +61,7 @@ export class Message extends EventEmitter {
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- as in the client's own message
   json<T = unknown>(): T {
     try {
-      this.#json ??= { value: this.#delivery.json() }
+      this.#json ??= { value: JSON.parse(this.#delivery.text()) }
     } catch (cause) {
       throw new Error('Invalid JSON in Message', { cause })
     }
@@ -73,7 +73,7 @@ export class Message extends EventEmitter {
    * requeued.
    */
   timeUntilTimeout(hard = false): number | null {
-    return this.#delivery.timeUntilTimeoutMs(hard) ?? null
+    return this.#delivery.timeUntilTimeoutMs(Boolean(hard as unknown)) ?? null
   }
 
   /** Finishes the message: FIN. Later responses are ignored. */
@@ -91,7 +91,8 @@ export class Message extends EventEmitter {
    */
   requeue(delay = this.#requeueDelayMs, backoff = true): void {
     if (this.hasResponded) return
-    this.#delivery.requeue(delay, { backoff })
+    // nsqjs takes arguments of any type.
+    this.#delivery.requeue(Number(delay as unknown), { backoff: Boolean(backoff as unknown) })
     if (this.listenerCount('respond') > 0) {
       this.emit('respond', Message.REQUEUE, encodeReq(this.id, delay))
     }

@@ -181,5 +181,5 @@ function bytesOf(item: unknown): Buffer | string {
   if (Buffer.isBuffer(item)) return item
   if (item instanceof Uint8Array) return Buffer.from(item)
   if (item === undefined || item === null || typeof item === 'function') return ''
-  return jsonText('the message', item, WRITER_API.invalid)
+  return jsonText('the message', item, WRITER_API.invalid, true)
 }

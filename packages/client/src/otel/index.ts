@@ -22,7 +22,8 @@ import {
 } from '@opentelemetry/api'
 import { asError, VERSION } from '@tsq/protocol'
 
-import { expecting, RULES, warnOfArguments } from '@tsq/protocol/calls'
+import { expecting, RULES, checkCall } from '@tsq/protocol/calls'
+import { invalidArgument } from '../api/constructors.ts'
 import { NsqError } from '../errors.ts'
 import { flag, custom, resolveOptions } from '../options.ts'
 import { isThenable } from '../thenable.ts'
@@ -57,7 +58,7 @@ const OPTIONS = {
  */
 export function tracing(options: TracingOptions = {}): Tracing {
   const parameters = [expecting('options', RULES.object, { isOptional: true })]
-  warnOfArguments({ name: 'tracing', parameters }, arguments)
+  checkCall({ name: 'tracing', parameters }, arguments, invalidArgument)
   const { parent, tracerProvider = trace.getTracerProvider() } = resolveOptions(
     OPTIONS,
     options ?? {},

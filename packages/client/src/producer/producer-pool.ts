@@ -3,7 +3,7 @@
 import { EventEmitter } from 'node:events'
 import { guard } from '@tsq/protocol/calls'
 import { addressesIn, checkConstructor } from '../api/constructors.ts'
-import { isUsualCall, PRODUCER_API, warnOfPublish } from '../api/producer-api.ts'
+import { isUsualCall, PRODUCER_API, refusalOf } from '../api/producer-api.ts'
 import type { Body } from '../body.ts'
 import { parseAddress } from '../connection/address.ts'
 import { OptionError, type NsqError } from '../errors.ts'
@@ -141,7 +141,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * owns the key. Waits up to `queueTimeoutMs` for a connection.
    */
   publish(topic: string, body: Body, options?: PublishOptions): Promise<void> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publish', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publish', arguments)
+    if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publish(topic, body, options)
   }
 
@@ -150,7 +151,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * {@link Producer.publishForId}, with the pool's failover.
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishForId', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishForId', arguments)
+    if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishForId(topic, body, options)
   }
 
@@ -159,7 +161,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * pool's failover.
    */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishMany', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishMany', arguments)
+    if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishMany(topic, bodies, options)
   }
 
@@ -173,7 +176,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     delayMs: number,
     options?: PublishOptions,
   ): Promise<void> {
-    if (!isUsualCall(arguments.length - 4, options)) warnOfPublish('publishDeferred', arguments)
+    const refusal = !isUsualCall(arguments.length - 4, options) && refusalOf('publishDeferred', arguments)
+    if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishDeferred(topic, body, delayMs, options)
   }
 
@@ -186,7 +190,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<void> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishJson', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishJson', arguments)
+    if (refusal) return refusal
     return this.#json.publish(topic, value, options)
   }
 
@@ -199,7 +204,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<string | undefined> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishJsonForId', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishJsonForId', arguments)
+    if (refusal) return refusal
     return this.#json.publishForId(topic, value, options)
   }
 
@@ -212,7 +218,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     values: readonly NoInfer<Input>[],
     options?: PublishManyOptions,
   ): Promise<void> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishManyJson', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishManyJson', arguments)
+    if (refusal) return refusal
     return this.#json.publishMany(topic, values, options)
   }
 

@@ -3,7 +3,7 @@
 import { EventEmitter } from 'node:events'
 import { guard } from '@tsq/protocol/calls'
 import { addressesIn, checkConstructor } from '../api/constructors.ts'
-import { isUsualCall, PRODUCER_API, SIGNAL_OPTION, warnOfPublish } from '../api/producer-api.ts'
+import { isUsualCall, PRODUCER_API, SIGNAL_OPTION, refusalOf } from '../api/producer-api.ts'
 import type { Body } from '../body.ts'
 import { addressOf } from '../connection/address.ts'
 import type { EmbeddedNsqd } from '../connection/embedded-nsqd.ts'
@@ -115,7 +115,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * Source: NSQ TCP protocol V2, PUB.
    */
   publish(topic: string, body: Body, options?: PublishOptions): Promise<void> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publish', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publish', arguments)
+    if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publish(topic, body, options)
   }
 
@@ -124,7 +125,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * undefined if the topic deduplicates and dropped the message as a duplicate.
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishForId', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishForId', arguments)
+    if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishForId(topic, body, options)
   }
 
@@ -139,7 +141,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * Source: NSQ TCP protocol V2, MPUB.
    */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishMany', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishMany', arguments)
+    if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishMany(topic, bodies, options)
   }
 
@@ -159,7 +162,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     delayMs: number,
     options?: PublishOptions,
   ): Promise<void> {
-    if (!isUsualCall(arguments.length - 4, options)) warnOfPublish('publishDeferred', arguments)
+    const refusal = !isUsualCall(arguments.length - 4, options) && refusalOf('publishDeferred', arguments)
+    if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishDeferred(topic, body, delayMs, options)
   }
 
@@ -176,7 +180,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<void> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishJson', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishJson', arguments)
+    if (refusal) return refusal
     return this.#json.publish(topic, value, options)
   }
 
@@ -189,7 +194,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<string | undefined> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishJsonForId', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishJsonForId', arguments)
+    if (refusal) return refusal
     return this.#json.publishForId(topic, value, options)
   }
 
@@ -202,7 +208,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     values: readonly NoInfer<Input>[],
     options?: PublishManyOptions,
   ): Promise<void> {
-    if (!isUsualCall(arguments.length - 3, options)) warnOfPublish('publishManyJson', arguments)
+    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishManyJson', arguments)
+    if (refusal) return refusal
     return this.#json.publishMany(topic, values, options)
   }
 

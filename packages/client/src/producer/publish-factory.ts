@@ -10,15 +10,13 @@ import {
   ROUTING_KEY,
   type RoutedOptions,
   warnOfInheritedHeaders,
-  warnOfUnknownOptions,
+  checkPublishOptions,
   type PublishManyOptions,
   type PublishOptions,
 } from './publish-options.ts'
 import { Publish } from './publish.ts'
 
 const MAX_CACHED_HEADS = 1_000
-const BODY_AS_OPTIONS =
-  "the body comes right after the topic, and there is no routing key; put the event's type in the body, where a channel's filter can select by it"
 
 /** The commands whose only parameter is the topic. */
 type Verb = 'PUB' | 'MPUB' | ExtendedVerb
@@ -82,8 +80,7 @@ export class PublishFactory {
   ): Publish {
     const { inject, optionalHeaders, tracing } = this.#options
     if (options === undefined && inject === undefined && !wantsReceipt) return plain
-    if (ArrayBuffer.isView(options)) throw new ArgumentError('ERR_ARGUMENT', BODY_AS_OPTIONS)
-    if (options !== undefined) warnOfUnknownOptions(options, verb === 'MPUB_EXT')
+    if (options !== undefined) checkPublishOptions(options, verb === 'MPUB_EXT')
     let own = headersOf(options, inject, wantsReceipt, verb === 'MPUB_EXT')
     if (options?.headers !== undefined) warnOfInheritedHeaders(plain.topic, options)
     if (idsOf(verb, plain, options) !== undefined)

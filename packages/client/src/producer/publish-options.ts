@@ -1,4 +1,6 @@
-import { type Advice, isOptions, kindOf, unknownOption, warnOnce } from '@tsq/protocol/calls'
+import { type Advice, isOptions, kindOf, unknownOption } from '@tsq/protocol/calls'
+
+import { invalidArgument } from '../api/constructors.ts'
 
 /**
  * Headers of a message: a JSON object. Names may contain letters, digits, `-`, `_` and `#`. Names
@@ -67,9 +69,6 @@ const KNOWN: Readonly<Record<keyof PublishOptions, true>> = {
   headers: true,
 }
 
-const MAX_WARNINGS = 50
-/** Spares a program that keeps passing an unknown option the search for advice. */
-const warned = new Set<string>()
 const ADVICE: Advice = {
   'delay defer deferMs countdown eta deliverAt x-delay': 'write delayMs',
   'ttl expiration expires': 'write ttlMs',
@@ -83,24 +82,18 @@ const ADVICE: Advice = {
   ids: 'write id for one message',
 }
 
-/**
- * Warns once per process for each name. It does not throw, because existing programs may pass
- * objects with other fields.
- */
-export function warnOfUnknownOptions(options: PublishOptions, isBatch = false): void {
-  if (typeof options !== 'object') return
+/** @throws {ArgumentError} `ERR_ARGUMENT` for an option that the publish would ignore. */
+export function checkPublishOptions(options: PublishOptions, isBatch: boolean): void {
   for (const name in options) {
-    if (Object.hasOwn(KNOWN, name) || (isBatch && name === 'ids') || warned.has(name)) continue
-    if (warned.size >= MAX_WARNINGS) break
-    warned.add(name)
+    if (Object.hasOwn(KNOWN, name) || (isBatch && name === 'ids')) continue
     const instead = unknownOption(name, Object.keys(KNOWN), ADVICE)
-    warnOnce(name, `unknown publish option ${JSON.stringify(name)} is ignored; ${instead}`)
+    throw invalidArgument(`unknown publish option ${JSON.stringify(name)}; ${instead}`)
   }
-  const { key, id, headers } = options ?? {}
+  const { key, id, headers } = options
   if (typeof key === 'function' || typeof id === 'function')
-    warnOnce('key', 'a function as the publish option key or id is ignored; pass the string itself')
+    throw invalidArgument('the publish option key or id is a function; pass the string itself')
   if (headers !== undefined && headers !== null && !isOptions(headers))
-    warnOnce('headers', `the publish option headers must be a plain object, not ${kindOf(headers)}`)
+    throw invalidArgument(`the publish option headers must be a plain object, not ${kindOf(headers)}`)
 }
 
 /** The headers of a received message that decide the fate of the next one, if they are copied to it. */

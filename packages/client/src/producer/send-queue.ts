@@ -8,7 +8,6 @@ import { asError } from '@tsq/protocol'
 
 import type { Body } from '../body.ts'
 import type { Address } from '../connection/address.ts'
-import { warnOnce } from '@tsq/protocol/calls'
 import { ArgumentError, ClosedError, OutcomeUnknownError, QueueTimeoutError } from '../errors.ts'
 import type { Reporter } from '../reporter.ts'
 import { startTimeout, Ticker, tickMsOf } from '../timers.ts'
@@ -160,11 +159,10 @@ export class SendQueue implements LinkHost {
     delayMs: number,
     options: PublishOptions | undefined,
   ): Promise<void> {
-    if (options?.delayMs !== undefined && options.delayMs !== delayMs)
-      warnOnce(
-        'delayMs',
-        'publishDeferred ignores the option delayMs; its delay is its third argument',
-      )
+    if (options?.delayMs !== undefined && options.delayMs !== delayMs) {
+      const text = 'publishDeferred takes its delay as its third argument, and not as the option delayMs'
+      return Promise.reject(new ArgumentError('ERR_ARGUMENT', text))
+    }
     // Untyped callers can omit the delay. NaN makes that an error instead of an immediate publish.
     return this.publish(topic, body, { ...options, delayMs: delayMs ?? NaN })
   }

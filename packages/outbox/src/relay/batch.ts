@@ -184,9 +184,9 @@ function isInvalidMessage(error: Error): boolean {
 
 function rawHeadersOf({ headers }: Row): PublishOptions['headers'] {
   if (headers === null) return undefined
-  return Object.fromEntries(
-    Object.entries(headers).map(([name, json]) => [name, new RawJson(json)]),
-  )
+  // A row's writer cannot be told that the job is running, so its replacement always waits for that run.
+  const all = '##replace' in headers ? { ...headers, '##after': '"true"' } : headers
+  return Object.fromEntries(Object.entries(all).map(([name, json]) => [name, new RawJson(json)]))
 }
 
 function optionsOf(row: Row, signal: AbortSignal): PublishOptions {

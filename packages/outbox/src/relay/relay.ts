@@ -284,9 +284,9 @@ export class Relay {
   }
 
   /**
-   * A session-level lock can stay on a pooler's server connection: that of tsq 0.2.0 in transaction mode, and any if the
-   * pooler leaves session mode or does not reset sessions. The lock looks the same while its relay runs, so it counts as
-   * abandoned only once the oldest row has stopped changing.
+   * A session-level lock can stay on a pooler's server connection, if the pooler leaves session mode or does not reset
+   * sessions. The lock looks the same while its relay runs, so it counts as abandoned only once the oldest row has
+   * stopped changing.
    */
   async #releaseAbandonedLock(): Promise<void> {
     const seq = await this.#table.oldestDue()

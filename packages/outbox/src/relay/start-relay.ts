@@ -1,4 +1,4 @@
-import { isOptions, kindOf, warnOfArguments, warnOnce } from '@tsq/protocol/calls'
+import { isOptions, kindOf, checkCall } from '@tsq/protocol/calls'
 
 import type { OutboxRelay, OutboxRelayOptions } from './types.ts'
 
@@ -18,8 +18,8 @@ export async function startOutboxRelay(options: OutboxRelayOptions): Promise<Out
   if (logger !== undefined && typeof logger?.warn !== 'function')
     throw new TypeError('logger must have the methods debug, info, warn and error, as console does')
   if (producer !== undefined && !isOptions(producer))
-    warnOnce('startOutboxRelay', `the option producer must be an object, not ${kindOf(producer)}`)
-  warnOfArguments({ name: 'startOutboxRelay', parameters: ['options'] }, arguments)
+    throw new TypeError(`the option producer must be an object, not ${kindOf(producer)}`)
+  checkCall({ name: 'startOutboxRelay', parameters: ['options'] }, arguments, (text) => new TypeError(text))
   // Loaded here, so that programs that only publish load no driver.
   const { startInProcess } = await import('./in-process.ts')
   return startInProcess(options)

@@ -1,17 +1,16 @@
 // Makes a class check the calls of its methods, its listeners, and the use of members that it lacks.
 
 import type { Advice } from './advice.ts'
-import { checkEmit, checkListener, type Events } from './listeners.ts'
+import { checkListener, emitProblem, type Events } from './listeners.ts'
 import { missingMembers } from './missing.ts'
 import {
   type Parameter,
-  type Problem,
   problemsOf,
-  unboundText,
   type Signature,
-  warnOfExtraArguments,
+  unboundText,
+  warnOfArguments,
 } from './signature.ts'
-import { warnOnce } from './warnings.ts'
+import { tagOf } from './warnings.ts'
 
 type Method = (this: unknown, ...given: unknown[]) => unknown
 type MethodName<T> = {
@@ -21,7 +20,7 @@ type MethodName<T> = {
 /**
  * The parameters of every method, so that the compiler refuses a new method until it is listed.
  * `internal` marks a method that is not public. `{ inline }` marks one that runs for each message,
- * and therefore calls `warnOfArguments` itself when a cheap test fails, instead of being wrapped.
+ * and therefore calls `checkCall` itself when a cheap test fails, instead of being wrapped.
  */
 export type Methods<T, Inherited = unknown> = {
   readonly [Name in Exclude<MethodName<T>, keyof Inherited>]:
@@ -36,6 +35,10 @@ export interface Api<T = unknown, Inherited = unknown> {
   readonly methods: Methods<T, Inherited>
   /** For each method, the `hint` of its signature. */
   readonly hints?: Readonly<Partial<Record<keyof Methods<T, Inherited>, string>>>
+  /** The methods that return a promise although they are not `async`. Their refusal is a rejection. */
+  readonly rejecting?: readonly string[]
+  /** Set for another library's API, which ignores what does not fit. Such a call only gets a warning. */
+  readonly isLenient?: boolean
   readonly events?: Events
   /** What to use instead of the methods and fields that other tools have. */
   readonly lacks?: Advice
@@ -48,12 +51,14 @@ export const API = Symbol.for('tsq.api')
 
 export function guard<T extends object, Inherited>(prototype: T, api: Api<T, Inherited>): void {
   const members = prototype as Record<string, Method>
-  const { methods, hints = {}, events, lacks = {} } = api as Api
+  const { methods, hints = {}, rejecting = [], events, lacks = {} } = api as Api
   for (const [name, parameters] of Object.entries<unknown>(methods)) {
     if (!Array.isArray(parameters)) continue
     const hint = (hints as Readonly<Record<string, string>>)[name]
     const signature = { name: `${api.name}.${name}`, parameters, hint }
-    defineMethod(prototype, name, checked(members[name]!, signature, api))
+    const method = members[name]!
+    const rejects = rejecting.includes(name) || tagOf(method) === 'AsyncFunction'
+    defineMethod(prototype, name, checked(method, signature, rejects, api))
   }
   // What follows goes into a prototype between the class and its parent, so that a program that lists
   // the class's members finds only the real ones.
@@ -71,7 +76,9 @@ export function guard<T extends object, Inherited>(prototype: T, api: Api<T, Inh
     const parent = Object.getPrototypeOf(between) as Record<string, Method>
     defineMethod(between, 'emit', function (...given) {
       // A subclass may have events of its own.
-      if (Object.getPrototypeOf(this) === prototype) checkEmit(api.name, events, given[0])
+      const isOwn = Object.getPrototypeOf(this) === prototype
+      const problem = isOwn ? emitProblem(api.name, events, given[0]) : undefined
+      if (problem !== undefined) throw api.invalid(problem)
       return parent['emit']!.apply(this, given)
     })
   }
@@ -88,37 +95,26 @@ function defineMethod(prototype: object, name: string, value: Method): void {
   Object.defineProperty(prototype, name, { value, writable: true, configurable: true })
 }
 
-/**
- * Wraps a method. The method always runs, even with an argument that does not fit, because an
- * earlier release may have accepted that argument. The outcome decides what the caller is told: a
- * call that succeeds gets a warning, a call that trips over the argument gets the explanation in
- * place of the engine's `TypeError`, and the method's own refusal stands.
- */
-function checked(method: Method, signature: Signature, api: Pick<Api, 'invalid'>): Method {
+/** Wraps a method, so that it does not run with arguments that it would ignore or misread. */
+function checked(
+  method: Method,
+  signature: Signature,
+  rejects: boolean,
+  api: Pick<Api, 'invalid' | 'isLenient'>,
+): Method {
   const hasRules = signature.parameters.some((one) => typeof one !== 'string')
-  const explaining = (self: unknown, given: IArguments, problems: readonly Problem[]): unknown => {
-    const onValue = (value: unknown): unknown => {
-      for (const { subject, text } of problems) warnOnce(subject, text)
-      return value
-    }
-    const onError = (error: unknown): never => {
-      if ((error as Error | null)?.name !== 'TypeError') throw error
-      throw api.invalid(problems.map(({ text }) => text).join('; '))
-    }
-    try {
-      const result: unknown = Reflect.apply(method, self, given)
-      return result instanceof Promise ? result.then(onValue, onError) : onValue(result)
-    } catch (error) {
-      return onError(error)
-    }
+  const refuse = (text: string): unknown => {
+    if (rejects) return Promise.reject(api.invalid(text))
+    throw api.invalid(text)
   }
   const wrapper: Method = function () {
-    if (this === undefined) throw api.invalid(unboundText(signature))
-    if (arguments.length > signature.parameters.length) warnOfExtraArguments(signature, arguments)
-    const problems = hasRules ? problemsOf(signature, arguments) : undefined
-    if (problems === undefined || problems.length === 0)
-      return Reflect.apply(method, this, arguments) as unknown
-    return explaining(this, arguments, problems)
+    if (this === undefined) return refuse(unboundText(signature))
+    if (api.isLenient === true) warnOfArguments(signature, arguments)
+    else if (hasRules || arguments.length > signature.parameters.length) {
+      const problems = problemsOf(signature, arguments)
+      if (problems.length > 0) return refuse(problems.join('; '))
+    }
+    return Reflect.apply(method, this, arguments) as unknown
   }
   return Object.defineProperty(wrapper, 'length', { value: method.length })
 }

@@ -1,8 +1,14 @@
-import { tagOf, warnOnce } from './warnings.ts'
+// Refuses a function that cannot be a handler, and reads what a handler has returned.
+
+import { isNativeError } from 'node:util/types'
+
+import { tagOf } from './warnings.ts'
+
+/** How deep promises are looked for in nested arrays, as from a `map` within a `map`. */
+const MAX_DEPTH = 3
 
 /**
- * Returns why a function cannot be a handler, if it cannot. A second parameter only gets a warning:
- * it is usually a `done` callback, but it may be a parameter that the handler does not need.
+ * Returns why a function cannot be a handler, if it cannot.
  *
  * @param call the method that got the handler, such as `queue.work`.
  * @param argument what the handler gets, such as `job`.
@@ -16,23 +22,37 @@ export function handlerProblem(
     return `${call} cannot take a generator, whose body would never run; write async (${argument}) => { … }`
   if (/^class\b/.test(Function.prototype.toString.call(handler)))
     return `${call} takes a function, not a class; write (${argument}) => instance.method(${argument})`
-  if (handler.length > 1) {
-    const text = `${call} calls its handler with one argument and no callback, and the handler has succeeded as soon as it returns or its promise resolves; write async (${argument}) => { … }, await the work, and throw to fail`
-    warnOnce(call, text)
-  }
+  if (handler.length > 1)
+    return `${call} calls its handler with one argument and no callback, and the handler has succeeded as soon as it returns or its promise resolves; write async (${argument}) => { … }, await the work, and throw to fail`
   return undefined
 }
 
 /**
- * Warns of a handler's result that shows unfinished or failed work, although its message is finished.
- * Hot: it allocates nothing for any other result.
+ * Reads a handler's result, once that is no promise. Returns a promise if the result is an array with
+ * work in progress. Hot: it allocates nothing for any other result.
+ *
+ * @throws an Error that the handler has returned, or one that says that its work has not begun.
  */
-export function warnOfResult(result: unknown): void {
-  let advice: string | undefined
-  if (result instanceof Error) advice = 'an Error, which counts as a success; throw it'
-  else if (typeof result === 'function')
-    advice = 'a function, which is not called; call and await it'
-  else if (Array.isArray(result) && result[0] instanceof Promise)
-    advice = 'an array of promises, which are not awaited; return Promise.all() of them'
-  if (advice !== undefined) warnOnce('handler', `a handler has returned ${advice}`)
+export function workLeftIn(result: unknown): Promise<void> | undefined {
+  if (typeof result === 'function')
+    throw new TypeError('a handler has returned a function, which is not called; call and await it')
+  if (typeof result !== 'object' || result === null) return undefined
+  if (Array.isArray(result)) return hasPromise(result, MAX_DEPTH) ? allEnded(result) : undefined
+  // Only the second test recognizes the errors of another realm, such as Jest's.
+  if (result instanceof Error || isNativeError(result)) throw result
+  return undefined
+}
+
+function hasPromise(values: readonly unknown[], depth: number): boolean {
+  for (const value of values) {
+    if (typeof (value as { then?: unknown } | null | undefined)?.then === 'function') return true
+    if (depth > 1 && Array.isArray(value) && hasPromise(value, depth - 1)) return true
+  }
+  return false
+}
+
+/** Waits for all of them even after a failure, so that a retry does not run beside the rest. */
+async function allEnded(values: readonly unknown[]): Promise<void> {
+  for (const outcome of await Promise.allSettled(values.flat(MAX_DEPTH - 1)))
+    if (outcome.status === 'rejected') throw outcome.reason
 }

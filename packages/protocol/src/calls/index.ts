@@ -4,15 +4,17 @@
 export { type Advice, adviceOn, unknownOption } from './advice.ts'
 export { type Api, API, guard, type Methods } from './guard.ts'
 export { ClosedAtOnce } from './closed-at-once.ts'
-export { handlerProblem, warnOfResult } from './handlers.ts'
+export { handlerProblem, workLeftIn } from './handlers.ts'
 export { jsonText } from './json.ts'
 export { lacking } from './missing.ts'
 export {
+  checkCall,
   type CheckedParameter,
   expecting,
   isOptions,
   optionsOf,
   type Parameter,
+  problemsOf,
   type Rule,
   RULES,
   type Signature,

@@ -1,5 +1,6 @@
 // `JSON.stringify` writes `{}` for a Promise, a Map or an Error, and so loses the content silently.
 
+import { stringifyExactJson } from '../exact-json.ts'
 import { asError } from '../unknown.ts'
 import { kindOf, tagOf, warnOnce } from './warnings.ts'
 
@@ -11,30 +12,31 @@ const REMEDIES: Readonly<Record<string, string>> = {
 }
 
 /**
- * Writes a value as JSON. A value whose whole content would be lost is refused. The loss of one
- * field only gets a warning, because the program may not need that field.
+ * Writes a value as JSON, with a bigint as an integer. Refuses a value of which a part would be lost.
  *
  * @param subject names the value in messages, such as `the data of a job`.
  * @param invalid makes the error to throw.
+ * @param isLenient whether the loss of a field only gets a warning, as nsqjs's API needs.
  */
 export function jsonText(
   subject: string,
   value: unknown,
   invalid: (text: string) => Error,
+  isLenient = false,
 ): string {
   const refuse = (reason: string): never => {
     throw invalid(`${subject} cannot be written as JSON: ${reason}`)
   }
   let text: string | undefined
   try {
-    text = JSON.stringify(value)
+    text = stringifyExactJson(value)
   } catch (error) {
     refuse(asError(error).message)
   }
   if (text === undefined) return refuse(`its type is ${typeof value}`)
   if (text.includes('{}')) {
     const loss = lossIn(value, text)
-    if (loss !== undefined && text === '{}') refuse(loss)
+    if (loss !== undefined && (text === '{}' || !isLenient)) refuse(loss)
     if (loss !== undefined) warnOnce(subject, `${subject} loses a field in JSON: ${loss}`)
   }
   if (value instanceof Uint8Array) {
@@ -44,14 +46,11 @@ export function jsonText(
   return text
 }
 
-/** The most objects that are searched, which bounds the time that a large value takes. */
-const MAX_VISITS = 1_000
-
 /** Describes the first object within `value` that has become `{}` although it has content. */
 function lossIn(value: unknown, text: string): string | undefined {
   if (text === '{}' && tagOf(value) === 'Object' && !isThenable(value)) return undefined
   const pending: [name: string, value: unknown][] = [['', value]]
-  for (let visits = 0; visits < MAX_VISITS && pending.length > 0; visits++) {
+  while (pending.length > 0) {
     const [name, one] = pending.pop()!
     if (typeof one !== 'object' || one === null || 'toJSON' in one) continue
     const tag = isThenable(one) ? 'Promise' : tagOf(one)

@@ -1,4 +1,4 @@
-// Warns of a listener that would never run, or would misread its arguments.
+// Warns of a listener that would never run, or would misread its arguments, and refuses an `emit` that is meant to send.
 
 import { type Advice, adviceOn } from './advice.ts'
 import { warnOnce } from './warnings.ts'
@@ -44,10 +44,13 @@ export function checkListener(
   }
 }
 
-export function checkEmit(emitter: string, { emits, sendsWith }: Events, event: unknown): void {
-  if (typeof event !== 'string' || Object.hasOwn(emits, event) || UNIVERSAL.includes(event)) return
-  warnOnce(
-    `${emitter}.emit`,
-    `${emitter}.emit only calls listeners in this process, and sends nothing to nsqd; call ${sendsWith}`,
-  )
+/** Returns why an event cannot be emitted, if it cannot. */
+export function emitProblem(
+  emitter: string,
+  { emits, sendsWith }: Events,
+  event: unknown,
+): string | undefined {
+  if (typeof event !== 'string' || Object.hasOwn(emits, event) || UNIVERSAL.includes(event))
+    return undefined
+  return `${emitter}.emit only calls listeners in this process, and sends nothing to nsqd; call ${sendsWith}`
 }

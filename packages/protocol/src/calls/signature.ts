@@ -67,7 +67,7 @@ export function optionsOf(
   const problemsWithOption = (name: string, value: unknown): string[] => {
     if (value === undefined) return []
     if (!known.includes(name))
-      return [`ignores the option ${JSON.stringify(name)}; ${unknownOption(name, known, advice)}`]
+      return [`has no option ${JSON.stringify(name)}; ${unknownOption(name, known, advice)}`]
     const rule = rules[name]
     return rule === undefined ? [] : expecting(`the option ${name}`, rule).problemsWith(value)
   }
@@ -82,38 +82,39 @@ export function optionsOf(
   }
 }
 
-export interface Problem {
-  /** The call and the parameter, for {@link warnOnce}. */
-  readonly subject: string
-  readonly text: string
-}
-
-/** The arguments that do not fit their parameters. */
-export function problemsOf(signature: Signature, given: ArrayLike<unknown>): Problem[] {
+/** A sentence for each argument that the function would ignore or misread. */
+export function problemsOf(signature: Signature, given: ArrayLike<unknown>): string[] {
+  const { parameters, hint } = signature
   const count = countOf(given)
-  return signature.parameters.flatMap((parameter, i) => {
-    if (typeof parameter === 'string') return []
-    return parameter.problemsWith(i < count ? given[i] : undefined).map((text) => ({
-      subject: `${signature.name} ${parameter.name}`,
-      text: `${formOf(signature)} ${text}`,
-    }))
-  })
-}
-
-export function warnOfExtraArguments(signature: Signature, given: ArrayLike<unknown>): void {
-  const { name, parameters, hint } = signature
-  for (let i = parameters.length; i < countOf(given); i++) {
+  const problems = parameters.flatMap((parameter, i) =>
+    typeof parameter === 'string' ? [] : parameter.problemsWith(i < count ? given[i] : undefined),
+  )
+  for (let i = parameters.length; i < count; i++) {
     if (given[i] === undefined) continue
-    const text = `${formOf(signature)} ignores its argument ${i + 1}, ${kindOf(given[i])}`
-    warnOnce(name, hint === undefined ? text : `${text}; ${hint}`)
-    return
+    const text = `has no argument ${i + 1}, but got ${kindOf(given[i])}`
+    problems.push(hint === undefined ? text : `${text}; ${hint}`)
+    break
   }
+  return problems.map((text) => `${formOf(signature)} ${text}`)
 }
 
-/** Warns of each argument that the function would ignore or misread. */
+/**
+ * Refuses a call with an argument that the function would ignore or misread.
+ *
+ * @param invalid makes the error to throw.
+ */
+export function checkCall(
+  signature: Signature,
+  given: ArrayLike<unknown>,
+  invalid: (text: string) => Error,
+): void {
+  const problems = problemsOf(signature, given)
+  if (problems.length > 0) throw invalid(problems.join('; '))
+}
+
+/** As {@link checkCall}, for another library's API that must go on. */
 export function warnOfArguments(signature: Signature, given: ArrayLike<unknown>): void {
-  warnOfExtraArguments(signature, given)
-  for (const { subject, text } of problemsOf(signature, given)) warnOnce(subject, text)
+  for (const text of problemsOf(signature, given)) warnOnce(signature.name, text)
 }
 
 /** For a method that was taken from its object, as by destructuring. */

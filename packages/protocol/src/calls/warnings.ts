@@ -1,4 +1,4 @@
-// A call that an earlier release accepted must keep working, so most mistakes get a warning.
+// Warnings for calls that are probably mistakes, but may be right. A call that is certainly wrong is refused.
 
 /** The limit for one subject. Subjects are finite, but a text can contain a name that the program made up. */
 const MAX_TEXTS = 20

@@ -1,10 +1,10 @@
 // Checks the shape of a call of `add`, whose arguments other libraries take in another order.
 
 import { isObject } from '@tsq/protocol'
-import { isOptions, kindOf, type Signature, warnOfArguments, warnOnce } from '@tsq/protocol/calls'
+import { isOptions, kindOf, type Signature, checkCall } from '@tsq/protocol/calls'
 
 import { JOB_OPTIONS } from '../new-job.ts'
-import { checkNames, refuse } from '../options.ts'
+import { checkNames, invalidArgument, refuse } from '../options.ts'
 import { JOB_ADVICE } from './advice.ts'
 import { warnOfWholeJob } from './likely-mistakes.ts'
 
@@ -21,7 +21,7 @@ const LIKE_A_NAME = /^[a-z][\w .:/-]{0,63}$/i
 
 /**
  * Data such as `{ id }` is also valid as options, so `add(name, data)` can pass for a job whose data
- * is a string. With a third argument it cannot be that, and is refused. Without one it gets a warning.
+ * is a string. That would lose the data, so a string that looks like a name is refused with such options.
  *
  * @param isValidated whether a schema will refuse a string that is not meant as the data.
  * @throws {ArgumentError}
@@ -31,7 +31,7 @@ export function checkAddArguments(given: IArguments, isValidated: boolean): void
   const options: unknown = given[1]
   const isText = typeof data === 'string'
   if (isText && isObject(given[2])) refuse(`add takes two arguments, and ${ORDER}`)
-  if (given.length > 2) warnOfArguments(ADD, given)
+  if (given.length > 2) checkCall(ADD, given, invalidArgument)
   if (options === undefined) return warnOfWholeJob(data)
   if (!isOptions(options)) {
     const advice = `add takes options such as { delay, id } as its second argument, not ${kindOf(options)}`
@@ -44,9 +44,8 @@ export function checkAddArguments(given: IArguments, isValidated: boolean): void
     refuse(`${(error as Error).message}; ${ORDER}`)
   }
   if (!isValidated && mayBeNameFirst(data, options))
-    warnOnce(
-      ADD.name,
-      `queue.add stores a string as the job's data, and reads its second argument as options. If that string is the job's name, ${ORDER}. If it is the data, give the queue a schema, or put the string in an object`,
+    refuse(
+      `queue.add would store a string as the job's data, and read its second argument as options. If that string is the job's name, ${ORDER}. If it is the data, give the queue a schema, or put the string in an object`,
     )
 }
 

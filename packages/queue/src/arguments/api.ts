@@ -40,6 +40,7 @@ export const QUEUE_API = {
     hold: ['delay'],
     close: [],
   },
+  rejecting: ['close'],
   hints: {
     addBulk: 'pass the jobs as one array',
     list: 'write list({ state, limit, after })',
@@ -85,6 +86,7 @@ export const QUEUE_API = {
 export const WORKER_API = {
   name: 'worker',
   methods: { pause: [], resume: [], close: [], isRunning: 'internal' },
+  rejecting: ['close'],
   hints: { pause: 'running jobs continue, and it does not wait for them', close: CLOSE_HINT },
   lacks: {
     'on once': "listen on the queue, as in queue.on('failed', (error, job) => { … })",

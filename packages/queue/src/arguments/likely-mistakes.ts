@@ -1,10 +1,7 @@
 // Warnings about calls that are valid, but that the habits of other queues make likely mistakes.
 
 import type { Message } from '@tsq/client'
-import type { JobWrite } from '@tsq/outbox'
 import { isOptions, lacking, warnOnce } from '@tsq/protocol/calls'
-
-import type { QueueConnector } from '../connector.ts'
 
 /** What a template makes of a value that is missing or is an object. */
 const MISSING_PART = /(?:^|[^a-z])(?:undefined|NaN)(?:$|[^a-z])|\[object \w+\]/
@@ -24,15 +21,6 @@ export function warnOfWholeJob(data: unknown): void {
   warnOnce(
     'queue.add',
     "queue.add stores its whole first argument as the job's data, also its options; write add(data, { name, delay })",
-  )
-}
-
-/** Call it once the queue is declared. */
-export function warnOfIdleKeys(connector: QueueConnector, jobs: readonly JobWrite[]): void {
-  if (connector.groupsJobs || jobs.every(({ key }) => key === undefined)) return
-  warnOnce(
-    'key',
-    "a job's key does not keep it in order or apart from others, unless its queue has orderBy: 'key' or fairBy: 'key'",
   )
 }
 

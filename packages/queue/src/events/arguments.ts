@@ -58,6 +58,7 @@ export const BUS_API = {
     consume: ['topic', 'channel', 'handler', OPTIONS],
     close: [],
   },
+  rejecting: ['close'],
   hints: {
     publish: "there is no routing key; put the event's type in its body",
     close: "the bus's option closeTimeoutMs limits its wait",

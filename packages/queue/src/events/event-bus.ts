@@ -3,10 +3,9 @@
 
 import { EventEmitter } from 'node:events'
 
-import { DEFAULTS } from '@tsq/admin/queue-settings'
 import { ClosedError, type Message, QueueFullError, type TypedTopic } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
-import { ClosedAtOnce, guard, warnOfArguments } from '@tsq/protocol/calls'
+import { ClosedAtOnce, guard, checkCall } from '@tsq/protocol/calls'
 
 import { explainingFirst } from '../arguments/likely-mistakes.ts'
 import { CLOSE_STEP_MS, QueueConnector } from '../connector.ts'
@@ -28,16 +27,6 @@ import type {
 const MAX_CALLS = 100_000
 /** How long a test's clock waits for the bus. */
 const CLOCK_WAIT_MS = 2_000
-
-/** A queue's defaults that concern one channel. The topic belongs to all services, so a consumer leaves it alone. */
-const CHANNEL_DEFAULTS = {
-  max_attempts: DEFAULTS.max_attempts,
-  retry: DEFAULTS.retry,
-  retry_jitter: DEFAULTS.retry_jitter,
-  max_run_time: DEFAULTS.max_run_time,
-}
-/** nsqd's warning that the topology has another value than one of those, which is the usual case. */
-const ABOUT_DEFAULT = new RegExp(`^(${Object.keys(CHANNEL_DEFAULTS).join('|')})\\b`)
 
 /**
  * Publishes events to any topic, and consumes them with the defaults of a `Queue`: a handler may run
@@ -78,7 +67,7 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
   constructor(options: EventBusOptions = {}) {
     super()
     checkBusOptions(options)
-    warnOfArguments(NEW_BUS, arguments)
+    checkCall(NEW_BUS, arguments, BUS_API.invalid)
     this.#options = options
     this.#drains = new DrainWatcher()
     const { connection } = options
@@ -146,12 +135,11 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
     const name = checkTopic(topic)
     checkConsume(channel, handler, options)
     const { concurrency = 1, from } = options
-    const { onError, onWarning } = this.#events
-    const connector = new QueueConnector(
+        const connector = new QueueConnector(
       name,
       { ...this.#options, channel },
-      { onError, onWarning: (text) => void (ABOUT_DEFAULT.test(text) || onWarning(text)) },
-      { declaration: { defaults: CHANNEL_DEFAULTS, from } },
+      this.#events,
+      { declaration: { events: true, from } },
     )
     const schema = typeof topic === 'string' ? undefined : topic.schema
     const explained = explainingFirst(handler)
@@ -174,7 +162,7 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
         const text = `a handler of ${name}/${channel} failed: ${error.message}`
         void this.#reporter.report(text, 'failed', error, message)
       },
-      onWarning,
+      onWarning: this.#events.onWarning,
       onClosed: () => {
         this.#workers.delete(worker)
         void connector.close()

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 
 import { type KeyReading, type KeyRules, TopicKeys, valueInBody } from '@tsq/admin/api'
 import { ArgumentError, type Body, type TypedTopic } from '@tsq/client'
-import { fallbackIdOf } from '@tsq/protocol'
+import { fallbackIdOf, parseExactJson } from '@tsq/protocol'
 import { jsonText } from '@tsq/protocol/calls'
 
 import { delayMsOf } from '../arguments/delay.ts'
@@ -49,7 +49,7 @@ export class EventPublisher {
       [ROUTING_KEY]: key ?? routingKeyOf(reading.rules, { topic, id, body }),
     }
     await (isTyped
-      ? producer.publishJson(target, JSON.parse(body as string), options)
+      ? producer.publishJson(target, parseExactJson(body as string), options)
       : producer.publish(topic, body, options))
 
     if (reading.rules !== undefined) this.#check(topic, reading, { id, key })

@@ -5,6 +5,7 @@ import { AsyncResource } from 'node:async_hooks'
 import { performance } from 'node:perf_hooks'
 
 import { asError } from '@tsq/protocol'
+import { workLeftIn } from '@tsq/protocol/calls'
 
 import type { Reporter } from '../../reporter.ts'
 import { invalid, type Schema, type SchemaResult, validateJson } from '../../schema.ts'
@@ -44,8 +45,9 @@ export class Admission {
 
   guard(handler: MessageHandler): MessageHandler {
     if (this.#admitsAll) return handler
-    const later = async (admitting: Promise<boolean>, message: Message): Promise<void> => {
-      if ((await admitting) && this.#mayStillStart(message)) await inScope(handler, message)
+    const later = async (admitting: Promise<boolean>, message: Message): Promise<unknown> => {
+      const mayStart = (await admitting) && this.#mayStillStart(message)
+      return mayStart ? await inScope(handler, message) : undefined
     }
     return (message) => {
       const admitted = this.#admit(message)
@@ -135,7 +137,7 @@ export class Admission {
   async #giveUp(message: Message): Promise<false> {
     const { reporter, onGiveUp } = this.#settings
     reporter.logger.warn(`giving up ${message.id} after ${message.attempts} attempts`)
-    await onGiveUp?.(message)
+    await workLeftIn(await onGiveUp?.(message))
     // A listener may be what stores the message, so its failure must requeue the message.
     reporter.emitOrThrow('giveUp', message)
     this.givenUp++

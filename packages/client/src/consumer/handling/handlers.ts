@@ -5,7 +5,7 @@ import { AsyncResource } from 'node:async_hooks'
 import { performance } from 'node:perf_hooks'
 
 import { asError } from '@tsq/protocol'
-import { warnOfResult } from '@tsq/protocol/calls'
+import { workLeftIn } from '@tsq/protocol/calls'
 
 import { messageEndChannel, messageStartChannel } from '../../diagnostics.ts'
 import { objectArray } from '../../object-array.ts'
@@ -76,7 +76,7 @@ interface Slot extends LimitedRun {
    * stack trace.
    */
   readonly name: string
-  readonly onResolved: (result: unknown) => void
+  readonly onResolved: (result: unknown) => Promise<void> | undefined
   readonly onRejected: (reason: unknown) => void
 }
 
@@ -120,6 +120,17 @@ function showOnStack(slot: Slot): void {
   slot.ended = undefined
   const follow = async (): Promise<void> => await ended
   void Object.defineProperty(follow, 'name', { value: slot.name })()
+}
+
+/**
+ * Makes a handler reject or wait as its result demands, for the spans and splits that must know its
+ * outcome. {@link Handlers} reads any other result by itself, which saves a promise for each message.
+ */
+export function withOutcome<T>(handler: (given: T) => unknown): (given: T) => unknown {
+  return (given) => {
+    const result = handler(given)
+    return isThenable(result) ? NativePromise.resolve(result).then(workLeftIn) : workLeftIn(result)
+  }
 }
 
 export class Handlers {
@@ -296,7 +307,7 @@ export class Handlers {
       const settings = this.#settings
       const result = batch ? settings.handler(message, batch) : settings.handler(message)
       if (isThenable(result)) pending = NativePromise.resolve(result)
-      else if (result !== undefined) warnOfResult(result)
+      else if (result !== undefined) pending = workLeftIn(result)
     } catch (error) {
       this.#end(slot, true, error)
       return
@@ -315,8 +326,14 @@ export class Handlers {
       ended: undefined,
       name: `tsqHandler${++slotCount}`,
       onResolved: (result) => {
-        if (result !== undefined) warnOfResult(result)
-        this.#end(slot, false, undefined, true)
+        let left: Promise<void> | undefined
+        try {
+          if (result !== undefined) left = workLeftIn(result)
+        } catch (error) {
+          return void slot.onRejected(error)
+        }
+        if (left !== undefined) return left.then(slot.onResolved, slot.onRejected)
+        return void this.#end(slot, false, undefined, true)
       },
       onRejected: (reason) => this.#end(slot, true, reason, true),
     }

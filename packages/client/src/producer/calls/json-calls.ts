@@ -2,8 +2,9 @@
 // they keep their order. So do plain publishes to the same topic.
 
 import { asError } from '@tsq/protocol'
-import { isOptions, jsonText, warnOfArguments, warnOnce } from '@tsq/protocol/calls'
+import { isOptions, jsonText, checkCall, warnOnce } from '@tsq/protocol/calls'
 
+import { invalidArgument } from '../../api/constructors.ts'
 import type { Body } from '../../body.ts'
 import { ArgumentError, QueueFullError } from '../../errors.ts'
 import {
@@ -27,6 +28,8 @@ type Send<R> = (topic: string, bodies: readonly string[]) => Promise<R>
 /** The start of an object or of an array of objects, as JSON. */
 const ENCODED = /^\[?\{"/
 const ROUTING_KEY = /^[a-z][\w.:-]{0,63}$/i
+const NO_ROUTING_KEY =
+  "publishJson publishes its second argument, here a string, and reads its third as options. There is no routing key; put the event's type in the value, as in { type: 'order.paid' }. If the string is the value, give the topic a schema"
 const ENCODED_TWICE =
   'publishJson got text that is JSON already, so consumers and filters see one string; pass the value itself, or call publish'
 
@@ -68,7 +71,7 @@ export class JsonCalls {
   }
 
   publish(target: Target, value: unknown, options: PublishOptions | undefined): Promise<void> {
-    warnOfRoutingKey(value, options)
+    if (isRoutingKey(target, value, options)) return Promise.reject(invalidArgument(NO_ROUTING_KEY))
     return this.#publish(target, [value], (topic, [body]) =>
       this.#calls.publish(topic, body!, options),
     )
@@ -79,7 +82,7 @@ export class JsonCalls {
     value: unknown,
     options: PublishOptions | undefined,
   ): Promise<string | undefined> {
-    warnOfRoutingKey(value, options)
+    if (isRoutingKey(target, value, options)) return Promise.reject(invalidArgument(NO_ROUTING_KEY))
     return this.#publish(target, [value], (topic, [body]) =>
       this.#calls.publishForId(topic, body!, options),
     )
@@ -183,7 +186,7 @@ export async function encodeJson<Input>(
   value: NoInfer<Input>,
 ): Promise<string> {
   if (arguments.length > 2)
-    warnOfArguments({ name: 'encodeJson', parameters: ['topic', 'value'] }, arguments)
+    checkCall({ name: 'encodeJson', parameters: ['topic', 'value'] }, arguments, invalidArgument)
   const bodies = bodiesOf([value])
   await validate(checked(topic), bodies)
   return bodies[0]!
@@ -210,13 +213,14 @@ function bodiesOf(values: readonly unknown[]): string[] {
   })
 }
 
-/** `publishJson(topic, 'order.paid', { id })` is valid, but is more likely amqplib's order of arguments. */
-function warnOfRoutingKey(value: unknown, options: PublishOptions | undefined): void {
-  if (typeof value !== 'string' || options === undefined || !ROUTING_KEY.test(value)) return
-  warnOnce(
-    'publishJson',
-    "publishJson publishes its second argument, here a string, and reads its third as options. There is no routing key; put the event's type in the value, as in { type: 'order.paid' }",
-  )
+/**
+ * Whether the call is `publishJson(topic, 'order.paid', { id })`, in amqplib's order of arguments, whose
+ * event would be read as options. A schema, another option, or an id or key that repeats the string shows that it is not.
+ */
+function isRoutingKey(target: Target, value: unknown, options: PublishOptions | undefined): boolean {
+  if (typeof value !== 'string' || options === undefined || typeof target !== 'string') return false
+  for (const name in options) if (name !== 'id' && name !== 'key') return false
+  return options.id !== value && options.key !== value && ROUTING_KEY.test(value)
 }
 
 function invalidBody(text: string): Error {
