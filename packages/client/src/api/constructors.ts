@@ -59,7 +59,7 @@ const PUBLISHING: Advice = {
     'a publish waits queueTimeoutMs for a connection; for the retries of a consumer, set retry and max_attempts on the topic',
   'acks confirm confirms durable persistent':
     "every publish is confirmed once it is stored; see nsqd's --ack-after",
-  idempotent: 'give each publish an id, and set dedupe_by=id on the topic',
+  idempotent: 'give each publish an id, by which nsqd recognizes a repeat',
   'linger lingerMs batchSize': 'write batchMaxMessages and batchLingerMs',
 }
 

@@ -39,7 +39,7 @@ export const connectionOptions = {
   }),
   /**
    * Fail if TLS was requested and nsqd does not enable it, instead of continuing without
-   * encryption.
+   * encryption. `authSecret` is never sent over such a connection.
    */
   requireTls: flag({ default: true }),
   /** Request deflate compression. */

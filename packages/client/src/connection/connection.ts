@@ -348,7 +348,8 @@ export class Connection implements TransportSink {
   #checkGranted(server: ServerInfo): void {
     const options = this.#options
     const refused: string[] = []
-    if (options.tls !== false && !server.tls && options.requireTls) refused.push('TLS')
+    const needsTls = options.requireTls || (server.authRequired && options.authSecret !== '')
+    if (options.tls !== false && !server.tls && needsTls) refused.push('TLS')
     if (options.requireCompression) {
       if (options.deflate && !server.deflate) refused.push('deflate')
       if (options.snappy && !server.snappy) refused.push('snappy')

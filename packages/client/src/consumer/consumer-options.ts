@@ -42,7 +42,10 @@ export const lookupOptions = {
   lookupdPollJitter: ratio({ default: 0.3, min: 0, max: 1 }),
   /** Timeout of a request to nsqlookupd. */
   lookupdPollTimeoutMs: integer({ default: 10_000, min: 1, max: 300_000 }),
-  /** Send `authSecret` to nsqlookupd as a bearer token. */
+  /**
+   * Send `authSecret` to nsqlookupd as a bearer token. An nsqd that asks for it gets it either way.
+   * With `tls` or `lookupdTls`, it is sent only over HTTPS.
+   */
   lookupdAuthorization: flag({ default: true }),
   /**
    * For nsqlookupd at `https://` addresses: `ca`, `cert`, `key` and so on, as for `tls.connect`.

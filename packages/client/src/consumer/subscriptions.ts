@@ -8,6 +8,7 @@ import type { Address } from '../connection/address.ts'
 import { Connection } from '../connection/connection.ts'
 import { disconnectChannel } from '../diagnostics.ts'
 import { ClosedError, type NsqError, ServerError } from '../errors.ts'
+import { loginOf } from '../lookup/login.ts'
 import { type LookupRequest, lookUpTopic } from '../lookup/lookup.ts'
 import { LookupPoller } from '../lookup/lookup-poller.ts'
 import type { Reporter } from '../reporter.ts'
@@ -383,12 +384,7 @@ export class Subscriptions {
 }
 
 function lookupRequestOf(options: ConsumerSettings): LookupRequest {
-  return {
-    timeoutMs: options.lookupdPollTimeoutMs,
-    authSecret: options.lookupdAuthorization ? options.authSecret : '',
-    tls: options.lookupdTls,
-    verifiesNodes: options.tls !== false,
-  }
+  return { timeoutMs: options.lookupdPollTimeoutMs, ...loginOf(options) }
 }
 
 function isRefusal(error: unknown): boolean {

@@ -13,7 +13,7 @@ import { addressKey } from '../connection/address.ts'
 const CONNECT_LIMIT_MS = 1_000
 
 interface Request {
-  readonly verifiesNodes?: boolean
+  readonly nsqdTls?: object | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -26,11 +26,11 @@ export async function loneNodeAddress(
   url: URL,
   advertised: string,
   httpPort: unknown,
-  { verifiesNodes = false, signal }: Request,
+  { nsqdTls, signal }: Request,
 ): Promise<string> {
   const reached = addressKey(url.hostname, portOf(advertised))
   if (reached === advertised) return advertised
-  const isDirect = Number(url.port) === httpPort && !verifiesNodes
+  const isDirect = Number(url.port) === httpPort && nsqdTls === undefined
   if (isDirect && (await accepts(reached, signal))) return reached
   return (await accepts(advertised, signal)) ? advertised : reached
 }

@@ -3,7 +3,6 @@
 import { Agent as HttpAgent, request as requestHttp, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import { isIP } from 'node:net'
-import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import {
   asError,
@@ -23,9 +22,12 @@ import { ArgumentError, LookupError } from '../errors.ts'
 import { parseObject } from '../json.ts'
 import { retryAfterPause, startTimeout } from '../timers.ts'
 import { guardedCheck } from '../transport/socket.ts'
+import { firstSecretFor, type HttpResponse, lacksTls, type Login, loginUrlAfter } from './login.ts'
 import { loneNodeAddress } from './lone-node.ts'
 
 const MAX_RESPONSE_BYTES = 16_777_216
+const SECRET_WITHHELD =
+  'a client with TLS does not send authSecret over plain HTTP, so give it an https:// address'
 
 /**
  * Node abandons each address of a name but the last after this time; its default of 250 ms is too
@@ -64,14 +66,8 @@ export interface LookupTarget {
   readonly ip?: string
 }
 
-export interface LookupRequest {
+export interface LookupRequest extends Login {
   readonly timeoutMs: number
-  /** Sent as a bearer token, unless empty. */
-  readonly authSecret: string
-  /** For `https://`: `ca`, `cert`, `key` and so on. */
-  readonly tls?: TlsOptions | undefined
-  /** Whether connections to nsqd use TLS, which checks the name that they are given. */
-  readonly verifiesNodes?: boolean
   readonly signal?: AbortSignal | undefined
 }
 
@@ -132,6 +128,8 @@ async function queryNodes(
     if (code === 'NOT_FOUND') await checkPort(lookupd, request, status)
     const shown = `${shownUrl(url)} returned ${status} ${text.slice(0, 200).trim()}`
     if (code === 'TOPIC_NOT_FOUND') throw new UnknownTopicError(shown, { address, status })
+    if ((status === 401 || status === 403) && request.authSecret !== '' && lacksTls(url, request))
+      throw new LookupError(`${shown}; ${SECRET_WITHHELD}`, { address, status })
     const foreign = code === undefined ? ", which is not nsqlookupd's response" : ''
     throw new LookupError(shown + (urlHint(url, text) || foreign), { address, status })
   }
@@ -196,12 +194,16 @@ function nodeAddress(node: Readonly<Record<string, unknown>>): string[] {
   return [addressKey(host, port)]
 }
 
-interface HttpResponse {
-  readonly status: number
-  readonly text: string
+/** Sends a request, and repeats it with the secret if an nsqd asks for that. */
+async function get(url: URL, ip: string | undefined, request: LookupRequest): Promise<HttpResponse> {
+  const authSecret = firstSecretFor(url, request)
+  const response = await send(url, ip, { ...request, authSecret })
+  const next = authSecret === request.authSecret ? undefined : loginUrlAfter(url, response, request)
+  if (next === undefined) return response
+  return send(next, ip, { ...request, tls: request.tls ?? request.nsqdTls })
 }
 
-async function get(
+async function send(
   url: URL,
   ip: string | undefined,
   options: LookupRequest,
@@ -235,7 +237,8 @@ async function get(
       const request = isSecure ? requestHttps : requestHttp
       request(url, settings, resolve).on('error', reject).end()
     })
-    return { status: response.statusCode ?? 0, text: await readAll(response) }
+    const challenge = response.headers['www-authenticate']
+    return { status: response.statusCode ?? 0, text: await readAll(response), challenge }
   } catch (thrown) {
     const cause = asError(signal.aborted ? signal.reason : thrown)
     const found = portOfHttpError(cause)

@@ -1,5 +1,6 @@
 // Collects consecutive publishes to a topic, so that they can be sent as one MPUB.
 
+import { OWN_ID_BYTES } from './own-ids.ts'
 import type { Publish } from './publish.ts'
 
 export interface BatchLimits {
@@ -36,8 +37,10 @@ export class Batcher {
     }
     const { batchMaxMessages, batchMaxBytes, maxBodyBytes } = this.#limits
     let batch = this.#open.get(topic)
-    // count(int32) and one size(int32) per body
-    const framedBytes = batch === undefined ? 0 : batch.bytes + 4 * (batch.members.length + 2)
+    // count(int32), and for each body its size(int32) and any id
+    const eachBytes = publish.needsIds ? 4 + OWN_ID_BYTES : 4
+    const framedBytes =
+      batch === undefined ? 0 : 4 + batch.bytes + eachBytes * (batch.members.length + 1)
     if (batch === undefined || framedBytes + bodyBytes > maxBodyBytes) {
       this.#send(topic)
       batch = { members: [], bytes: 0 }

@@ -13,6 +13,7 @@ import {
 } from '../errors.ts'
 import { Fifo } from '../fifo.ts'
 import { Batcher } from './batcher.ts'
+import type { Form } from './own-ids.ts'
 import type { Load } from './pending.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { Publish } from './publish.ts'
@@ -165,10 +166,18 @@ export class Pipeline implements ConnectionHandler, Load {
       this.#write(first)
       return
     }
-    this.connection.commandBuffer.withBodies(
-      Buffer.from(`MPUB ${first.topic}\n`, 'latin1'),
-      members.map(({ bodies }) => bodies as Uint8Array),
-      members.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0),
+    const { commandBuffer } = this.connection
+    const identified = first.needsIds ? members.map((one) => one.withIdsFor(commandBuffer)) : []
+    const hasIds = identified.some((one) => one !== undefined)
+    if (hasIds && identified.includes(undefined)) {
+      for (const member of members) this.#write(member)
+      return
+    }
+    const forms = hasIds ? (identified as Form[]) : members
+    commandBuffer.withBodies(
+      Buffer.from(`${hasIds ? 'MPUB_EXT' : 'MPUB'} ${first.topic}\n`, 'latin1'),
+      forms.map(({ bodies }) => bodies as Uint8Array),
+      forms.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0),
     )
     this.#rounds?.onWrite(first.topic, this.#unflushed === 0, members.some(hasSignal))
     this.#commands.push(members)

@@ -6,6 +6,7 @@
 import { asError } from '@tsq/protocol'
 
 import { parseAddress, type Address } from '../connection/address.ts'
+import { loginOf } from '../lookup/login.ts'
 import { LookupPoller } from '../lookup/lookup-poller.ts'
 import { lookUpNodes } from '../lookup/lookup.ts'
 import type { Link } from './link.ts'
@@ -42,12 +43,7 @@ export class PoolNodes {
     this.#named = named
     this.isDiscovered = lookupds.length === 0
     if (lookupds.length === 0) return
-    const request = {
-      timeoutMs: options.lookupdPollTimeoutMs,
-      authSecret: options.lookupdAuthorization ? options.authSecret : '',
-      tls: options.lookupdTls,
-      verifiesNodes: options.tls !== false,
-    }
+    const request = { timeoutMs: options.lookupdPollTimeoutMs, ...loginOf(options) }
     this.#poller = new LookupPoller(lookupds, {
       intervalMs: options.lookupdPollIntervalMs,
       jitter: options.lookupdPollJitter,

@@ -15,8 +15,9 @@ export const poolOptions = {
   /** Which of the connected nsqd gets the next publish without a key or id. */
   strategy: oneOf({ values: ['round_robin', 'random'], default: 'round_robin' }),
   /**
-   * Publish a message again if its connection is lost before nsqd responds. It may then be
-   * delivered twice.
+   * Publish a message again if its connection is lost before nsqd responds. A message without an
+   * `id` gets a random one, by which nsqd recognizes the repeat. NSQ's nsqd does not, and neither
+   * does another node without partitions, which gets the repeat if the first node stays down.
    */
   retryUnknown: flag({ default: true }),
   /**

@@ -128,9 +128,17 @@ export class PoolRouter implements Router {
     if (this.#isPause(error)) return this.#pauses!.onRefusal(publish.topic)
     if (this.#detours.onRefusal(publish, link, error) && this.#mayTakeDetour(publish)) return true
     if (this.#hasFailedAt(publish, link)) return false
-    if (error instanceof OutcomeUnknownError) return this.#options.retryUnknown
+    if (error instanceof OutcomeUnknownError) return this.#mayResend(publish, link)
     if (publish.key !== undefined) return true
     return this.#nodes.links.some((other) => other !== link && !this.#hasFailedAt(publish, other))
+  }
+
+  /** For a publish that `link` may have stored. Without partitions, no other node knows its ids. */
+  #mayResend(publish: Publish, link: Link): boolean {
+    if (!this.#options.retryUnknown || publish.lacksRoomForIds === true) return false
+    const hasIds = publish.needsIds ? publish.identified !== undefined : publish.needsHeaders
+    if (hasIds && !this.isPartitioned(publish.topic)) publish.resendTo = link
+    return true
   }
 
   /** Whether the pool waits out this refusal, which says nothing about the node that sent it. */
@@ -226,6 +234,9 @@ export class PoolRouter implements Router {
   }
 
   #routeAny(links: readonly Link[], publish: Publish): Link | undefined {
+    const former = publish.resendTo && links.find((one) => one === publish.resendTo && !one.isDown)
+    if (former?.pipeline !== undefined) return former
+    if (former !== undefined) return void former.retryWithin(RECONNECT_MS)
     const link = this.#anyOf(links, publish)
     return link && (this.#gateway.insteadOf(link, publish, links) ?? link)
   }

@@ -22,8 +22,11 @@ const MAX_CACHED_HEADS = 1_000
 type Verb = 'PUB' | 'MPUB' | ExtendedVerb
 type ExtendedVerb = 'PUB_EXT' | 'MPUB_EXT'
 
+/** Only a pool has `retryUnknown`. */
+type FactorySettings = ProducerSettings & { readonly retryUnknown?: boolean }
+
 export class PublishFactory {
-  readonly #options: ProducerSettings
+  readonly #options: FactorySettings
   /** The command lines of recent topics. */
   readonly #heads = new Map<string, Buffer>()
   /** The last one used, since programs mostly publish to the same topic. */
@@ -31,7 +34,7 @@ export class PublishFactory {
   #lastVerb = ''
   #lastHead: Buffer = Buffer.alloc(0)
 
-  constructor(options: ProducerSettings) {
+  constructor(options: FactorySettings) {
     this.#options = options
   }
 
@@ -45,7 +48,8 @@ export class PublishFactory {
     const delayMs = options?.delayMs
     const head = delayMs === undefined ? this.#head('PUB', topic) : deferredHead(topic, delayMs)
     const plain = new Publish(topic, head, bodyBytes(body, this.#options.maxMessageBytes))
-    plain.isBatchable = delayMs === undefined
+    if (delayMs === undefined) plain.isBatchable = true
+    else plain.delayMs = delayMs
     return this.#addHeaders('PUB_EXT', plain, options, wantsReceipt)
   }
 
@@ -78,11 +82,12 @@ export class PublishFactory {
     options: PublishOptions | undefined,
     wantsReceipt: boolean,
   ): Publish {
-    const { inject, optionalHeaders, tracing } = this.#options
+    const { inject, optionalHeaders, tracing, retryUnknown = false } = this.#options
+    plain.needsIds = retryUnknown
     if (options === undefined && inject === undefined && !wantsReceipt) return plain
     if (options !== undefined) checkPublishOptions(options, verb === 'MPUB_EXT')
     let own = headersOf(options, inject, wantsReceipt, verb === 'MPUB_EXT')
-    if (options?.headers !== undefined) warnOfInheritedHeaders(plain.topic, options)
+    if (options?.headers !== undefined) warnOfInheritedHeaders(plain.topic, options, own?.values)
     if (idsOf(verb, plain, options) !== undefined)
       own = { values: own?.values ?? {}, isNeeded: true }
     let untraced = plain
@@ -127,6 +132,7 @@ export class PublishFactory {
     else extended = withIds(bodies, ids, headers, options?.delayMs).map(checked)
     const publish = new Publish(topic, this.#head(verb, topic), extended)
     publish.hasHeaders = true
+    publish.needsIds = plain.needsIds && ids === undefined && headers['##id'] === undefined
     publish.key = options?.key ?? options?.[ROUTING_KEY] ?? options?.id
     publish.hasKey = options?.key !== undefined
     return verb === 'MPUB_EXT' ? this.#checkedBatch(publish) : publish

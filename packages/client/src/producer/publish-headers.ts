@@ -1,4 +1,4 @@
-import { checkHeaders, encodeHeaders, HeaderError } from '@tsq/protocol'
+import { checkHeaders, encodeHeaders, HeaderError, isFallbackId } from '@tsq/protocol'
 
 import { ArgumentError } from '../errors.ts'
 import { type PublishOptions, TRACE_HEADERS } from './publish-options.ts'
@@ -29,6 +29,9 @@ export function headersOf(
 ): PublishHeaders | undefined {
   const { key, id, ttlMs, delayMs } = options ?? {}
   const values: Record<string, unknown> = { ...options?.headers }
+  // A library's own id stands for the one publish that it was made for. With the headers of a
+  // received message, it would make all but the first of the messages that follow from it duplicates.
+  if (isOwnId(values['##id'])) delete values['##id']
   inject?.(values)
   if (key !== undefined) values['##key'] = key
   if (id !== undefined) values['##id'] = id
@@ -42,6 +45,10 @@ export function headersOf(
   const isNeeded =
     isDelayedBatch || wantsReceipt || [key, id, ttlMs].some((given) => given !== undefined)
   return { values, isNeeded }
+}
+
+function isOwnId(id: unknown): boolean {
+  return typeof id === 'string' && isFallbackId(Buffer.from(id), 0, id.length)
 }
 
 /** @throws {ArgumentError} `ERR_HEADERS`. */

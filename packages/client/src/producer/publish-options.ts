@@ -24,7 +24,7 @@ export interface PublishOptions {
    */
   readonly key?: string | undefined
   /**
-   * Identifies the message. A topic with `dedupe_by=id` drops a second one with this id.
+   * Identifies the message. nsqd drops a second one with this id within the topic's `dedupe_for`.
    * It must be unique in the topic, not only within a key, and a repeat must have the same key.
    */
   readonly id?: string | undefined
@@ -101,7 +101,7 @@ const INHERITED = [
   {
     header: '##id',
     option: 'id',
-    effect: 'is dropped as a duplicate if the topic deduplicates and has seen that id',
+    effect: 'is dropped as a duplicate if the topic has seen that id',
   },
   { header: '##defer', option: 'delayMs', effect: 'is delayed' },
   { header: '##ttl', option: 'ttlMs', effect: 'can expire' },
@@ -113,10 +113,15 @@ const warnedTopics = INHERITED.map(() => new Set<string>())
  * Warns once per topic of headers that were probably forwarded by accident. They stay in effect,
  * because a program that relays messages depends on them.
  */
-export function warnOfInheritedHeaders(topic: string, options: PublishOptions): void {
+export function warnOfInheritedHeaders(
+  topic: string,
+  options: PublishOptions,
+  sent: MessageHeaders | undefined,
+): void {
   for (let i = 0; i < INHERITED.length; i++) {
     const { header, option, effect } = INHERITED[i]!
     if (typeof options.headers?.[header] !== 'string' || options[option] !== undefined) continue
+    if (sent?.[header] === undefined) continue
     const topics = warnedTopics[i]!
     if (topics.has(topic) || topics.size >= MAX_WARNED_TOPICS) continue
     topics.add(topic)

@@ -2,6 +2,7 @@
 
 import { ArgumentError, NotSupportedError } from '../errors.ts'
 import type { CommandBuffer } from '../transport/command-buffer.ts'
+import { type Form, withOwnIds } from './own-ids.ts'
 
 /** A link to a node, as a publish refers to it. */
 export interface Destination {
@@ -38,6 +39,16 @@ export class Publish {
   key: string | undefined = undefined
   /** Whether {@link key} is the caller's key, and not the id. */
   hasKey = false
+  /** Whether its messages have no id, and get one because a pool may send them again. */
+  needsIds = false
+  /** The delay of a DPUB. */
+  declare delayMs?: number
+  /** The publish with those ids, once it has been written to an nsqd that takes headers. */
+  declare identified?: Form | undefined
+  /** Set if it was written without those ids, because they did not fit nsqd's limits. */
+  declare lacksRoomForIds?: true
+  /** The node that may have stored it, and alone would recognize it. */
+  declare resendTo?: Destination
   /** Set while a pool sends it to another node than that of its key. */
   declare divertedTo?: Destination | undefined
 
@@ -87,23 +98,34 @@ export class Publish {
   }
 
   write(commandBuffer: CommandBuffer): void {
-    const { head, bodies, bodyBytes } = this.#formFor(commandBuffer)
+    const { head, bodies, bodyBytes } = this.withIdsFor(commandBuffer) ?? this.#formFor(commandBuffer)
     if (bodies instanceof Uint8Array) commandBuffer.withBody(head, bodies)
     else commandBuffer.withBodies(head, bodies, bodyBytes)
   }
 
-  #formFor(commandBuffer: CommandBuffer): Publish {
-    if (!commandBuffer.supportsHeaders) return this.fallback ?? this
-    return this.untraced === undefined || this.#fits(commandBuffer) ? this : this.untraced
+  /** Its form with the library's ids, which are the same at each call. Undefined if it goes without. */
+  withIdsFor(commandBuffer: CommandBuffer): Form | undefined {
+    if (!this.needsIds || !commandBuffer.supportsHeaders) return undefined
+    if (this.identified === undefined) {
+      const form = this.#formFor(commandBuffer)
+      this.identified = withOwnIds(form, this.topic, form.hasHeaders, form.delayMs)
+    }
+    if (this.identified !== undefined && fits(this.identified, commandBuffer)) return this.identified
+    this.lacksRoomForIds = true
+    return undefined
   }
 
-  #fits({ limits }: CommandBuffer): boolean {
-    if (limits === undefined) return true
-    const { bodies } = this
-    const fits = (body: Uint8Array): boolean => body.length <= limits.maxMessageBytes
-    if (bodies instanceof Uint8Array) return fits(bodies)
-    return this.batchBytes <= limits.maxBodyBytes && bodies.every(fits)
+  #formFor(commandBuffer: CommandBuffer): Publish {
+    if (!commandBuffer.supportsHeaders) return this.fallback ?? this
+    return this.untraced === undefined || fits(this, commandBuffer) ? this : this.untraced
   }
+}
+
+function fits({ bodies, bodyBytes }: Form, { limits }: CommandBuffer): boolean {
+  if (limits === undefined) return true
+  if (bodies instanceof Uint8Array) return bodyBytes <= limits.maxMessageBytes
+  if (4 + 4 * bodies.length + bodyBytes > limits.maxBodyBytes) return false
+  return bodies.every(({ length }) => length <= limits.maxMessageBytes)
 }
 
 function lengthOf(bodies: Uint8Array | readonly Uint8Array[]): number {

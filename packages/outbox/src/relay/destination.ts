@@ -8,7 +8,7 @@ import { AdminError, type AdminOptions } from '@tsq/admin/api'
 import { ClosedError, Producer, ProducerPool, type ProducerPoolOptions } from '@tsq/client'
 import { asError } from '@tsq/protocol'
 
-import { type RouterServers, routerServersOf } from './job-router.ts'
+import { httpLoginOf, type RouterServers, routerServersOf } from './job-router.ts'
 import { POOL_DEFAULTS, PRODUCER_DEFAULTS, type RelayContext } from './relay.ts'
 import { TopicCheck } from './topic-check.ts'
 import type { EmbeddedBroker, OutboxRelayOptions } from './types.ts'
@@ -80,11 +80,11 @@ export class Destination {
   }
 
   #useAddresses(): void {
-    const { nsqd, lookupd, nsqdHttp, producer } = this.#given
+    const { nsqd, lookupd, nsqdHttp } = this.#given
     const options = { ...POOL_DEFAULTS, ...this.#producerOptions, nsqd: nsqd as string, lookupd }
     const pool = new ProducerPool(options)
     const asked = nsqdHttp === undefined ? lookupd && { lookupd } : { nsqd: nsqdHttp }
-    const login = { authSecret: producer?.authSecret, tls: producer?.lookupdTls }
+    const login = httpLoginOf(options)
     this.#use(pool, asked ? { ...asked, ...login } : undefined)
     this.servers = routerServersOf(pool, options, nsqdHttp)
     if (!asked)
@@ -95,8 +95,7 @@ export class Destination {
 
   async #locate(connection: RemoteConnection): Promise<void> {
     const { authSecret, tls } = this.#producerOptions
-    const login = { authSecret, tls: typeof tls === 'object' ? tls : undefined }
-    const servers = await serversAt(connection, login)
+    const servers = await serversAt(connection, httpLoginOf({ authSecret, tls }))
     if (!this.#closing.signal.aborted) this.#useLocated(servers)
   }
 

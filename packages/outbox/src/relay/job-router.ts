@@ -22,13 +22,25 @@ export interface RouterServers {
   readonly options: ProducerPoolOptions
 }
 
+/** How a relay with these options of its producer logs in over HTTP. With any TLS, its secret needs TLS there too. */
+export function httpLoginOf({
+  authSecret,
+  tls,
+  lookupdTls,
+}: Pick<ProducerPoolOptions, 'authSecret' | 'tls' | 'lookupdTls'>): Pick<
+  AdminOptions,
+  'authSecret' | 'tls'
+> {
+  return { authSecret, tls: lookupdTls ?? (tls === true ? {} : tls || undefined) }
+}
+
 /** Undefined if there is no node to choose, or none can be asked. */
 export function routerServersOf(
   pool: ProducerPool,
   options: ProducerPoolOptions,
   nsqdHttp: Addresses = [],
 ): RouterServers | undefined {
-  const login = { authSecret: options.authSecret, tls: options.lookupdTls }
+  const login = httpLoginOf(options)
   const [lookupd, nsqd] = [[options.lookupd ?? []].flat(), listedAddresses<string>(nsqdHttp)]
   if (lookupd.length === 0 && nsqd.length < 2) return undefined
   return { admin: { ...login, ...(lookupd.length > 0 ? { lookupd } : { nsqd }) }, pool, options }
