@@ -22,7 +22,11 @@ async function setUp(t: TestContext, table: string, flags: { maxDeferTimeoutMs?:
   await outboxCommand('create', `--postgres-url=${postgresUrl}`, `--table=${table}`)
   const [db, transaction] = [await connect(postgresUrl), await connect(postgresUrl)]
   const broker = await openBroker({ inMemory: true, ...flags })
-  const queue = new Queue<string>('mail', { connection: broker, outbox: { db, table } })
+  const queue = new Queue<string>('mail', {
+    connection: broker,
+    outbox: { db, table },
+    fairBy: 'key',
+  })
   t.after(async () => {
     await queue.close()
     await Promise.all([broker.close(), db.end(), transaction.end()])
@@ -50,17 +54,17 @@ test('jobs in the outbox are found, replaced and cancelled', { skip }, async (t)
   await within('COMMIT', () => queue.addBulk(jobs, { transaction }))
   const found = await queue.find('a')
   assert.deepEqual([found?.state, found?.data], ['outbox', 'a1'])
-  assert.equal((await queue.add('a2', { id: 'a' })).status, 'duplicate')
+  assert.equal((await queue.add('a', { id: 'a' })).status, 'duplicate')
   assert.equal((await queue.add('a3', { id: 'a', replace: true, delay: '14d' })).status, 'outbox')
   assert.equal((await queue.find('a'))?.data, 'a3')
   assert.deepEqual([await queue.cancel('b'), await queue.cancel('c')], ['outbox', 'outbox'])
   assert.deepEqual([await queue.find('b'), await queue.cancel('b')], [undefined, 'not_found'])
-  assert.equal((await queue.add('c2', { id: 'c' })).status, 'outbox')
+  assert.equal((await queue.add('c', { id: 'c' })).status, 'outbox')
 
   await relay()
   assert.equal((await queue.find('a'))?.state, 'delayed')
   await broker.advance(15 * DAY_MS)
-  assert.deepEqual(seen, ['c2', 'a3'])
+  assert.deepEqual(seen, ['c', 'a3'])
 })
 
 test(

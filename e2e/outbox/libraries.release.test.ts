@@ -19,8 +19,6 @@ type Work = (transaction: OutboxTransaction) => Promise<void>
 interface Library {
   /** What takes any connection of the pool. */
   readonly pools: readonly OutboxTransaction[]
-  /** The same, but accepted with a warning. */
-  readonly warned?: readonly OutboxTransaction[]
   transaction(work: Work): Promise<unknown>
   close(): Promise<unknown>
 }
@@ -65,8 +63,7 @@ const LIBRARIES: Record<string, () => Library | Promise<Library>> = {
     const entity = new EntitySchema({ name: 'a', columns: { id: { type: 'int', primary: true } } })
     const db = await new DataSource({ type: 'postgres', url, entities: [entity] }).initialize()
     return {
-      pools: [],
-      warned: [db, db.manager, db.getRepository(entity)],
+      pools: [db, db.manager, db.getRepository(entity)],
       transaction: (work) => db.transaction(work),
       close: () => db.destroy(),
     }
@@ -106,12 +103,5 @@ for (const [i, [name, open]] of Object.entries(LIBRARIES).entries()) {
       ['007', key, JSON.stringify({ text }), null, { a: [1], '##ttl': '50' }, true],
       ['bytes', null, null, Buffer.of(0, 255), null, null],
     ])
-
-    const { warned = [] } = library
-    const warn = t.mock.method(process, 'emitWarning', () => {})
-    for (const pool of warned) await outbox.publish(pool, 't', 'outside')
-    const outside = await postgres!.query(`SELECT FROM ${table} WHERE body = 'outside'`)
-    assert.equal(outside.length, warned.length)
-    assert.equal(warn.mock.callCount(), Math.min(warned.length, 1))
   })
 }

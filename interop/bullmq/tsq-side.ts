@@ -8,19 +8,25 @@ import {
   type JobCounts,
   Queue,
   type QueueOptions,
+  type Schema,
   type QueueWorker,
 } from 'tsq'
 
 import { type Calls, type Found, MINUTE_MS, Side, type TsqParts, type Work } from './side.ts'
 
 /** The queue `jobs`, on a broker that it closes in the end. */
+/** Without a schema, `add` takes a word with options such as `{ id }` for a name and its data. */
+const TEXT: Schema<string> = {
+  '~standard': { version: 1, validate: (value) => ({ value: value as string }) },
+}
+
 export class TsqSide extends Side {
   readonly #workers: QueueWorker[] = []
   readonly #parts: TsqParts
 
   constructor(broker: InMemoryBroker, options: QueueOptions<string>) {
     super()
-    const queue = new Queue<string>('jobs', { connection: broker, ...options })
+    const queue = new Queue<string>('jobs', { connection: broker, schema: TEXT, ...options })
     queue.on('failed', () => {}).on('warning', () => {})
     this.#parts = {
       options,

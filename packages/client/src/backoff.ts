@@ -23,7 +23,10 @@ export type BackoffStrategy = (level: number) => number
  */
 export function exponentialBackoff(multiplierMs = 1_000): BackoffStrategy {
   checkCall(
-    { name: 'exponentialBackoff', parameters: [MULTIPLIER], hint: LIMIT_HINT }, arguments, invalidArgument)
+    { name: 'exponentialBackoff', parameters: [MULTIPLIER], hint: LIMIT_HINT },
+    arguments,
+    invalidArgument,
+  )
   return (level) => multiplierMs * 2 ** level
 }
 
@@ -37,7 +40,10 @@ export function fullJitterBackoff(
   random: () => number = Math.random,
 ): BackoffStrategy {
   checkCall(
-    { name: 'fullJitterBackoff', parameters: [MULTIPLIER, RANDOM], hint: LIMIT_HINT }, arguments, invalidArgument)
+    { name: 'fullJitterBackoff', parameters: [MULTIPLIER, RANDOM], hint: LIMIT_HINT },
+    arguments,
+    invalidArgument,
+  )
   return (level) => random() * multiplierMs * 2 ** level
 }
 

@@ -110,19 +110,14 @@ for (const [maxAttempts, handled] of [
   })
 }
 
-void test('an unknown publish option is reported once, and a string is not a batch', async () => {
+void test('an unknown publish option is refused, and a string is not a batch', async () => {
   await using fake = await FakeNsqd.start()
   await using producer = new ProducerPool({ nsqd: fake.address })
-  await producer.publish('t', 'x', { signal: AbortSignal.timeout(60_000) })
-  assert.deepEqual(warnings, [])
   const misspelt: object = { delay: 5_000 }
-  await producer.publish('t', 'x', misspelt)
-  await producer.publishMany('t', ['x'], misspelt)
-  assert.match(warnings.join('\n'), /^unknown publish option "delay" is ignored; .*delayMs.*$/)
-  await producer.publish('t', 'x', { ...misspelt, jobId: 'j', attempts: 3 } as object)
-  assert.deepEqual(
-    warnings.map((text) => /"(\w+)"/.exec(text)![1]),
-    ['delay', 'jobId', 'attempts'],
-  )
+  const refusal = { code: 'ERR_ARGUMENT', message: 'unknown publish option "delay"; write delayMs' }
+  await assert.rejects(producer.publish('t', 'x', misspelt), refusal)
+  await assert.rejects(producer.publishMany('t', ['x'], misspelt), refusal)
+  await producer.publish('t', 'y', { signal: AbortSignal.timeout(60_000) })
+  assert.deepEqual([fake.commands, warnings], [['PUB t y'], []])
   await assert.rejects(producer.publishMany('t', 'abc' as never), { code: 'ERR_BODY_TYPE' })
 })

@@ -1,14 +1,12 @@
-const warned = new Set<string>()
+import { MemberlistError } from './errors.ts'
 
-/** Warns once that a call ignores the arguments after the first `count`. */
-export function warnOfExtraArgument(
+/** Refuses the arguments after the first `count`. @throws {MemberlistError} `ERR_ARGUMENT` */
+export function refuseExtraArgument(
   call: string,
   given: IArguments,
   count: number,
   hint: string,
 ): void {
-  if (given[count] === undefined || warned.has(call)) return
-  warned.add(call)
-  const text = `${call} ignores its argument ${count + 1}; ${hint} (printed once)`
-  process.emitWarning(text, { type: 'MemberlistWarning' })
+  if (given[count] !== undefined)
+    throw new MemberlistError('ERR_ARGUMENT', `${call} has no argument ${count + 1}; ${hint}`)
 }

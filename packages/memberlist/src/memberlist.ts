@@ -9,7 +9,7 @@ import type { Member, MemberRecord } from './core/members/member.ts'
 import type { JoinResult } from './core/streams/joiner.ts'
 import { parseTarget } from './core/streams/target.ts'
 import { MemberlistError } from './errors.ts'
-import { warnOfExtraArgument } from './extra-arguments.ts'
+import { refuseExtraArgument } from './extra-arguments.ts'
 import { findPrivateAddress, isPublicAddress, listenedAddresses } from './node/interfaces.ts'
 import { nodeClock } from './node/node-clock.ts'
 import { type Receiver, Sockets } from './node/sockets.ts'
@@ -123,7 +123,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
    * @throws {MemberlistError} `ERR_OPTION`, `ERR_KEY`, `ERR_TOO_BIG` for meta, `ERR_BIND`
    */
   static async create(options: MemberlistOptions = {}): Promise<Memberlist> {
-    warnOfExtraArgument(
+    refuseExtraArgument(
       'Memberlist.create(options)',
       arguments,
       1,

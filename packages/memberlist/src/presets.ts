@@ -1,5 +1,5 @@
 import type { Timing } from './core/settings.ts'
-import { warnOfExtraArgument } from './extra-arguments.ts'
+import { refuseExtraArgument } from './extra-arguments.ts'
 
 const PRESET_HINT = 'to change a value, write { ...lan(), probeIntervalMs: 2000 }'
 const LAN: Timing = {
@@ -21,13 +21,13 @@ const LAN: Timing = {
 
 /** Timing for a local network. */
 export function lan(): Timing {
-  warnOfExtraArgument('lan()', arguments, 0, PRESET_HINT)
+  refuseExtraArgument('lan()', arguments, 0, PRESET_HINT)
   return { ...LAN }
 }
 
 /** Timing for a wide-area network. */
 export function wan(): Timing {
-  warnOfExtraArgument('wan()', arguments, 0, PRESET_HINT)
+  refuseExtraArgument('wan()', arguments, 0, PRESET_HINT)
   return {
     ...LAN,
     probeIntervalMs: 5_000,
@@ -43,7 +43,7 @@ export function wan(): Timing {
 
 /** Timing for members on one machine. */
 export function local(): Timing {
-  warnOfExtraArgument('local()', arguments, 0, PRESET_HINT)
+  refuseExtraArgument('local()', arguments, 0, PRESET_HINT)
   return {
     ...LAN,
     probeTimeoutMs: 200,

@@ -21,6 +21,25 @@ const plan = fc.record({
   turns: fc.nat(3),
 })
 
+test('every replacement waits for the run of the job that it replaces', async () => {
+  const rows = ['##replace', '##once'].map((header, i) => ({
+    topic: 't',
+    key: null,
+    body: '1',
+    seq: `${i}`,
+    id: `${i}`,
+    size: 1,
+    bytes: null,
+    headers: { [header]: '"token"' },
+    delayMs: null,
+  }))
+  const sent: string[] = []
+  const publish = async (_topic: string, _body: Body, options?: PublishOptions): Promise<void> =>
+    void sent.push(Object.keys(options!.headers!).join())
+  await publishBatch({ publish }, rows, optionsWith())
+  assert.deepEqual(sent.toSorted(), ['##once', '##replace,##after'])
+})
+
 test('a row is sent only after the earlier rows of its key are stored or set aside', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(plan, { maxLength: 20 }), async (plans) => {

@@ -7,14 +7,7 @@ import { encodeJson, QueueFullError } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
 import { type JobWrite, type OutboxClient, OutboxJobs, type OutboxTransaction } from '@tsq/outbox'
 import { parseExactJson } from '@tsq/protocol'
-import {
-  ClosedAtOnce,
-  guard,
-  isOptions,
-  kindOf,
-  unboundText,
-  checkCall,
-} from '@tsq/protocol/calls'
+import { ClosedAtOnce, guard, isOptions, kindOf, unboundText, checkCall } from '@tsq/protocol/calls'
 
 import { addJobs } from './adding.ts'
 import { ADD, checkAddArguments } from './arguments/add.ts'
@@ -570,7 +563,9 @@ export class Queue<Input = unknown, Output = Input>
   #validate(jobs: readonly NewJob[]): Promise<unknown> | undefined {
     if (!hasSchema(this.#options)) return undefined
     const schemas = jobs.map(({ headers }) => schemaFor(this.#options, headers?.['name'])!)
-    const results = jobs.map(({ body }, i) => schemas[i]!['~standard'].validate(parseExactJson(body)))
+    const results = jobs.map(({ body }, i) =>
+      schemas[i]!['~standard'].validate(parseExactJson(body)),
+    )
     if (results.every((result) => !('then' in result) && !result.issues)) return undefined
     return Promise.all(
       results.map(async (result, i) => {

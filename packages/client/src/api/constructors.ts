@@ -17,7 +17,11 @@ export function invalidArgument(text: string): Error {
 export function checkConstructor(name: string, given: IArguments, example: string): void {
   if (!isOptions(given[0]))
     throw new OptionError([`write new ${name}(${example}); its argument is ${kindOf(given[0])}`])
-  checkCall({ name: `new ${name}`, parameters: ['options'] }, given, (text) => new OptionError([text]))
+  checkCall(
+    { name: `new ${name}`, parameters: ['options'] },
+    given,
+    (text) => new OptionError([text]),
+  )
 }
 
 /**

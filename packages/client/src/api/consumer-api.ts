@@ -43,7 +43,7 @@ export const CONSUMER_API = {
       ),
     ],
   },
-  rejecting: ['queryLookupd', 'close'],
+  rejecting: ['queryLookupd'],
   hints: { pause: 'it lasts until resume()', addNsqd: "write addNsqd('host:port')" },
   events: {
     emits: {

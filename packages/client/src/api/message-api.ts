@@ -1,6 +1,13 @@
 // The calls of `Message`, for the checks of `guard`.
 
-import { expecting, optionsOf, type Parameter, type Rule, RULES, type Signature } from '@tsq/protocol/calls'
+import {
+  expecting,
+  optionsOf,
+  type Parameter,
+  type Rule,
+  RULES,
+  type Signature,
+} from '@tsq/protocol/calls'
 
 import { invalidArgument } from './constructors.ts'
 

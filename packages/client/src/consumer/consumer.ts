@@ -36,7 +36,8 @@ import { splitting } from './handling/batch-splitter.ts'
 import { Batches } from './handling/batches.ts'
 import {
   type BatchHandler,
-  Handlers, withOutcome,
+  Handlers,
+  withOutcome,
   type HandlersSettings,
   type MessageHandler,
 } from './handling/handlers.ts'

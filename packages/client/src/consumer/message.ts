@@ -58,7 +58,7 @@ export interface MessageSource extends WatchedSource {
   readonly maxWaitMs: number
   /** Whether the connection's messages use the extended format, with headers. */
   readonly hasHeaders: boolean
-  /** Called when the program reads headers, although the connection does not carry them. */
+  /** Called when the program reads headers, although the connection does not carry them. Throws unless they were requested. */
   onHeadersMissed?(): void
   /** @param idStart where the 16 bytes of the id begin in `buffer`. */
   finish(message: Message, buffer: Buffer, idStart: number): void
@@ -279,8 +279,10 @@ export class Message<Data = unknown> {
   }
 
   /**
-   * The headers that the message was published with; parsed on every access. Requires the consumer
-   * option `headers`. Empty if the message has none.
+   * The headers that the message was published with; parsed on every access. Empty if the message
+   * has none.
+   *
+   * @throws {ArgumentError} without the consumer option `headers`.
    */
   get headers(): MessageHeaders {
     return parseExactJson(this.headersText) as MessageHeaders
@@ -452,7 +454,8 @@ export class Message<Data = unknown> {
    * any time.
    */
   disableAutoResponse(): void {
-    if (arguments.length > 0) checkCall(CALLS.disableAutoResponse.inline, arguments, MESSAGE_API.invalid)
+    if (arguments.length > 0)
+      checkCall(CALLS.disableAutoResponse.inline, arguments, MESSAGE_API.invalid)
     this.isAutoResponseDisabled = true
   }
 

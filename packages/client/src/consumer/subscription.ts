@@ -299,8 +299,9 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
 
   onHeadersMissed(): void {
     if (this.#events.requestsHeaders) return
-    this.#events.onWarning(
-      'message.headers, message.key and message.publishId are empty without the consumer option headers: true',
+    throw new ArgumentError(
+      'ERR_ARGUMENT',
+      'message.headers, message.key and message.publishId need the consumer option headers: true',
     )
   }
 

@@ -349,7 +349,7 @@ export class Subscriptions {
     }
     if (subscription.hasMissedStart) {
       this.#reporter.warnOnce(
-        `from: '${from}' has no effect, because ${topic}/${channel} was created without it; give it to the declaration or the file that creates the channel. To get the earlier messages now, run "tsq channel seek --keep-unread ${topic} ${channel} ${from}"`,
+        `from: '${from}' has no effect, because ${topic}/${channel} was created without it; give it to the declaration or the file that creates the channel. To get the earlier messages now, run "tsq channel seek ${topic} ${channel} ${from}"`,
       )
     }
     for (const readiness of this.#waiting) readiness.onSubscribed()

@@ -195,7 +195,11 @@ function nodeAddress(node: Readonly<Record<string, unknown>>): string[] {
 }
 
 /** Sends a request, and repeats it with the secret if an nsqd asks for that. */
-async function get(url: URL, ip: string | undefined, request: LookupRequest): Promise<HttpResponse> {
+async function get(
+  url: URL,
+  ip: string | undefined,
+  request: LookupRequest,
+): Promise<HttpResponse> {
   const authSecret = firstSecretFor(url, request)
   const response = await send(url, ip, { ...request, authSecret })
   const next = authSecret === request.authSecret ? undefined : loginUrlAfter(url, response, request)

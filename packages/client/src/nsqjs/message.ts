@@ -92,7 +92,8 @@ export class Message extends EventEmitter {
   requeue(delay = this.#requeueDelayMs, backoff = true): void {
     if (this.hasResponded) return
     // nsqjs takes arguments of any type.
-    this.#delivery.requeue(Number(delay as unknown), { backoff: Boolean(backoff as unknown) })
+    const given: Record<string, unknown> = { delay, backoff }
+    this.#delivery.requeue(Number(given['delay']), { backoff: Boolean(given['backoff']) })
     if (this.listenerCount('respond') > 0) {
       this.emit('respond', Message.REQUEUE, encodeReq(this.id, delay))
     }

@@ -235,8 +235,11 @@ export class PoolRouter implements Router {
 
   #routeAny(links: readonly Link[], publish: Publish): Link | undefined {
     const former = publish.resendTo && links.find((one) => one === publish.resendTo && !one.isDown)
-    if (former?.pipeline !== undefined) return former
-    if (former !== undefined) return void former.retryWithin(RECONNECT_MS)
+    if (former !== undefined) {
+      if (former.pipeline !== undefined) return former
+      former.retryWithin(RECONNECT_MS)
+      return undefined
+    }
     const link = this.#anyOf(links, publish)
     return link && (this.#gateway.insteadOf(link, publish, links) ?? link)
   }

@@ -151,7 +151,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * {@link Producer.publishForId}, with the pool's failover.
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
-    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishForId', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 3, options) && refusalOf('publishForId', arguments)
     if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishForId(topic, body, options)
   }
@@ -161,7 +162,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
    * pool's failover.
    */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
-    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishMany', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 3, options) && refusalOf('publishMany', arguments)
     if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishMany(topic, bodies, options)
   }
@@ -176,7 +178,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     delayMs: number,
     options?: PublishOptions,
   ): Promise<void> {
-    const refusal = !isUsualCall(arguments.length - 4, options) && refusalOf('publishDeferred', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 4, options) && refusalOf('publishDeferred', arguments)
     if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishDeferred(topic, body, delayMs, options)
   }
@@ -190,7 +193,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<void> {
-    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishJson', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 3, options) && refusalOf('publishJson', arguments)
     if (refusal) return refusal
     return this.#json.publish(topic, value, options)
   }
@@ -204,7 +208,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<string | undefined> {
-    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishJsonForId', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 3, options) && refusalOf('publishJsonForId', arguments)
     if (refusal) return refusal
     return this.#json.publishForId(topic, value, options)
   }
@@ -218,7 +223,8 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     values: readonly NoInfer<Input>[],
     options?: PublishManyOptions,
   ): Promise<void> {
-    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishManyJson', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 3, options) && refusalOf('publishManyJson', arguments)
     if (refusal) return refusal
     return this.#json.publishMany(topic, values, options)
   }

@@ -125,7 +125,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * undefined if the topic deduplicates and dropped the message as a duplicate.
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
-    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishForId', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 3, options) && refusalOf('publishForId', arguments)
     if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishForId(topic, body, options)
   }
@@ -141,7 +142,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
    * Source: NSQ TCP protocol V2, MPUB.
    */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
-    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishMany', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 3, options) && refusalOf('publishMany', arguments)
     if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishMany(topic, bodies, options)
   }
@@ -162,7 +164,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     delayMs: number,
     options?: PublishOptions,
   ): Promise<void> {
-    const refusal = !isUsualCall(arguments.length - 4, options) && refusalOf('publishDeferred', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 4, options) && refusalOf('publishDeferred', arguments)
     if (refusal) return refusal
     return this.#json.plainCallsFor(topic).publishDeferred(topic, body, delayMs, options)
   }
@@ -180,7 +183,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<void> {
-    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishJson', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 3, options) && refusalOf('publishJson', arguments)
     if (refusal) return refusal
     return this.#json.publish(topic, value, options)
   }
@@ -194,7 +198,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     value: NoInfer<Input>,
     options?: PublishOptions,
   ): Promise<string | undefined> {
-    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishJsonForId', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 3, options) && refusalOf('publishJsonForId', arguments)
     if (refusal) return refusal
     return this.#json.publishForId(topic, value, options)
   }
@@ -208,7 +213,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     values: readonly NoInfer<Input>[],
     options?: PublishManyOptions,
   ): Promise<void> {
-    const refusal = !isUsualCall(arguments.length - 3, options) && refusalOf('publishManyJson', arguments)
+    const refusal =
+      !isUsualCall(arguments.length - 3, options) && refusalOf('publishManyJson', arguments)
     if (refusal) return refusal
     return this.#json.publishMany(topic, values, options)
   }

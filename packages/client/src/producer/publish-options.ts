@@ -93,7 +93,9 @@ export function checkPublishOptions(options: PublishOptions, isBatch: boolean): 
   if (typeof key === 'function' || typeof id === 'function')
     throw invalidArgument('the publish option key or id is a function; pass the string itself')
   if (headers !== undefined && headers !== null && !isOptions(headers))
-    throw invalidArgument(`the publish option headers must be a plain object, not ${kindOf(headers)}`)
+    throw invalidArgument(
+      `the publish option headers must be a plain object, not ${kindOf(headers)}`,
+    )
 }
 
 /** The headers of a received message that decide the fate of the next one, if they are copied to it. */

@@ -98,7 +98,8 @@ export class Publish {
   }
 
   write(commandBuffer: CommandBuffer): void {
-    const { head, bodies, bodyBytes } = this.withIdsFor(commandBuffer) ?? this.#formFor(commandBuffer)
+    const { head, bodies, bodyBytes } =
+      this.withIdsFor(commandBuffer) ?? this.#formFor(commandBuffer)
     if (bodies instanceof Uint8Array) commandBuffer.withBody(head, bodies)
     else commandBuffer.withBodies(head, bodies, bodyBytes)
   }
@@ -110,7 +111,8 @@ export class Publish {
       const form = this.#formFor(commandBuffer)
       this.identified = withOwnIds(form, this.topic, form.hasHeaders, form.delayMs)
     }
-    if (this.identified !== undefined && fits(this.identified, commandBuffer)) return this.identified
+    if (this.identified !== undefined && fits(this.identified, commandBuffer))
+      return this.identified
     this.lacksRoomForIds = true
     return undefined
   }

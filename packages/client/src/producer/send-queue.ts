@@ -160,7 +160,8 @@ export class SendQueue implements LinkHost {
     options: PublishOptions | undefined,
   ): Promise<void> {
     if (options?.delayMs !== undefined && options.delayMs !== delayMs) {
-      const text = 'publishDeferred takes its delay as its third argument, and not as the option delayMs'
+      const text =
+        'publishDeferred takes its delay as its third argument, and not as the option delayMs'
       return Promise.reject(new ArgumentError('ERR_ARGUMENT', text))
     }
     // Untyped callers can omit the delay. NaN makes that an error instead of an immediate publish.

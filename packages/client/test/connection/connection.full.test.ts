@@ -111,6 +111,12 @@ void test('a refusal of TLS fails the connection unless requireTls is off', asyn
   connection.destroy()
 })
 
+void test('a secret is not sent without the TLS that was asked for, even if requireTls is off', async () => {
+  await using fake = await FakeNsqd.start({ identify: { auth_required: true } })
+  const opening = open(fake.address, { tls, requireTls: false, authSecret: 'secret' })
+  assert.equal(await codeOf(opening), 'ERR_FEATURE_REFUSED')
+})
+
 void test('an untrusted certificate fails the connection', async () => {
   await using fake = await FakeNsqd.start({ grants: { tls: true } })
   assert.equal(await codeOf(open(fake.address, { tls: true })), 'ERR_TLS')

@@ -44,13 +44,22 @@ const DELAYS: [given: unknown, sent: string, errors: number][] = [
   [Infinity, '9000000000000', 0],
   [1_000 * 2 ** 60, '9000000000000', 0],
   [1.6, '2', 0],
-  ['250', '250', 0],
-  [null, '0', 0],
   [undefined, '90000 default', 0],
   [-Infinity, '90000 default', 0],
   [Number.NaN, '90000 default', 1],
-  ['soon', '90000 default', 1],
 ]
+
+void test('a requeue whose delay is no number fails the handler, which requeues the message', async () => {
+  await using fake = await FakeNsqd.start(WITH_FLAGS)
+  await using consumer = consumerOf(fake)
+  const reported: string[] = []
+  consumer.on('handlerError', ({ message }) => reported.push(message))
+  consumer.run((message) => message.requeue('250' as never))
+  await deliver(fake, 1)
+  await fake.until(() => fake.commands.length === 3, 'REQ')
+  assert.equal(fake.commands[2], `REQ ${id(0)} 90000 default`)
+  assert.match(reported.join(), /takes a number of milliseconds as delayMs, not a string/)
+})
 
 for (const [given, sent, errors] of DELAYS) {
   void test(`requeue(${String(given)}) sends a valid delay`, async () => {
@@ -58,7 +67,7 @@ for (const [given, sent, errors] of DELAYS) {
     await using consumer = consumerOf(fake)
     const reported: Error[] = []
     consumer.on('error', (error) => reported.push(error))
-    consumer.run((message) => message.requeue(given as number, null as never))
+    consumer.run((message) => message.requeue(given as number, {}))
     await deliver(fake, 1)
     await fake.until(() => fake.commands.length === 3, 'REQ')
     assert.equal(fake.commands[2], `REQ ${id(0)} ${sent}`)

@@ -19,7 +19,11 @@ export async function startOutboxRelay(options: OutboxRelayOptions): Promise<Out
     throw new TypeError('logger must have the methods debug, info, warn and error, as console does')
   if (producer !== undefined && !isOptions(producer))
     throw new TypeError(`the option producer must be an object, not ${kindOf(producer)}`)
-  checkCall({ name: 'startOutboxRelay', parameters: ['options'] }, arguments, (text) => new TypeError(text))
+  checkCall(
+    { name: 'startOutboxRelay', parameters: ['options'] },
+    arguments,
+    (text) => new TypeError(text),
+  )
   // Loaded here, so that programs that only publish load no driver.
   const { startInProcess } = await import('./in-process.ts')
   return startInProcess(options)

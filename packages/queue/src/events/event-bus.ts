@@ -135,12 +135,9 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
     const name = checkTopic(topic)
     checkConsume(channel, handler, options)
     const { concurrency = 1, from } = options
-        const connector = new QueueConnector(
-      name,
-      { ...this.#options, channel },
-      this.#events,
-      { declaration: { events: true, from } },
-    )
+    const connector = new QueueConnector(name, { ...this.#options, channel }, this.#events, {
+      declaration: { events: true, from },
+    })
     const schema = typeof topic === 'string' ? undefined : topic.schema
     const explained = explainingFirst(handler)
     const onEventLabel = labelCheckOf(name, connector)

@@ -72,7 +72,7 @@ test('invalid options are refused and leave the consumer usable', async () => {
   const consumer = fixture.consumer({ maxInFlight: 5 })
   assert.throws(() => consumer.runBatch(texts, { size: 6 }), /batch size 6 > maxInFlight 5/)
   assert.throws(() => consumer.runBatch(texts, { size: 0 }), /invalid size/)
-  assert.throws(() => consumer.runBatch(texts, { wait: 1 } as never), /unknown option wait/)
+  assert.throws(() => consumer.runBatch(texts, { wait: 1 } as never), /no option "wait"/)
   assert.throws(() => consumer.runBatch({} as never), /the handler comes first/)
   consumer.runBatch(texts)
   assert.equal(consumer.maxInFlight, 5)

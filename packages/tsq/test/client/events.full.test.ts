@@ -110,7 +110,7 @@ test('a consumer is told that `from` came too late, but not when it only restart
     await consumer.close()
     return warnings.join()
   }
-  assert.match(await warningsOf('late', '7d'), /seek --keep-unread shop late 7d/)
+  assert.match(await warningsOf('late', '7d'), /seek shop late 7d/)
   assert.equal(await warningsOf('late', '1h'), '')
   await admin.seek('shop', 'late', '7d', { keepUnread: true })
   for (const channel of ['late', 'first', 'own', 'own'])

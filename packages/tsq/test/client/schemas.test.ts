@@ -134,7 +134,10 @@ test('a value is refused if its JSON is missing or would be invalid', async () =
     code: 'ERR_VALIDATION',
   })
   await assert.rejects(producer.publishJson('orders', undefined), /JSON: its type is undefined/)
-  await assert.rejects(producer.publishJson('orders', { id: 1n }), /JSON: .*BigInt/)
+  await assert.rejects(
+    producer.publishJson('orders', { ids: new Set([1]) }),
+    /JSON: "ids" is a Set/,
+  )
   await assert.rejects(producer.publishJson({ topic: 'orders' } as never, 1), /Standard Schema/)
   assert.throws(() => fixture.consumer({ schema: {} as never }), /schema is not a Standard Schema/)
   assert.equal(producer.stats.messagesPublished, 0)

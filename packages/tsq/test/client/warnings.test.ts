@@ -20,7 +20,6 @@ function loggerInto(warnings: string[]): Logger {
 const hang = (): Promise<void> => new Promise(() => {})
 const MISTAKES: [RegExp, Partial<ConsumerOptions>, MessageHandler][] = [
   [/raise maxInFlight/, { concurrency: 10 }, () => {}],
-  [/headers: true/, {}, (message) => message.publishId],
   [/set autoTouch|--max-msg-timeout/, {}, hang],
   [/--max-msg-timeout/, { autoTouch: true }, hang],
 ]
@@ -33,6 +32,15 @@ for (const [advice, options, handler] of MISTAKES) {
     await until('the warning', () => warnings.some((text) => advice.test(text)))
   })
 }
+
+test('a handler that reads headers which its consumer has not requested fails', async () => {
+  await using fixture = await openFixture()
+  await fixture.producer.publish('orders', 'x', { id: 'a' })
+  const consumer = fixture.consumer()
+  consumer.run((message) => message.publishId)
+  const [error] = await once(consumer, 'handlerError')
+  assert.match(String(error), /need the consumer option headers: true/)
+})
 
 test('with matching options there is no warning, and advance waits for real I/O', async () => {
   await using fixture = await openFixture()

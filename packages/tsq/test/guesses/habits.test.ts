@@ -33,7 +33,12 @@ test('an add that would store or do something wrong is refused, and stores nothi
     [[{}, new Date()], /options such as { delay, id } as its second argument, not a Date/],
     [[Promise.resolve({ to: 'ann' })], /it is a Promise, which becomes {}; await it/],
     [[new Map([[1, 2]])], /it is a Map.*Object\.fromEntries/],
-    [[{ id: 1n }], /cannot be written as JSON/],
+    [[{ all: [{ user: Promise.resolve() }] }], /"user" is a Promise/],
+    [[[{ seen: new Set([1]) }, ...Array.from({ length: 2_000 }, () => ({}))]], /"seen" is a Set/],
+    [['welcome', { id: 'a' }], /the data comes first: add\(data, { name }\)/],
+    [['cleanup', {}], /the data comes first/],
+    [[{}, { key: 'a' }], /unless its queue has orderBy/],
+    [[{}, {}, { delay: 5 }], /has no argument 3/],
     [[circular], /cannot be written as JSON/],
     [[{}, { timeout: 5 }], /"timeout": to limit how long the job runs, write maxRunTime/],
     [[{}, { timeoutMs: 5 }], /write maxRunTime/],
@@ -50,20 +55,8 @@ test('an add that would store or do something wrong is refused, and stores nothi
   assert.deepEqual((await queue.list()).jobs, [])
 })
 
-test('an add that may be meant works, with one warning', async (t) => {
+test('an add that may be meant works, with a warning', async (t) => {
   const queue = (await setUp(t)).open()
-  const { warnings } = await outcomeOf(async () => {
-    for (const id of ['a', 'b']) await queue.add('welcome', { id })
-  })
-  assert.equal(warnings.length, 1)
-  assert.match(warnings[0]!, /the data comes first: add\(data, { name }\)/)
-  assert.equal((await queue.find('b'))?.data, 'welcome')
-  await assertSays('warns', () => queue.add('cleanup', {}), /the data comes first/)
-  await assertSays(
-    'warns',
-    () => queue.add({ all: [{ user: Promise.resolve() }] }),
-    /"user" is a Promise/,
-  )
   await assertSays('warns', () => queue.add(Buffer.from('{}')), /bytes arrive as an object/)
   await assertSays('warns', () => queue.add({}, { retry: 10 }), /number of runs write attempts/)
 })
@@ -121,15 +114,15 @@ test('a job that is postponed until now runs again at once, without using an att
   )
 })
 
-test('handlers and listeners with the signatures of other tools are reported', async (t) => {
+test('handlers and listeners with the signatures of other tools are refused or reported', async (t) => {
   const { broker: nsqd, open } = await setUp(t)
   const queue = open()
   await using consumer = new Consumer({ nsqd, topic: 't', channel: 'c' })
   const withCallback = any((_job: unknown, done: () => void) => done())
-  await assertSays('warns', () => queue.work(withCallback), /one argument and no callback/)
-  await assertSays('warns', () => queue.work({ a: withCallback }), /one argument and no callback/)
+  await assertSays('refuses', () => queue.work(withCallback), /one argument and no callback/)
+  await assertSays('refuses', () => queue.work({ a: withCallback }), /one argument and no callback/)
   await assertSays('refuses', () => queue.work(function* () {}), /generator/)
-  await assertSays('warns', () => consumer.run(withCallback), /one argument and no callback/)
+  await assertSays('refuses', () => consumer.run(withCallback), /one argument and no callback/)
   await assertSays(
     'warns',
     () =>
@@ -191,9 +184,9 @@ test('the clients name what to write instead', async (t) => {
   await assertSays('refuses', () => new Queue('q', any({ timeout: 5 })), /max_run_time/)
   await assertSays('refuses', () => producer.publish('t', any({})), /call publishJson/)
   await assertSays('refuses', () => producer.publishJson('t', Promise.resolve()), /await it/)
-  await assertSays('warns', () => producer.publish('t', 'a', any(5_000)), /{ delayMs: 5000 }/)
+  await assertSays('refuses', () => producer.publish('t', 'a', any(5_000)), /{ delayMs: 5000 }/)
   await assertSays('warns', () => producer.publishJson('t', '{"a":1}'), /JSON already/)
-  await assertSays('warns', () => consumer.run(() => {}, any({ concurrency: 5 })), /maxInFlight/)
+  await assertSays('refuses', () => consumer.run(() => {}, any({ concurrency: 5 })), /maxInFlight/)
 })
 
 test('a key that the first job lacks is reported', async (t) => {
@@ -214,14 +207,13 @@ test('values that are valid, but likely mistakes, are reported', async (t) => {
   const queue = open({ schedules: { nightly: { every: '1h', data: {} } } })
   await using producer = new Producer({ nsqd })
   const seconds = Math.floor(Date.now() / 1_000) + 3_600.5
-  await assertSays('warns', () => queue.add({}, { key: 'a' }), /unless its queue has orderBy/)
   await assertSays('warns', () => queue.add({}, { id: 'user-undefined' }), /jobs may share it/)
   await assertSays('warns', () => queue.add({}, { delay: seconds }), /seconds \* 1000/)
   await assertSays('warns', () => queue.add({}, { delay: new Date(seconds) }), /seconds \* 1000/)
   await assertSays('warns', () => queue.add({ data: {}, options: {} }), /whole first argument/)
   await assertSays('warns', () => queue.cancel('nightly'), /does not stop a schedule/)
   await assertSays(
-    'warns',
+    'refuses',
     () => producer.publishJson('t', 'order.paid', { id: 'a' }),
     /no routing key/,
   )
@@ -257,15 +249,12 @@ test("a result names what to read instead of other queues' fields, and stays pla
 })
 
 for (const [habit, handler, text] of [
-  ['returns an error', () => new Error('no'), /counts as a success; throw it/],
-  ['returns promises', async () => [Promise.resolve()], /Promise\.all/],
   ['copies its job', (_: Queue, job: object) => ({ ...job }), /none of the job.s fields/],
   [
     'takes the job for its data',
     (_: Queue, job: object) => loosely(job)['to'],
     /no to; .*job\.data/,
   ],
-  ['returns a function', () => () => {}, /is not called/],
   ['adds its own id', (queue: Queue) => queue.add({}, { id: 'a' }), /replace: 'after'/],
   [
     "throws BullMQ's error",
@@ -313,12 +302,47 @@ test("a listener for 'completed' on a queue that only adds is reported", async (
   }
 })
 
-test('false in place of schedules declares none, and is reported', async (t) => {
+test('false in place of schedules or settings is refused, and the schedules stay', async (t) => {
   const { admin, open } = await setUp(t)
   await open({ schedules: { nightly: { every: '1h', data: {} } } }).ready()
-  const off: object = { schedules: false }
-  await assertSays('warns', () => open(off).ready(), /schedules: false is read as {}/)
-  assert.deepEqual((await admin.listSchedules()).schedules, [])
+  for (const schedules of [false, '', 0, null, [{ every: '1h', data: {} }]])
+    assert.throws(() => open(any({ schedules })), /schedules must be an object/)
+  assert.throws(() => open(any({ settings: 'ttl=1h' })), /settings must be an object/)
+  assert.equal((await admin.listSchedules()).schedules.length, 1)
+})
+
+test('a key is taken once the stored settings use it, also in a transaction', async (t) => {
+  const { admin, open } = await setUp(t)
+  const inserts: string[] = []
+  const query = async (text: string) => (text.startsWith('INSERT') && inserts.push(text), [])
+  const queue = open({ outbox: { db: { query } } })
+  const inTransaction = { key: 'a', transaction: { query } }
+  await assert.rejects(queue.add({}, inTransaction), /unless its queue has orderBy/)
+  await assert.rejects(queue.addBulk([{ data: 1 }, { data: 2, key: 'a' }]), /orderBy/)
+  assert.deepEqual([inserts, (await queue.counts()).waiting], [[], 0])
+
+  await admin.setChannelSettings('mail', 'workers', { order_by: 'key' })
+  assert.equal((await queue.add({}, { key: 'a' })).status, 'added')
+  assert.equal((await queue.add({}, inTransaction)).status, 'outbox')
+})
+
+test('a refused call changes nothing, and rejects if the method returns a promise', async (t) => {
+  const { broker: nsqd, admin, open } = await setUp(t)
+  const queue = open()
+  await queue.add({})
+  await using producer = new Producer({ nsqd })
+  for (const call of [
+    loosely(queue)['pause']!(5_000),
+    loosely(queue)['close']!(true),
+    producer.publish('mail', '1', any({ delay: 5 })),
+    producer.publish('mail', '1', any({ key: () => 'a' })),
+    producer.publish('mail', '1', any({ headers: new Map([['a', 1]]) })),
+    producer.publishDeferred('mail', '1', 5, { delayMs: 6 }),
+    producer.publishJson('mail', { error: new Error('no') }),
+  ].map((one) => assert.rejects(one as Promise<unknown>, { name: 'ArgumentError' })))
+    await call
+  assert.equal(await queue.isPaused(), false)
+  assert.equal((await admin.countMessages('mail', 'workers')).waiting, 1)
 })
 
 test("a handler that looks for a schedule's key in job.name is told where a name comes from", async (t) => {
@@ -335,9 +359,9 @@ test('an emit that is meant to send something names the call that does', async (
   const { broker, open } = await setUp(t)
   await using bus = new EventBus({ connection: broker })
   await using producer = new Producer({ nsqd: broker })
-  await assertSays('warns', () => loosely(bus)['emit']!('shop', {}), /call publish\(topic, value/)
-  await assertSays('warns', () => loosely(producer)['emit']!('shop'), /call publish\(topic, body/)
-  await assertSays('warns', () => loosely(open())['emit']!('welcome', {}), /call add\(data/)
+  await assertSays('refuses', () => loosely(bus)['emit']!('shop', {}), /call publish\(topic, value/)
+  await assertSays('refuses', () => loosely(producer)['emit']!('shop'), /call publish\(topic, body/)
+  await assertSays('refuses', () => loosely(open())['emit']!('welcome', {}), /call add\(data/)
 
   await using derived = new (class extends EventBus {})({ connection: broker })
   const heard: string[] = []

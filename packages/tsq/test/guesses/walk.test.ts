@@ -1,5 +1,6 @@
 // Finds every public function, method and event by reflection, and calls each with an extra argument,
-// an unknown option, arguments of the wrong types and an unknown event. No call may ignore any of these.
+// an unknown option, arguments of the wrong types and an unknown event. Each must be refused,
+// except that nsqjs's classes and a listener only get a warning.
 
 import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'
@@ -17,17 +18,19 @@ import { ARGUMENTS, INSTANCES, SAMPLES, Scene } from './subjects.ts'
 type Callable = (...given: unknown[]) => unknown
 interface Call {
   readonly name: string
+  /** Whether a warning will do. */
+  readonly isLenient: boolean
   /** Valid arguments, by the names of their parameters. */
   valid(scene: Scene): Record<string, unknown>
   /** Makes the instance, if the call needs one. */
   prepare(scene: Scene): Promise<Callable>
 }
 
-/** A producer remembers the unknown options that it has reported, so each gets a new name. */
-let serial = 0
 const PROMISE = Promise.resolve()
 const WRONG_ARGUMENTS = [7, 'text', true, null, new Date(), PROMISE, () => {}, [7], { a: 7 }]
 const WRONG_OPTIONS = [NaN, PROMISE, () => {}]
+/** These throw although they return a promise, because a handler need not await them. */
+const THROWING = new Set(['consumer.close', 'job.holdQueue'])
 const ANY_JSON = 'a number, a string, a boolean, null, a Date, an array, an object'
 
 /** The types that a parameter or an option takes besides that of its sample, by its name. */
@@ -101,7 +104,10 @@ function methodsOf(instance: object, open: (scene: Scene) => unknown): Call[] {
         const self = scene.keep(await open(scene)) as Record<string, Callable>
         return (...given) => self[name]!(...given)
       }
-      return [{ name: `${api.name}.${name}`, valid: () => Object.fromEntries(valid), prepare }]
+      const isLenient = api.isLenient === true
+      return [
+        { name: `${api.name}.${name}`, isLenient, valid: () => Object.fromEntries(valid), prepare },
+      ]
     })
   })
 }
@@ -116,18 +122,27 @@ function callOf(name: string, callable: Callable): Call {
       // nsqd checks some of a queue's options.
       if (made instanceof tsq.Queue) await made.ready()
     }
-  return { name, valid: ARGUMENTS[name]!, prepare }
+  return { name, isLenient: name in nsqjs, valid: ARGUMENTS[name]!, prepare }
 }
 
 /** Returns the guesses that were ignored, or that the call tripped over. */
 async function faultsOf(scene: Scene, call: Call): Promise<string[]> {
   const faults: string[] = []
   let prepared: Callable | undefined
+  let returnsPromise: boolean | undefined
   const attempt = async (change: (given: unknown[]) => unknown): Promise<Outcome> => {
     const given = Object.values(call.valid(scene))
     change(given)
     const run = (prepared ??= await call.prepare(scene))
-    const outcome = await outcomeOf(() => run(...given))
+    let hasReturned = false
+    const outcome = await outcomeOf(() => {
+      const result = run(...given)
+      hasReturned = true
+      returnsPromise ??= result instanceof Promise
+      return result
+    })
+    if (returnsPromise === true && !hasReturned && !call.isLenient && !THROWING.has(call.name))
+      faults.push(`${call.name} throws instead of rejecting: ${outcome.text}`)
     // A refused call has changed nothing, so the next guess can use the same instance.
     if (outcome.error === undefined) {
       await outcomeOf(() => scene.close())
@@ -141,8 +156,8 @@ async function faultsOf(scene: Scene, call: Call): Promise<string[]> {
     // Some controls fail, as for a schedule that does not exist. That error says nothing of a guess.
     const isRefused = error !== undefined && error.message !== control.error?.message
     if (error !== undefined && isRaw(error)) faults.push(`${call.name}, ${guess}: ${error.message}`)
-    else if (!isRefused && warnings.length === 0 && !isTaken)
-      faults.push(`${call.name} is silent about ${guess}`)
+    else if (!isRefused && !isTaken && !(call.isLenient && warnings.length > 0))
+      faults.push(`${call.name} accepts ${guess}`)
   }
   const takes = (name: string, value: unknown): boolean =>
     [name, `${call.name} ${name}`].some((key) =>
@@ -160,7 +175,7 @@ async function faultsOf(scene: Scene, call: Call): Promise<string[]> {
     if (!['options', 'changes', 'declaration'].includes(name)) continue
     const withOption = (option: string, value: unknown): Promise<Outcome> =>
       attempt((given) => (given[i] = { ...(given[i] as object), [option]: value }))
-    const { text } = await withOption(`unheardOf${serial++}`, 1)
+    const { text } = await withOption('unheardOf', 1)
     if (!text.includes('unheardOf')) faults.push(`${call.name} is silent about an unknown option`)
     for (const option of /the options are ([\w, ]+)/.exec(text)?.[1]!.trim().split(', ') ?? []) {
       for (const wrong of WRONG_OPTIONS)

@@ -19,7 +19,7 @@ test('each name has its handler and its data type, also in a replacement and a s
   })
   const seen: unknown[] = []
   queue.on('failed', ({ message }) => seen.push(message))
-  await queue.add('ann', { name: 'greet' })
+  await queue.add('ann', { name: 'greet', delay: 0 })
   await queue.addBulk([
     { name: 'sum', data: [1, 2] },
     { name: 'greet', data: 'bo', id: 'x', replace: true },
@@ -69,9 +69,9 @@ test("a schedule's options are checked, and one that has no effect is reported",
   const set = (fields: object) =>
     admin.setSchedule('b', { topic: 'mail', body: '1', every: '1h', ...fields })
   for (const priority of [2 ** 21 + 1, 0.5, '1', Infinity])
-    await assert.rejects(set({ priority }), /invalid priority/)
+    await assert.rejects(set({ priority }), /invalid (definition: )?priority/)
   for (const maxAttempts of [0, 65_536, Number.NaN])
-    await assert.rejects(set({ maxAttempts }), /invalid max_?attempts/i)
+    await assert.rejects(set({ maxAttempts }), /invalid (definition: )?max_?attempts/i)
   for (const retry of ['5s', '2s..1s', 5]) await assert.rejects(set({ retry }), /invalid retry/)
 
   await admin.setTopicSettings('mail', { priorities: 'no' })
@@ -86,9 +86,9 @@ test("a schedule's options are checked, and one that has no effect is reported",
 test('the first job with a priority turns priorities on, also after a deletion', async (t) => {
   const { broker, admin, open, settings, reports } = await setUp(t)
   const queue = open({ fairBy: 'key' })
-  await queue.add('deleted', { priority: 0 })
+  await queue.add({}, { priority: 0 })
   assert.equal((await settings())['priorities'], 'no')
-  await queue.add('deleted', { priority: 1 })
+  await queue.add({}, { priority: 1 })
   await admin.deleteTopic('mail')
   await queue.addBulk([
     { data: 'low', priority: 9 },
@@ -183,7 +183,9 @@ for (const orderBy of [undefined, 'key'] as const) {
     const queue = open({ orderBy })
     const runs: unknown[] = []
     let endRun!: () => void
-    for (const key of ['a', 'b', 'c']) await queue.add('other', { key })
+    const keyed = (key: string) => ({ key: orderBy && key })
+    const addOther = (key: string) => queue.addBulk([{ data: 'other', ...keyed(key) }])
+    for (const key of ['a', 'b', 'c']) await addOther(key)
     const worker = queue.work(({ data }) => {
       runs.push(data)
       return new Promise<void>((resolve) => (endRun = resolve))
@@ -192,9 +194,9 @@ for (const orderBy of [undefined, 'key'] as const) {
       await until('the next run', () => runs.length === step)
       for (const id of ['x', 'y']) {
         if ((await queue.find(id))?.state !== 'waiting')
-          await queue.add(id, { id, key: id, replace: 'after' })
+          await queue.add(id, { id, ...keyed(id), replace: 'after' })
       }
-      if (runs.at(-1) === 'other') await queue.add('other', { key: `${step}` })
+      if (runs.at(-1) === 'other') await addOther(`${step}`)
       await broker.advance(500, { waitMs: 0 })
       if (step === 20) worker.pause()
       endRun()

@@ -67,8 +67,8 @@ for (const outage of OUTAGES) {
     }
     proxy.outage = outage
     await using queue = open(proxy.address)
-    await during(() => queue.add('hello', { id: 'a' }))
-    assert.equal((await during(() => queue.find('a')))?.data, 'hello')
+    await during(() => queue.add(7, { id: 'a' }))
+    assert.equal((await during(() => queue.find('a')))?.data, 7)
 
     proxy.outage = outage
     using admin = new Admin({ nsqd: proxy.address })

@@ -19,7 +19,7 @@ test('an add with the name first is refused, and says which order it takes', asy
     })
   }
   assert.equal((await queue.counts()).waiting, 0)
-  assert.deepEqual(await add('text', { id: '7' }, undefined), { id: '7', status: 'added' })
+  assert.deepEqual(await add({}, { id: '7' }, undefined), { id: '7', status: 'added' })
 })
 
 test('a logged job shows its fields, even if its body is not JSON', async (t) => {

@@ -21,7 +21,7 @@ test('a job sees its id, and an id stays taken for the whole of a 14-day delay',
   const { id } = await queue.add('now')
   assert.deepEqual(await queue.add('a', { id: 'x', delay: '14d' }), { id: 'x', status: 'added' })
   await broker.advance(13 * DAY_MS)
-  assert.equal((await queue.add('b', { id: 'x' })).status, 'duplicate')
+  assert.equal((await queue.add(2, { id: 'x' })).status, 'duplicate')
   const found = await queue.find('x')
   assert.deepEqual([found?.state, found?.data, ids], ['delayed', 'a', [id]])
   assert.ok(found!.due! > new Date(Date.now() + 13 * DAY_MS))
@@ -39,11 +39,11 @@ test('a job is replaced or cancelled by its id, which is then free', async (t) =
   await queue.add('c', { id: 'y', delay: new Date(Date.now() + HOUR_MS) })
   assert.deepEqual([await queue.cancel('y'), await queue.cancel('y')], ['cancelled', 'not_found'])
   assert.equal(await queue.find('y'), undefined)
-  assert.equal((await queue.add('d', { id: 'y' })).status, 'added')
+  assert.equal((await queue.add('y', { id: 'y' })).status, 'added')
   await broker.advance(1_000)
   assert.equal(await queue.cancel('y'), 'finished')
   await broker.advance(2 * DAY_MS)
-  assert.deepEqual(seen, ['d', 'b'])
+  assert.deepEqual(seen, ['y', 'b'])
 })
 
 test('overlapping calls for an id have the results of awaited ones', async (t) => {

@@ -23,7 +23,7 @@ async function finishedIn(queue: Queue, options: ListOptions = {}): Promise<stri
 
 test('a record has the data, times, attempts and worker, and lasts from the end of the job', async (t) => {
   const { broker, open } = await setUp(t)
-  const queue = open({ keepFinished: '7d', retry: '1h' })
+  const queue = open({ keepFinished: '7d', retry: '1h', fairBy: 'key' })
   queue.work(({ attempts }) => assert.ok(attempts === 2, new Error('busy')))
   await queue.add({ user: 17 }, { id: 'trial', delay: '14d', name: 'remind', key: 'k' })
   await broker.advance(20 * DAY_MS)

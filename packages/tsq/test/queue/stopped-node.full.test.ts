@@ -118,7 +118,7 @@ test('a replacement adds its job on the node to which a plain add of its id goes
     const response = await fetch(`http://${lookupd.httpAddress}/nodes`)
     return ((await response.json()) as { producers: unknown[] }).producers.length === 3
   })
-  await using queue = new Queue('mail', { connection: lookupd.httpAddress })
+  await using queue = new Queue('mail', { connection: lookupd.httpAddress, fairBy: 'key' })
   for (let i = 0; i < 12; i++) {
     const job = { id: `job-${i}`, key: i % 2 === 0 ? `key-${i}` : undefined }
     assert.equal((await queue.add(1, { ...job, replace: true })).status, 'added')

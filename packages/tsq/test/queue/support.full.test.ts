@@ -81,7 +81,7 @@ test('keepDead bounds the dead jobs by count and by age', async (t) => {
 })
 
 test('jobs are listed by state and by a field, in pages', async (t) => {
-  const { queue, idsOf } = await setUp(t)
+  const { queue, idsOf } = await setUp(t, { fairBy: 'key' })
   const numbers = [...Array(9).keys()]
   await queue.addBulk(
     numbers.map((n) => ({

@@ -330,10 +330,12 @@ export class Handlers {
         try {
           if (result !== undefined) left = workLeftIn(result)
         } catch (error) {
-          return void slot.onRejected(error)
+          slot.onRejected(error)
+          return undefined
         }
         if (left !== undefined) return left.then(slot.onResolved, slot.onRejected)
-        return void this.#end(slot, false, undefined, true)
+        this.#end(slot, false, undefined, true)
+        return undefined
       },
       onRejected: (reason) => this.#end(slot, true, reason, true),
     }

@@ -217,7 +217,11 @@ function bodiesOf(values: readonly unknown[]): string[] {
  * Whether the call is `publishJson(topic, 'order.paid', { id })`, in amqplib's order of arguments, whose
  * event would be read as options. A schema, another option, or an id or key that repeats the string shows that it is not.
  */
-function isRoutingKey(target: Target, value: unknown, options: PublishOptions | undefined): boolean {
+function isRoutingKey(
+  target: Target,
+  value: unknown,
+  options: PublishOptions | undefined,
+): boolean {
   if (typeof value !== 'string' || options === undefined || typeof target !== 'string') return false
   for (const name in options) if (name !== 'id' && name !== 'key') return false
   return options.id !== value && options.key !== value && ROUTING_KEY.test(value)

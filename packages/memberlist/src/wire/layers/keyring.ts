@@ -1,7 +1,7 @@
 import { timingSafeEqual } from 'node:crypto'
 
 import { MemberlistError } from '../../errors.ts'
-import { warnOfExtraArgument } from '../../extra-arguments.ts'
+import { refuseExtraArgument } from '../../extra-arguments.ts'
 
 const KEY_BYTES = [16, 24, 32]
 const MAX_KEYS = 64
@@ -18,7 +18,7 @@ export class Keyring {
    * @throws {MemberlistError} `ERR_KEY`
    */
   constructor(keys: readonly Uint8Array[] = []) {
-    warnOfExtraArgument('new Keyring(keys)', arguments, 1, 'put the primary key first in the list')
+    refuseExtraArgument('new Keyring(keys)', arguments, 1, 'put the primary key first in the list')
     if (typeof keys?.[Symbol.iterator] !== 'function')
       throw new MemberlistError('ERR_KEY', 'keys must be a list of Uint8Array')
     for (const key of keys) this.add(key)
