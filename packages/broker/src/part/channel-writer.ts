@@ -20,7 +20,6 @@ export interface WriteOptions {
   readonly isDurable: boolean
   /** Whether the checkpoint is a periodic one, which no operation waits for. */
   readonly isRoutine: boolean
-  readonly isClosing?: boolean
   /**
    * Whether to save only the changes even for a small channel, because the channel is being saved
    * many times a second.

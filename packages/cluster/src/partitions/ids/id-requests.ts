@@ -47,7 +47,6 @@ interface Attempt {
 }
 
 export class IdRequests {
-  readonly areSupported: boolean = true
   readonly #context: IdRequestsContext
   #lastAttempt = 0
 
