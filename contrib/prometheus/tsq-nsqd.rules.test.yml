@@ -373,6 +373,20 @@ tests:
           - { labels: '{alertname="NsqdRestoreUnfinished",topic="v"}', value: 1 }
           - { labels: '{alertname="NsqdStandbyBehind",topic="t"}', value: 1 }
 
+  - name: a node cannot keep the durability of two topics
+    interval: 1m
+    input_series:
+      - series: nsqd_topic_durability_gap{job="nsqd",instance="a",topic="t"}
+        values: 1x20
+      - series: nsqd_topic_durability_gap{job="nsqd",instance="a",topic="u"}
+        values: 1x20
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m }
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="NsqdDurabilityGap",instance="a"}', value: 1 }
+
   - name: a node leaves gossip, and then another is cut off
     interval: 1m
     input_series:

@@ -65,6 +65,10 @@ export interface TopicSummary extends QueueSummary {
   readonly channel_count: number
   /** Number of nodes on which it is replicated. */
   readonly replicated_node_count: number
+  /** The lowest level of durability on its nodes. Absent if one does not report it. */
+  readonly durability?: string
+  /** Whether a node refuses its publishes, because it cannot keep the level that the topic asks for. */
+  readonly has_durability_gap: boolean
   /** Depth over the last minutes, oldest first, at most 30 points. */
   readonly spark: readonly number[]
 }

@@ -333,6 +333,18 @@ groups:
           finding: PARTITIONS_MISSING
           runbook_url: docs/guides/run/troubleshooting.md#nats-has-lost-data
 
+      - alert: NsqdDurabilityGap
+        expr: >-
+          count by (job, instance) (nsqd_topic_durability_gap == 1)
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionsMissing"}
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} refuses publishes to topics that must be replicated'
+          next: Restart that nsqd with --replicate-to. `tsq status` names the topics.
+          finding: DURABILITY_GAP
+          runbook_url: docs/guides/run/troubleshooting.md#nodes-differ
+
       - alert: NsqdPartitionWithoutLeader
         expr: >-
           (job_topic:leaderless:count and on (job) count by (job) (job_topic:leaderless:count) <= 3

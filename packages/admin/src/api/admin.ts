@@ -183,6 +183,8 @@ export class Admin implements Disposable {
     TotalResult<{ readonly topics: readonly TopicSummary[] }> & {
       /** Present if a node has `--replicate-to`. */
       readonly replicates?: true
+      /** Present if every node has the setting `durability`. */
+      readonly hasLevels?: true
     }
   > {
     return this.stats()

@@ -183,6 +183,10 @@ export interface TopicSummary {
   readonly unmatchedCount?: number
   /** In a total: paused on at least one node. */
   readonly paused: boolean
+  /** What nsqd does before it confirms a change. In a total: the lowest of all nodes. Absent for NSQ's nsqd. */
+  readonly durability?: 'memory' | 'written' | 'synced' | 'replicated'
+  /** Why a node cannot keep the level that the topic asks for, and so refuses its publishes. */
+  readonly durabilityGap?: string
   readonly channels: readonly ChannelSummary[]
   /** Only for a partitioned topic. */
   readonly partitions?: readonly PartitionSummary[]

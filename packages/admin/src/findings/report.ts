@@ -26,6 +26,7 @@ type TopicFields = Pick<
   | 'depth'
   | 'message_count'
   | 'replicated'
+  | 'durability_gap'
 >
 
 export interface TopicReport extends TopicFields {
@@ -102,5 +103,6 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
     ...(restoring === true && { restoring }),
     ...(topic.former_settings && { former_settings: topic.former_settings }),
     ...(missing !== undefined && { missing_partitions: missing }),
+    ...(topic.durability_gap !== undefined && { durability_gap: topic.durability_gap }),
   }
 }

@@ -576,6 +576,15 @@ export const FINDINGS = {
         'If the topic is to be replicated, give {nodes} the --replicate-to and --replicated-topics of the other nodes. If not, leave it out of --replicated-topics on the others; without that flag, a node replicates every topic. Restart one node at a time.',
     },
   },
+  DURABILITY_GAP: {
+    levels: ['error'],
+    entry: DIFFERENCES,
+    alerts: ['NsqdDurabilityGap'],
+    advice: {
+      replicate:
+        'Restart {nodes} with --replicate-to. If one disk is enough for the topic, run "tsq topic set {topic} durability=synced" instead.',
+    },
+  },
   SCHEDULE_DUPLICATED: {
     levels: ['notice'],
     entry: DIFFERENCES,

@@ -50,6 +50,7 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
     nodes.length > 1 ? unpartitionedFindings(reports, partitioned) : [],
     restoring.map(restoreFinding),
     namesWith('missing_partitions').map((topic) => missingFinding(nodes, topic)),
+    namesWith('durability_gap').flatMap((topic) => gapFindings(nodes, topic)),
     namesWith('former_settings').map((topic) => recreatedFinding(nodes, topic)),
     namesWith('deleted_early').map((topic) => deletedEarlyFinding(nodes, topic)),
   ].flatMap((findings) => limited(findings))
@@ -241,6 +242,25 @@ function missingFinding(nodes: readonly NodeReport[], topic: string): Finding {
     advice: affected[0]!.replication === undefined ? 'replicate' : 'restore',
     link: topicLink(topic),
   })
+}
+
+/** A node that lacks the topic's partitions, or cannot reach NATS, has a finding that says more. */
+function gapFindings(nodes: readonly NodeReport[], topic: string): Finding[] {
+  const affected = nodes.filter(({ topics, replication }) => {
+    const { durability_gap: gap, missing_partitions: missing } = topics.get(topic) ?? {}
+    return gap !== undefined && missing === undefined && replication === undefined
+  })
+  if (affected.length === 0) return []
+  const where = listed(affected.map(({ address }) => address))
+  return [
+    finding('DURABILITY_GAP', {
+      cause: `topic ${topic} must be replicated, so its publishes are refused on ${where}, without --replicate-to`,
+      advice: 'replicate',
+      nodes: where,
+      topic,
+      link: topicLink(topic),
+    }),
+  ]
 }
 
 function deletedEarlyFinding(nodes: readonly NodeReport[], topic: string): Finding {

@@ -74,3 +74,4 @@ export const RESPONSES = {
 export type ResponseBody<Name extends keyof typeof RESPONSES> = TypeOf<(typeof RESPONSES)[Name]>
 
 export { recordedErrorIn, recordIn } from './records.ts'
+export { lowestLevel } from './level.ts'

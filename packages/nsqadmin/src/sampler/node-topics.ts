@@ -9,6 +9,7 @@ import {
   type RequestTimes,
   type TopicSnapshot,
 } from '@tsq/admin'
+import { lowestLevel } from '@tsq/admin/responses'
 import { isRecordTopic } from '@tsq/protocol'
 
 import { type ChannelCounts, channelGrowth, growth } from './counters.ts'
@@ -122,6 +123,9 @@ export class NodeTopics {
     sums.publish += publish
     if (json.paused) sums.isPaused = true
     if (json.replicated === true) sums.replicatedNodes += 1
+    sums.durability =
+      sums.nodes === 1 ? json.durability : lowestLevel([sums.durability, json.durability])
+    if (json.durability_gap !== undefined) sums.hasDurabilityGap = true
     sums.oldestMs = Math.max(sums.oldestMs, json.lag.oldest_ms ?? -1)
     state.addLatency(json.e2e_processing_latency)
 

@@ -10,6 +10,9 @@ export class QueueStats {
   nodes = 0
   /** Number of nodes on which it is replicated. */
   replicatedNodes = 0
+  /** The lowest level on its nodes. */
+  durability: string | undefined
+  hasDurabilityGap = false
   isPaused = false
   /** Age of the oldest waiting message; -1 if no node reports it. */
   oldestMs = -1

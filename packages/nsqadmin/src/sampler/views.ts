@@ -63,6 +63,8 @@ function topicSummary(topic: TopicState): TopicSummary {
     ...queueSummary(topic.shown, topic.fullest.trend),
     channel_count: topic.shown.channels,
     replicated_node_count: topic.shown.replicatedNodes,
+    ...(topic.shown.durability !== undefined && { durability: topic.shown.durability }),
+    has_durability_gap: topic.shown.hasDurabilityGap,
     spark: topic.spark.values,
   }
 }

@@ -44,8 +44,11 @@ export function impliedPartitions(
   const catalog = replication?.coordinator?.catalog
   if (catalog === undefined || isEphemeralName(name) || isKeptTopic(name)) return {}
   if (broker.find(name) !== undefined || catalog.get(name)?.created !== undefined) return {}
-  const hasKeysOrIds = ['order_by', 'dedupe_by'].some((one) => (values[one] ?? 'off') !== 'off')
   const isLower = (values['durability'] ?? 'replicated') !== 'replicated'
-  if (!hasKeysOrIds || isLower || 'partitions' in values) return {}
+  if (!hasKeysOrIds(values) || isLower || 'partitions' in values) return {}
   return { partitions: SERVER_DEFAULTS.partitions }
+}
+
+export function hasKeysOrIds(values: Values): boolean {
+  return ['order_by', 'dedupe_by'].some((name) => (values[name] ?? 'off') !== 'off')
 }

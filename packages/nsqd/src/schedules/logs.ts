@@ -40,7 +40,7 @@ export function localLogs(broker: Broker, address: () => string): Logs {
     term: 0,
     find: (name) => broker.find(name)?.own,
     async open(name) {
-      const topic = broker.topicForClient(name)
+      const topic = broker.topicForEvents(name)
       // It refuses a topic whose partitions are out of reach.
       topic.openPublisher()
       return topic.own

@@ -369,6 +369,7 @@ function nodeSnapshot(
     ...(unsaved.length > 0 && { unsaved_files: unsaved }),
     ...(staging !== undefined && { unfinished_restore: staging }),
     ...(stalledMs >= MIN_STALL_MS && { disk_stalled_ms: stalledMs }),
+    ack_after: broker.logContext.options.ackAfter,
     ...(!broker.autoCreatesTopics && { auto_create_topics: false }),
     ...(broker.isDraining && { draining: true }),
   }

@@ -418,6 +418,17 @@ testAdvice('PARTITIONS_MISSING.replicate', async (follow) => {
   )
 })
 
+testAdvice('DURABILITY_GAP.replicate', async (follow) => {
+  const broker = new MemoryBroker()
+  const topic = broker.topic(TOPIC as TopicName)
+  topic.changeSettings({ durability: 'replicated' })
+  const alone = { name: 'alone', broker, flow: new FlowMonitor(broker) }
+  await follow(
+    () => findingsOf([alone]),
+    async () => topic.changeSettings({ durability: 'synced' }),
+  )
+})
+
 // ---- Operations ----
 
 testAdvice('INITIAL_SYNC.keep', async (follow) => {

@@ -1,8 +1,10 @@
 // Makes the changes of a plan, in an order in which the states in between lose no messages.
 
 import type { EffectiveSettings, TopicSummary } from '@tsq/admin/api'
+import { isKeptTopic } from '@tsq/broker'
 import { asError } from '@tsq/protocol'
 
+import { defaultLevel } from './defaults.ts'
 import { wideningFirst } from './filter-order.ts'
 import { isOrdered, PartitionsUnchanged, repartition } from './partitions.ts'
 import {
@@ -80,21 +82,26 @@ async function changeTopic(
   /** What each node has, if the topic was created together with its channels. */
   let created: readonly EffectiveSettings[] | undefined
   await inTurn(ofTopic, async (change) => {
+    const level = change.action === 'create' && !isKeptTopic(topic) && defaultLevel(cluster)
+    const implied = level ? { durability: level } : {}
     // Publishers and consumers may be waiting for a new topic, and must find it with its channels.
     if (change.action === 'create' && !isLate && channels.length > 0) {
       const byName = Object.fromEntries(channels.map((one) => [one.channel, settingsOf(one)]))
-      const request = admin.setTopicSettings(topic, settingsOf(change), { channels: byName })
+      const request = admin.setTopicSettings(
+        topic,
+        { ...implied, ...settingsOf(change) },
+        { channels: byName },
+      )
       created = (await cluster.complete(request)).nodes
       return
     }
     const values = change.values.filter(
       ({ name }) => change.action === 'create' || name !== 'partitions',
     )
-    await cluster.complete(
-      values.length === 0
-        ? admin.createTopic(topic)
-        : admin.setTopicSettings(topic, settingsOf({ ...change, values })),
-    )
+    if (values.length === 0) await cluster.complete(admin.createTopic(topic))
+    const settings = { ...implied, ...settingsOf({ ...change, values }) }
+    if (Object.keys(settings).length > 0)
+      await cluster.complete(admin.setTopicSettings(topic, settings))
   })
   const missing = channels
     .filter(({ action }) => action === 'create')

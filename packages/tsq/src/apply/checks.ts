@@ -6,7 +6,7 @@ import { doubtsOf } from '@tsq/nsqd/schedule-definition'
 import { type ChangeOf, labelOf, type Plan, settingsOf } from './plan.ts'
 import type { RunningCluster } from './running.ts'
 import { definitionOf } from './schedules.ts'
-import { COPY_OF, type Topology, TopologyError, type WantedTopic } from './topology.ts'
+import { COPY_OF, headerOf, type Topology, TopologyError, type WantedTopic } from './topology.ts'
 
 /** Leaves out `partitions` where no node replicates, so that one file serves a laptop and a cluster. */
 export async function fitToCluster(
@@ -27,6 +27,14 @@ export async function fitToCluster(
   return { topology: { ...topology, topics }, notes }
 }
 
+/** nsqd would take the setting, and then refuse every publish. */
+function levelProblems({ replicates }: RunningCluster, { name, settings }: WantedTopic): string[] {
+  if (replicates || settings['durability'] !== 'replicated') return []
+  return [
+    `${headerOf(['topics', name])} durability: replicated needs nsqd with --replicate-to. Without the line, the topic is replicated where nodes replicate, and synced elsewhere`,
+  ]
+}
+
 /** @throws {TopologyError} with everything that would be refused. */
 export async function checkPlan(
   cluster: RunningCluster,
@@ -38,6 +46,7 @@ export async function checkPlan(
   for (const topic of topology.topics)
     problems.push(
       ...sourceProblems(topic, plan),
+      ...levelProblems(cluster, topic),
       ...(await partitionProblems(cluster, topic, plan)),
     )
   // A generated file repeats the same values. Whether nsqd accepts them depends on the topic only

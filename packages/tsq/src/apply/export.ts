@@ -1,5 +1,6 @@
 // Writes what a cluster has as a topology file.
 
+import { defaultLevel } from './defaults.ts'
 import { isAutomatic, type NodeSettings, overridesOf, type RunningCluster } from './running.ts'
 import { fieldsOf } from './schedules.ts'
 import { headerOf } from './topology.ts'
@@ -18,7 +19,11 @@ export async function exportTopology(cluster: RunningCluster): Promise<string[]>
         ...(channel === undefined ? [] : ['channels', channel]),
       ])
       const { nodes } = await cluster.settings(topic, channel)
-      const [first, ...others] = nodes.map((node) => overridesOf(node, 'operator').map(assignment))
+      const [first, ...others] = nodes.map((node) =>
+        overridesOf(node, 'operator')
+          .filter(([name, value]) => name !== 'durability' || value !== defaultLevel(cluster))
+          .map(assignment),
+      )
       if (first === undefined || (isAutomatic(topic, channel) && first.length === 0)) continue
       if (others.some((one) => one.join() !== first.join()))
         cluster.warnings.add(

@@ -1,6 +1,7 @@
 // What the reader of a plan should know beside its changes.
 
 import { repartitions } from './changes.ts'
+import { hasKeysOrIds } from './defaults.ts'
 import { obstacleToResize } from './partitions.ts'
 import { labelOf, type Plan, settingsOf } from './plan.ts'
 import type { RunningCluster } from './running.ts'
@@ -10,7 +11,13 @@ export async function pauseNotes(
   cluster: RunningCluster,
   { changes, running }: Plan,
 ): Promise<string[]> {
-  const notes: string[] = []
+  const notes = changes
+    .filter((one) => cluster.replicates && one.kind === 'topic' && one.action === 'create')
+    .filter((one) => hasKeysOrIds(settingsOf(one)) && !('partitions' in settingsOf(one)))
+    .map(
+      (one) =>
+        `${labelOf(one)} is partitioned, so that its order and ids hold on all nodes; order_by and dedupe_by are then fixed`,
+    )
   for (const change of changes.filter(repartitions)) {
     const topic = running.get(change.topic)!
     const isFirst = topic.partitions === undefined

@@ -5,6 +5,7 @@ import type { TopicSummary } from '@tsq/admin/api'
 import { parsePosition } from '@tsq/broker'
 import { FIXED_SETTINGS } from '@tsq/cluster/catalog'
 
+import { isImplied, withDefaultLevel } from './defaults.ts'
 import { isAutomatic, type NodeSettings, overridesOf, type RunningCluster } from './running.ts'
 import { fieldsOf, type ScheduleFields } from './schedules.ts'
 import type { Settings, Topology, WantedChannel, WantedTopic } from './topology.ts'
@@ -90,12 +91,17 @@ async function planTopic(
     plan.extras.push(...extras.filter((one) => !reset.includes(one)))
     return reset.map(({ setting, value }) => ({ name: setting!, old: [value!], value: null }))
   }
-  const values = differences(wanted.settings, nodes)
   // A file that only adds channels to a topic leaves its settings to whoever owns it. That cannot
   // hold for a reset, since a revert may have removed the topic's last setting from the file.
-  if (resets || Object.keys(wanted.settings).length > 0 || wanted.channels.length === 0) {
+  const isOwner = resets || Object.keys(wanted.settings).length > 0 || wanted.channels.length === 0
+  const ofTopic =
+    isOwner && running ? withDefaultLevel(cluster, wanted, running, nodes, resets) : wanted.settings
+  const values = differences(ofTopic, nodes)
+  if (isOwner) {
     const fixed: readonly string[] = running?.partitions === undefined ? [] : FIXED_SETTINGS
-    const extras = extraSettings({ kind: 'topic', topic }, wanted.settings, nodes)
+    const extras = extraSettings({ kind: 'topic', topic }, ofTopic, nodes).filter(
+      ({ setting, value }) => !isImplied(wanted, setting!, value!),
+    )
     values.push(
       ...settle(
         extras.map((one) => (fixed.includes(one.setting!) ? { ...one, isFixed: true } : one)),

@@ -24,6 +24,10 @@ export class RunningCluster {
   readonly warnings = new Set<string>()
   /** The nsqds that have listed their topics. */
   nodes: readonly string[] = []
+  /** Whether those nodes replicate. */
+  replicates = false
+  /** Whether they all have the setting `durability`. */
+  hasLevels = false
   /** False if a node that keeps its own topology has stopped, or cannot save it. The warnings name it. */
   isWhole = true
   /** What the checks have found out for the reader of the plan. */
@@ -61,9 +65,16 @@ export class RunningCluster {
 
   /** The durable topics with their durable channels. */
   async topics(): Promise<TopicSummary[]> {
-    const { topics, nodes } = await this.complete(this.admin.listTopics())
+    const {
+      topics,
+      nodes,
+      replicates = false,
+      hasLevels = false,
+    } = await this.complete(this.admin.listTopics())
     if (nodes.length === 0) throw new Error('no nsqd was found')
     this.nodes = nodes.map(({ node }) => node)
+    this.replicates = replicates
+    this.hasLevels = hasLevels
     return topics.filter(isDurable).map(withDurableChannels)
   }
 

@@ -8,6 +8,7 @@ import {
   type KeyBacklog,
   type PartitionSummary,
   type SettingsResult,
+  type TopicSummary,
 } from '@tsq/admin/api'
 import { defineOptions, duration } from '@tsq/daemon'
 import {
@@ -30,6 +31,8 @@ import { channelArgs } from '../common/channel-argument.ts'
 import { clusterOptions, hint, onCluster, topicArgs } from '../common/nodes.ts'
 import { escaped } from '../common/output.ts'
 import { confirmFilter } from './filter-change.ts'
+import { levelLines } from './level.ts'
+import { confirmReordering } from './reordering.ts'
 
 type Subject = 'topic' | 'channel'
 type Setting = readonly [name: string, value: string | null]
@@ -82,10 +85,14 @@ export const showTopic = defineVerb({
     onCluster(
       call,
       async (admin) => {
-        const result = await withPartitions(admin, call.args.topic)
+        const result = await withState(admin, call.args.topic)
         return withValuesInEffect(admin, call.args.topic, result)
       },
-      (result) => [...describe(result), ...partitionLines(result.partitions)],
+      (result) => [
+        ...describe(result),
+        ...levelLines(result),
+        ...partitionLines(result.partitions),
+      ],
     ),
 })
 
@@ -153,6 +160,7 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
           await confirmFilter(call, admin, topic, channel, filter).catch(
             hint('CHANNEL_NOT_FOUND', advice),
           )
+        if (isPartitioning && !call.options.yes) await confirmReordering(admin, topic, change)
         const request =
           channel === undefined
             ? admin.setTopicSettings(
@@ -191,17 +199,22 @@ function listingNotes(topic: string, { nodes, newlyListed = [] }: SettingsResult
   ]
 }
 
-async function withPartitions(
+async function withState(
   admin: Admin,
   topic: string,
-): Promise<AdminResult<EffectiveSettings> & { partitions?: readonly PartitionSummary[] }> {
+): Promise<
+  AdminResult<EffectiveSettings> & Pick<TopicSummary, 'partitions' | 'durability' | 'durabilityGap'>
+> {
   const result = await admin.topicSettings(topic)
-  if (!result.nodes.some(({ settings }) => Number(settings['partitions']) > 0)) return result
   const { topics, warnings } = await admin.stats({ topic })
+  const { durability, durabilityGap, partitions = [] } = topics[0] ?? {}
+  const isPartitioned = result.nodes.some(({ settings }) => Number(settings['partitions']) > 0)
   return {
     ...result,
     warnings: [...new Set([...result.warnings, ...warnings])],
-    partitions: topics[0]?.partitions ?? [],
+    ...(durability && { durability }),
+    ...(durabilityGap !== undefined && { durabilityGap }),
+    ...(isPartitioned && { partitions }),
   }
 }
 

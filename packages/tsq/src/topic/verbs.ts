@@ -3,6 +3,7 @@
 import type { Admin, TopicSummary } from '@tsq/admin/api'
 import { type Column, defineVerb, plain, tableLines, type Verb } from '@tsq/daemon/command'
 
+import { levelText } from './level.ts'
 import { counted } from '../common/output.ts'
 import {
   alsoDiscardedLines,
@@ -23,6 +24,7 @@ const columns: readonly Column<TopicSummary>[] = [
     of: ({ channels }) => String(channels.reduce((sum, { depth }) => sum + depth, 0)),
   },
   { name: 'PUBLISHED', of: ({ messageCount }) => String(messageCount) },
+  { name: 'DURABILITY', of: levelText, isText: true },
   { name: 'STATE', of: ({ paused }) => (paused ? 'paused' : 'active'), isText: true },
 ]
 

@@ -1,6 +1,7 @@
 import { sentenceOf } from '../../findings/finding.ts'
 import { partitionFindings, resizeFindings } from '../../findings/topics.ts'
 import { mergePartitions, partitionSummaries } from '../../stats/partitions.ts'
+import { lowestLevel } from '../../responses/level.ts'
 import { type ChannelSnapshot, statsIn, type TopicSnapshot } from '../../responses/stats/index.ts'
 import type { Json } from '../../shapes.ts'
 import { type Operation, sum } from '../operation.ts'
@@ -11,12 +12,13 @@ export async function stats(
   operation: Operation,
   topic?: string,
   channel?: string,
-): Promise<TotalResult<{ topics: TopicSummary[] }> & { replicates?: true }> {
+): Promise<TotalResult<{ topics: TopicSummary[] }> & { replicates?: true; hasLevels?: true }> {
   const addresses = await (topic === undefined ? operation.discover() : operation.topicNodes(topic))
   const params = { ...statsParams(topic), ...(channel === undefined ? {} : { channel }) }
-  const read = await operation.read(addresses, '/stats', params, (json) => ({
-    snapshots: statsIn(json).topics ?? [],
-  }))
+  const read = await operation.read(addresses, '/stats', params, (json) => {
+    const { topics, node } = statsIn(json)
+    return { snapshots: topics ?? [], hasLevels: node?.ack_after !== undefined }
+  })
   const nodes = read.map(({ node, snapshots }) => ({ node, topics: snapshots.map(summaryOf) }))
   const topics = totalsOf(nodes.flatMap((node) => node.topics))
   if (topic !== undefined) operation.expectTarget(topics, topic, channel)
@@ -30,6 +32,7 @@ export async function stats(
     ...operation.result(nodes),
     topics,
     ...(topic === undefined && replicates && { replicates }),
+    ...(topic === undefined && read.every(({ hasLevels }) => hasLevels) && { hasLevels: true }),
   }
 }
 
@@ -52,9 +55,18 @@ export function summaryOf(topic: TopicSnapshot): TopicSummary {
     messageBytes: topic.message_bytes,
     ...(topic.unmatched_count ? { unmatchedCount: topic.unmatched_count } : {}),
     paused: topic.paused,
+    ...levelFields([topic.durability], topic.durability_gap),
     channels: topic.channels.map(channelOf),
     ...(partitions.length > 0 ? { partitions } : {}),
   }
+}
+
+function levelFields(
+  levels: readonly (string | undefined)[],
+  gap: string | undefined,
+): Pick<TopicSummary, 'durability' | 'durabilityGap'> {
+  const durability = lowestLevel(levels)
+  return { ...(durability && { durability }), ...(gap !== undefined && { durabilityGap: gap }) }
 }
 
 /** The channels of `/stats` for one topic. */
@@ -92,6 +104,10 @@ function mergeTopics(parts: readonly TopicSummary[]): TopicSummary {
     messageBytes: sum(parts, 'messageBytes'),
     ...(unmatchedCount > 0 && { unmatchedCount }),
     paused: parts.some(({ paused }) => paused),
+    ...levelFields(
+      parts.map(({ durability }) => durability),
+      parts.find(({ durabilityGap }) => durabilityGap)?.durabilityGap,
+    ),
     channels: groupByName(parts.flatMap(({ channels }) => channels)).map(mergeChannels),
     ...(partitions.length > 0 ? { partitions } : {}),
   }

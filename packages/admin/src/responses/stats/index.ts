@@ -179,6 +179,9 @@ const NODE = object(
     disk_stalled_ms: integer(
       'For how long the oldest read or sync in progress has had no answer. Present from one second on.',
     ),
+    ack_after: text(
+      'The flag `--ack-after`, which applies to topics that ask for no level of durability.',
+    ),
     auto_create_topics: boolean('False if the node runs with `--auto-create-topics=false`.'),
     draining: boolean(
       'True if the node is draining: it refuses publishes and delivers its backlog.',

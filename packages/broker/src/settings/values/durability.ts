@@ -1,8 +1,7 @@
 import type { Setting } from './kinds.ts'
 
 /** The levels of durability, lowest first. Only `--ack-after` offers `memory`. */
-export const LEVELS = ['memory', 'written', 'synced', 'replicated'] as const
-export type Level = (typeof LEVELS)[number]
+export type Level = 'memory' | 'written' | 'synced' | 'replicated'
 
 const CHOICES = ['written', 'synced', 'replicated'] as const
 

@@ -30,7 +30,7 @@ import { PublishForm } from '../components/messages/publish-form.tsx'
 import { QueueActions } from '../components/actions/queue-actions.tsx'
 import { QueueTiles } from '../components/stats/queue-tiles.tsx'
 import { NewChannel } from '../components/messages/replay.tsx'
-import { ReplicatedLabel } from '../components/cluster/replication.tsx'
+import { DurabilityLabel, ReplicatedLabel } from '../components/cluster/replication.tsx'
 import { SettingsView } from '../components/settings.tsx'
 import { Table, type Column } from '../components/tables/table.tsx'
 import { Tail } from '../components/messages/tail.tsx'
@@ -67,6 +67,7 @@ export function TopicPage({ topic }: { readonly topic: string }) {
       labels={
         <>
           <ReplicatedLabel topic={detail.data?.topic} />
+          <DurabilityLabel topic={detail.data?.topic} />
           <PausedLabel isPaused={response.data?.paused === true} />
         </>
       }

@@ -15,7 +15,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import { parseTime } from '@tsq/protocol/values'
 
 import { catalogWarnings, changeTopic } from './cluster-changes.ts'
-import { impliedPartitions } from '../../declare/durability.ts'
+import { hasKeysOrIds, impliedPartitions } from '../../declare/durability.ts'
 import { widensFilter } from '../../declare/widening.ts'
 import { previewOfChange } from './change-preview.ts'
 import { checkFilterChange, previewOf } from './filter-changes.ts'
@@ -78,7 +78,9 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const isSelected =
           stated['durability'] === 'replicated' || nsqd.replication?.isReplicated(name) === true
         const values =
-          isForAll && isSelected ? { ...stated, ...impliedPartitions(nsqd, name, stated) } : stated
+          isForAll && isSelected && !hasOwnOrder(initial, stated)
+            ? { ...stated, ...impliedPartitions(nsqd, name, stated) }
+            : stated
         if (changing.preview(request)) {
           if (channel === undefined || !changing.dry_run(request))
             throw invalidArg('preview', 'false without dry_run and either channel or with_channels')
@@ -116,7 +118,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           settingsUnder(topic, channel),
           broker.clock.wallMs(),
         )
-        warnings.push(...pastHold, ...unsavedWarning(topic))
+        warnings.push(...perNodeWarning(nsqd, topic, values), ...pastHold, ...unsavedWarning(topic))
         return { ...settingsView(topic, channel), warnings }
       },
     },
@@ -184,6 +186,23 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       Object.entries(values).map(([name, value]) => [name, value ?? shared[name] ?? null]),
     )
   }
+}
+
+/** Partitions follow the topic's key, so they cannot keep a channel in another order. */
+function hasOwnOrder(channels: ReadonlyMap<string, Values> | undefined, topic: Values): boolean {
+  return [...(channels?.values() ?? [])].some(
+    ({ order_by: key }) => key && key !== 'off' && key !== topic['order_by'],
+  )
+}
+
+/** For a change that gives an order or ids to a topic that several nodes store apart. */
+function perNodeWarning({ replication }: AdminHost, topic: Topic, values: Values): string[] {
+  const isSeveral = (replication?.coordinator?.peers.others.length ?? 0) > 0
+  if (!isSeveral || topic.settings.isPartitioned || 'partitions' in values) return []
+  if (!topic.isReplicated || !hasKeysOrIds(values)) return []
+  return [
+    `the topic is not partitioned, so ids and order hold on each node only. Run "tsq cluster grow ${topic.name}", which keeps its messages and ids`,
+  ]
 }
 
 function unsavedWarning({ own }: Topic): string[] {

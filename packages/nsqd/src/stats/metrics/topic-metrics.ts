@@ -3,6 +3,7 @@ import type { Durations, Metrics, MetricSample } from '@tsq/daemon'
 
 import type { StaleDepths } from '../cluster-view.ts'
 import type { Lag, Lags } from '../lag.ts'
+import { levelOf } from '../level.ts'
 import { BoundedReadings, type Reading } from './bounded.ts'
 
 /**
@@ -79,6 +80,12 @@ const topicGauges: readonly MetricDefinition<Topic, TopicStats>[] = [
     '1 while settings.json is damaged and nothing is deleted',
     (_, topic) => Number(topic.settings.isDamaged),
     (topic) => topic.settings.isDamaged,
+  ],
+  [
+    'nsqd_topic_durability_gap',
+    '1 while publishes are refused because this node cannot keep the level of durability of the topic',
+    (_, topic) => Number(levelOf(topic).durability_gap !== undefined),
+    (_, value) => value > 0,
   ],
 ]
 

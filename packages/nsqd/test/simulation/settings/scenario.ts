@@ -31,6 +31,7 @@ interface Settings {
   readonly finish_on_shutdown: boolean
   readonly max_tracked_ids: number
   readonly alert_after: number
+  readonly durability: string
 }
 
 export async function runRequests(seed: number): Promise<void> {
@@ -64,7 +65,11 @@ class Scenario {
   async run(): Promise<void> {
     const { random } = this.#cluster
     await this.#attach(this.#cluster.add(undefined, undefined, FLAGS))
-    this.#topic().changeSettings({ ...FIXED, retain_bytes: this.#retainBytes })
+    this.#topic().changeSettings({
+      ...FIXED,
+      retain_bytes: this.#retainBytes,
+      durability: 'written',
+    })
     this.#topic().channel('c' as ChannelName)
     await this.#changeSettings()
     for (let i = 0; i < STEPS; i++) {
@@ -110,11 +115,13 @@ class Scenario {
       finish_on_shutdown: random.chance(0.5),
       max_tracked_ids: random.pick([1_000, 1_100]),
       alert_after: ALERT_AFTER_MS[this.trace.length % ALERT_AFTER_MS.length]!,
+      durability: this.trace.length % 3 === 0 ? 'synced' : 'written',
     }
     const body = JSON.stringify(this.#settings)
     this.trace.push(body)
     const { status, text } = await this.#request('PUT', '/topic/settings?topic=t', body)
     assert.equal(status, 200, text)
+    assert.equal(this.#topic().own.level.kept, this.#settings.durability)
   }
 
   async #publish(count: number, paddingBytes: number): Promise<void> {

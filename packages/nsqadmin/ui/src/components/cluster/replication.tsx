@@ -38,6 +38,26 @@ export function ReplicatedLabel({ topic }: { readonly topic: TopicSummary | unde
   )
 }
 
+const LEVELS: Readonly<Record<string, string>> = {
+  memory: 'Confirmed from memory: a crash of nsqd can lose messages',
+  written: 'Confirmed once written: a power cut can lose the newest messages',
+  synced: 'Confirmed once synced: its messages survive a power cut',
+}
+
+/** The topic's level of durability, or a warning if a node cannot keep it. */
+export function DurabilityLabel({ topic }: { readonly topic: TopicSummary | undefined }) {
+  if (topic?.has_durability_gap === true) {
+    return (
+      <Badge tone="warn" title="The topic must be replicated, and a node cannot do that">
+        a node refuses publishes
+      </Badge>
+    )
+  }
+  // The icon says that a topic is replicated.
+  if (topic?.durability === undefined || topic.durability === 'replicated') return undefined
+  return <Badge title={LEVELS[topic.durability]!}>{topic.durability}</Badge>
+}
+
 const STREAM_HINT = 'In NATS, the name of the stream has the prefix TSQ_'
 
 const ADOPTED_COLUMNS: readonly Column<AdoptedStream>[] = [

@@ -1,0 +1,167 @@
+// Topics that `--replicated-topics` does not select, and that are replicated for their level of durability.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import type { TopicName } from '@tsq/protocol'
+import { SEED } from '@tsq/testing'
+
+import { SimulatedApi } from '../support/simulated-api.ts'
+import { TOPIC } from './simulation/clients.ts'
+import { SimulatedCluster } from './simulation/cluster.ts'
+import type { Flags, SimulatedNode } from './simulation/node.ts'
+import { CHANNEL, type Delivery, idsOf, publishTo, subscribe } from './support.ts'
+
+const OTHERS: Flags = { replicatedTopics: 'other' }
+const SETTINGS = `/topic/settings?topic=${TOPIC}`
+const finish = ({ respond }: Delivery) => respond('FIN')
+const range = (count: number) => Array.from({ length: count }, (_, i) => i + 1)
+const sorted = (deliveries: Delivery[]) => idsOf(deliveries).toSorted((a, b) => a - b)
+const levelOn = ({ broker }: SimulatedNode) => broker.find(TOPIC)?.own.level.kept
+
+async function threeNodes(flags = OTHERS) {
+  const cluster = new SimulatedCluster(SEED)
+  const { timeline } = cluster
+  for (let i = 0; i < 3; i++) cluster.add(undefined, undefined, flags)
+  await timeline.until(() => cluster.listening.length === 3, 10_000)
+  await timeline.pass(5_000)
+  const node = cluster.listening[0]!
+  let lastId = 0
+  return {
+    cluster,
+    timeline,
+    node,
+    async put(target: string, body: object) {
+      const request = new SimulatedApi(node).request('PUT', target, JSON.stringify(body))
+      const { status, text } = await timeline.wait(request)
+      assert.equal(status, 200, text)
+      return JSON.parse(text)
+    },
+    async publish(count: number, to = node, padding = '') {
+      for (let i = 0; i < count; i++)
+        assert.ok(await publishTo(cluster, to, { id: ++lastId, key: 0, padding }))
+    },
+  }
+}
+
+/** A local topic with a backlog on the first node. */
+async function withBacklog(count: number, padding = '') {
+  const staged = await threeNodes()
+  staged.node.broker.topic(TOPIC as TopicName).channel(CHANNEL)
+  await staged.publish(count, staged.node, padding)
+  assert.equal(levelOn(staged.node), 'written')
+  return staged
+}
+
+test('raising a topic replicates its backlog and its later messages, on every node', async () => {
+  const { cluster, timeline, node, put, publish } = await withBacklog(20)
+  await put(SETTINGS, { durability: 'replicated' })
+  await publish(5)
+  await timeline.pass(10_000)
+  assert.deepEqual(cluster.listening.map(levelOn), ['replicated', 'replicated', 'replicated'])
+  assert.equal(node.replication.unreplicatedBytes, 0)
+  node.kill()
+  await timeline.pass(40_000)
+  const deliveries = subscribe(cluster, finish)
+  await timeline.pass(20_000)
+  assert.deepEqual(sorted(deliveries), range(25))
+
+  // The adopter has delivered the backlog, so the returning node must not.
+  const returned = cluster.restart(node, OTHERS)
+  await timeline.until(() => returned.isListening, 30_000)
+  const again = subscribe({ listening: [returned] }, finish)
+  await timeline.pass(5_000)
+  assert.deepEqual([levelOn(returned), again], ['replicated', []])
+  assert.deepEqual(cluster.history.violations, [])
+})
+
+for (const afterMs of [0, 3, 10, 40, 150]) {
+  test(`a node that dies ${afterMs} ms into the copy of its backlog loses nothing`, async () => {
+    const { cluster, timeline, node, publish } = await withBacklog(60, 'x'.repeat(2_000))
+    node.broker.topic(TOPIC as TopicName).changeSettings({ durability: 'replicated' })
+    await publish(1)
+    await timeline.pass(afterMs)
+    node.kill()
+    await timeline.pass(40_000)
+    const adopted = subscribe(cluster, finish)
+    await timeline.pass(20_000)
+    assert.ok(idsOf(adopted).includes(61), 'what was confirmed as replicated needs no disk')
+    const returned = cluster.restart(node, OTHERS)
+    await timeline.until(() => returned.isListening, 30_000)
+    const kept = subscribe({ listening: [returned] }, finish)
+    await timeline.pass(5_000)
+    assert.deepEqual([...new Set(sorted([...adopted, ...kept]))], range(61))
+    assert.deepEqual(cluster.history.violations, [])
+  })
+}
+
+test('a consumer keeps its connection and its messages while the topic is raised', async () => {
+  const { timeline, node, put, publish } = await withBacklog(3)
+  const deliveries = subscribe({ listening: [node] })
+  await timeline.pass(100)
+  await put(SETTINGS, { durability: 'replicated' })
+  deliveries.forEach(finish)
+  await publish(1)
+  await timeline.pass(100)
+  assert.deepEqual(idsOf(deliveries), range(4))
+})
+
+test('without a quorum, a raised topic confirms nothing, and catches up afterwards', async () => {
+  const { cluster, timeline, node, publish } = await withBacklog(5)
+  cluster.nats.noQuorumUntilMs = timeline.now + 40_000
+  await timeline.pass(25_000)
+  node.broker.topic(TOPIC as TopicName).changeSettings({ durability: 'replicated' })
+  assert.equal(await publishTo(cluster, node, { id: 99, key: 0 }), false)
+  await timeline.pass(40_000)
+  await publish(1)
+  node.kill()
+  await timeline.pass(40_000)
+  const deliveries = subscribe(cluster, finish)
+  await timeline.pass(10_000)
+  assert.deepEqual(sorted(deliveries), range(6))
+})
+
+test('a lower level does not end the replication, not even at a restart', async () => {
+  const { cluster, timeline, node, put } = await withBacklog(1)
+  await put(SETTINGS, { durability: 'replicated' })
+  const { warnings } = await put(`${SETTINGS}&cluster=true`, { durability: 'written' })
+  assert.match(warnings.join(), /stays replicated/)
+  await timeline.wait(node.stop())
+  const returned = cluster.restart(node, OTHERS)
+  await timeline.until(() => returned.isListening, 30_000)
+  assert.equal(levelOn(returned), 'replicated')
+})
+
+test('a declared queue is replicated and partitioned, unless it states a lower level', async () => {
+  const target = `/channel/declare?topic=${TOPIC}&channel=c&queue=true`
+  const usual = await (await threeNodes()).put(target, {})
+  assert.deepEqual([usual.durability, usual.settings.partitions], ['replicated', 6])
+  const local = await (await threeNodes()).put(target, { settings: { durability: 'synced' } })
+  assert.deepEqual([local.durability, local.settings.partitions], ['synced', 0])
+})
+
+test('the first event raises its topic', async () => {
+  const { timeline, node } = await withBacklog(1)
+  await timeline.wait(
+    new SimulatedApi(node).request('POST', `/pub?topic=${TOPIC}&durable=true`, '1'),
+  )
+  assert.equal(levelOn(node), 'replicated')
+})
+
+test('a change that creates a topic with an order or ids partitions it, unless it says otherwise', async () => {
+  const { put } = await threeNodes({})
+  const countOf = async (topic: string, values: object) =>
+    (await put(`/topic/settings?topic=${topic}`, values)).settings.partitions
+  assert.equal(await countOf('ordered', { order_by: 'json:/key' }), 6)
+  assert.equal(await countOf('unique', { dedupe_by: 'json:/id' }), 6)
+  assert.equal(await countOf('declined', { order_by: 'json:/key', partitions: 0 }), 0)
+  assert.equal(await countOf('plain', { max_attempts: 3 }), 0)
+  const { settings, warnings } = await put('/topic/settings?topic=plain', { order_by: 'json:/key' })
+  assert.equal(settings.partitions, 0)
+  assert.match(warnings.join(), /order hold on each node only/)
+  const consumer = '/channel/declare?topic=events&channel=c&events=true'
+  assert.equal(
+    (await put(consumer, { settings: { order_by: 'json:/key' } })).settings.partitions,
+    6,
+  )
+})
