@@ -228,7 +228,7 @@ test('the catalog and partitioned topics', async (t) => {
     const id = await publish(1, invoice(50), '&answer=id')
     for (const dryRun of [true, false]) {
       const { ok, absent, messages, skipped } = await withAdmin((admin) =>
-        admin.seek('invoices', 'audit', id, { dryRun }),
+        admin.seek('invoices', 'audit', id, { dryRun, keepUnread: false }),
       )
       assert.deepEqual([ok, absent, messages, skipped], [true, [], 1, 22])
     }

@@ -15,8 +15,8 @@ export const SETUP_MUTANTS: readonly Mutant[] = [
   {
     name: 'setups: creates a channel through one address as if the node were alone',
     file: 'admin/dist/src/api/cluster/cluster-access.js',
-    text: 'if (actsForAll &&',
-    replacement: 'if (false &&',
+    text: 'if (actsForAll)',
+    replacement: 'if (false)',
     caughtBy: ORACLE,
   },
   {

@@ -14,7 +14,7 @@ const accepted = new WeakMap<Getter, Set<string>>()
 const MAX_ACCEPTED = 10_000
 
 /**
- * Says which of these tsq nodes are too old, and what to do. Undefined if none is. A node that does not
+ * Says which of these nodes are too old, and what to do. Undefined if none is. A node that does not
  * respond is asked again next time, and the caller's own requests report its failure.
  */
 export async function tooOldAmong(
@@ -28,7 +28,8 @@ export async function tooOldAmong(
   const check = async (node: string): Promise<void> => {
     try {
       const { features } = await api.get(node, '/info', {}, (json) => readAs(INFO, json))
-      if (features.includes(ITS_LAST_FEATURE)) known.add(node)
+      // NSQ's nsqd lists no features.
+      if (features.length === 0 || features.includes(ITS_LAST_FEATURE)) known.add(node)
       else old.push(node)
     } catch (error) {
       if (!(error instanceof SourceError)) throw error
@@ -36,5 +37,5 @@ export async function tooOldAmong(
   }
   await Promise.all(nodes.filter((node) => !known.has(node)).map(check))
   if (old.length === 0) return undefined
-  return `nsqd ${old.toSorted().join(', ')} is older than tsq ${OLDEST_RELEASE}, which is the oldest release that this one works with; upgrade it, and use the tsq of its own release until then`
+  return `this release needs nsqd of tsq ${OLDEST_RELEASE} or later; too old: ${old.toSorted().join(', ')}. Upgrade the servers first, with the tsq command of their own release`
 }

@@ -82,7 +82,7 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
     if (isWholeCluster || servers === undefined || lookupds.length > 0)
       await reports.askPeers(new Survey(api))
     await reports.diagnosed()
-    const tooOld = await tooOldAmong(api, reports.tsqNodes)
+    const tooOld = await tooOldAmong(api, reports.responding)
     if (tooOld !== undefined) throw new AdminError('NOT_SUPPORTED', tooOld)
     const status = reports.result(lookupds, traces.topics, maxUnconsumedMs)
     const named = new Set([
@@ -165,8 +165,8 @@ function aged({ report, statsAtMs, diagnosisAtMs }: Known, nowMs: number): NodeR
 
 /** What the nodes that have been asked so far report of themselves and of others. */
 class Reports {
-  /** The addresses at which tsq's nsqd has responded, as opposed to NSQ's. */
-  readonly tsqNodes: string[] = []
+  /** The addresses at which a node has responded. */
+  readonly responding: string[] = []
   readonly #survey: Survey
   readonly #nodes = new Map<string, Known>()
 
@@ -188,7 +188,7 @@ class Reports {
       const report = reportOf(stats.replication?.address || address, stats, times)
       const topics = (stats.topics ?? []).map(summaryOf)
       const atMs = performance.now()
-      if (stats.node !== undefined) this.tsqNodes.push(address)
+      this.responding.push(address)
       this.#nodes.set(report.address, { report, topics, statsAtMs: atMs, diagnosisAtMs: atMs })
       if (stats.replication !== undefined) this.#diagnoses.push(this.#diagnose(address, report))
     })

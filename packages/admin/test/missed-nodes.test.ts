@@ -19,7 +19,7 @@ async function adminWith(t: TestContext, topic: object = {}) {
     },
     '/channel/empty': {},
     '/channel/pause': {},
-    '/info': { features: ['find_message', 'dead', 'dry_run'] },
+    '/info': { features: ['find_message', 'dead', 'announces_drain'] },
     '/dead/list': { messages: [], left: 0 },
     '/dead/return': { returned: 2, left: 0 },
     '/dead/drop': { dropped: 0, left: 0 },
@@ -108,5 +108,5 @@ test('a listed node that has failed matters only until the others serve all of a
   assert.equal(await isOkWith([], down, complete), true)
   assert.equal(await isOkWith([down], down, complete), false, 'its peers still hear it')
   assert.equal(await isOkWith([], 'c:1', complete), false, 'it is not in the cluster')
-  assert.equal(await isOkWith([], down, {}), false, 'the node is too old to tell')
+  assert.equal(await isOkWith([], down, {}), false, 'the node does not tell')
 })

@@ -184,7 +184,7 @@ test("durations follow the in-memory broker's clock", async (t) => {
   await publish(targets)
   await broker.advance(120_000)
   await publish(targets)
-  const { messages, skipped } = await admin.seek('orders', 'billing', '1min')
+  const { messages, skipped } = await admin.seek('orders', 'billing', '1min', { keepUnread: false })
   assert.deepEqual([messages, skipped], [6, 6])
 })
 

@@ -515,7 +515,7 @@ export class Admin implements Disposable {
   /**
    * What has become of a message in each channel of its topic.
    *
-   * @param id as from `publishForId`, or `message.id`. Or `{ publishId }`, unless the topic has `dedupe_by=off`.
+   * @param id as from `publishForId`, or `message.id`. Or `{ publishId }`, on a topic that sets `dedupe_by` or `track_ids`.
    * @param options `channel` limits the search to that one, so that the permission for it is enough. `maxBytes` adds the body.
    * @throws {AdminError} `MESSAGE_NOT_FOUND` if no nsqd knows the id, or `UNREACHABLE` if one that may have it was not searched.
    */

@@ -31,7 +31,6 @@ export async function discover(
   const params = { ...statsParams(topic ?? NO_TOPIC), include_channels: 'false' }
   const answers = await survey.stats(asked, params, (stats) => ({
     found: stats.topics?.find((one) => one.topic_name === topic),
-    isTsq: stats.node !== undefined,
     replication: stats.replication,
     reconnected: stats.reconnected_lookupds ?? 0,
     down: hasLookupds ? (stats.gossip?.absent ?? []) : [],
@@ -77,12 +76,9 @@ export async function discover(
   }
 
   const wanted = answers.filter(({ value }) => topic === undefined || value.found !== undefined)
-  const tooOld = await tooOldAmong(
-    api,
-    wanted.filter(({ value }) => value.isTsq).map(({ source }) => source),
-  )
-  if (tooOld !== undefined) throw new AdminError('NOT_SUPPORTED', tooOld)
   const addresses = wanted.map(({ source }) => source)
+  const tooOld = await tooOldAmong(api, addresses)
+  if (tooOld !== undefined) throw new AdminError('NOT_SUPPORTED', tooOld)
   const unlisted = wanted.filter(({ value }) => value.found?.unlisted).map(({ source }) => source)
   const replicated = answers.filter(({ value }) => value.replication).map(({ source }) => source)
   const members = membersIn(answers.map(({ value }) => value.replication))

@@ -2,7 +2,7 @@
 // the function that checks what another server has sent, and its JSON Schema.
 //
 // Readers are lenient about what is absent, since NSQ lacks many fields: a
-// required field then gets its zero value. `whenAbsent` and `essential` change that for one field.
+// required field then gets its zero value. `nullable` and `essential` change that for one field.
 
 import { isValidName } from '@tsq/protocol'
 
@@ -122,8 +122,8 @@ export function nullable<T>(shape: Shape<T>): Shape<T | null> {
   return annotated(whenAbsent(shape, null), { type: [String(shape.schema.type), 'null'] })
 }
 
-/** A field that NSQ's nsqd omits, and whose zero value would then be wrong. */
-export function whenAbsent<T, const V>(shape: Shape<T>, assumed: V): Shape<T | V> {
+/** A field whose zero value would be wrong if it is absent. */
+function whenAbsent<T, const V>(shape: Shape<T>, assumed: V): Shape<T | V> {
   return {
     schema: shape.schema,
     read: (value, field) => (isAbsent(value) ? assumed : shape.read(value, field)),

@@ -21,7 +21,6 @@ import {
   text,
   textLike,
   type TypeOf,
-  whenAbsent,
 } from './fields.ts'
 import { RECORD, RECORDS } from './records.ts'
 import { onNode, scoped } from './scope.ts'
@@ -56,12 +55,8 @@ export const MESSAGE = object(
 export const PEEKED = object(
   {
     messages: list(ref('Message', MESSAGE)),
-    // An nsqd that omits the field has scanned all messages.
-    complete: whenAbsent(
-      boolean(
-        'False if the search reached an internal limit or a read failed, so more messages may exist.',
-      ),
-      true,
+    complete: boolean(
+      'False if the search reached an internal limit or a read failed, so more messages may exist.',
     ),
   },
   scoped,

@@ -57,7 +57,6 @@ test('a wrong value anywhere is either read or refused with a ShapeError', () =>
 test('a field that NSQ omits gets the value that was true there', () => {
   const { features, peers } = readAs(INFO, { version: '1.3.0', tcp_port: 4150 })
   assert.deepEqual([features, peers], [[], undefined])
-  assert.equal(readAs(PEEKED, { messages: null }).complete, true)
 })
 
 test('a field whose zero value would mislead must be present', () => {

@@ -7,6 +7,7 @@ import { parsePosition, POSITION_SYNTAX } from '@tsq/nsqd'
 import { formatTime } from '@tsq/protocol'
 
 import { counted } from '../common/output.ts'
+import { withoutDefault } from '../common/selector.ts'
 import { channelArgs } from '../common/channel-argument.ts'
 import {
   type ClusterCall,
@@ -49,11 +50,13 @@ export const create = defineVerb({
 
 export const seek = defineVerb({
   options: {
-    keepUnread: boolean({
-      flag: 'keep-unread',
-      default: true,
-      doc: 'keep unread messages that are older than the position; --keep-unread=false skips them. The positions end and channel:<name> skip them unless this flag is given',
-    }),
+    keepUnread: withoutDefault(
+      boolean({
+        flag: 'keep-unread',
+        default: false,
+        doc: 'whether unread messages that are older than the position are kept. By default they are, unless the position is end or channel:<name>; --keep-unread=false skips them',
+      }),
+    ),
     ...destructiveOptions,
   },
   args: { ...channelArgs, position: positionArgument },
@@ -68,7 +71,7 @@ export const seek = defineVerb({
   ],
   run(call) {
     const { topic, channel, position } = call.args
-    const keepUnread = call.isGiven('keepUnread') ? call.options.keepUnread : undefined
+    const { keepUnread } = call.options
     reportTime(call, position)
     return destroyOnCluster(call, {
       operation: (admin, dryRun) => admin.seek(topic, channel, position, { dryRun, keepUnread }),

@@ -51,7 +51,13 @@ async function channelsOf(
   options: ClusterCall['options'],
 ): Promise<{ names: string[]; isComplete: boolean }> {
   let names: string[] = []
-  const quiet = { options: { ...options, json: false }, args: {}, warn() {}, ignore() {} }
+  const quiet = {
+    options: { ...options, json: false },
+    args: {},
+    warn() {},
+    ignore() {},
+    isGiven: () => false,
+  }
   const isComplete = await onCluster(
     { ...quiet, isGiven: () => false },
     async (admin) => {

@@ -60,12 +60,15 @@ export type ClusterCall = Invocation<typeof clusterOptions>
 
 /** Runs an operation and prints its result, as lines or as JSON. Returns whether every node succeeded. */
 export async function onCluster<R extends AdminResult>(
-  { options, warn, ignore }: ClusterCall,
+  call: ClusterCall,
   operation: (admin: Admin, options: AdminOptions) => Promise<R>,
   describe: (result: R) => readonly string[] = (result) => perNode(result, () => 'OK'),
   requestTimeoutMs?: number,
 ): Promise<boolean> {
-  if (options.lookupds.length > 0) ignore(['nsqds'], 'with --lookupd-http-address')
+  const { options, warn } = call
+  // A command that was meant for one node must not act on the whole cluster.
+  if (options.lookupds.length > 0 && call.isGiven('nsqds'))
+    throw new UsageError('--nsqd-http-address has no effect with --lookupd-http-address')
   let admin: Admin | undefined
   try {
     const onWait = (reason: string): void => warn(printable(`waiting: ${reason}`))

@@ -8,7 +8,6 @@ import { hashPassword } from '@tsq/daemon'
 import { until } from '@tsq/testing'
 
 import { carryOut, prepare } from '../../src/apply/apply.ts'
-import { lossLine } from '../../src/apply/loss.ts'
 import { RunningCluster } from '../../src/apply/running.ts'
 import { parseTopology } from '../../src/apply/topology.ts'
 import { PlainWorld } from '../matrix/plain-world.ts'
@@ -180,16 +179,12 @@ test('discovery can ask for one topic, without its channels', async (t) => {
   assert.deepEqual(topics[0].channels, [])
 })
 
-test('with an older nsqd, any unfinished message counts as lost to a new ttl', async (t) => {
-  const { httpAddress } = await startNsqd(t)
-  using admin = new Admin({ nsqd: httpAddress, allowPartial: true })
-  await admin.createChannel('t', 'c')
-  await fetch(`http://${httpAddress}/pub?topic=t&defer=60000`, { method: 'POST', body: 'x' })
-  const failed = [{ node: httpAddress, kind: 'nsqd', code: 'NOT_SUPPORTED', message: 'too old' }]
-  t.mock.method(admin, 'previewSettings', async () => ({ failed }))
-  const plan = await prepare(
-    new RunningCluster(admin),
-    parseTopology('[topics.t]\nttl = "1h"', 'file'),
-  )
-  assert.match(plan.losses.map(lossLine).join(), /ttl=1h discards any waiting messages/)
+test("a cluster with NSQ's nsqd is refused before anything is changed", async (t) => {
+  const nsqd = await startNsqd(t)
+  using admin = new Admin({ nsqd: nsqd.httpAddress, allowPartial: true })
+  const absent = [{ node: 'old:4151', kind: 'nsqd', code: 'NOT_SUPPORTED', message: '' }]
+  const { mock } = t.mock.method(admin, 'setTopicSettings', async () => ({ absent, failed: [] }))
+  const topology = parseTopology('[topics.t]\nttl = "1h"', 'file')
+  await assert.rejects(prepare(new RunningCluster(admin), topology), /old:4151 is NSQ's nsqd/)
+  assert.ok(mock.calls.every((call) => call.arguments[2]?.dryRun === true))
 })

@@ -74,7 +74,7 @@ export class TopicCalls {
       case 'copyChannel':
         return startOf(await admin.copyChannel(topic, MAIN_CHANNEL, call.channel))
       case 'seek': {
-        const { channel, position, keepUnread } = call
+        const { channel, position, keepUnread = false } = call
         return startOf(await admin.seek(topic, channel, position, { keepUnread }))
       }
       case 'emptyChannel':

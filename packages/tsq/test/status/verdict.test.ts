@@ -90,8 +90,8 @@ const lastingError = (about: string) =>
 
 const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegExp][] = [
   ['everything works', onOne({}), /: yes$/, /^healthy$/],
-  ['one node is of 0.5.0', onOne({ diagnosis: {} }), /: yes$/, /^healthy$/],
-  ['all nodes are of 0.5.0', onAll({ diagnosis: {} }), /: no \(no node has tested/, /^healthy$/],
+  ['one node has not tested NATS', onOne({ diagnosis: {} }), /: yes$/, /^healthy$/],
+  ['no node has tested NATS', onAll({ diagnosis: {} }), /: no \(no node has tested/, /^healthy$/],
   ['there is one node', { nodes: [node('a')] }, /: no \(only one nsqd/, /^healthy$/],
   [
     'a server is copying',

@@ -65,8 +65,14 @@ test('seek reports what it skips, and an empty address selects no cluster', asyn
   assert.equal((await json('channel seek orders billing end --keep-unread')).skipped, 0)
   assert.equal((await run('channel seek orders billing 2026-02-30')).code, 2)
   assert.equal((await run('channel empty orders billing --lookupd-http-address=')).code, 2)
+  assert.equal((await json('channel seek orders billing 2999-01-01')).skipped, 0)
+  assert.equal(
+    (await run('channel pause orders billing --lookupd-http-address=a:1 --nsqd-http-address=b:1'))
+      .code,
+    2,
+  )
   assert.deepEqual(backlog(), [2, 2, 2])
-  const { out, err } = await run('channel seek orders billing 2999-01-01')
+  const { out, err } = await run('channel seek orders billing 2999-01-01 --keep-unread=false')
   assert.match(out, /: 0 messages; 2 unread skipped/)
   assert.match(err, /2999-01-01T00:00:00(Z|[+-]\d\d:\d\d), which is in the future/)
 })

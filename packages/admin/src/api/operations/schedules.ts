@@ -1,7 +1,6 @@
 import { readAs } from '../../responses/fields.ts'
 import { INFO } from '../../responses/nodes.ts'
 import { SCHEDULE, type ScheduleBody, SCHEDULES } from '../../responses/schedules.ts'
-import { statsIn } from '../../responses/stats/index.ts'
 import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
 import { nodesUnasked } from '../departed.ts'
@@ -9,7 +8,7 @@ import { AdminError } from '../error.ts'
 import { type OnNode, Operation } from '../operation.ts'
 import { MayBeRestarting, RESTART_MS } from '../restart-wait.ts'
 import type { Schedule, ScheduleChange, ScheduleDefinition } from '../schedule-types.ts'
-import { type AdminRequest, describeFailures, statsParams } from '../transport.ts'
+import { type AdminRequest, describeFailures } from '../transport.ts'
 import type { AdminResult, NodeFailure, TotalResult } from '../types.ts'
 
 const FIELDS =
@@ -90,10 +89,9 @@ export async function setSchedule(
 async function homeForNew(operation: Operation, stores: readonly Store[]): Promise<Store[]> {
   if (stores.length < 2 || stores[0]!.isCluster) return stores.slice(0, 1)
   const step = new Operation(operation.transport, true)
-  const params = { ...statsParams('*'), include_mem: 'true' }
   for (const store of stores) {
-    const [state] = await step.read([store.node], '/stats', params, (json) => statsIn(json).node)
-    if (state?.draining !== true) return [store]
+    const [info] = await step.read([store.node], '/info', {}, (json) => readAs(INFO, json))
+    if (info?.draining !== true) return [store]
   }
   operation.warnings.push('every node is draining, so a new schedule ends with its node')
   return stores.slice(0, 1)
