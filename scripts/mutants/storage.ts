@@ -122,7 +122,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   powerCuts(
     'a restart infers what a replacement has superseded',
     'dedupe/pending-ids',
-    'superseded ?? (this.#returned.has(holder) ? 0 : holder)',
+    'superseded ?? this.#inferRemoved({ holder }, isReplay)',
     'holder',
   ),
   powerCuts(

@@ -540,9 +540,7 @@ export class PendingIds {
         this.#sparing.push({ sequence, earlier: this.#omit(cancelled), how, spared })
         return 0
       }
-      // A record from an earlier release has no kind, and may stand for a message that was only
-      // emptied out of a channel. A replay must not lose such a message.
-      return isReplay || this.#isReplayed(cancelled) ? 0 : cancelled
+      return this.#inferRemoved({ named: cancelled }, isReplay)
     }
     if (!this.#id.find(frames, headers, body, end)) return 0
     const { value } = this.#id
@@ -568,11 +566,22 @@ export class PendingIds {
       this.replacedRuns.set(this.table.hash, runs)
       this.#waiting.set(sequence, { runs, dueMs })
     }
-    if (superseded === undefined && this.#isReplayed(holder)) return 0
-    // Release 0.4.0 did not record which message was superseded. Assume the latest message with the
-    // id, unless that is a returned dead letter, whose id another message may have held at the
-    // time.
-    return superseded ?? (this.#returned.has(holder) ? 0 : holder)
+    return superseded ?? this.#inferRemoved({ holder }, isReplay)
+  }
+
+  /**
+   * The message that is taken as removed by a record that says too little, or 0. nsqd no longer writes
+   * either form, but a log is never rewritten.
+   *
+   * - `named`: a cancellation record without a kind. It may stand for a message that was only emptied
+   *   out of a channel, which a replay must not lose.
+   * - `holder`: a replacement or cancellation without `##supersedes`. It stands for the latest message
+   *   with the id, unless that is a returned dead letter, whose id another message may have held at the time.
+   */
+  #inferRemoved(record: { named: number } | { holder: number }, isReplay: boolean): number {
+    if ('holder' in record && this.#returned.has(record.holder)) return 0
+    const sequence = 'named' in record ? record.named : record.holder
+    return isReplay || this.#isReplayed(sequence) ? 0 : sequence
   }
 
   /** Leaves a message out of later replays if it still exists. Returns `sequence`. */

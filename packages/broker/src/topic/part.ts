@@ -190,7 +190,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const warning = keepLostRetention(name, this.settings, this.lastRetention)
     if (warning !== undefined) this.logger.warn(warning)
     // Other parts follow the settings of their topic or of the catalog.
-    if (warning !== undefined || (this.settings.isMigrated && this.kind === 'own')) this.saver.saveSettings()
+    if (warning !== undefined || (this.settings.isMigrated && this.kind === 'own'))
+      this.saver.saveSettings()
     const events = {
       onAcked: (): void => this.#synced(),
       onFailed: (from: number, to: number, error?: Error): void => this.#failed(from, to, error),
@@ -829,7 +830,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   /**
    * At startup, thaws a frozen log in two cases. If replication is off, no conversion would ever
-   * thaw the log. If an earlier release has appended to the log, the copy lacks those messages.
+   * thaw the log. If the log has grown since, the copy lacks those messages.
    */
   #checkConversion(): void {
     const { conversion, log } = this
