@@ -51,6 +51,7 @@ export class EmbeddedBroker implements AsyncDisposable {
     guard<EmbeddedBroker, unknown>(this.prototype, {
       name: 'broker',
       methods: { start: 'internal', connect: 'internal', request: 'internal', close: [] },
+      rejecting: ['close'],
       invalid,
     })
   }
@@ -199,6 +200,7 @@ export class InMemoryBroker extends EmbeddedBroker {
     guard<InMemoryBroker, EmbeddedBroker>(this.prototype, {
       name: 'broker',
       methods: { advance: ['ms', optionsOf({ waitMs: RULES.milliseconds })] },
+      rejecting: ['advance'],
       invalid,
     })
   }
