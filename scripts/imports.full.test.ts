@@ -446,6 +446,7 @@ const NSQD_ORDER = [
   'offline',
   'schedules',
   'declare',
+  'migrations',
   'stats',
   'http',
   'gossip',
