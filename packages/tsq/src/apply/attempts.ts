@@ -1,5 +1,5 @@
 // Whether a file's `max_attempts` can lose messages depends on settings that the file may not have,
-// such as those that a queue declares.
+// such as an operator's `max_reported_attempts`.
 
 import type { EffectiveSettings } from '@tsq/admin/api'
 import { attemptsWarning } from '@tsq/broker'
@@ -9,6 +9,8 @@ import { overridesOf, type RunningCluster } from './running.ts'
 import { headerOf, type Settings, type Topology, type WantedTopic } from './topology.ts'
 
 type Attempts = Parameters<typeof attemptsWarning>[1][number]
+
+const REPORTED = 'max_reported_attempts'
 
 /** Warns of the channels that go-nsq and pynsq would lose messages of, once the file is applied. */
 export async function warnOfAttempts(
@@ -28,7 +30,7 @@ export async function warnOfAttempts(
       table: Settings,
       channels: readonly (string | undefined)[],
     ): Promise<void> => {
-      if (!(Number(table['max_attempts']) > 0 || 'max_reported_attempts' in table)) return
+      if (!(Number(table['max_attempts']) > 0 || REPORTED in table)) return
       for (const text of attemptsWarning(table, await Promise.all(channels.map(read))))
         cluster.warnings.add(`${headerOf(['topics', topic.name, ...path])} ${text}`)
     }
@@ -46,14 +48,18 @@ function attemptsAfter(
   now: EffectiveSettings | undefined,
   exists: boolean,
 ): Attempts {
+  const { [REPORTED]: reported, ...others } = now?.settings ?? {}
+  const isStated = now !== undefined && (REPORTED in now.own || REPORTED in now.from)
   const values: Settings = {
-    ...now?.settings,
+    ...others,
+    ...(isStated && { [REPORTED]: reported! }),
     ...topic.settings,
     ...(exists && now && Object.fromEntries(overridesOf(now, 'operator'))),
     ...topic.channels.find(({ name }) => name === channel)?.settings,
   }
   return {
     maxAttempts: Number(values['max_attempts']) || 0,
-    maxReportedAttempts: Number(values['max_reported_attempts']) || 0,
+    // Unless it is stated, nsqd reports no attempt at which these clients give up.
+    maxReportedAttempts: Number(values[REPORTED] ?? 1),
   }
 }

@@ -114,7 +114,11 @@ async function selectTopics(admin: Admin): Promise<Selection> {
 function reasonFor(topic: string, nodes: readonly EffectiveSettings[]): string | undefined {
   if (nodes.some(({ damaged }) => damaged))
     throw cannotTell([`the settings of ${topic} are damaged`])
-  const scopes = nodes.flatMap(({ settings, channels }) => [settings, ...Object.values(channels)])
+  const scopes = nodes.flatMap(({ settings, own, from, channels }) => {
+    // Every topic deduplicates by default. Only one that asks for it relies on that across nodes.
+    const isStated = 'dedupe_by' in own || 'dedupe_by' in from
+    return [isStated ? settings : { ...settings, dedupe_by: 'off' }, ...Object.values(channels)]
+  })
   const isOn = (setting: string): boolean => scopes.some((one) => !OFF.has(one[setting] ?? ''))
   return Object.entries(REASONS).find(([setting]) => isOn(setting))?.[1]
 }

@@ -49,10 +49,16 @@ const ROWS: readonly Row[] = [
   },
   // A command has only text, and refuses it without a unit.
   { settings: { ttl: 60 }, warning: NO_UNIT, except: { command: { refusal: /add a unit/ } } },
-  { settings: { max_attempts: 9 }, warning: /go-nsq and pynsq finish a message unprocessed/ },
+  {
+    settings: { max_attempts: 9, max_reported_attempts: 0 },
+    warning: /go-nsq and pynsq finish a message unprocessed/,
+  },
   { settings: { max_per_key: 2 }, warning: /no effect without fair_by/ },
   { settings: { force_retry: 'yes' }, warning: /force_retry has no effect without retry/ },
-  { settings: { track_ids: 'yes' }, warning: /track_ids has no effect without dedupe_by/ },
+  {
+    settings: { track_ids: 'yes', dedupe_by: 'off' },
+    warning: /track_ids has no effect with dedupe_by=off/,
+  },
   { settings: { max_depth: 9 }, suffix: '.c.dead', warning: /does not refuse dead letters/ },
   { settings: { max_delay: '2h' }, warning: /limited to 1h by nsqd's --max-req-timeout/ },
   { settings: { max_run_time: '2h' }, warning: /limited to 15m by nsqd's --max-msg-timeout/ },

@@ -33,7 +33,14 @@ test('tsq topic and tsq channel change and show settings on every node', async (
   const missing = await tsq('topic', 'show', ...flags, 'nosuch')
   assert.deepEqual(missing, { code: 1, out: '', err: 'tsq topic show: no nsqd has topic nosuch\n' })
 
-  const risky = await tsq('topic', 'set', ...flags, 'orders', 'max_attempts=10')
+  const risky = await tsq(
+    'topic',
+    'set',
+    ...flags,
+    'orders',
+    'max_attempts=10',
+    'max_reported_attempts=0',
+  )
   assert.match(risky.err, /^tsq topic set: warning: max_attempts=10: go-nsq and pynsq finish .*\n$/)
   assert.deepEqual([risky.code, risky.out], [0, all])
 

@@ -37,21 +37,20 @@ test('more attempts cause a warning only where a client is shown their count', a
   assert.match(await run('channel set mail workers max_reported_attempts=0'), LOSS)
   assert.match(await run('topic set mail max_attempts=8'), LOSS)
 
-  assert.match(await run('channel set plain c max_attempts=9'), LOSS)
-  assert.equal(await run('topic set plain max_reported_attempts=5'), '')
-  assert.equal(await run('channel set plain c max_attempts=10'), '')
-  assert.match(await run('topic unset plain max_reported_attempts'), LOSS)
+  assert.equal(await run('channel set plain c max_attempts=9'), '')
+  assert.match(await run('topic set plain max_reported_attempts=0'), LOSS)
+  assert.match(await run('channel set plain c max_attempts=10'), LOSS)
+  assert.equal(await run('topic unset plain max_reported_attempts'), '')
   const { warnings } = await admin.declare('other', 'c', { defaults: { max_attempts: 9 } })
-  assert.match(warnings.join(), LOSS)
+  assert.deepEqual(warnings, [])
 })
 
 test("a topology file's attempts are judged with its other tables and with the cluster's settings", async (t) => {
-  const { warningsOf } = await start(t)
+  const { warningsOf, run } = await start(t)
+  await run('topic set plain max_reported_attempts=0')
   const quiet = `
 [topics.mail.channels.workers]
 max_attempts = 9
-[topics.fresh]
-max_reported_attempts = 5
 [topics.fresh.channels.c]
 max_attempts = 9
 `
