@@ -55,7 +55,8 @@ test('a key or an id that the topic ignores gets one warning', async (t) => {
   await admin.createChannel('used', 'c')
   await admin.setChannelSettings('used', 'c', { order_by: 'key' })
   await admin.setTopicSettings('bodies', { dedupe_by: 'body', fair_by: 'key' })
-  for (const topic of ['used', 'bodies', 'new', 'new'])
+  await admin.setTopicSettings('all', { dedupe_by: 'off', order_by: 'key' })
+  for (const topic of ['used', 'bodies', 'new', 'new', 'all'])
     await bus.publish(topic, {}, { id: 1, key: 7 })
   await bus.publish('plain', {})
   assert.deepEqual(
@@ -63,7 +64,7 @@ test('a key or an id that the topic ignores gets one warning', async (t) => {
     [
       'the option id prevents no duplicate, because topic bodies has dedupe_by=body',
       'the option key orders nothing, because topic new has no order_by',
-      'the option id prevents no duplicate, because topic new has dedupe_by=off',
+      'the option id prevents no duplicate, because topic all has dedupe_by=off',
     ],
   )
 })

@@ -86,7 +86,7 @@ test('a call asks anew what the node is, if that refuses what was assumed', asyn
     await queue.add(1, { id: publishId, ...LATER })
     assert.equal((await admin.cancel('mail', { publishId })).cancelled.length, 1)
   }
-  assert.equal(await proxy.pathsOf(cancel('first')), '/stats /info /message/cancel')
+  assert.equal(await proxy.pathsOf(cancel('first')), '/stats /info /info /message/cancel')
   // It has restarted with replication, or is no longer tsq's nsqd.
   for (const refusal of [
     [409, 'NOT_STANDALONE'],
