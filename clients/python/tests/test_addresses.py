@@ -134,7 +134,6 @@ def test_a_queue_that_one_node_replicates_is_not_kept_on_one_disk_by_another(
     proxy.rewrite = lambda body: body.replace(b'"synced"', b'"replicated"')
     with Nsqd(tmp_path_factory.mktemp("lone")) as lone:
         queue = Queue(topic, [proxy.url, lone.url], lease=3)
-        queue.add(1)
         proxy.faults["/pub"] = [(503, b'{"message":"EXITING"}')] * 1000
         with pytest.raises(UnavailableError):
             queue.add(2, id="a", enqueue_timeout=2)

@@ -6,10 +6,11 @@ import threading
 import time
 from contextlib import asynccontextmanager
 
+import psycopg
 import pytest
 from support import Nsqd, get, is_running, reaches, until, working
 
-from tsq import Client, NewJob, Postpone, Queue, Reject
+from tsq import NewJob, Postpone, Queue, Reject
 from tsq._worker.lease import Lease
 from tsq._worker.leases import Leases
 
@@ -159,10 +160,14 @@ def test_a_child_has_no_terminal_and_is_replaced_after_its_jobs(queue, script):
     worker.stop()
 
 
-def test_the_attempts_of_a_job_count_even_if_its_producer_has_declared_nothing(url, topic):
+def test_the_attempts_of_a_job_count_even_if_its_producer_never_reaches_nsqd(
+    url, listener_url, topic, postgres, outbox_table
+):
     queue = Queue(topic, url, retry=0.01)
     queue.declare()
-    Client(url).publish(topic, 1, id="a", headers={"##max_attempts": "1"})
+    producer = Queue(topic, listener_url, lease=1, outbox_table=outbox_table)
+    with psycopg.connect(postgres) as db:
+        producer.add(1, id="a", attempts=1, transaction=db)
     with working(queue, lambda job: 1 / 0):
         assert reaches(queue, "a", "dead").attempts == 1
 
