@@ -17,7 +17,7 @@ import { openBullMq, subjectOf } from './subjects.ts'
 const HELP = `Usage: node bench/dist/calls/main.js [--nodes=1|3] [--against=<built checkout>] [--only=find,cancel] [--repeats=3] [--seconds=0.5]
 
 Measures calls per second from 1 and from 16 callers: ${CALLS.join(', ')}.
-A miss is a find for an unknown id. With three nodes, tsq replicates and Redis does not.
+A miss is a find for an unknown id. Both sync each change before they confirm it. With three nodes, tsq replicates and Redis does not.
 Needs redis-server; the first run installs BullMQ into interop/.cache. The table goes to stdout, in Markdown.
 `
 const CALLERS = [1, 16]
@@ -88,7 +88,7 @@ async function compare(): Promise<string> {
     values.against === undefined
       ? undefined
       : await start(path.resolve(values.against), otherFolder)
-  await using redis = await startRedis('background')
+  await using redis = await startRedis('always')
   await using bullMq = openBullMq(redis.connection)
   const systems = [
     { label: 'tsq', subject: subjectOf(own.queue) },

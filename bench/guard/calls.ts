@@ -7,7 +7,7 @@ import { type Call, Caller } from '../calls/calls.ts'
 import { subjectOf } from '../calls/subjects.ts'
 import { cpuMeter } from '../partitions/costs.ts'
 import { startCluster } from './partitioned.ts'
-import { libraryOf } from './queue.ts'
+import { libraryOf, SYNCED } from './queue.ts'
 import type { GuardedWorkload, Runs } from './workload.ts'
 
 const CALLERS = 16
@@ -29,7 +29,7 @@ export async function startQueue(
   const command = [process.execPath, nsqd]
   const started = isReplicated
     ? await startCluster(nsqd, folder)
-    : await NsqdProcess.start({ command, dataPath: folder, killsOnDispose: true })
+    : await NsqdProcess.start({ command, dataPath: folder, flags: SYNCED, killsOnDispose: true })
   const isAlone = started instanceof NsqdProcess
   const queue = new Queue('jobs', {
     connection: (isAlone ? started : started.nodes[0]!).httpAddress,

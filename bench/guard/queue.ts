@@ -22,13 +22,21 @@ export async function libraryOf(nsqd: string): Promise<typeof Tsq> {
 }
 
 /** Yields the CPU time per job of nsqd and the client together. */
+/** Gives a queue the same level in both checkouts, whatever their defaults. */
+export const SYNCED = ['--ack-after=fsync']
+
 export const QUEUE_ADD_BULK: GuardedWorkload = {
   name: 'queue-add-bulk',
   needs: 'track_ids',
   async *runs(nsqd: string, dataPath: string): Runs {
     const { Queue } = await libraryOf(nsqd)
     const command = [process.execPath, nsqd]
-    await using server = await NsqdProcess.start({ command, dataPath, killsOnDispose: true })
+    await using server = await NsqdProcess.start({
+      command,
+      dataPath,
+      flags: SYNCED,
+      killsOnDispose: true,
+    })
     await using queue = new Queue('jobs', { connection: server.httpAddress })
     const jobs = Array.from({ length: BULK }, (_, number) => ({ data: { number, text: TEXT } }))
     const run = async (): Promise<number> => {

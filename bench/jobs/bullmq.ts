@@ -9,7 +9,7 @@ import { CONCURRENCY, type Job, type JobQueue, QUEUE, type Sync } from './system
 // BullMQ's production guide recommends `everysec`.
 const APPEND_FSYNC = { background: 'everysec', always: 'always' } as const
 
-interface BullMq {
+export interface BullMq {
   readonly Queue: new (
     name: string,
     options: object,

@@ -39,17 +39,17 @@ export async function startTsq(sync: Sync): Promise<JobQueue> {
 
 /** With its defaults: every job has a tracked id, and none is fetched ahead. */
 export async function startQueue(sync: Sync, keepsRecords = false): Promise<JobQueue> {
-  const flag = `--ack-after=${ACK_AFTER[sync]}`
-  const server = await NsqdProcess.start({
-    command: nsqdCommand(),
-    flags: [flag],
-    killsOnDispose: true,
-  })
+  const server = await NsqdProcess.start({ command: nsqdCommand(), killsOnDispose: true })
+  const durability = sync === 'always' ? 'synced' : 'written'
   const records = keepsRecords && { keepFinished: '7d' }
-  const queue = new Queue<Job>(QUEUE, { connection: server.httpAddress, ...records })
+  const queue = new Queue<Job>(QUEUE, {
+    connection: server.httpAddress,
+    settings: { durability },
+    ...records,
+  })
   await queue.ready()
   return {
-    label: `tsq Queue${keepsRecords ? ' with records' : ''}, ${flag}`,
+    label: `tsq Queue${keepsRecords ? ' with records' : ''}, ${durability}`,
     add: (job) => queue.add(job),
     addBulk: (jobs) => queue.addBulk(jobs.map((data) => ({ data }))),
     work: (handler) => queue.work(async ({ data }) => handler(data), { concurrency: CONCURRENCY }),

@@ -1,5 +1,6 @@
 // Compares the Python and Go libraries with their peers: node bench/dist/libraries/main.js --help
 
+import { writeFileSync } from 'node:fs'
 import { execFile } from 'node:child_process'
 import path from 'node:path'
 import { parseArgs, promisify } from 'node:util'
@@ -132,7 +133,10 @@ async function compare(): Promise<void> {
     ['redis-server', ...where, '--save', '', '--appendonly', 'yes'],
     redisPort,
   )
-  await using nsqd = await NsqdProcess.start()
+  // No peer syncs before it confirms.
+  const config = `${folder.path}/nsqd.cfg`
+  writeFileSync(config, '[[topics]]\nmatch = "*"\ndurability = "written"\n')
+  await using nsqd = await NsqdProcess.start({ flags: [`--config=${config}`] })
 
   const rows = ROWS.filter(({ title }) => title.includes(given.only)).map((row) => ({
     row,

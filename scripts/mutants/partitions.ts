@@ -219,7 +219,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   leadership(
     'redelivers dead-lettered messages after a failover',
     'broker/dist/src/mounts/shard-topics.js',
-    "recoverDeadLetters(opened, 'write');",
+    'recoverDeadLetters(opened);',
     '',
   ),
   {

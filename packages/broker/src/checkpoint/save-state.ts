@@ -21,7 +21,7 @@ export class SaveState {
   /** How many callers have handed a checkpoint to the background. Such a checkpoint must be durable. */
   awaitedCount = 0
   /**
-   * The end of the log at the last operation that was confirmed as durable. With `--ack-after=fsync`,
+   * The end of the log at the last operation that was confirmed as durable. In a synced log,
    * checkpoints are synced before they count as written as long as the log has older messages.
    */
   confirmedEnd = 0

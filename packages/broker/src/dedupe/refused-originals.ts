@@ -1,4 +1,4 @@
-// With `--ack-after=fsync`, a failed sync refuses publishes whose messages stay in the log and are
+// In a synced log, a failed sync refuses publishes whose messages stay in the log and are
 // delivered. Storing their retries would deliver them twice, and acknowledging the retries as
 // duplicates would promise messages that may not be on the device.
 //

@@ -59,7 +59,7 @@ export interface LogContext {
 
 /**
  * The context for a log of records. No client waits for a record, and a checkpoint syncs those that
- * it depends on, so `--ack-after=fsync` would only add a sync to every turn.
+ * it depends on, so the level `synced` would only add a sync to every turn.
  */
 export function withoutSyncedAcks(context: LogContext): LogContext {
   if (context.options.ackAfter !== 'fsync') return context

@@ -1,6 +1,6 @@
 // Publish outcomes and topic statistics.
 
-/** A publish is `pending` until it is as durable as `--ack-after` requires. */
+/** A publish is `pending` until it is as durable as the log's level requires. */
 export type PublishOutcome = 'pending' | 'acknowledged' | PublishFailure
 
 export interface AckWaiter {

@@ -176,7 +176,7 @@ export abstract class ReadableLog {
   /**
    * Reports the unfinished messages that checkpoints list past the end of the recovered log.
    *
-   * @param hasCrashed if so, they are the unsynced tail that `--ack-after` allows to be lost, and get
+   * @param hasCrashed if so, they are the unsynced tail that the log's level allows to be lost, and get
    * a warning like a torn write. A clean shutdown has synced every message, so their absence is damage.
    */
   reportLostTail(unfinished: readonly Range[], hasCrashed: boolean): void {

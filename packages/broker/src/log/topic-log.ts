@@ -9,7 +9,7 @@
 //
 //   mark       messages below are                      position
 //   written    passed to the kernel                    at committed; behind it with --ack-after=memory
-//   acked      acknowledged to publishers, or failed   at committed; behind it with --ack-after=fsync or a replica
+//   acked      acknowledged to publishers, or failed   at committed; behind it with syncs or a replica
 //   released   available to the channels               at committed; behind it while the topic holds them back
 //   cursor     delivered by a channel, or skipped      at most released
 //   floor      settled, except for stragglers          at most its cursor
@@ -106,7 +106,7 @@ export class TopicLog extends ReadableLog {
 
   /**
    * Messages below this sequence number have a result. Each is either replicated and as durable as
-   * `--ack-after` requires, or has failed: see {@link failureOf}.
+   * the log's level requires, or has failed: see {@link failureOf}.
    */
   get ackedSequence(): number {
     const written = this.#writer?.ackedSequence ?? this.committedSequence
@@ -201,7 +201,7 @@ export class TopicLog extends ReadableLog {
   }
 
   /**
-   * Forces the next commit to write regardless of `--ack-after`, so that a crash cannot lose a
+   * Forces the next commit to write regardless of the level, so that a crash cannot lose a
    * message moved here from disk.
    */
   forceWrite(): void {
@@ -242,7 +242,7 @@ export class TopicLog extends ReadableLog {
     return this.#ranges?.isSynced(range) ?? true
   }
 
-  /** Blocks until the messages of a range are durable, whatever `--ack-after` says. @throws file system errors. */
+  /** Blocks until the messages of a range are durable, whatever the log's level. @throws file system errors. */
   syncRange(range: Range): void {
     this.#ranges?.sync(range)
   }
@@ -264,7 +264,7 @@ export class TopicLog extends ReadableLog {
   }
 
   /**
-   * At startup, makes the messages on disk from `sequence` on as durable as `--ack-after` requires.
+   * At startup, makes the messages on disk from `sequence` on as durable as the log's level requires.
    */
   syncAgain(sequence: number): void {
     this.#writer?.syncAgain(sequence)

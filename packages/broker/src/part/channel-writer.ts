@@ -16,7 +16,7 @@ const MAX_SMALL = 1_024
 const SLACK_BYTES = 64 * 1024
 
 export interface WriteOptions {
-  /** Whether the checkpoint must survive a power cut, with `--ack-after=fsync`. */
+  /** Whether the checkpoint must survive a power cut, in a synced log. */
   readonly isDurable: boolean
   /** Whether the checkpoint is a periodic one, which no operation waits for. */
   readonly isRoutine: boolean

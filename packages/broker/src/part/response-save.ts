@@ -43,7 +43,7 @@ export class ResponseSave {
    * Starts the save. A write that fails is left to the `Checkpointer`, which repeats it, so there
    * is no limit on how long the save takes.
    *
-   * @param done called with true once the channel's present state is as durable as `--ack-after`
+   * @param done called with true once the channel's present state is as durable as the level
    * requires and is in the replica, or with false if that has failed.
    */
   start(done: (isSaved: boolean) => void): void {

@@ -262,7 +262,7 @@ export class TopicSaver {
     return this.#supersede(channel, this.#writeChannel(channel, isDurable, true, true))
   }
 
-  /** Calls back once a channel's last checkpoint is as durable as `--ack-after` requires, or its sync has failed. */
+  /** Calls back once a channel's last checkpoint is as durable as the log's level requires, or its sync has failed. */
   syncChannel({ name }: CheckpointedChannel, done: Done): void {
     this.#folder!.syncChannel(name, done)
   }

@@ -334,7 +334,7 @@ export class TopicFolder {
    * Writes a channel's checkpoint. That a channel exists, and whether it is paused, must be as durable as its
    * messages. Other checkpoints are synced in the background: a stale one only causes finished messages to be redelivered.
    *
-   * @param mustBeDurable whether this checkpoint must survive a power cut, with `--ack-after=fsync`.
+   * @param mustBeDurable whether this checkpoint must survive a power cut, in a synced log.
    */
   *writeChannelInSteps(
     name: string,
@@ -353,7 +353,7 @@ export class TopicFolder {
   }
 
   /**
-   * Calls back once what was written to a checkpoint is as durable as `--ack-after` requires, or
+   * Calls back once what was written to a checkpoint is as durable as the log's level requires, or
    * its sync has failed. It does not block.
    */
   syncChannel(name: string, done: Done): void {

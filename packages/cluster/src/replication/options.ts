@@ -142,7 +142,7 @@ export const replicationOptions = {
       const bad = listOf(patterns).find((pattern) => !PATTERN.test(pattern))
       return bad === undefined ? undefined : `has an invalid topic pattern: ${JSON.stringify(bad)}`
     },
-    doc: 'comma-separated topics to replicate; * matches any characters. Dead letters and finished records are always replicated. A change applies at the next start',
+    doc: 'comma-separated topics to replicate; * matches any characters. Dead letters, finished records and topics with durability=replicated always are, and by default so are jobs and events. A change applies at the next start',
   }),
   directForwarding: boolean({
     flag: 'direct-forwarding',

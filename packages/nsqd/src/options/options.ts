@@ -115,7 +115,7 @@ export const nsqdOptions = defineOptions({
     defaultFrom: ({ syncsByDefault, replicateTo }) =>
       syncsByDefault === true && replicateTo === '' ? 'fsync' : BROKER_DEFAULTS.ackAfter,
     group: STORAGE,
-    doc: 'when to acknowledge a publish: once it is in memory, written to the operating system, or synced to disk',
+    doc: 'when to acknowledge a publish to a topic that has no durability of its own and no jobs or events: once it is in memory, written to the operating system, or synced to disk',
   }),
   syncsByDefault: boolean({
     flag: 'sync-by-default',
@@ -127,7 +127,7 @@ export const nsqdOptions = defineOptions({
     flag: 'blocking-sync',
     default: BROKER_DEFAULTS.blockingSync,
     group: STORAGE,
-    doc: 'with --ack-after=fsync, sync on the main thread while a single publisher is waiting and the disk is fast; lowers its latency, but if the disk hangs during such a sync, all clients wait for it',
+    doc: 'for synced topics, sync on the main thread while a single publisher is waiting and the disk is fast; lowers its latency, but if the disk hangs during such a sync, all clients wait for it',
   }),
   maxBytesPerFile: size({
     flag: 'max-bytes-per-file',
@@ -397,9 +397,6 @@ function defaultNodeId(hostname: string): number {
 /** Validates combinations of options. Returns one message per problem. */
 export function nsqdRules(options: NsqdOptions): string[] {
   const problems: string[] = []
-  if (options.blockingSync && options.ackAfter !== 'fsync') {
-    problems.push('--blocking-sync needs --ack-after=fsync')
-  }
   if (options.httpAuth && !requiresAuth(options)) {
     problems.push('--http-auth needs --auth-http-address, --auth-users-file or [[users]]')
   }

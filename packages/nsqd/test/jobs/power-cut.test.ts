@@ -109,7 +109,7 @@ for (const [what, prepare, publish] of PUBLISHES) {
 
 test("a power cut keeps a schedule's run", async () => {
   const node = await start()
-  await node.call('PUT', '/schedule?name=s&topic=t&cron=0+0+1+1+*', '1')
+  await node.call('PUT', '/schedule?name=s&topic=t', '{"cron":"0 0 1 1 *","body":"1"}')
   await node.call('POST', '/schedule/run?name=s')
   assert.deepEqual((await node.cutPower()).pending(), [1, 0])
 })

@@ -34,12 +34,8 @@ describe('the options of nsqd', () => {
     assert.equal(readFileSync(EXAMPLE, 'utf8'), exampleConfig())
   })
 
-  it('take --blocking-sync only where publishes wait for syncs', () => {
-    assert.equal(resolve(['--blocking-sync', '--ack-after=fsync']).kind, 'options')
-    assert.match(
-      JSON.stringify(resolve(['--blocking-sync'])),
-      /--blocking-sync needs --ack-after=fsync/,
-    )
+  it('take --blocking-sync with any --ack-after, since a topic can ask for syncs', () => {
+    assert.equal(resolve(['--blocking-sync']).kind, 'options')
   })
 
   it('keep the data in the working directory, where data-path used to leave it', (t) => {

@@ -89,7 +89,7 @@ export class Checkpoints {
 
   /**
    * Like {@link onceSaved}, for an operation that is confirmed to a client. With
-   * `--ack-after=fsync`, that checkpoint survives a power cut.
+   * the level `synced`, that checkpoint survives a power cut.
    */
   onceDurable(saved: () => void): void {
     const { saves } = this.#channelLog

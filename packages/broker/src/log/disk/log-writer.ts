@@ -25,7 +25,7 @@ const LAST_SYNCS = 3
 /** Writes and syncs the tail of a log according to its level of durability, `--sync-every` and `--sync-timeout`. */
 export class LogWriter {
   /**
-   * Messages below this sequence number are as durable as `--ack-after` requires, or have failed
+   * Messages below this sequence number are as durable as the log's level requires, or have failed
    * ({@link failureOf}).
    */
   ackedSequence: number
@@ -56,7 +56,7 @@ export class LogWriter {
   readonly #openedSequence: number
   /**
    * Pads the segment ahead of the writes, which makes syncs faster. Used only with
-   * `--ack-after=fsync` and no replica, where the sync is all that publishers wait for.
+   * the level `synced` and no replica, where the sync is all that publishers wait for.
    */
   #padder: Padder | undefined
   readonly #failed = new Holes()
@@ -294,7 +294,7 @@ export class LogWriter {
   }
 
   /**
-   * With `--ack-after=fsync`, syncs the messages from `sequence` on, since the process that wrote
+   * In a synced log, syncs the messages from `sequence` on, since the process that wrote
    * them may have crashed before its sync. The messages count as unacknowledged until the sync
    * ends.
    */

@@ -1,4 +1,4 @@
-// Hot: runs for every write with `--ack-after=fsync`.
+// Hot: runs for every write in a synced log.
 
 import type { LogContext, PaddingOptions } from '../context.ts'
 import type { Segments } from './segments.ts'

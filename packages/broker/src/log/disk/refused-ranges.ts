@@ -1,4 +1,4 @@
-// With `--ack-after=fsync`, a failed sync refuses the publishes that waited for it. Their messages
+// In a synced log, a failed sync refuses the publishes that waited for it. Their messages
 // stay in the segment, where they may later read as zeros. That is no loss, but looks like one.
 //
 // Each refused range is recorded as an empty file, `<from>-<to>.refused`. A disk that has just

@@ -16,7 +16,7 @@ import { AT_END, writeBatches, writeFully, type WrittenRun } from './write-batch
 import { putBack, SegmentGone } from '../removed/put-back.ts'
 
 /**
- * How often a sync checks that the segment's file still exists. With `--ack-after=fsync` every
+ * How often a sync checks that the segment's file still exists. In a synced log every
  * publish may have its own sync, and a check for each would slow publishing.
  */
 const CHECK_INTERVAL_MS = 100

@@ -20,7 +20,7 @@ export interface WriteProgress {
 }
 
 /**
- * Makes a range of a log's messages durable on request, whatever `--ack-after` says. Unlike the
+ * Makes a range of a log's messages durable on request, whatever the log's level. Unlike the
  * log's own syncs, this covers the names of their segments and folders, messages that an earlier
  * process wrote, and messages whose sync has failed.
  */

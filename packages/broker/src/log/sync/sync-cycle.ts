@@ -1,4 +1,4 @@
-// Hot: runs for every write, and with `--ack-after=fsync` a sync follows each.
+// Hot: runs for every write, and in a synced log a sync follows each.
 //
 //   ──────────────────┼─────────────────────────┼───────────────────────────┤
 //   synced or failed  syncedSequence            startedSequence             writtenSequence
