@@ -47,7 +47,7 @@ test('tsq topic and tsq channel change and show settings on every node', async (
   const unset = await tsq('topic', 'unset', flags[0]!, 'orders', 'max-depth')
   assert.equal(unset.out, `${addresses[0]}: OK\n`)
   const differing = await tsq('topic', 'show', ...flags, 'orders')
-  assert.match(differing.out, /the nodes differ\n$/)
+  assert.match(differing.out, /^the nodes differ$/m)
 })
 
 test('tsq channel show adds up the largest keys of all nodes, and prints them as text', async (t) => {

@@ -36,7 +36,7 @@ test('topics and channels are listed, paused, emptied and deleted on every node'
   await run('channel pause orders billing')
   assert.match(
     (await run('topic list')).out,
-    /^idle +0 +0 +0 +0 +paused\norders +0 +1 +6 +6 +active$/m,
+    /^idle +0 +0 +0 +0 +written +paused\norders +0 +1 +6 +6 +written +active$/m,
   )
   assert.match((await run('channel list')).out, /^orders +billing +6 +0 +0 +0 +paused$/m)
   await run('topic unpause idle')
