@@ -7,6 +7,7 @@ import path from 'node:path'
 import { build, type Rolldown } from 'vite'
 
 import { bannerNames } from './banner-names.ts'
+import { writeLaunchers } from './launchers.ts'
 import { type Bundled, ENTRY_POINTS, INSTALLED, PEERS } from './manifests.ts'
 import { copyLevelAddon, nativeAddons } from './native-addons.ts'
 
@@ -39,10 +40,15 @@ export async function bundle(packageFolder: string, into: string): Promise<Bundl
       if (log.code !== 'INEFFECTIVE_CHUNK_OPTIMIZATION') report(level, log)
     },
     output: {
-      entryFileNames: ({ name }) => `${name in libraries ? 'dist/src' : 'bin'}/${name}.js`,
+      entryFileNames: ({ name }) => `${name in libraries ? 'dist/src' : 'dist/bin'}/${name}.js`,
       chunkFileNames: 'dist/lib/[name]-[hash].js',
     },
   })
+  writeLaunchers(
+    path.join(into, 'bin'),
+    Object.keys(bin),
+    (name) => `import('../dist/bin/${name}.js')`,
+  )
   return [...takeLicenses(into), ...copyLevelAddon(into)]
 }
 

@@ -2,10 +2,11 @@
 // launcher for each command. A script in the checkout's root imports it too, so every build keeps it current.
 
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
 import { PACKAGE_FOLDERS } from '../workspaces.ts'
+import { writeLaunchers } from './launchers.ts'
 import { manifestOf, root } from './manifests.ts'
 import { CONTRIB_FILES, layOutCommands } from './packages.ts'
 
@@ -18,17 +19,11 @@ const INPUTS = [
   ...CONTRIB_FILES,
 ]
 
-/**
- * `npx tsq` in a checkout runs a launcher too, and must get the current build instead of the bundle.
- * It has no top-level await, so that an old Node gets as far as the check of its version.
- */
-function launcher(command: string): string {
-  return `#!/usr/bin/env node
-import { existsSync } from 'node:fs'
-
-const checkout = new URL('../../packages/tsq/bin/${command}.js', import.meta.url)
-import(existsSync(checkout) ? checkout.href : '../tsq/bin/${command}.js')
-`
+/** `npx tsq` in a checkout runs a launcher too, and must get the current build instead of the bundle. */
+function load(command: string): string {
+  const checkout = `../../packages/tsq/bin/${command}.js`
+  return `const isCheckout = require('fs').existsSync(__dirname + '/${checkout}')
+import(isCheckout ? '${checkout}' : '../tsq/bin/${command}.js')`
 }
 
 /** A hash of the inputs. The compiler's and the web UIs' own build records stand for their sources. */
@@ -46,9 +41,6 @@ const current = fingerprint()
 if (!existsSync(stamp) || readFileSync(stamp, 'utf8') !== current) {
   rmSync(path.join(root, 'dist'), { recursive: true, force: true })
   await layOutCommands(path.join(root, 'dist/tsq'))
-  mkdirSync(path.join(root, 'dist/bin'))
-  for (const [command, file] of Object.entries(manifestOf('.')['bin'] as Record<string, string>)) {
-    writeFileSync(path.join(root, file), launcher(command), { mode: 0o755 })
-  }
+  writeLaunchers(path.join(root, 'dist/bin'), Object.keys(manifestOf('.')['bin'] as object), load)
   writeFileSync(stamp, current)
 }
