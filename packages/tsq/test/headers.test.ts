@@ -33,12 +33,13 @@ test('headers reach consumers that request them, and publishForId returns the me
   )
   assert.deepEqual(asking[1]!.headers, { n: 2, traceparent: '00-1-2-01', '##trace_id': '1' })
   assert.deepEqual(
-    plain.map((message) => [message.id, message.text(), message.headers]),
+    plain.map((message) => [message.id, message.text()]),
     [
-      [ids[0], 'one', {}],
-      [ids[1], 'two', {}],
+      [ids[0], 'one'],
+      [ids[1], 'two'],
     ],
   )
+  assert.throws(() => plain[0]!.headers, /need the consumer option headers: true/)
 })
 
 test('a batch takes an id for each message', async () => {
