@@ -151,6 +151,9 @@ function scopesOf(settings: TopicSettings): (readonly [string, SettingOverrides]
   return [['', own], ...durable.map(([name, values]) => [`${name}/`, values] as const)]
 }
 
+/** The settings whose default value has another effect if it is stated. */
+const DIFFER_IF_STATED = new Set(['dedupe_by', 'max_reported_attempts'])
+
 /** Leaves out what returns by itself: declared values, and those that apply without an override. */
 function rowsToRemember(settings: TopicSettings): string[] {
   if (!settings.hasOverrides) return []
@@ -159,8 +162,9 @@ function rowsToRemember(settings: TopicSettings): string[] {
     Object.entries(splitDeclared(values)[1]).flatMap(([name, value]) => {
       if (name === DECLARED) return []
       const row = SETTINGS.find((one) => one.name === name)!
-      const inherited =
-        prefix === '' ? (settings.configured(name) ?? row.write(row.default)) : ofTopic[name]
+      const byDefault = DIFFER_IF_STATED.has(name) ? undefined : row.write(row.default)
+      const isInherited = prefix !== '' && (byDefault !== undefined || settings.hasOwn(name))
+      const inherited = isInherited ? ofTopic[name] : (settings.configured(name) ?? byDefault)
       return value === inherited ? [] : `${prefix}${name}=${value}`
     }),
   )

@@ -22,7 +22,8 @@ function withDeadLetters(
   options?: Partial<BrokerOptions>,
 ): MemoryBroker {
   const broker = new MemoryBroker(options)
-  broker.t.changeSettings({ max_attempts: 1 })
+  // The messages share their headers, and so their id.
+  broker.t.changeSettings({ max_attempts: 1, dedupe_by: 'off' })
   broker.channel('t', 'other')
   const consumer = broker.consume()
   for (const body of all) broker.publish('t', body, 0, headers)

@@ -57,6 +57,15 @@ test('only what would not return by itself is remembered, also after a restart',
   assert.deepEqual(open().of('t')?.settings, ['order_by=key', 'ttl=2m', 'c/order_by=off'])
 })
 
+test('a default value is remembered if stating it has another effect', () => {
+  const { open } = stage()
+  const topic = topicWith({ dedupe_by: 'id', max_attempts: 9 })
+  topic.settings.change({ max_reported_attempts: 0 }, 'c' as ChannelName)
+  open().topicDeleted(topic)
+  const rows = ['dedupe_by=id', 'max_attempts=9', 'c/max_reported_attempts=0']
+  assert.deepEqual(open().of('t')?.settings, rows)
+})
+
 test('a setting is missing until it has had any value again', () => {
   const { open, state } = stage()
   const former = open()

@@ -67,6 +67,8 @@ const VALUES: Record<string, string> = {
   declared: 'false',
   existing: '',
   queue: 'false',
+  replicated: 'false',
+  durable: 'false',
   partitions: '1',
   events: 'false',
   if_id: '0'.repeat(16),
