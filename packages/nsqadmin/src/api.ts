@@ -347,8 +347,8 @@ export interface Start {
   readonly nodes: readonly {
     readonly node: string
     readonly messages: number
-    /** Unfinished messages before the position; null if the node is too old to report it. */
-    readonly skipped: number | null
+    /** Unfinished messages before the position. */
+    readonly skipped: number
     /** When the first of them was published; empty if there is none yet. */
     readonly time: string
   }[]

@@ -18,7 +18,6 @@ export {
   parseWhere,
   POSITION_SYNTAX,
   SETTINGS,
-  warningsOf as warningsOfSettings,
   WHERE,
 } from '@tsq/broker'
 export { registerMetrics } from './stats/metrics/route.ts'

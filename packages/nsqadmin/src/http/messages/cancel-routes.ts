@@ -70,9 +70,9 @@ async function find(
 ): Promise<FoundMessage> {
   try {
     const result = await admin.findMessage(topic, id, { maxBytes })
-    // A node that is too old to be searched may well have the message.
-    const tooOld = result.failed.filter(({ code }) => code === 'NOT_SUPPORTED')
-    const warnings = [...result.warnings, ...tooOld.map(({ message }) => message)]
+    // NSQ's nsqd cannot be searched, and may well have the message.
+    const unsupported = result.failed.filter(({ code }) => code === 'NOT_SUPPORTED')
+    const warnings = [...result.warnings, ...unsupported.map(({ message }) => message)]
     const message = messageOf({ ...result, warnings })
     const { stored, channels, body, bodyBytes = 0, headers = {} } = result
     const content = body && {

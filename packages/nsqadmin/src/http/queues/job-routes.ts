@@ -49,8 +49,8 @@ async function list({ admin }: QueueContext, request: HttpRequest): Promise<JobP
       maxBytes: BODY_BYTES,
     },
   )
-  const tooOld = page.failed.filter(({ code }) => code === 'NOT_SUPPORTED')
-  const warnings = [...page.warnings, ...tooOld.map(({ message }) => message)]
+  const unsupported = page.failed.filter(({ code }) => code === 'NOT_SUPPORTED')
+  const warnings = [...page.warnings, ...unsupported.map(({ message }) => message)]
   return {
     messages: page.messages.map(listedJobOf),
     ...(page.next !== undefined && { next: page.next }),

@@ -37,7 +37,7 @@ export function PositionForm({ queue, children }: PositionFormProps) {
   const position = positionOf(choice)
   const { data, error } = useQuery({ ...startQuery(queue, position), enabled: position !== '' })
   const messages = (data?.nodes ?? []).reduce((sum, one) => sum + one.messages, 0)
-  const skipped = (data?.nodes ?? []).reduce((sum, one) => sum + (one.skipped ?? 0), 0)
+  const skipped = (data?.nodes ?? []).reduce((sum, one) => sum + one.skipped, 0)
   const times = (data?.nodes ?? []).map(({ time }) => Date.parse(time)).filter((ms) => ms > 0)
   return (
     <>
