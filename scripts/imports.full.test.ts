@@ -363,6 +363,7 @@ const CLUSTER_ORDERS = {
     'operations-context.ts',
     'shard-streams.ts',
     'resizer.ts',
+    'migrations',
     'departure.ts',
     'conversion',
     'operations.ts',

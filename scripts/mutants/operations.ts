@@ -17,6 +17,8 @@ const timed = mutantsCaughtBy('packages/nsqd/test/cluster/simulation/clocks/cloc
 const paused = mutantsCaughtBy('packages/nsqd/test/cluster/resize-pause.test.ts')
 const seen = mutantsCaughtBy('packages/nsqd/test/cluster/findings.full.test.ts')
 const reported = mutantsCaughtBy('packages/nsqd/test/cluster/loss-reports.full.test.ts')
+const joined = mutantsCaughtBy('packages/nsqd/test/cluster/ids/numbers.full.test.ts')
+const refused = mutantsCaughtBy('packages/nsqd/test/cluster/minimum.test.ts')
 const missed = mutantsCaughtBy('packages/admin/test/missed-nodes.test.ts')
 
 /** One for each rule that keeps a partitioned topic safe from routine operation. */
@@ -44,6 +46,30 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
     `${CLUSTER}/coordinator/ticker.js`,
     'operations.resizer.resumeAbandoned();',
     '',
+  ),
+  joined(
+    'does not probe the routing from before a migration',
+    `${CLUSTER}/forwarding/router.js`,
+    '[true, false]',
+    '[true]',
+  ),
+  joined(
+    'migrates while a node would not probe the former routing',
+    `${CLUSTER}/catalog/changes.js`,
+    'mayMigrate && ',
+    '',
+  ),
+  refused(
+    'joins a cluster with a node that is too old',
+    `${CLUSTER}/peers/minimum.js`,
+    'old.length > 0',
+    'false',
+  ),
+  refused(
+    'takes a node that is too old for a peer',
+    `${CLUSTER}/peers/peers.js`,
+    'isTooOld(status)',
+    'false',
   ),
   resized(
     'does not probe former partitions',

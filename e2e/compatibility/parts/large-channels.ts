@@ -82,7 +82,7 @@ async function assertHeld(nsqd: DaemonProcess): Promise<void> {
   assert.deepEqual(await drain(nsqd, 'ledger', 'billing'), IDS.slice(3).map(heldBodyOf))
 }
 
-/** nsqd is killed, because a graceful shutdown writes format 1. */
+/** nsqd is killed, so that its files end with the frames of changes. */
 export async function writeLargeChannels(release: string, folder: string): Promise<void> {
   await using nsqd = await startNsqd(release, folder, ['--max-bytes-per-file=1048576'])
   for (const [topic, fill] of Object.entries({ reminders: fillDeferred, ledger: fillHeld })) {

@@ -109,7 +109,7 @@ export async function writeLeases(release: string, folder: string): Promise<void
   )
   await nsqd.stop()
   worker.destroy()
-  // A graceful stop writes format 1, so this is the file as a kill would have left it.
+  // This is the file as a kill would have left it.
   writeFileSync(checkpointOf('large'), frames)
   const magics = ['running', 'large'].map((topic) =>
     readFileSync(checkpointOf(topic), 'latin1').slice(0, 8),

@@ -6,7 +6,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { cancelMessage } from '../../src/topic/cancelling.ts'
 import { promoteMessage } from '../../src/topic/promoting.ts'
 import { decodeCheckpoint } from '../../src/checkpoint/checkpoint.ts'
-import { isCheckpoint, readCheckpoint } from '../../src/checkpoint/format/reading.ts'
+import { readCheckpoint } from '../../src/checkpoint/format/reading.ts'
 import { resolvePosition } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { HARSHEST_CUT, type MemoryFiles } from '../../src/in-memory/memory-files.ts'
@@ -145,11 +145,11 @@ test('a checkpoint is rewritten after a failed append', () => {
   assert.equal(saved.unsettled.length, DEFERRED + 1)
 })
 
-test('a clean shutdown leaves format 1, which opens whole and becomes format 2', async () => {
+test('a large channel stays in format 2 through a clean shutdown, and opens whole', async () => {
   const [broker, consumer] = largeChannel()
   work(broker, consumer, 1)
   const next = await broker.reopen()
-  assert.equal(isCheckpoint(fileOf(next)), true)
+  assert.equal(fileOf(next).toString('latin1', 0, 8), 'TSQC0002')
   next.dpub('another', HOUR_MS)
   save(next)
   assert.equal(fileOf(next).toString('latin1', 0, 8), 'TSQC0002')

@@ -121,7 +121,9 @@ test('the stream keeps finished messages for deduplication and replay, and purge
   await cluster.change({ kind: 'seek', channel, place: { kind: 'beginning' }, keepsUnread: false })
   assert.deepEqual(await consume(cluster, 90_000), range(0, 41))
   const { records } = cluster.nats.shards.byName.get('0')!
-  assert.ok(![...records.values()].some((record) => record.includes('{"id":')))
+  // A purge waits until it frees more than it has to write again, which takes up to a minute of heartbeats.
+  const isPurged = () => ![...records.values()].some((record) => record.includes('{"id":'))
+  assert.ok(await cluster.timeline.until(isPurged, 60_000))
   const next = idOf(leaderOf(cluster))
   leaderOf(cluster).kill()
   await cluster.timeline.until(() => leaderOf(cluster) !== undefined, 20_000)

@@ -1,6 +1,6 @@
 // Derives the settings, channels and pauses of a partitioned topic from those of its nodes.
 
-import { DECLARED } from '@tsq/broker'
+import { DECLARED, withoutAssumedScope } from '@tsq/broker'
 
 import type { LocalChannel, LocalScope, LocalTopic, Settings } from '../catalog/changes.ts'
 import type { Member } from './messages.ts'
@@ -104,7 +104,13 @@ export function withRatesForCluster(topic: LocalTopic): LocalTopic {
     ...topic,
     settings: settings['rate'] ? { rate_scope: 'cluster', ...settings } : settings,
     channels: channels.map((one) =>
-      one.settings['rate'] ? withImplied(one, 'rate_scope', 'cluster') : one,
+      one.settings['rate']
+        ? withImplied(
+            { ...one, settings: withoutAssumedScope(one.settings) },
+            'rate_scope',
+            'cluster',
+          )
+        : one,
     ),
   }
 }
