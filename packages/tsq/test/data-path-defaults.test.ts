@@ -7,7 +7,7 @@ import { LOCK_FILE_NAME, resolveOptions } from '@tsq/daemon'
 import { nsqdOptions } from '@tsq/nsqd'
 import { TempFolder } from '@tsq/testing'
 
-import { openBroker, Producer } from '../src/index.ts'
+import { Admin, openBroker, Producer } from '../src/index.ts'
 
 function ackAfter(argv: string[], file = '', env = {}): unknown {
   const resolved = resolveOptions(nsqdOptions, {
@@ -31,15 +31,15 @@ test('--sync-by-default gives way to replication, and to --ack-after from any so
 
 test('a broker with a data path syncs unless told otherwise, and one in memory does not', async () => {
   using folder = new TempFolder('defaults')
-  // nsqd refuses this option wherever publishes do not wait for a sync.
-  const blockingSync = true
-  await (await openBroker({ dataPath: folder.path, blockingSync })).close()
-  const refusal = /needs --ack-after=fsync/
-  await assert.rejects(
-    openBroker({ dataPath: folder.path, ackAfter: 'write', blockingSync }),
-    refusal,
-  )
-  await assert.rejects(openBroker({ inMemory: true, blockingSync }), refusal)
+  const levelWith = async (options: Parameters<typeof openBroker>[0]) => {
+    await using broker = await openBroker(options)
+    using admin = new Admin({ nsqd: broker })
+    await admin.createTopic('t')
+    return (await admin.listTopics()).topics[0]!.durability
+  }
+  assert.equal(await levelWith({ dataPath: folder.path }), 'synced')
+  assert.equal(await levelWith({ dataPath: folder.path, ackAfter: 'write' }), 'written')
+  assert.equal(await levelWith({ inMemory: true }), 'memory')
 })
 
 test('a data path is private to its owner, whatever the umask', async (t) => {

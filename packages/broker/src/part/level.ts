@@ -18,8 +18,8 @@ type Marks = Pick<TopicState, 'hasEvents' | 'isRaised'>
 export function wantsReplica(settings: TopicSettings, { hasEvents }: Marks): boolean {
   // Replication cannot be turned off again, so it must not follow from a guess.
   if (settings.isDamaged) return false
-  const { durability, partitions } = settings.forTopic()
-  if (partitions > 0 || durability === 'replicated') return true
+  const { durability } = settings.forTopic()
+  if (durability === 'replicated') return true
   return durability === 'unset' && (hasEvents === true || settings.hasJobsOrEvents)
 }
 

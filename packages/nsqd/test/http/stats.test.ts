@@ -128,6 +128,7 @@ void test('/stats as JSON has every key in its order', async (t) => {
         paused: false,
         e2e_processing_latency: latency,
         lag,
+        durability: 'written',
       },
     ],
     producers: [
