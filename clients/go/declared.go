@@ -80,6 +80,7 @@ func (t *declaredTopic) declareAgain(ctx context.Context, n *node) error {
 // eventSource returns a channel that gets nsqd's defaults for events before its first message.
 func (c *Client) eventSource(topic, channel string) source {
 	prepared := map[*node]bool{} // only the goroutine that polls uses it
+	confirmsAtOnce := &atomic.Bool{}
 	prepare := func(ctx context.Context, n *node) error {
 		if known := c.declaredTopic(topic); known != nil {
 			// A deleted topic must not come back without its settings.
@@ -89,7 +90,8 @@ func (c *Client) eventSource(topic, channel string) source {
 		}
 		query := channelQuery(topic, channel)
 		query.Set("events", "true")
-		_, err := c.declare(ctx, n, query, declaration{})
+		reply, err := c.declare(ctx, n, query, declaration{})
+		confirmsAtOnce.Store(reply.confirmsAtOnce())
 		return err
 	}
 	whileDeclared := func(send attempt) attempt {
@@ -109,7 +111,7 @@ func (c *Client) eventSource(topic, channel string) source {
 			return err
 		}
 	}
-	return source{topic: topic, channel: channel, whileDeclared: whileDeclared}
+	return source{topic: topic, channel: channel, whileDeclared: whileDeclared, confirmsAtOnce: confirmsAtOnce}
 }
 
 // channelsToCheck returns a consumed channel, together with those that the client has declared.

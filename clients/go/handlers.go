@@ -60,7 +60,7 @@ func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[
 	if err := checkDataType(reflect.TypeFor[T]()); err != nil {
 		return err
 	}
-	return q.client.work(ctx, source{q.topic, q.channel, true, q.whileDeclared, reflect.TypeFor[T]()}, Handle(handler), orZero(options))
+	return q.client.work(ctx, source{q.topic, q.channel, true, q.whileDeclared, &q.confirmsAtOnce, reflect.TypeFor[T]()}, Handle(handler), orZero(options))
 }
 
 // WorkByName is like [Queue.Work], with a handler for each job name. A job with another name is
@@ -88,7 +88,7 @@ func (q *Queue[T]) WorkByName(ctx context.Context, handlers Handlers, options *W
 		}
 		return unknownName(name)
 	}
-	return q.client.work(ctx, source{q.topic, q.channel, true, q.whileDeclared, nil}, route, orZero(options))
+	return q.client.work(ctx, source{q.topic, q.channel, true, q.whileDeclared, &q.confirmsAtOnce, nil}, route, orZero(options))
 }
 
 // warnOfOtherTypes is for a program that starts one Work for each kind of job in a queue.

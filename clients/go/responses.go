@@ -98,22 +98,42 @@ func (w *worker) takeFinished(n *node) (taken []*lease, free int) {
 	return taken, free
 }
 
-// respond sends a response for leases of one node, which take a slot each until nsqd confirms it.
-// It needs the lock.
+// sendGathered finishes the leases that have gathered for a node, unless enough requests are under
+// way. A request that is repeated no longer counts, so that it holds up no other. It needs the lock.
+func (w *worker) sendGathered(n *node) {
+	count := min(len(w.gathered[n]), maxConcurrency)
+	if count == 0 || w.finishing[n] == maxFinishRequests {
+		return
+	}
+	leases := w.gathered[n][:count:count]
+	w.gathered[n] = w.gathered[n][count:]
+	w.finishing[n]++
+	go w.confirm(leases, finish, func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.finishing[n]--
+		w.sendGathered(n)
+	})
+}
+
+// respond sends a response for leases of one node. It needs the lock.
 func (w *worker) respond(leases []*lease, r response) {
 	if len(leases) == 0 {
 		return
 	}
 	w.busy += len(leases)
-	go w.confirm(leases, r)
+	go w.confirm(leases, r, nil)
 }
 
-// confirm repeats a response for the leases that nsqd has not settled.
-func (w *worker) confirm(leases []*lease, r response) {
+// confirm repeats a response for the leases that nsqd has not settled. afterFirst may be nil.
+func (w *worker) confirm(leases []*lease, r response, afterFirst func()) {
 	began := time.Now()
 	var wasDown bool
 	for failures := 0; ; failures++ {
 		reply, err := w.sendTokens(leases, r)
+		if failures == 0 && afterFirst != nil {
+			afterFirst()
+		}
 		if r.Delay != "" && hasCode(err, "INVALID_ARG_DELAY") {
 			// If the lease were left to expire, nsqd would take that for a crash.
 			w.log.Error("tsq: cannot postpone a job, so it has failed", "id", leases[0].id, "error", err)

@@ -181,10 +181,16 @@ func (w *worker) endRun(l *lease, r response) bool {
 	if l.batch == w.batch {
 		w.batchRuns--
 	}
-	if _, isHeld := w.held[l]; isHeld && r.path == finish.path {
-		w.finishSoon(l)
-	} else if isHeld {
+	switch _, isHeld := w.held[l]; {
+	case !isHeld:
+	case r.path != finish.path:
 		w.respond([]*lease{l}, r)
+	case w.confirmsAtOnce.Load():
+		w.finishSoon(l)
+	default:
+		w.busy++
+		w.gathered[l.node] = append(w.gathered[l.node], l)
+		w.sendGathered(l.node)
 	}
 	if !w.isLingering || w.batchRuns == 0 {
 		w.notify()

@@ -164,6 +164,9 @@ type declared struct {
 	} `json:"limits"`
 }
 
+// confirmsAtOnce reports whether a response waits for no disk or replica.
+func (d declared) confirmsAtOnce() bool { return d.Durability == "memory" || d.Durability == "written" }
+
 // declare also tells a node if another replicates the topic, so that it does not keep that on one disk.
 func (c *Client) declare(ctx context.Context, n *node, query url.Values, wanted declaration) (declared, error) {
 	var reply declared

@@ -23,6 +23,10 @@ const (
 	// backlogLinger replaces that second wait while there is a backlog, since the open request is
 	// then about to return.
 	backlogLinger = 20 * time.Millisecond
+	// maxUnconfirmed is how many responses may wait for a sync without taking a slot.
+	maxUnconfirmed = 1000
+	// maxFinishRequests is for each node. While one waits for a sync, the other can join the next sync.
+	maxFinishRequests = 2
 	// cleanupTime is how long handlers have to return once ShutdownTimeout has cancelled them.
 	cleanupTime = time.Second
 )
@@ -45,15 +49,21 @@ type source struct {
 	isQueue        bool
 	// whileDeclared declares the channel before an address is first used, and again after a deletion.
 	whileDeclared func(attempt) attempt
+	// confirmsAtOnce is what the last declaration has shown.
+	confirmsAtOnce *atomic.Bool
 	// dataType is what every job is decoded as, or nil if that depends on its name.
 	dataType reflect.Type
 }
 
 // A worker asks for as many messages as it has free slots, with one request at a time.
 //
-// Messages that succeed are finished by its next request, so a busy worker needs one request per
-// batch. If that request does not come soon, they are finished together by one of their own. Such a
-// response, like any other, keeps its slots until nsqd confirms it or says that it is unsaved.
+// A message's slot is free when its handler has ended. Its response is sent beside the next request,
+// so that no slot is idle while nsqd syncs or replicates it.
+//
+// If nsqd confirms at once, messages that succeed are instead finished by its next request,
+// so a busy worker needs one request per batch. If that request does not come soon, they are finished
+// together by one of their own. Each response then keeps its slots until nsqd confirms it or says
+// that it is unsaved.
 type worker struct {
 	source
 	client      *Client
@@ -81,6 +91,8 @@ type worker struct {
 	isLingering bool                // whether the next request is only waiting for them
 	hasBacklog  bool                // whether that batch was full
 	finished    []*lease            // the leases that the next request will finish
+	gathered    map[*node][]*lease  // the leases that the next /finish to a node will finish
+	finishing   map[*node]int       // how many of those requests are under way
 	flushTimer  *time.Timer         // finishes them if it does not come
 }
 
@@ -110,6 +122,8 @@ func (c *Client) work(ctx context.Context, from source, handler Handler, options
 		changed:     make(chan struct{}, 1),
 		held:        map[*lease]struct{}{},
 		runs:        map[*lease]struct{}{},
+		gathered:    map[*node][]*lease{},
+		finishing:   map[*node]int{},
 	}
 	w.values = context.WithValue(values, workerKey{}, w)
 	c.workers.Store(w, true)
@@ -205,7 +219,11 @@ func (w *worker) freeSlots() int {
 	if w.abandoned >= w.maxAbandoned() {
 		return 0
 	}
-	return max(w.concurrency-w.busy+w.unsaved, 0)
+	responding := w.busy - len(w.runs) - w.unsaved
+	if !w.confirmsAtOnce.Load() {
+		responding = max(responding-maxUnconfirmed, 0)
+	}
+	return max(w.concurrency-len(w.runs)-responding, 0)
 }
 
 func (w *worker) dispatch(leases []*lease, isFull bool) {

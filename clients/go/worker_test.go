@@ -116,6 +116,38 @@ func TestLateFinishesShareRequests(t *testing.T) {
 	equal(t, s.sent("/finish") < jobs/2, true)
 }
 
+func TestJobsGoOnWhileTheirResponsesWaitForASync(t *testing.T) {
+	const jobs, limit = 1100, 1000 + 4
+	for path, result := range map[string]error{"/finish": nil, "/reject": tsq.Reject(nil)} {
+		t.Run(path, func(t *testing.T) {
+			s, synced := newStage(t, nil), make(chan struct{})
+			s.connect(tsq.Config{Lease: time.Minute}, nil)
+			s.rewrite = strings.NewReplacer(`"memory"`, `"synced"`)
+			s.intercept = func(url string) (int, string) {
+				if strings.HasSuffix(url, path) {
+					<-synced
+				}
+				return 0, ""
+			}
+			s.add(jobs)
+			var runs atomic.Int32
+			stop := s.start(tsq.WorkOptions{Concurrency: 4}, func(context.Context, *tsq.Job[int]) error {
+				runs.Add(1)
+				return result
+			})
+			s.await(limit, tsq.Running)
+			time.Sleep(50 * time.Millisecond)
+			equal(t, []int{int(runs.Load()), s.sent(`"finish":`)}, []int{limit, 0})
+			if result == nil {
+				equal(t, s.sent("/finish"), 2)
+			}
+			time.AfterFunc(50*time.Millisecond, func() { close(synced) })
+			stop()
+			equal(t, []int{s.count(tsq.Running), s.count(tsq.Waiting)}, []int{0, jobs - limit})
+		})
+	}
+}
+
 func TestUnsavedResponsesAreRepeatedAndTakeNoSlots(t *testing.T) {
 	s := newStage(t, nil)
 	const unsaved = `{"outcome":"unavailable","unsaved":true}`

@@ -102,7 +102,7 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 		}
 		maps.Copy(t.settings, given.Defaults)
 		maps.Copy(t.settings, given.Settings)
-		return object{"settings": t.settings, "limits": object{"max_own_run_time": maxRunTime.Milliseconds()}}
+		return object{"settings": t.settings, "durability": "memory", "limits": object{"max_own_run_time": maxRunTime.Milliseconds()}}
 	case "/pub":
 		if !s.add(t, given.message) {
 			return []byte("OK")

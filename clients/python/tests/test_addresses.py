@@ -2,11 +2,12 @@
 
 import socket
 import threading
+import time
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
-from support import Nsqd, get, reaches, working
+from support import Nsqd, get, reaches, until, working
 
 from tsq import Client, NewJob, Queue, RefusedError, Reject, Schedule, UnavailableError
 from tsq._http.address import urls_of
@@ -21,6 +22,7 @@ class Proxy(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.faults, self.paths = {}, []
         self.rewrite = lambda body: body
+        self.before_response = lambda path: None
 
 
 class Forwarding(BaseHTTPRequestHandler):
@@ -36,6 +38,7 @@ class Forwarding(BaseHTTPRequestHandler):
             response = connection.getresponse()
             status, reply = response.status, proxy.rewrite(response.read())
             connection.close()
+        proxy.before_response(path)
         self.send_response(status)
         self.end_headers()
         self.wfile.write(reply)
@@ -147,6 +150,31 @@ def test_events_are_synced_unless_their_topic_states_another_level(url, topic):
         Client(url).publish(name, 1)
         (stats,) = get(f"{url}/stats?format=json&topic={name}")["topics"]
         assert stats["durability"] == level
+
+
+@pytest.mark.parametrize(("limit", "runs"), [(1000, 20), (5, 6)])
+def test_jobs_go_on_while_their_finishes_wait_for_a_sync(proxy, topic, monkeypatch, limit, runs):
+    monkeypatch.setattr("tsq._worker.worker._MAX_UNCONFIRMED", limit)
+    queue, seen, synced = Queue(topic, proxy.url, lease=30), [], threading.Event()
+    queue.add_bulk([NewJob(1)] * 20)
+    proxy.before_response = lambda path: path == "/finish" and synced.wait()
+    with working(queue, seen.append):
+        try:
+            until(lambda: len(seen) >= runs and proxy.paths.count("/finish") >= 2)
+            time.sleep(0.2)
+            assert (len(seen), proxy.paths.count("/finish")) == (runs, 2)
+        finally:
+            synced.set()
+        until(lambda: len(seen) == 20)
+    assert all(queue.find(job.id).completed for job in seen)
+
+
+def test_a_receive_also_finishes_if_nsqd_waits_for_no_sync(proxy, topic):
+    queue, seen = Queue(topic, proxy.url, settings={"durability": "written"}), []
+    queue.add_bulk([NewJob(1)] * 50)
+    with working(queue, seen.append):
+        until(lambda: len(seen) == 50)
+    assert proxy.paths.count("/finish") < 25
 
 
 FOREIGN = [

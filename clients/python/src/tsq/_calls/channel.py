@@ -19,6 +19,8 @@ class Channel:
         self.topic = topic
         self.name = name
         self.names = {"topic": topic, "channel": name}
+        self.confirms_at_once = False
+        """Whether the last declaration has shown that a response waits for no disk or replica."""
 
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
         return await node.send_json("POST", "/receive", waiter, None, self.names | fields, worker)
@@ -35,6 +37,7 @@ class Channel:
                 if error.code == "INVALID_SETTING" and (advice := advice_for_setting(name)):
                     error.detail += f"; for {name}, {advice}"
             raise
+        self.confirms_at_once = declared["durability"] in ("memory", "written")
         if declared["durability"] == "replicated":
             replicated.add(self.topic)
         elif "replicated" in query and "durability_gap" not in declared:

@@ -14,6 +14,8 @@ from .._runtime import log, start_thread
 from .lease import FINISH, TOO_LONG, Lease, Response, tokens_of
 
 _MAX_TOKENS = 1000
+_MAX_FINISH_REQUESTS = 2
+"""For each node. While one waits for a sync, the other can join the next sync."""
 _MAX_UNSAVED = 100
 """How many unsaved responses are repeated at a time, or as many as the worker has slots."""
 _OUTAGE = 60.0
@@ -39,7 +41,7 @@ class Leases:
         self.held: set[Lease] = set()
         """The leases to renew."""
         self.unconfirmed: set[Lease] = set()
-        """The leases whose response is being sent. Each takes a slot, unless it is unsaved."""
+        """The leases whose response is being sent."""
         self.unsaved: set[Lease] = set()
         """Those whose response nsqd has applied, but could not save."""
         self.is_stopping = False
@@ -52,7 +54,8 @@ class Leases:
         self._changed = changed
         self._on_lost = on_lost
         self._max_unsaved = max(_MAX_UNSAVED, concurrency)
-        self._finishes: dict[Node, list[Lease]] = {}
+        self._finishes: dict[Node, list[Lease]] = {node: [] for node in transport.nodes}
+        self._finish_requests = dict.fromkeys(transport.nodes, 0)
 
     def note_limit(self, reply: Json) -> None:
         if limit_ms := reply.get("run_limit_ms"):
@@ -108,10 +111,10 @@ class Leases:
         self.unconfirmed.add(lease)
         if response != FINISH:
             start_thread("response", self._deliver, [lease], response, False)
-        elif lease.node in self._finishes:
-            self._finishes[lease.node].append(lease)
-        else:
-            self._finishes[lease.node] = [lease]
+            return
+        self._finishes[lease.node].append(lease)
+        if self._finish_requests[lease.node] < _MAX_FINISH_REQUESTS:
+            self._finish_requests[lease.node] += 1
             start_thread("finishes", self._send_finishes, lease.node)
 
     def repeat_finishes(self, leases: list[Lease]) -> None:
@@ -141,14 +144,15 @@ class Leases:
         log.warning("%s: %s may run again: %s", self._topic, lease.label, reason)
 
     def _send_finishes(self, node: Node) -> None:
-        """The jobs that end during one request share the next."""
+        """The jobs that end while the requests are under way share the next."""
         failed: list[Lease] = []
         while True:
             with self._changed:
                 self.repeat_finishes(failed)
-                if not (leases := self._finishes.pop(node)):
+                if not (leases := self._finishes[node][:_MAX_TOKENS]):
+                    self._finish_requests[node] -= 1
                     return
-                self._finishes[node] = []
+                del self._finishes[node][:_MAX_TOKENS]
             failed, _ = self._try_response(leases, FINISH, is_repeat=False)
 
     def _deliver(self, leases: list[Lease], response: Response, is_repeat: bool) -> None:

@@ -24,6 +24,8 @@ _GRACE = 1.0
 _REPORT_TIMEOUT = 5.0
 """How long the report of a failure may take. Log handlers and receivers may use the network."""
 _MAX_ABANDONED = 100
+_MAX_UNCONFIRMED = 1000
+"""How many responses may wait for a sync without taking a slot, or as many as there are slots."""
 
 # A suspect is a job that may have crashed its workers. With one at a time in a process, nsqd can
 # tell it from the jobs that only ran beside it.
@@ -44,9 +46,11 @@ class Runner(Protocol):
 class Worker:
     """The slots of a worker. Any thread may call it.
 
-    A job takes a slot from its arrival until its handler has ended or is abandoned, and nsqd has
-    confirmed the response or said that it is unsaved. Jobs that succeed between two `/receive`
-    requests are finished by the second, so a busy worker needs one request per batch.
+    A job takes a slot from its arrival until its handler has ended or is abandoned. Its response
+    is sent beside the next `/receive`, so that no slot is idle while nsqd syncs or replicates it.
+
+    If nsqd confirms at once, the job keeps its slot until then instead. Jobs that succeed between
+    two `/receive` requests are then finished by the second, which saves a request for each batch.
     """
 
     runner: Runner
@@ -61,6 +65,7 @@ class Worker:
     ) -> None:
         self.id = uuid.uuid4().hex
         self.backup = Backup(channel.transport, self.id)
+        self._channel = channel
         self._transport = channel.transport
         self._topic = channel.topic
         self._handlers = handlers
@@ -105,8 +110,10 @@ class Worker:
     def _free_slots(self) -> int:
         if self._unstarted or len(self._abandoned) >= max(_MAX_ABANDONED, self._concurrency):
             return 0
-        responding = self.leases.unconfirmed - self.leases.unsaved
-        return self._concurrency - len(self._running | responding)
+        responding = len(self.leases.unconfirmed) - len(self.leases.unsaved)
+        if not self._channel.confirms_at_once:
+            responding -= max(_MAX_UNCONFIRMED, self._concurrency)
+        return self._concurrency - len(self._running) - max(responding, 0)
 
     def _send_finished(self) -> None:
         for lease in self._finished:
@@ -179,7 +186,8 @@ class Worker:
             self._abandoned.discard(lease)
             self._release(lease)
             is_open = lease.response is None and lease in self.leases.held
-            if is_open and response == FINISH and lease.node is self._next_node:
+            goes_along = self._channel.confirms_at_once and lease.node is self._next_node
+            if is_open and response == FINISH and goes_along:
                 self._finished.append(lease)
                 return
             self.leases.respond(lease, response)
