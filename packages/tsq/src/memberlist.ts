@@ -44,6 +44,7 @@ guard<Memberlist, EventEmitter>(Memberlist.prototype, {
     stats: [],
     close: [],
   },
+  rejecting: ['close'],
   events: {
     emits: {
       join: ['member'],

@@ -1,4 +1,4 @@
-import { isOptions, warnOfArguments } from '@tsq/protocol/calls'
+import { checkCall, isOptions } from '@tsq/protocol/calls'
 import type { EmbeddedBroker } from '@tsq/queue'
 
 type NumericOption =
@@ -133,7 +133,11 @@ export async function openBroker(
     throw new TypeError(
       "write openBroker({ dataPath: 'folder' }), or openBroker({ inMemory: true })",
     )
-  warnOfArguments({ name: 'openBroker', parameters: ['options'] }, arguments)
+  checkCall(
+    { name: 'openBroker', parameters: ['options'] },
+    arguments,
+    (text) => new TypeError(text),
+  )
   // Loaded here, so that programs that only use the client load no broker.
   const { openDurable, openInMemory } = await import('@tsq/nsqd/embedded')
   // Programs in plain JavaScript may also give `inMemory: false`, both options, or nothing.

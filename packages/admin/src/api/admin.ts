@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 
-import { guard, warnOfArguments } from '@tsq/protocol/calls'
+import { checkCall, guard } from '@tsq/protocol/calls'
 
 import { ADMIN_API } from './admin-api.ts'
 import {
@@ -154,7 +154,7 @@ export class Admin implements Disposable {
   /** Connects on first use. @throws {AdminError} `INVALID_ARGUMENT` */
   constructor(options: AdminOptions = {}) {
     checkArguments({ options }, OPTIONS)
-    warnOfArguments({ name: 'new Admin', parameters: ['options'] }, arguments)
+    checkCall({ name: 'new Admin', parameters: ['options'] }, arguments, ADMIN_API.invalid)
     const servers = serversOf(options)
     const given = (options as { readonly [TRANSPORT]?: Transport })[TRANSPORT]
     this.#allowPartial = options.allowPartial ?? false

@@ -140,7 +140,14 @@ export class TopicCalls {
 
   async #consume(channel: string, from: string | undefined): Promise<Answer> {
     const { client, topic } = this.#setup
-    const consumer = new Consumer({ ...client, topic, channel, from, maxInFlight: CONCURRENCY })
+    const consumer = new Consumer({
+      ...client,
+      topic,
+      channel,
+      from,
+      headers: true,
+      maxInFlight: CONCURRENCY,
+    })
     const delivered: Seen[] = []
     let refusal: Answer | undefined
     consumer.on('error', (error) => {
