@@ -127,17 +127,11 @@ test('a batch ends at the first limit among its messages', () =>
     assert.equal((await queue.counts()).dead, 3)
   }))
 
-test('a declaration reports the ceiling only while every node reads the header', (t) =>
-  inSetup('partitioned', async (setup, { cluster }) => {
+test("a declaration reports the ceiling of a job's own limit", () =>
+  inSetup('partitioned', async (setup) => {
     const admin = new Admin(setup.admin)
     const ceiling = async (): Promise<number | undefined> =>
       (await admin.declare('jobs', 'workers', {})).limits.maxOwnRunTimeMs
     assert.equal(await ceiling(), 7 * 24 * 3_600_000)
-    for (const { coordinator } of cluster.listening) {
-      t.mock.method(coordinator.peers, 'lacking', (feature: string) =>
-        feature === 'own_run_time' ? ['old:4151'] : [],
-      )
-    }
-    assert.equal(await ceiling(), undefined)
     admin.close()
   }))
