@@ -31,8 +31,8 @@ test('--sync-by-default gives way to replication, and to --ack-after from any so
 
 test('a broker with a data path syncs unless told otherwise, and one in memory does not', async () => {
   using folder = new TempFolder('defaults')
-  const levelWith = async (options: Parameters<typeof openBroker>[0]) => {
-    await using broker = await openBroker(options)
+  const levelWith = async (options: object) => {
+    await using broker = await openBroker(options as { dataPath: string })
     using admin = new Admin({ nsqd: broker })
     await admin.createTopic('t')
     return (await admin.listTopics()).topics[0]!.durability
