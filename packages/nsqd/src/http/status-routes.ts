@@ -50,6 +50,7 @@ export const FEATURES = [
   'replace_existing',
   'announces_drain',
   'durability',
+  'calls',
   'watching',
 ]
 
