@@ -84,7 +84,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     this.#host = host
     this.#parts = [own]
     if (!this.isUnlisted) return
-    // A topic that is replicated or has messages must be listed. An earlier release or a failed
+    // A topic that is replicated or has messages must be listed. A failed
     // write may have left such a topic marked as unlisted.
     const { firstSequence, endSequence } = own.log
     if (own.isReplicated || own.log.countBetween(firstSequence, endSequence) > 0)
