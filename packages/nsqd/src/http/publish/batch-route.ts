@@ -35,11 +35,12 @@ export function batchRoute(nsqd: HttpHost): Route {
     onError: refusalRecorder(nsqd),
     handle: async (request): Promise<ResponseBody<'PublishedBatch'>> => {
       const name = params.topic(request)
+      const hasEvents = params.durable(request)
       if (params.declared(request)) checkDeclared(nsqd, name)
       checkExisting(nsqd, name, params.existing(request))
       const messages = entriesOf(request).map((entry) => messageOf(request, entry, limits, name))
       if (messages.length === 0) return { results: [] }
-      const topic = topicFor(nsqd, name, params.durable(request))
+      const topic = topicFor(nsqd, name, hasEvents)
       const full = topic.intake.fullFilters?.()
       for (const { bytes } of full === undefined || messages.length === 1 ? [] : messages) {
         const reason = full!.refusalOf(bytes, 0, bytes.length, true)

@@ -62,6 +62,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         const { body } = request
         if (body.length === 0) throw new HttpError(400, 'MSG_EMPTY')
         const name = pub.topic(request)
+        const hasEvents = pub.durable(request)
         if (pub.declared(request)) checkDeclared(nsqd, name)
         checkExisting(nsqd, name, pub.existing(request))
         warnings.checkTtl(request, name)
@@ -82,7 +83,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
           if (delayMs > 0) throw new HttpError(400, 'INVALID_DEFER')
           return publishToChannel(nsqd, request, name, channel, extended)
         }
-        const topic = topicFor(nsqd, name, pub.durable(request))
+        const topic = topicFor(nsqd, name, hasEvents)
         const next = topic.endSequence
         const from = orRefuse(nsqd, name, () =>
           extended === undefined
