@@ -1,0 +1,106 @@
+import { previewFilter } from '../operations/filters.ts'
+import { previewSettings } from '../operations/preview-settings.ts'
+import { changeSettings, readSettings, trySettings } from '../operations/settings.ts'
+import type {
+  AdminResult,
+  EffectiveSettings,
+  FilterPreview,
+  SettingsChange,
+  SettingsPreview,
+  SettingsResult,
+  TopicSettingsOptions,
+  TotalResult,
+} from '../types.ts'
+import { RUNNER } from './base.ts'
+import { ChannelMethods } from './channels.ts'
+
+/** The methods of `Admin` that read, change and preview settings. */
+export abstract class SettingsMethods extends ChannelMethods {
+  topicSettings(topic: string): Promise<AdminResult<EffectiveSettings>> {
+    return this[RUNNER].runOnAll(
+      'repeat',
+      { topic },
+      [],
+      (op) => readSettings(op, topic),
+      this[RUNNER].perNode(topic),
+      () => true,
+    )
+  }
+
+  channelSettings(topic: string, channel: string): Promise<AdminResult<EffectiveSettings>> {
+    return this[RUNNER].runOnAll(
+      'repeat',
+      { topic, channel },
+      [],
+      (op) => readSettings(op, topic, channel),
+      this[RUNNER].perNode(topic),
+      () => true,
+    )
+  }
+
+  /** Nodes that lack the topic create it, but get no consumers before its first message. Check `warnings` for values that may be misread. */
+  setTopicSettings(
+    topic: string,
+    settings: SettingsChange,
+    options: TopicSettingsOptions = {},
+  ): Promise<SettingsResult> {
+    return this[RUNNER].runOnAll(
+      'provision',
+      { topic, settings, options },
+      options?.dryRun ? ['maxPauseMs', 'dryRun'] : ['maxPauseMs', 'dryRun', 'channels'],
+      (op) =>
+        options.dryRun
+          ? trySettings(op, settings, topic)
+          : changeSettings(op, settings, topic, undefined, options),
+      this[RUNNER].onEachNode(topic, 'if reachable'),
+    )
+  }
+
+  /** The channel must exist on every nsqd that is listed for the topic. */
+  setChannelSettings(
+    topic: string,
+    channel: string,
+    settings: SettingsChange,
+  ): Promise<SettingsResult> {
+    return this[RUNNER].runOnAll(
+      'provision',
+      { topic, channel, settings },
+      [],
+      (op) => changeSettings(op, settings, topic, channel),
+      this[RUNNER].onEachNode(topic, 'if reachable'),
+    )
+  }
+
+  /**
+   * Counts what a change of an existing topic and its `channels` would discard, and changes nothing. A
+   * channel that is missing counts as created.
+   */
+  previewSettings(
+    topic: string,
+    settings: SettingsChange,
+    options: { readonly channels?: Readonly<Record<string, SettingsChange>> | undefined } = {},
+  ): Promise<TotalResult<SettingsPreview>> {
+    return this[RUNNER].runOnAll(
+      'counts',
+      { topic, settings, options },
+      ['channels'],
+      (op) => previewSettings(op, topic, settings, options.channels ?? {}),
+      this[RUNNER].inTotal(topic),
+    )
+  }
+
+  /** Counts the waiting messages that setting this `filter` would skip, and changes nothing. Needs the permission to subscribe to the channel. */
+  previewFilter(
+    topic: string,
+    channel: string,
+    filter: string,
+  ): Promise<TotalResult<FilterPreview>> {
+    return this[RUNNER].runOnAll(
+      'counts',
+      { topic, channel, filter },
+      [],
+      (op) => previewFilter(op, topic, channel, filter),
+      this[RUNNER].inTotal(topic),
+    )
+  }
+}
