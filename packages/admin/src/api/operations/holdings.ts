@@ -60,7 +60,8 @@ export async function holdingsOf(
     ],
     hasHistory: isOn('retain_for'),
     // By default ids are kept for minutes, which is not worth naming.
-    hasIds: isOn('track_ids') || (isOn('dedupe_by') && 'dedupe_by' in { ...view!.from, ...view!.own }),
+    hasIds:
+      isOn('track_ids') || (isOn('dedupe_by') && 'dedupe_by' in { ...view!.from, ...view!.own }),
     isUnknown: hasSettings && view === undefined,
   }
 }

@@ -15,10 +15,9 @@ export async function stats(
 ): Promise<TotalResult<{ topics: TopicSummary[] }> & { replicates?: true; hasLevels?: true }> {
   const addresses = await (topic === undefined ? operation.discover() : operation.topicNodes(topic))
   const params = { ...statsParams(topic), ...(channel === undefined ? {} : { channel }) }
-  const read = await operation.read(addresses, '/stats', params, (json) => {
-    const { topics, node } = statsIn(json)
-    return { snapshots: topics ?? [], hasLevels: node?.ack_after !== undefined }
-  })
+  const read = await operation.read(addresses, '/stats', params, (json) => ({
+    snapshots: statsIn(json).topics ?? [],
+  }))
   const nodes = read.map(({ node, snapshots }) => ({ node, topics: snapshots.map(summaryOf) }))
   const topics = totalsOf(nodes.flatMap((node) => node.topics))
   if (topic !== undefined) operation.expectTarget(topics, topic, channel)
@@ -27,13 +26,26 @@ export async function stats(
     ...resizeFindings(read.flatMap(({ snapshots }) => snapshots)),
   ]
   const replicates = operation.hasReplication || operation.transport.scope === 'cluster'
+  const hasLevels = topic === undefined && (await haveLevels(operation, nodes))
   operation.warnings.push(...findings.map(sentenceOf))
   return {
     ...operation.result(nodes),
     topics,
     ...(topic === undefined && replicates && { replicates }),
-    ...(topic === undefined && read.every(({ hasLevels }) => hasLevels) && { hasLevels: true }),
+    ...(hasLevels && { hasLevels }),
   }
+}
+
+/** A node with the setting `durability` reports the level of every topic. One without topics is asked. */
+async function haveLevels(
+  operation: Operation,
+  nodes: readonly { node: string; topics: readonly TopicSummary[] }[],
+): Promise<boolean> {
+  if (nodes.some(({ topics }) => topics.some(({ durability }) => durability === undefined)))
+    return false
+  const empty = nodes.filter(({ topics }) => topics.length === 0).map(({ node }) => node)
+  const features = await operation.features(empty)
+  return empty.every((node) => features.get(node)?.includes('durability'))
 }
 
 /** Parses `/stats`. @throws {ShapeError} */
