@@ -62,7 +62,7 @@ describe('nsqadmin in a browser', () => {
       const row = (node: string) => page.getByRole('row', { name: new RegExp(node) })
       await row(paused.httpAddress).getByText('paused').waitFor()
       assert.equal(await row(flowing.httpAddress).getByText('paused').count(), 0)
-      await page.locator('h1 + *', { hasText: 'paused' }).waitFor()
+      await page.locator('h1 ~ *', { hasText: 'paused' }).waitFor()
       await paused.postOk('/topic/unpause?topic=orders')
     })
 

@@ -84,8 +84,8 @@ test(
 
     await using relay = await startRelay(url, nsqd, '--table=order', '--max-msg-size=2000')
     await emptied(db, '"order"')
-    await until('the warning', () => relay.output.includes('does not deduplicate'))
-    assert.doesNotMatch(relay.output, /not partitioned/)
+    assert.doesNotMatch(relay.output, /does not deduplicate|not partitioned/)
+    assert.equal((await nsqd.topic('t'))?.durability, 'synced')
     const status = await statusOf('order')
     assert.deepEqual([status.pending, status.failed, status.hasRelay], [0, 4, true])
     const reasons = Object.fromEntries(

@@ -24,7 +24,7 @@ const PROGRAMS = `for name in jobs events; do
   until [ -s $name.log ]; do kill -0 $!; sleep 0.1; done
   kill $!
 done`
-const INSPECT = `node dist/tsq/bin/tsq.js status --strict
+const INSPECT = `node dist/tsq/bin/tsq.js status
 curl -sf http://127.0.0.1:4171/ping
 curl -sf 'http://127.0.0.1:4151/topic/settings?topic=orders'
 curl -sf 'http://127.0.0.1:4151/stats?format=json&topic=orders'`

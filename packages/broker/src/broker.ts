@@ -165,7 +165,12 @@ export class Broker implements TopicHost {
         options.e2eLatencyPercentiles.length > 0 ? options.e2eLatencyWindowMs : undefined,
     }
     this.memoryLimits = new MemoryLimits(options, memoryBytes, this.logger)
-    this.topicRules = new TopicRules(options.topics, options, replicator !== undefined, options.migrateChannel)
+    this.topicRules = new TopicRules(
+      options.topics,
+      options,
+      replicator !== undefined,
+      options.migrateChannel,
+    )
     for (const text of this.topicRules.warnings) this.logger.warn(text)
     this.autoCreatesTopics = options.autoCreateTopics ?? true
     const formerFile = path.join(options.dataPath, FORMER_SETTINGS_FILE)

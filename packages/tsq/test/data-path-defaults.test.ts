@@ -29,14 +29,15 @@ test('--sync-by-default gives way to replication, and to --ack-after from any so
   assert.equal(ackAfter([flag], '', { TSQ_NSQD_ACK_AFTER: 'memory' }), 'memory')
 })
 
+const levelWith = async (options: object) => {
+  await using broker = await openBroker(options as { dataPath: string })
+  using admin = new Admin({ nsqd: broker })
+  await admin.createTopic('t')
+  return (await admin.listTopics()).topics[0]!.durability
+}
+
 test('a broker with a data path syncs unless told otherwise, and one in memory does not', async () => {
   using folder = new TempFolder('defaults')
-  const levelWith = async (options: object) => {
-    await using broker = await openBroker(options as { dataPath: string })
-    using admin = new Admin({ nsqd: broker })
-    await admin.createTopic('t')
-    return (await admin.listTopics()).topics[0]!.durability
-  }
   assert.equal(await levelWith({ dataPath: folder.path }), 'synced')
   assert.equal(await levelWith({ dataPath: folder.path, ackAfter: 'write' }), 'written')
   assert.equal(await levelWith({ inMemory: true }), 'memory')

@@ -32,7 +32,12 @@ export class TopicRules {
   readonly #migrate: ChannelMigration | undefined
 
   /** @throws {SettingsError} */
-  constructor(rules: readonly TopicRule[], limits: SettingLimits, hasReplication = false, migrate?: ChannelMigration) {
+  constructor(
+    rules: readonly TopicRule[],
+    limits: SettingLimits,
+    hasReplication = false,
+    migrate?: ChannelMigration,
+  ) {
     this.limits = limits
     this.#rules = rules.map((rule) => checkRule(rule, limits))
     this.#hasReplication = hasReplication

@@ -88,6 +88,8 @@ const cancel = anyIndex.map(
   (at) =>
     new Step(`cancel ${at}`, (model, harness) => {
       const number = 1 + (at % (model.published + 1))
+      // Where ids are compared, a publish of this turn may replace the message, so it is written first.
+      if (harness.broker.t.intake.deduplicates && model.isCommitted(number)) model.commit()
       void cancelMessage(harness.broker.t, idOf(number))
       model.cancel(number)
     }),

@@ -215,6 +215,10 @@ export class Model {
     }
   }
 
+  isCommitted(number: number): boolean {
+    return number <= this.published - this.#pending.length
+  }
+
   commit(): void {
     if (this.isPaused) this.#held.push(...this.#pending)
     else this.#release(this.#pending)

@@ -164,7 +164,9 @@ export class PeerSettings {
 
   /** The answer is empty if the node lacks the topic, or is NSQ's. @throws {Error} */
   async ask(address: string, topic: Topic): Promise<Answer> {
-    const url = new URL(`http://${address}/topic/settings/copy?topic=${encodeURIComponent(topic.name)}`)
+    const url = new URL(
+      `http://${address}/topic/settings/copy?topic=${encodeURIComponent(topic.name)}`,
+    )
     const { status, text } = await this.#options.client
       .request(url, { method: 'GET', signal: this.#options.signal })
       .catch((error: unknown) => {

@@ -1,4 +1,10 @@
-import { type ChannelMigration, DECLARED, decodeDeclared, encodeDeclared, SETTINGS } from '@tsq/broker'
+import {
+  type ChannelMigration,
+  DECLARED,
+  decodeDeclared,
+  encodeDeclared,
+  SETTINGS,
+} from '@tsq/broker'
 
 import { hasSchedules } from '../declare/schedules.ts'
 import { HIGHEST, HIGHEST_BY_NAME, SCHEDULES, withVersion } from '../declare/versions.ts'

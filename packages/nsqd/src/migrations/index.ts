@@ -12,6 +12,9 @@ const CHANNEL_MIGRATIONS: readonly ChannelMigration[] = [declarationVersion, rat
 
 export const migrateChannel: ChannelMigration = (stored) =>
   CHANNEL_MIGRATIONS.reduce(
-    (change, migrate) => ({ ...change, ...migrate({ ...stored, own: { ...stored.own, ...change } }) }),
+    (change, migrate) => ({
+      ...change,
+      ...migrate({ ...stored, own: { ...stored.own, ...change } }),
+    }),
     {},
   )

@@ -420,7 +420,7 @@ testAdvice('PARTITIONS_MISSING.replicate', async (follow) => {
 
 testAdvice('DURABILITY_GAP.replicate', async (follow) => {
   const broker = new MemoryBroker()
-  const topic = broker.topic(TOPIC as TopicName)
+  const topic = broker.topic(TOPIC)
   topic.changeSettings({ durability: 'replicated' })
   const alone = { name: 'alone', broker, flow: new FlowMonitor(broker) }
   await follow(

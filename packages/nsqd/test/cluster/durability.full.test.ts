@@ -31,13 +31,13 @@ async function threeNodes(flags = OTHERS) {
     cluster,
     timeline,
     node,
-    async put(target: string, body: object) {
+    put: async (target: string, body: object) => {
       const request = new SimulatedApi(node).request('PUT', target, JSON.stringify(body))
       const { status, text } = await timeline.wait(request)
       assert.equal(status, 200, text)
       return JSON.parse(text)
     },
-    async publish(count: number, to = node, padding = '') {
+    publish: async (count: number, to = node, padding = '') => {
       for (let i = 0; i < count; i++)
         assert.ok(await publishTo(cluster, to, { id: ++lastId, key: 0, padding }))
     },

@@ -68,8 +68,8 @@ test('a node that may not create topics takes those of the catalog, and none tha
   assert.throws(() => node.broker.topicForClient(TOPIC as TopicName), { reason: 'no_topic' })
 })
 
-for (const values of [{ partitions: 2, order_by: 'json:/key' }, { order_by: 'json:/key' }]) {
-  test(`no producer finds a new topic before its settings apply: ${Object.keys(values).join(', ')}`, async () => {
+for (const values of [2, 0].map((partitions) => ({ partitions, order_by: 'json:/key' }))) {
+  test(`no producer finds a new topic before its settings apply: ${values.partitions} partitions`, async () => {
     const cluster = await clusterWith({})
     const { timeline, listening } = cluster
     for (const { broker } of listening) Object.assign(broker, { autoCreatesTopics: false })

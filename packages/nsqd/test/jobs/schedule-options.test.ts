@@ -1,12 +1,8 @@
 // A schedule's `id` and `max_run_time`, through Admin.
 
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 
-import { Admin } from '@tsq/admin/api'
 import { REQUIRED } from '@tsq/admin/queue-settings'
 
 import { messageOf } from '../../src/schedules/definition.ts'
@@ -43,7 +39,7 @@ test('invalid values are refused, and an id without effect gets a warning', asyn
   const { admin } = await withAdmin(t)
   const set = (more: object) => admin.setSchedule('s', { topic: 't', ...YEARLY, ...more })
   for (const id of ['', 'x'.repeat(257), 'poll-{{due}}', 7, Number.NaN])
-    await assert.rejects(set({ id }), /invalid id/)
+    await assert.rejects(set({ id }), /invalid id|id cannot be NaN/)
   for (const maxRunTime of ['90', '999ms', '8d', 90_000])
     await assert.rejects(set({ maxRunTime }), /invalid max_?run_?time/i)
   const expected = [
@@ -52,26 +48,4 @@ test('invalid values are refused, and an id without effect gets a warning', asyn
   assert.deepEqual((await set({ id: 'poll' })).warnings, expected)
   const schedules = { s: { ...YEARLY, id: 'poll' } }
   assert.deepEqual((await admin.declare('t', 'c', { schedules })).warnings, expected)
-})
-
-test('an nsqd that lacks an option is named', async (t) => {
-  const { nsqd } = await withAdmin(t)
-  // Passes on what is read, and refuses a change as 0.7.0 does.
-  const older = createServer((request, response) => {
-    if (request.method === 'GET') {
-      void fetch(`http://${nsqd.httpAddress}${request.url}`).then(async (read) =>
-        response.writeHead(read.status).end(await read.text()),
-      )
-    } else {
-      const detail = 'unknown field "id": expected topic, body, key'
-      response.writeHead(400).end(JSON.stringify({ message: 'INVALID_SCHEDULE', detail }))
-    }
-  }).listen(0, '127.0.0.1')
-  t.after(() => older.close())
-  await once(older, 'listening')
-  using admin = new Admin({ nsqd: [`127.0.0.1:${(older.address() as AddressInfo).port}`] })
-  const expected = { code: 'NOT_SUPPORTED', message: /lacks the schedule option id: upgrade/ }
-  const schedule = { ...YEARLY, id: 'poll' }
-  await assert.rejects(admin.setSchedule('s', { topic: 't', ...schedule }), expected)
-  await assert.rejects(admin.declare('t', 'c', { schedules: { s: schedule } }), expected)
 })

@@ -18,7 +18,10 @@ for (const partitions of [0, 3]) {
   test(`the catalog's queues are converted on every node, with ${partitions} partitions`, async () => {
     const cluster = await SimulatedCluster.start(SEED)
     const { timeline, nodes } = cluster
-    await cluster.change({ kind: 'set', values: { ...QUEUE_TOPIC, ...(partitions && { partitions }) } })
+    await cluster.change({
+      kind: 'set',
+      values: { ...QUEUE_TOPIC, ...(partitions && { partitions }) },
+    })
     await cluster.change({ kind: 'set', channel: UNLIMITED, values: queueChannel() })
     const values = queueChannel({ rate: 5 }, { version: 7 })
     await cluster.change({ kind: 'set', channel: LIMITED, values })

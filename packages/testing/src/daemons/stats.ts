@@ -30,6 +30,8 @@ export interface TopicStats {
   readonly message_bytes: number
   readonly paused: boolean
   readonly channels: readonly ChannelStats[]
+  /** Only from tsq, and only above `written`. */
+  readonly durability?: string
   /** Only from tsq, and only if there are any. */
   readonly duplicate_count?: number
   readonly partitions?: readonly { readonly shard: number; readonly leader: string | null }[]

@@ -205,8 +205,9 @@ test('openBroker leaves out only what would discard messages', async (t) => {
 for (const isAtStart of [false, true]) {
   test(`the first partitions keep the order of a backlog${isAtStart ? ', at a start' : ''}`, async (t) => {
     const world = await start(t, 'replicated')
-    const before = '[topics.shop]\norder_by = "json:/order"\n[topics.shop.channels.c]'
-    const after = before.replace('\n', '\npartitions = 2\n')
+    const before =
+      '[topics.shop]\npartitions = 0\norder_by = "json:/order"\n[topics.shop.channels.c]'
+    const after = before.replace('partitions = 0', 'partitions = 2')
     await world.must(`apply ${fileWith(t, before)}`)
     for (let order = 0; order < 4; order++)
       await world.http(world.nodes[0]!, 'POST', '/pub?topic=shop', JSON.stringify({ order }))

@@ -170,7 +170,9 @@ export type StateName = keyof typeof STATES
 export async function prepare(world: World, state: State): Promise<void> {
   const { topic, needs = '' } = state
   const isPartitioned = world.mode === 'partitioned'
-  const settings = `${needs} ${isPartitioned ? 'partitions=2' : ''}`.trim()
+  // A replicating cluster would give a new topic with keys or ids partitions by itself.
+  const declines = world.mode === 'replicated' && /_by=/.test(needs) ? 'partitions=0' : ''
+  const settings = `${needs} ${isPartitioned ? 'partitions=2' : declines}`.trim()
   await world.must(settings === '' ? `topic create ${topic}` : `topic set ${topic} ${settings}`)
   if (state !== STATES.channels) await world.must(`channel create ${topic} c`)
   await state.stage?.(world, topic)

@@ -64,7 +64,8 @@ export async function survey(context: OperationsContext, topic: TopicName): Prom
   const { members, absent } = await askForReports(context, topic, owners)
   const isServed = ({ streamName }: StreamOwner): boolean =>
     members.some(({ report }) => report.streams.includes(streamName))
-  const unseen = absent.length === 0 ? [] : owners.filter((one) => !isServed(one) && mayHave(one, topic))
+  const unseen =
+    absent.length === 0 ? [] : owners.filter((one) => !isServed(one) && mayHave(one, topic))
   return { members, absent, unseen: unseen.map(({ streamName }) => streamName) }
 }
 

@@ -79,8 +79,7 @@ export class Announcer {
 
   /** Call with every announcement, also this node's own. */
   heard(status: Status): void {
-    const { catalog, direct, pace, reachWatch, remote, shards, trust } =
-      this.#components
+    const { catalog, direct, pace, reachWatch, remote, shards, trust } = this.#components
     const { upMs, startedAt } = status
     this.#clocks.observe(status)
     if (status.id !== this.#id) {

@@ -129,4 +129,3 @@ export const STATUS = json.object<Status>({
   isNew: ['isNew', json.optional(json.boolean)],
   probations: ['probations', json.optional(json.array(json.pair(json.string, PROBATION_STATUS)))],
 })
-

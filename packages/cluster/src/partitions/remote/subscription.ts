@@ -7,12 +7,7 @@ import {
   type Subscriber,
   totalInFlight,
 } from '@tsq/broker'
-import {
-  formatToken,
-  frameBytesAt,
-  MESSAGE_ID_BYTES,
-  MESSAGE_ID_OFFSET,
-} from '@tsq/protocol'
+import { formatToken, frameBytesAt, MESSAGE_ID_BYTES, MESSAGE_ID_OFFSET } from '@tsq/protocol'
 
 import type { Moved } from '../exchange/lease-formats.ts'
 import type { RemoteLeases } from '../leases/remote-leases.ts'

@@ -115,7 +115,12 @@ export type InheritedState = Pick<
   'epochs' | 'settled' | 'adoptedUpTo' | 'reselectedAt'
 >
 
-export const NO_INHERITED_STATE: InheritedState = { epochs: {}, settled: [], adoptedUpTo: {}, reselectedAt: {} }
+export const NO_INHERITED_STATE: InheritedState = {
+  epochs: {},
+  settled: [],
+  adoptedUpTo: {},
+  reselectedAt: {},
+}
 
 export function mergeInheritedStates(...all: readonly InheritedState[]): InheritedState {
   const settled = [...new Set(all.flatMap((inherited) => inherited.settled))].slice(-MAX_SETTLED)
@@ -124,9 +129,7 @@ export function mergeInheritedStates(...all: readonly InheritedState[]): Inherit
   for (const streamName of settled) {
     const first = Math.max(...all.map((inherited) => inherited.reselectedAt[streamName] ?? 0))
     if (first > 0) reselectedAt[streamName] = first
-    const last = Math.min(
-      ...all.map((inherited) => inherited.adoptedUpTo[streamName] ?? Infinity),
-    )
+    const last = Math.min(...all.map((inherited) => inherited.adoptedUpTo[streamName] ?? Infinity))
     if (last < Infinity) adoptedUpTo[streamName] = last
   }
   return {

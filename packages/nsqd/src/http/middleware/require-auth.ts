@@ -68,7 +68,11 @@ export function requireAuth(
   return routes.map((route) => {
     const usual = guarded(route)
     const endpoint = endpointOf(route)
-    if (broker === undefined || !(endpoint.isForPublishers ?? endpoint.isForQueues ?? endpoint.isForEvents)) return usual
+    if (
+      broker === undefined ||
+      !(endpoint.isForPublishers ?? endpoint.isForQueues ?? endpoint.isForEvents)
+    )
+      return usual
     const needsNoMore = (grant: Grant, request: HttpRequest): boolean => {
       if (endpoint.isForEvents && consumesEvents(grant, request)) return true
       if (endpoint.isForQueues && runsQueue(broker, grant, route, request)) return true

@@ -55,7 +55,7 @@ export function DurabilityLabel({ topic }: { readonly topic: TopicSummary | unde
   }
   // The icon says that a topic is replicated.
   if (topic?.durability === undefined || topic.durability === 'replicated') return undefined
-  return <Badge title={LEVELS[topic.durability]!}>{topic.durability}</Badge>
+  return <Badge title={LEVELS[topic.durability]}>{topic.durability}</Badge>
 }
 
 const STREAM_HINT = 'In NATS, the name of the stream has the prefix TSQ_'
