@@ -97,7 +97,8 @@ function rechecking(
   }
 }
 
-function fieldsOf(connection: RemoteConnection): ConnectionFields {
+/** @throws {StartupError} if a file cannot be used. */
+export function fieldsOf(connection: RemoteConnection): ConnectionFields {
   if (isAddresses(connection)) return { address: connection }
   if (!('file' in connection)) return connection
   const { lookupds, secretFile, caFile } = readConnectionFile(connection.file)

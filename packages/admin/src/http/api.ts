@@ -5,6 +5,7 @@ import type { ConnectionOptions } from 'node:tls'
 
 import { formatGoDuration, HttpClient, NoAnswerError } from '@tsq/daemon'
 import {
+  CALLS_PATH,
   errorCodeIn,
   type FoundPort,
   type Port,
@@ -25,18 +26,10 @@ import { SourceError } from './upstream-error.ts'
 /** Large enough for the statistics of about 100,000 clients. */
 const MAX_RESPONSE_BYTES = 256 * 1024 * 1024
 const KEEP_ALIVE_MS = 90_000
-/** The routes that applications call while a user waits. */
-const FREQUENT = new Set([
-  '/message',
-  '/message/cancel',
-  '/message/promote',
-  '/message/replace',
-  '/channel/counts',
-])
 
 const METHODS = { Get: 'GET', Post: 'POST', Put: 'PUT' } as const
 /** Responses that contain users' JSON. The lossless parser is too slow for the others, such as `/stats`. */
-const WITH_USER_JSON = new Set(['/peek', '/dead/list'])
+const WITH_USER_JSON = new Set(['/peek', '/dead/list', '/message', '/channel/messages'])
 /** A proxy that responds with one of these objects to the request itself. Any other status stands for an outage. */
 const REFUSALS: ReadonlySet<number> = new Set([400, 401, 403, 407, 413, 414, 431])
 /** The routes that callers ask first, and the port that has each. If one is missing, the address is a wrong one. */
@@ -100,7 +93,7 @@ export class Api {
     }
     this.#reads = new HttpClient({ ...client, keepAliveMs: KEEP_ALIVE_MS })
     // Each write gets a new connection. The server may close a keep-alive connection just as it is reused, and a write
-    // cannot be retried. The frequent ones accept that rare failure, whose outcome is reported as unknown.
+    // cannot be retried. Job calls can, because they have tokens, so they keep their connections.
     this.#writes = new HttpClient(client)
   }
 
@@ -178,7 +171,9 @@ export class Api {
     if (method === 'GET') return this.get(address, path, params, (json) => json)
     const verb = method === 'PUT' ? 'Put' : 'Post'
     const url = this.#urlOf(address, path, params)
-    const isRepeatable = params['dry_run'] === 'true' || Boolean(params['token'])
+    // Every call that changes a job has a token.
+    const isRepeatable =
+      path === CALLS_PATH || params['dry_run'] === 'true' || Boolean(params['token'])
     const timeoutMs = this.#requestTimeoutMs + (this.#isTimeoutFixed ? 0 : workMs)
     const query = { body, isRepeatable, timeoutMs }
     const text = await this.#request(verb, this.#writes, address, url, query)
@@ -260,7 +255,7 @@ export class Api {
     const response = await client
       .request(target, {
         method: METHODS[verb],
-        isFrequent: FREQUENT.has(target.pathname),
+        isFrequent: target.pathname === CALLS_PATH,
         isRepeatable,
         timeoutMs,
         ...(body === undefined ? {} : { body }),

@@ -1,0 +1,48 @@
+// Turns a reply that does not answer its call into an error.
+
+import type { JobAnswer, JobRefusal, JobReply, JobUnknown } from '@tsq/protocol'
+
+import { AdminError } from '../api/error.ts'
+import { describeFailures, failureOf } from '../api/transport.ts'
+import type { AdminResult, NodeFailure } from '../api/types.ts'
+import { SourceError } from '../http/upstream-error.ts'
+
+export function isAnswer(reply: JobReply): reply is JobAnswer {
+  return reply.outcome !== 'unknown' && reply.outcome !== 'refused'
+}
+
+export function failureIn(node: string, reply: JobUnknown | JobRefusal): NodeFailure {
+  const { code, detail } = reply
+  const message = detail ? `${code} ${detail}` : code
+  const isDenied = reply.outcome === 'refused' && reply.status === 403
+  return { node, kind: 'nsqd', code, message, ...(isDenied && { isDenied }) }
+}
+
+/** For a request that has failed as a whole. Rethrows any other error. */
+export function failureOfRequest(error: unknown): NodeFailure {
+  if (error instanceof SourceError) return failureOf(error)
+  throw error
+}
+
+export function resultOf(failed: readonly NodeFailure[]): AdminResult {
+  return { ok: failed.length === 0, nodes: [], failed, absent: [], warnings: [] }
+}
+
+/** Whether the node lacks the topic or the channel. */
+export function lacksQueue({ code }: NodeFailure): boolean {
+  return code === 'TOPIC_NOT_FOUND' || code === 'CHANNEL_NOT_FOUND'
+}
+
+/** @param failed at least one. */
+export function errorOf(failed: readonly NodeFailure[]): AdminError {
+  const result = resultOf(failed)
+  const invalid = failed.find(({ code }) => /^(?:INVALID|MSG)_/.test(code))
+  if (invalid !== undefined) return new AdminError('INVALID_ARGUMENT', invalid.message, result)
+  const message = describeFailures(failed)
+  if (failed.every(lacksQueue)) {
+    const hasTopic = failed.some(({ code }) => code === 'CHANNEL_NOT_FOUND')
+    return new AdminError(hasTopic ? 'CHANNEL_NOT_FOUND' : 'TOPIC_NOT_FOUND', message, result)
+  }
+  const isUntracked = failed.every(({ code }) => code === 'IDS_NOT_TRACKED')
+  return new AdminError(isUntracked ? 'NOT_SUPPORTED' : 'INCOMPLETE', message, result)
+}

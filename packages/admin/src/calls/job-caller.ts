@@ -1,0 +1,131 @@
+// Hot: gets the answer to a job call. That is one request to one node, unless the topic is on
+// several nodes that do not replicate. See docs/dev/job-clients.md#one-call.
+
+import { type JobAnswer, type JobCall, type JobReply, MAX_CALL_TIMEOUT_MS } from '@tsq/protocol'
+
+import { serversOf } from '../api/arguments.ts'
+import { AdminError } from '../api/error.ts'
+import { type Transport, TRANSPORT } from '../api/transport.ts'
+import type { AdminOptions } from '../api/types.ts'
+import { EachNode } from './each-node.ts'
+import { errorOf, failureIn, failureOfRequest, isAnswer } from './failures.ts'
+import { spansNodes } from './pages.ts'
+import { SharedRequests } from './shared-requests.ts'
+
+const REQUEST_TIMEOUT_MS = 10_000
+/** nsqd must reply this much earlier, so that the caller learns what it was waiting for. */
+const REPLY_MARGIN_MS = 1_000
+const MAX_TOPICS = 100_000
+
+export interface Answer extends JobAnswer {
+  /** The HTTP address of the node that has answered. Absent if several answers were added up. */
+  readonly node?: string
+  /** Set if a replacement has gone ahead without nodes that have left discovery. It names them. */
+  readonly warning?: string
+}
+
+export interface AskOptions {
+  /** For `replace`: go ahead although a node that has left discovery may have the id. */
+  readonly ignoresDeparted?: boolean
+}
+
+interface Connected {
+  readonly transport: Transport
+  readonly requests: SharedRequests
+  /** Set if one address was given. Its node is then the only one to ask. */
+  readonly onlyNode: string | undefined
+}
+
+export class JobCaller {
+  readonly #options: AdminOptions
+  /** The fields that are added to a call, as JSON. */
+  readonly #forAll: string
+  readonly #forEachNode: string
+  /**
+   * For a topic, a node that is likely to answer for all nodes. This is only a hint: a node that
+   * cannot do that says so, and changes nothing.
+   */
+  readonly #entries = new Map<string, string>()
+  #connecting: Promise<Connected> | undefined
+  #connected: Connected | undefined
+  #discoveries = 0
+  #isClosed = false
+
+  constructor(options: AdminOptions) {
+    const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
+    const timeoutMs = Math.max(requestTimeoutMs - REPLY_MARGIN_MS, Math.ceil(requestTimeoutMs / 2))
+    this.#options = options
+    this.#forAll = `,"timeout_ms":${Math.min(timeoutMs, MAX_CALL_TIMEOUT_MS)}`
+    this.#forEachNode = `${this.#forAll},"each_node":true`
+  }
+
+  /** Names a node to ask first, which spares the topic's next call a discovery. */
+  suggest(topic: string, node: string): void {
+    if (this.#entries.size >= MAX_TOPICS) this.#entries.clear()
+    this.#entries.set(topic, node)
+  }
+
+  /**
+   * Makes one attempt. A call that has failed may be repeated with the same token.
+   *
+   * @param call without `timeout_ms` and `each_node`. A change must have a token, because a request
+   *   is sent again if its connection turns out to be closed.
+   * @throws {AdminError} if nsqd refuses the call or cannot tell.
+   */
+  async ask(call: JobCall, options?: AskOptions): Promise<Answer> {
+    if (this.#isClosed) throw new AdminError('CLOSED', 'the connection is closed')
+    const connected = this.#connected ?? (await this.#connect())
+    const { requests, onlyNode } = connected
+    const node = onlyNode ?? (spansNodes(call) ? undefined : this.#entries.get(call.topic))
+    if (node === undefined) return this.#askEach(connected, call, options)
+    let reply: JobReply
+    try {
+      reply = await requests.send(node, call, onlyNode ? this.#forEachNode : this.#forAll)
+    } catch (error) {
+      this.#entries.delete(call.topic)
+      const failure = failureOfRequest(error)
+      if (onlyNode !== undefined || failure.isUnsent !== true) throw errorOf([failure])
+      return this.#askEach(connected, call, options)
+    }
+    if (isAnswer(reply)) return Object.assign(reply, { node })
+    this.#entries.delete(call.topic)
+    if (onlyNode === undefined && reply.outcome === 'unknown' && reply.scope === 'node')
+      return this.#askEach(connected, call, options)
+    throw errorOf([failureIn(node, reply)])
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#connecting?.then(({ transport }) => transport.close()).catch(() => undefined)
+  }
+
+  async #askEach(
+    { transport, requests }: Connected,
+    call: JobCall,
+    options: AskOptions = {},
+  ): Promise<Answer> {
+    const send = (node: string, one: JobCall): Promise<JobReply> =>
+      requests.send(node, one, this.#forEachNode)
+    const each = new EachNode(transport, send, call.topic, this.#discoveries++)
+    const answer = await each.answer(call, options)
+    if (each.entry !== undefined) this.suggest(call.topic, each.entry)
+    return answer
+  }
+
+  #connect(): Promise<Connected> {
+    return (this.#connecting ??= this.#open().catch((error: unknown) => {
+      this.#connecting = undefined
+      throw error
+    }))
+  }
+
+  async #open(): Promise<Connected> {
+    const options = this.#options
+    const servers = serversOf(options)
+    const given = (options as { readonly [TRANSPORT]?: Transport })[TRANSPORT]
+    const transport = given ?? (await (await import('../api/connect.ts')).connect(servers, options))
+    const nodes = servers && ('request' in servers ? [servers.address] : servers.nsqds)
+    const onlyNode = nodes?.length === 1 ? nodes[0] : undefined
+    return (this.#connected = { transport, requests: new SharedRequests(transport), onlyNode })
+  }
+}
