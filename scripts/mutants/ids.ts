@@ -37,8 +37,8 @@ export const ID_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'track_ids: applies a retried replacement again',
-    file: PUBLISHES,
-    text: 'applied > 0',
+    file: 'broker/dist/src/dedupe/publish-decision.js',
+    text: 'facts.applied > 0',
     replacement: 'false',
     caughtBy: MODEL,
   },

@@ -73,9 +73,9 @@ export const REMOVAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'removals: takes its id from a run that a cancellation came too late for',
-    file: 'broker/dist/src/dedupe/tracked-publishes.js',
-    text: 'isRunning && supersedes && !runs.includes(earlier)',
-    replacement: 'false',
+    file: 'broker/dist/src/dedupe/publish-decision.js',
+    text: "action === 'add' || facts.isAwaited",
+    replacement: 'true',
     caughtBy: REPLAYS,
   },
   {

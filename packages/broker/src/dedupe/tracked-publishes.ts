@@ -2,6 +2,7 @@
 
 import { type ChannelName, HEADERS_LENGTH_BYTES, readSequence } from '@tsq/protocol'
 
+import type { JsonValue } from '../json/json-value.ts'
 import type { Range } from '../log/holes.ts'
 import { diskFailure, type ReplaceResult, TopicFull } from '../log/outcomes.ts'
 import {
@@ -13,13 +14,13 @@ import {
   isSet,
   MOVED,
   NO_CHANNELS,
-  ONCE,
   REPLACE,
   REUSE,
   UNSENT,
 } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
 import { type PendingIds, type Removal, REMOVALS } from './pending-ids.ts'
+import { type Acceptance, decide, PublishFacts } from './publish-decision.ts'
 import { NO_RUNS } from './running-ids.ts'
 import { NO_MESSAGE, withSupersededId } from './superseded-id.ts'
 
@@ -67,7 +68,10 @@ interface Successor {
   readonly record: number
 }
 
-/** Decides whether a publish is added, is a duplicate, or supersedes the pending message with its id. */
+/**
+ * Takes the publishes to a log with `track_ids`. For each it gathers the facts, lets {@link decide}
+ * choose whether the message is added, is a duplicate or supersedes another, and applies that.
+ */
 export class TrackedPublishes {
   /** The result of the last publish. */
   result: ReplaceResult = 'added'
@@ -96,8 +100,19 @@ export class TrackedPublishes {
    */
   #withheld: { readonly sequence: number; readonly holders: readonly number[] }[] = []
 
+  // The following fields describe the current publish, and are reused so that it allocates nothing.
+  readonly #facts = new PublishFacts()
+  #hasToken = false
+  /** The ids of the log that has the earlier message. */
+  #owner: PendingIds
+  /** The pending messages that have the id under other keys. */
+  #others: number[] | undefined
+  /** The running messages that must end before the new message is delivered. */
+  #runs = NO_RUNS
+
   constructor(pending: PendingIds, duplicates: Duplicates, intake: Appender) {
     this.pending = pending
+    this.#owner = pending
     this.#duplicates = duplicates
     this.#intake = intake
   }
@@ -105,16 +120,16 @@ export class TrackedPublishes {
   /** Like `Intake.publish`, and also sets {@link result}. */
   publish(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
     const { pending } = this
-    const { log, isExiting } = pending.part
     const duplicates = this.#duplicates
+    const facts = this.#facts
     const hasHeaders = (flags & HAS_HEADERS) !== 0
-    const recent = hasHeaders
+    facts.recent = hasHeaders
       ? duplicates.firstOfWithHeaders(source, start, end)
       : duplicates.firstOf(source, start, end)
     const { id } = duplicates
     this.result = 'added'
     this.firstAttempt = 0
-    if (id === undefined || isExiting) {
+    if (id === undefined || pending.part.isExiting) {
       if ((flags & IS_PROBE) !== 0) return NOT_HERE
       const sequence = this.#intake.store(source, start, end, delayMs, flags)
       duplicates.stored(sequence)
@@ -123,24 +138,105 @@ export class TrackedPublishes {
     if (pending.error !== undefined) throw diskFailure(pending.error)
     const headers = start + HEADERS_LENGTH_BYTES
     const body = hasHeaders ? headers + source.readUInt16BE(start) : headers
-    const directive = directiveIn(source, headers, body)
-    const applied = directive === undefined ? 0 : duplicates.findToken(source, directive)
-    if (directive === ONCE) this.firstAttempt = applied
-    if (applied > 0) return this.#repeated(applied)
+    this.#gatherFacts(id, source, headers, body, flags)
 
+    const decision = decide(facts)
+    switch (decision) {
+      case 'repeated':
+        if (facts.action === 'add') this.firstAttempt = facts.applied
+        return this.#repeated(facts.applied)
+      case 'duplicate of recent':
+        return this.#repeated(facts.recent)
+      case 'duplicate of pending':
+        return this.#repeated(facts.earlier)
+      case 'duplicate of adopted':
+        return this.#repeated(0)
+      case 'not here':
+        return NOT_HERE
+      case 'passes id on':
+        this.#passIdOn(id)
+        return NOT_HERE
+      case 'changed':
+      case 'running':
+        this.result = decision
+        return pending.part.log.endSequence
+      case 'store':
+      case 'supersede':
+      case 'supersede after run':
+      case 'spare run':
+      case 'too late':
+        break
+    }
+    if (decision === 'supersede after run' && !facts.isAwaited)
+      this.#runs = [...this.#runs, facts.earlier]
+    const sequence = this.#store(decision, source, start, end, delayMs, flags)
+    if (facts.action === 'cancel') this.#noteCancellation(sequence, source, headers, body)
+    this.#updateWindow(id, sequence)
+    if (decision !== 'store') this.result = 'replaced'
+    const isCancelled = facts.action === 'cancel' && !isSet(MOVED, source, headers, body)
+    const how = isCancelled ? 'cancelled' : 'replaced'
+    if (decision !== 'store' && decision !== 'too late')
+      this.#removeEarlier(sequence, how, decision === 'spare run')
+    if (this.#others !== undefined) this.#removeOthers(this.#others, how)
+    if (facts.action !== 'cancel') this.#giveId(sequence, isLate(decision))
+    return sequence
+  }
+
+  // ---- The facts ------------------------------------------------------------------------------------------------
+
+  /** Fills in {@link #facts} and the fields that go with them. In `source`, the headers span `headers`…`body`. */
+  #gatherFacts(id: JsonValue, source: Buffer, headers: number, body: number, flags: number): void {
+    const { pending } = this
+    const facts = this.#facts
+    const directive = directiveIn(source, headers, body)
+    this.#hasToken = directive !== undefined
+    facts.applied = directive === undefined ? 0 : this.#duplicates.findToken(source, directive)
+    if (directive === CANCEL) facts.action = 'cancel'
+    else facts.action = directive === REPLACE ? 'replace' : 'add'
+    if (facts.applied > 0) return
+
+    const earlier = this.#findEarlier(id)
+    const owner = this.#owner
+    facts.earlier = earlier
+    facts.isAdopted = earlier > 0 && owner !== pending
+    facts.isDoubtful = earlier > 0 && owner.doubtful.skip(earlier) !== earlier
+    facts.isRunning = earlier > 0 && owner.isRunning(earlier)
+    facts.isAlsoWaiting = facts.isRunning && owner.isWaiting(earlier)
+    // If the earlier message is itself a waiting replacement, the new message inherits the runs
+    // that it waits for.
+    const mayWait = facts.action === 'replace' && earlier > 0 && owner === pending
+    this.#runs = mayWait ? pending.replacedRuns.find(pending.table.hash) : NO_RUNS
+    facts.hasAwaitedRuns = this.#runs.length > 0
+    facts.isAwaited = facts.hasAwaitedRuns && this.#runs.includes(earlier)
+
+    facts.isProbe = (flags & IS_PROBE) !== 0
+    facts.wantsResult = (flags & WANTS_RESULT) !== 0
+    facts.reusesId = facts.recent > 0 && isSet(REUSE, source, headers, body)
+    facts.acceptsWait = facts.isRunning && isSet(AFTER, source, headers, body)
+    facts.expectation = 'none'
+    const mayExpect = (facts.isProbe || facts.wantsResult) && headers < body
+    if (mayExpect && EXPECTS.find(source, headers, body)) {
+      const expected = readSequence(source, EXPECTS.start, owner.part.idPrefixes, earlier)
+      facts.expectation = earlier > 0 && expected === earlier ? 'met' : 'unmet'
+    }
+  }
+
+  /** Returns the pending message with an id, or 0, and sets {@link #owner} and {@link #others}. */
+  #findEarlier(id: JsonValue): number {
+    const { pending } = this
+    const { pairs } = pending
+    const { action } = this.#facts
     let owner = pending
     let earlier = pending.find(id.bytes, id.start, id.end)
+    this.#others = undefined
     // Where ids count within a key, a plain publish is compared only with the message of its own
     // key. A replacement or cancellation applies to the messages of all keys.
-    const { pairs } = pending
-    const supersedes = directive === REPLACE || directive === CANCEL
-    let others: number[] | undefined
     if (pairs !== undefined) {
-      const sameKey = pairs.find(id, duplicates.key, earlier)
-      if (!supersedes) earlier = sameKey
+      const sameKey = pairs.find(id, this.#duplicates.key, earlier)
+      if (action === 'add') earlier = sameKey
       else if (earlier > 0) {
-        others = pending.findAll(id.bytes, id.start, id.end)
-        earlier = others.shift()!
+        this.#others = pending.findAll(id.bytes, id.start, id.end)
+        earlier = this.#others.shift()!
       }
     }
     const { adopted } = this.#intake
@@ -149,106 +245,109 @@ export class TrackedPublishes {
       if (owner.error !== undefined) throw diskFailure(owner.error)
       earlier = owner.find(id.bytes, id.start, id.end)
     }
-    if (earlier > 0 && directive !== CANCEL && owner.isDying(earlier)) earlier = 0
-    if (!supersedes) {
-      if (earlier === 0 && recent > 0 && !isSet(REUSE, source, headers, body))
-        return this.#repeated(recent)
-      if (earlier > 0 && owner !== pending) return this.#repeated(0)
-      if (earlier > 0 && pending.doubtful.skip(earlier) === earlier) return this.#repeated(earlier)
-    }
-    if (earlier === 0 && (flags & IS_PROBE) !== 0) {
-      // An update (`##expects`) stores nothing if its message has ended, so the id must not be
-      // freed below.
-      if (headers < body && EXPECTS.find(source, headers, body)) return NOT_HERE
-      // The id passes to a message in another partition, so release it here. If the new message is
-      // later cancelled or discarded, the old message's id and finished record must not reappear.
-      if (directive !== CANCEL) pending.part.reusedIds?.usedElsewhere(id)
-      if (recent > 0) this.#intake.appendRecordOf(recent, 'freed')
-      return NOT_HERE
-    }
-    if ((flags & WANTS_RESULT) !== 0 && EXPECTS.find(source, headers, body)) {
-      const expected = readSequence(source, EXPECTS.start, owner.part.idPrefixes, earlier)
-      if (earlier === 0 || expected !== earlier) {
-        this.result = 'changed'
-        return log.endSequence
-      }
-    }
-    const isRunning = earlier > 0 && owner.isRunning(earlier)
-    // A replacement can wait only for a run in the same log, because a channel postpones messages
-    // per log.
-    const mayWait = directive === REPLACE && earlier > 0 && owner === pending
-    const waits = mayWait && isRunning && isSet(AFTER, source, headers, body)
-    if (isRunning && !waits && (flags & WANTS_RESULT) !== 0) {
-      this.result = 'running'
-      return log.endSequence
-    }
-    // If the earlier message is itself a waiting replacement, the new message inherits the runs
-    // that it waits for.
-    let runs = mayWait ? pending.replacedRuns.find(pending.table.hash) : NO_RUNS
-    if (waits && !runs.includes(earlier)) runs = [...runs, earlier]
-    const cancels = directive === CANCEL
-    if (earlier === 0 && !cancels) this.#checkRoom()
+    this.#owner = owner
+    return earlier > 0 && action !== 'cancel' && owner.isDying(earlier) ? 0 : earlier
+  }
 
-    // A directive comes too late for a run that it does not wait for. That run keeps its id and its
-    // retries, so the directive must not name the message, or a restart would remove it everywhere.
-    // If other channels have the message waiting, a record of its own says which channels keep it.
-    const isLate = isRunning && supersedes && !runs.includes(earlier)
-    const removes = earlier > 0 && (!isLate || runs.length > 0 || owner.isWaiting(earlier))
-    let sequence: number
-    if (supersedes) {
-      const isNamed = removes && !isLate && owner === pending
-      const superseded = isNamed ? this.#intake.idOf(earlier) : NO_MESSAGE
-      const ids = [superseded, ...runs.map((run) => this.#intake.idOf(run))]
-      const message = withSupersededId(source, start, end, ids.join())
-      // Give the message a delay, because a channel can postpone only deferred messages.
-      const waitMs = runs.length > 0 ? Math.max(delayMs, 1) : delayMs
-      sequence = cancels
-        ? this.#intake.storeCancellation(message, 0, message.length, flags)
-        : this.#intake.store(message, 0, message.length, waitMs, flags)
-    } else {
-      sequence = this.#intake.store(source, start, end, delayMs, flags)
-    }
-    if (cancels && earlier === 0 && isSet(UNSENT, source, headers, body)) {
-      // Record the unsent job only if it would have been added. A duplicate would not have become a
-      // job, and its record would hide the original's record.
-      if (recent === 0 || isSet(REUSE, source, headers, body)) this.#unsent.push(sequence)
-    }
-    if (cancels) pending.part.removals.omit(sequence)
-    if (supersedes && pending.part.isWithholding) {
+  // ---- Applying a decision --------------------------------------------------------------------------------------
+
+  /**
+   * Releases an id that passes to a message in another partition. If the new message is later
+   * cancelled or discarded, the old message's id and finished record must not reappear.
+   */
+  #passIdOn(id: JsonValue): void {
+    const { action, recent } = this.#facts
+    if (action !== 'cancel') this.pending.part.reusedIds?.usedElsewhere(id)
+    if (recent > 0) this.#intake.appendRecordOf(recent, 'freed')
+  }
+
+  /**
+   * Appends the message, and returns its sequence number. This is the only step that can refuse
+   * the publish, so nothing has changed before it.
+   */
+  #store(
+    decision: Acceptance,
+    source: Buffer,
+    start: number,
+    end: number,
+    delayMs: number,
+    flags: number,
+  ): number {
+    const intake = this.#intake
+    const { action, earlier, isAdopted } = this.#facts
+    if (decision === 'store' && action !== 'cancel') this.#checkRoom()
+    if (action === 'add') return intake.store(source, start, end, delayMs, flags)
+    // A directive must not name a run that it comes too late for, or a restart would remove that
+    // message everywhere.
+    const isNamed = earlier > 0 && !isLate(decision) && !isAdopted
+    const superseded = isNamed ? intake.idOf(earlier) : NO_MESSAGE
+    const ids = [superseded, ...this.#runs.map((run) => intake.idOf(run))]
+    const message = withSupersededId(source, start, end, ids.join())
+    if (action === 'cancel') return intake.storeCancellation(message, 0, message.length, flags)
+    // Give the message a delay, because a channel can postpone only deferred messages.
+    const waitMs = this.#runs.length > 0 ? Math.max(delayMs, 1) : delayMs
+    return intake.store(message, 0, message.length, waitMs, flags)
+  }
+
+  #noteCancellation(sequence: number, source: Buffer, headers: number, body: number): void {
+    const { earlier, recent, reusesId } = this.#facts
+    // Record an unsent job only if it would have been added. A duplicate would not have become a
+    // job, and its record would hide the original's record.
+    const wouldBeAdded = earlier === 0 && (recent === 0 || reusesId)
+    if (wouldBeAdded && isSet(UNSENT, source, headers, body)) this.#unsent.push(sequence)
+    this.pending.part.removals.omit(sequence)
+  }
+
+  /** Enters a stored message's id and token into the deduplication window. */
+  #updateWindow(id: JsonValue, sequence: number): void {
+    const duplicates = this.#duplicates
+    const { action, recent } = this.#facts
+    if (action !== 'add' && this.pending.part.isWithholding) {
       const holders = duplicates.findAll(Buffer.from(id.bytes.subarray(id.start, id.end)))
       this.#withheld.push({ sequence, holders })
     }
-    if (supersedes) duplicates.releaseUnderAllKeys()
-    if (cancels) duplicates.release(recent)
+    if (action !== 'add') duplicates.releaseUnderAllKeys()
+    if (action === 'cancel') duplicates.release(recent)
     else duplicates.stored(sequence)
-    if (directive !== undefined) duplicates.storedToken(sequence)
-    if (earlier > 0) this.result = 'replaced'
-    const how = cancels && !isSet(MOVED, source, headers, body) ? 'cancelled' : 'replaced'
-    if (removes) {
-      log.forceWrite()
-      const spared = isLate ? owner.channelsRunning(earlier) : NO_CHANNELS
-      this.#uncommitted.push({
-        sequence,
-        earlier,
-        how,
-        owner,
-        hash: owner.table.hash.slice(),
-        runs,
-        spared,
-        record: isLate && owner === pending ? this.#appendRecord(earlier, how, spared) : sequence,
-      })
-      if (runs.length > 0) pending.replacedRuns.set(pending.table.hash, runs)
-      if (!isLate) owner.withdraw(earlier, pairs === undefined ? earlier : owner.table.findAgain())
-      if (!isRunning) owner.pairs?.withdrawn.add(earlier)
-    }
-    if (others !== undefined) this.#removeOthers(others, how)
-    if (cancels) return sequence
+    if (this.#hasToken) duplicates.storedToken(sequence)
+  }
+
+  /**
+   * Takes the id from the earlier message, and has {@link committed} remove that message.
+   *
+   * @param sparesRun whether the channels that have it in flight keep it. The successor does not
+   * name it then, so a record of its own says which channels those are.
+   */
+  #removeEarlier(sequence: number, how: Removal, sparesRun: boolean): void {
+    const { pending } = this
+    const { earlier, isRunning, isAdopted } = this.#facts
+    const owner = this.#owner
+    const runs = this.#runs
+    pending.part.log.forceWrite()
+    const hash = owner.table.hash.slice()
+    const spared = sparesRun ? owner.channelsRunning(earlier) : NO_CHANNELS
+    const record = sparesRun && !isAdopted ? this.#appendRecord(earlier, how, spared) : sequence
+    this.#uncommitted.push({ sequence, earlier, how, owner, hash, runs, spared, record })
+    if (runs.length > 0) pending.replacedRuns.set(pending.table.hash, runs)
+    if (!sparesRun)
+      owner.withdraw(earlier, pending.pairs === undefined ? earlier : owner.table.findAgain())
+    if (!isRunning) owner.pairs?.withdrawn.add(earlier)
+  }
+
+  /**
+   * Makes a stored message the holder of its id.
+   *
+   * @param isShared whether the earlier message has the id too, because its run goes on.
+   */
+  #giveId(sequence: number, isShared: boolean): void {
+    const { pending } = this
+    const { pairs } = pending
+    const { earlier, isAdopted } = this.#facts
     if (pairs !== undefined) {
       if (pairs.isRepeated) pending.offer(sequence, false, pending.table.findAgain())
       pairs.add(sequence)
-    } else if (isLate && owner === pending) pending.offer(sequence, false, earlier)
+    } else if (isShared && !isAdopted) pending.offer(sequence, false, earlier)
     else pending.table.set(sequence)
-    return sequence
   }
 
   /**
@@ -259,9 +358,9 @@ export class TrackedPublishes {
   #removeOthers(others: readonly number[], how: Removal): void {
     const { pending } = this
     for (const earlier of others) {
-      const isLate = pending.isRunning(earlier)
-      if (isLate && !pending.isWaiting(earlier)) continue
-      const spared = isLate ? pending.channelsRunning(earlier) : NO_CHANNELS
+      const isRunning = pending.isRunning(earlier)
+      if (isRunning && !pending.isWaiting(earlier)) continue
+      const spared = isRunning ? pending.channelsRunning(earlier) : NO_CHANNELS
       const record = this.#appendRecord(earlier, how, spared)
       const hash = pending.table.hash.slice()
       this.#uncommitted.push({
@@ -274,7 +373,7 @@ export class TrackedPublishes {
         spared,
         record,
       })
-      if (isLate) continue
+      if (isRunning) continue
       pending.withdraw(earlier, pending.table.findAgain())
       pending.pairs!.withdrawn.add(earlier)
     }
@@ -305,6 +404,8 @@ export class TrackedPublishes {
       `topic ${this.pending.part.name} is full: it has max_tracked_ids=${this.maxIds} pending ids`,
     )
   }
+
+  // ---- After the write ------------------------------------------------------------------------------------------
 
   /**
    * Saves in `topic.json` that the earlier messages have lost their ids. Usually the directive in the
@@ -388,4 +489,9 @@ export class TrackedPublishes {
       one.owner.part.gate.endReplacement()
     }
   }
+}
+
+/** Whether the earlier message is running, and keeps its id and its retries there. */
+function isLate(decision: Acceptance): boolean {
+  return decision === 'spare run' || decision === 'too late'
 }
