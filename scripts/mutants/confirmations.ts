@@ -15,15 +15,15 @@ export const CONFIRMATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'confirmations: confirms a cancellation before its record is acknowledged',
     file: 'broker/dist/src/topic/cancelling.js',
-    text: 'owner.cancellations.add({ sequence, record, channels });',
-    replacement: 'owner.cancellations.add({ sequence, record, channels }); return;',
+    text: 'owner.recorded.addCancellation({ sequence, record, channels });',
+    replacement: 'owner.recorded.addCancellation({ sequence, record, channels }); return;',
     caughtBy: CASES,
   },
   {
     name: 'confirmations: takes a failed record for a stored one',
-    file: 'broker/dist/src/topic/cancelling.js',
-    text: 'if (isStored && record <',
-    replacement: 'if (!isStored || record <',
+    file: 'broker/dist/src/topic/recording.js',
+    text: 'return isStored && record <',
+    replacement: 'return !isStored || record <',
     caughtBy: CASES,
   },
   {
@@ -43,7 +43,7 @@ export const CONFIRMATION_MUTANTS: readonly Mutant[] = [
   {
     name: "confirmations: writes a checkpoint before a cancellation's record",
     file: 'broker/dist/src/part/topic-saver.js',
-    text: 'this.#topic.cancellations.flush();',
+    text: 'this.#topic.recorded.flush();',
     replacement: '',
     caughtBy: RECORDS,
   },

@@ -1,3 +1,4 @@
+import { CHANGE_MUTANTS } from './changes.ts'
 import type { Mutant } from './mutant.ts'
 import { REMOVAL_MUTANTS } from './removals.ts'
 
@@ -71,4 +72,5 @@ export const ID_MUTANTS: readonly Mutant[] = [
     caughtBy: FAILOVER,
   },
   ...REMOVAL_MUTANTS,
+  ...CHANGE_MUTANTS,
 ]

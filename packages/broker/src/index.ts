@@ -32,9 +32,10 @@ export { exceptIds, ID_RANGES, replayedIds } from './history/replayed-ids.ts'
 export type { Position, ResolvedPosition, SeekPreview } from './history/positions.ts'
 export { cancelMessage } from './topic/cancelling.ts'
 export { NotDurable } from './part/durability.ts'
-export { promoteMessage } from './topic/promoting.ts'
+export { promoteMessage, type PromoteOptions } from './topic/promoting.ts'
+export { hasApplied, repeatOf } from './topic/repeats.ts'
 export { confirmChannels } from './topic/confirming.ts'
-export type { Cancelled } from './topic/cancelling.ts'
+export type { CancelCall, Cancelled } from './topic/cancelling.ts'
 export {
   deadTopicName,
   isDeadLetterTopic,
@@ -50,6 +51,7 @@ export { expectedWhere, idFormsOf, parseFailure, parseWhere, WHERE } from './pee
 export type { DeadLetterSelector, Where } from './peek/filter.ts'
 export { DeadLetterQueue } from './dead/dead-letter-queue.ts'
 export type { RunSteps, Taken } from './dead/dead-letter-queue.ts'
+export type { Dropped, Retried } from './dead/one-dead-letter.ts'
 export { countUnstored, returnFailed } from './dead/unstored.ts'
 export { AdoptedTopics } from './mounts/adopted-topics.ts'
 export { type CopiedLog, ShardTopics } from './mounts/shard-topics.ts'
@@ -247,7 +249,7 @@ export {
 export { type Intent, IntentReader, withMovedFrom } from './dedupe/intent.ts'
 export { type IdState, holdsId, idStateIn } from './peek/id-state.ts'
 export { asFoundBy } from './json/value-finder.ts'
-export { readContent, resolvePublishId } from './peek/publish-id.ts'
+export { readContent, replacedRunOf, resolvePublishId } from './peek/publish-id.ts'
 export { type Replacement, type ReplaceResult, whenStored } from './log/outcomes.ts'
 export { directiveIn } from './dedupe/directives.ts'
 export {

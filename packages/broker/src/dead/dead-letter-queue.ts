@@ -1,24 +1,27 @@
-import { type ChannelName, frameBytesAt, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
+import { type ChannelName, frameBytesAt } from '@tsq/protocol'
 
 import { KEPT } from '../base/dead-letter-names.ts'
 import { SETTLED } from '../window/cells.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { PAGE_SPAN } from '../window/straggler-page.ts'
 import { releaseDeadId } from '../topic/cancelling.ts'
+import { confirmChannels } from '../topic/confirming.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
 import { sequenceOf } from '../history/positions.ts'
 import type { FoundFrame } from '../log/reading/found-frame.ts'
 import { LogReader } from '../log/reading/log-reader.ts'
 import { type PeekedMessage, type PeekLimits, showMessage } from '../peek/peek.ts'
+import type { KeptId } from '../peek/kept.ts'
 import { checkRoomToReturn } from '../publishing/max-depth.ts'
 import { PublishFailure, TopicFull } from '../log/outcomes.ts'
 import type { Publisher } from '../publishing/publisher.ts'
 import type { Steps } from '../base/steps.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
-import { type Message, readMessage } from '../channel/dead/format.ts'
+import { readMessage } from '../channel/dead/format.ts'
 import { deadIdOf, type DeadLetterSelector, DeadLetterFilter } from '../peek/filter.ts'
-import { ReturnTargets } from './return-targets.ts'
+import { type Dropped, OneDeadLetter, type Retried } from './one-dead-letter.ts'
+import { isIdTaken, ReturnTargets } from './return-targets.ts'
 
 /** How many dead letters are processed per step. */
 const STEP = 512
@@ -69,11 +72,23 @@ export class DeadLetterQueue {
   /** Adopted parts first, since their dead letters are older. */
   readonly #parts: readonly TopicPart[]
   readonly #run: RunSteps
+  readonly #one: OneDeadLetter
 
   /** @param dead the dead-letter topic. */
   constructor(dead: Topic, run: RunSteps) {
     this.#parts = dead.partsOldestFirst
     this.#run = run
+    this.#one = new OneDeadLetter(dead, run)
+  }
+
+  /** See {@link OneDeadLetter.return}. */
+  returnOne(topic: Topic, channel: ChannelName, id: KeptId, token?: string): Promise<Retried> {
+    return this.#one.return(topic, channel, id, token)
+  }
+
+  /** See {@link OneDeadLetter.drop}. */
+  dropOne(topic: Topic, id: KeptId, token?: string): Promise<Dropped> {
+    return this.#one.drop(topic, id, token)
   }
 
   /** Lists the oldest matching dead letters. */
@@ -123,10 +138,10 @@ export class DeadLetterQueue {
         return true
       }
       const left = await this.#run(this.#visit(choice, claim))
-      const count = await this.#run(takeInSteps(letters, false))
       // The ids are written first. After a crash, nothing could free the id of a dead letter that is gone.
-      const freed = ids.map((one) => releaseDeadId(source!, ...one))
-      await Promise.all([...freed, allSaved(letters)])
+      await Promise.all(ids.map((one) => releaseDeadId(source!, ...one)))
+      const count = await this.#run(takeInSteps(letters, false))
+      await allSaved(letters)
       return { count, left, ...lastOf(letters, choice, left) }
     } finally {
       release(letters)
@@ -275,14 +290,6 @@ export class DeadLetterQueue {
   }
 }
 
-function isIdTaken(topic: Topic, channel: ChannelName, { bytes, hasHeaders }: Message): boolean {
-  const headers = hasHeaders ? HEADERS_LENGTH_BYTES : 0
-  const body = hasHeaders ? headers + bytes.readUInt16BE(0) : 0
-  return topic.parts.some(
-    ({ intake }) => intake.tracked?.pending.isTakenIn(channel, bytes, headers, body) === true,
-  )
-}
-
 function showLetter(
   { kept, sequence }: Claimed,
   frame: FoundFrame,
@@ -395,16 +402,10 @@ function* takeInSteps(letters: readonly Claimed[], isDone: boolean): Steps<numbe
   return count
 }
 
-/** Waits for checkpoints started after this call. */
+/** Starts checkpoints, and waits until they are durable. @throws {NotDurable} */
 async function allSaved(letters: readonly Claimed[]): Promise<void> {
   const channels = new Map(letters.map(({ kept, dead }) => [kept, dead]))
-  const save = (kept: ChannelLog, dead: TopicPart): Promise<void> =>
-    new Promise((resolve) => {
-      kept.checkpoints.onceDurable(resolve)
-      // A million letters take hundreds of requests, which must not each wait for the next round.
-      if (letters.length >= STEP && !kept.isExiting) dead.channelAwaitsSave(kept)
-    })
-  await Promise.all(Array.from(channels, ([kept, dead]) => save(kept, dead)))
+  await Promise.all(Array.from(channels, ([kept, dead]) => confirmChannels(dead, [kept])))
 }
 
 function release(letters: readonly Claimed[]): void {

@@ -1,4 +1,4 @@
-import { HEADERS_LENGTH_BYTES } from '@tsq/protocol'
+import { type ChannelName, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
 import { sequenceOf } from '../history/positions.ts'
 import { Partitioner } from '../publishing/partitioner.ts'
@@ -46,4 +46,17 @@ export class ReturnTargets {
     if (partition !== -1) this.#byPartition.set(partition, publisher)
     return publisher
   }
+}
+
+/** With `track_ids`: whether another message with a dead letter's publish id may still run in the channel. */
+export function isIdTaken(
+  topic: Topic,
+  channel: ChannelName,
+  { bytes, hasHeaders }: Message,
+): boolean {
+  const headers = hasHeaders ? HEADERS_LENGTH_BYTES : 0
+  const body = hasHeaders ? headers + bytes.readUInt16BE(0) : 0
+  return topic.parts.some(
+    ({ intake }) => intake.tracked?.pending.isTakenIn(channel, bytes, headers, body) === true,
+  )
 }

@@ -3,6 +3,7 @@
 import { type ChannelName, HeaderFinder, withHeaders } from '@tsq/protocol'
 
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
+import { callHeaderOf, type CallKey } from './call-keys.ts'
 
 export const ONCE = new HeaderFinder('##once')
 export const REPLACE = new HeaderFinder('##replace', { isRare: true })
@@ -28,8 +29,8 @@ const SPARING = 'cancelled except '
 export const NO_CHANNELS: readonly ChannelName[] = []
 
 /**
- * A cancellation is stored as a message for a channel that cannot exist, so that every channel skips it.
- * The channel's name is part of the format on disk.
+ * A cancellation, and the record of any other change, is stored as a message for a channel that cannot
+ * exist, so that every channel skips it. The channel's name is part of the format on disk.
  */
 export const CANCELLATION_MARKER = singleChannelMarkerOf('#tombstone/1')
 
@@ -65,10 +66,12 @@ export function encodeCancellation(
   kind: RecordKind,
   isMoved = false,
   spared = NO_CHANNELS,
+  call?: CallKey,
 ): Buffer {
   const moved = isMoved ? ',"##moved":"true"' : ''
   const body = spared.length === 0 ? kind : SPARING + spared.join(' ')
-  return withHeaders(Buffer.from(`{"##cancelled":"${sequence}"${moved}}`), Buffer.from(body))
+  const headers = `{"##cancelled":"${sequence}"${moved}${callHeaderOf(call)}}`
+  return withHeaders(Buffer.from(headers), Buffer.from(body))
 }
 
 /** The channels that a record leaves its message in. */

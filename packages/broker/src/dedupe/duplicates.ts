@@ -10,6 +10,7 @@ import { dedupesByDefault, type TopicValues } from '../settings/table.ts'
 import { ValueFinder } from '../json/value-finder.ts'
 import { isRerun } from '../base/repeats.ts'
 import { WarningThreshold } from '../base/warning-threshold.ts'
+import { CALL, type CallKey } from './call-keys.ts'
 import {
   CANCEL,
   cancelledBy,
@@ -63,6 +64,8 @@ export class Duplicates {
    */
   #tokens: PublishedIds | undefined
   #tokenKey = Buffer.alloc(0)
+  /** The calls whose records are in the deduplication window. Created for the first one. */
+  #calls: PublishedIds | undefined
   /** Cancelled messages, whose ids are free again. */
   #released: SequenceSet | undefined
   /** Whether the last message checked has an id. */
@@ -90,7 +93,7 @@ export class Duplicates {
     if (dedupesByDefault(settings) !== this.isDefault) return false
     if (settings.dedupeWithin !== this.#settings.dedupeWithin) this.#keyed = undefined
     this.#settings = settings
-    for (const ids of [this.#ids, this.#tokens])
+    for (const ids of [this.#ids, this.#tokens, this.#calls])
       ids?.change(settings.dedupeCount, settings.dedupeForMs, this.#clock.now())
     return true
   }
@@ -200,6 +203,21 @@ export class Duplicates {
   /** Records the token of the last {@link findToken}. */
   storedToken(sequence: number, nowMs = this.#clock.now()): void {
     this.#tokens!.add(sequence, nowMs)
+  }
+
+  /** The record that a call has written within the window, or 0. */
+  findCall(call: CallKey): number {
+    return this.#calls?.find(Buffer.from(call, 'latin1'), 0, call.length, this.#clock.now()) ?? 0
+  }
+
+  storedCall(call: CallKey, record: number): void {
+    this.#addCall(Buffer.from(call, 'latin1'), 0, call.length, record, this.#clock.now())
+  }
+
+  #addCall(source: Buffer, start: number, end: number, record: number, atMs: number): void {
+    const calls = (this.#calls ??= this.#makeIds())
+    calls.find(source, start, end, atMs)
+    calls.add(record, atMs)
   }
 
   /** Frees the id of a cancelled message. Returns false if it has left the window anyway. */
@@ -337,6 +355,11 @@ export class Duplicates {
     end: number,
     isCancellation = false,
   ): void {
+    const atMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
+    // A published cancellation has whatever headers its publisher gave it.
+    const isOwnRecord = isCancellation && !CANCEL.find(source, headers, body)
+    if (isOwnRecord && CALL.find(source, headers, body))
+      this.#addCall(source, CALL.start, CALL.end, sequence, atMs)
     const cancelled = isCancellation ? cancelledBy(source, headers, body) : 0
     if (cancelled > 0) {
       this.release(cancelled)
@@ -344,7 +367,7 @@ export class Duplicates {
         this.#noteCancellation(cancelled, sequence)
       return
     }
-    const atMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
+    if (isOwnRecord) return
     // Also if it is known. It was stored again, so a new window began, although the first may not seem to have ended.
     const first = this.#firstOf(source, headers, body, end, atMs)
     const directive =
@@ -373,6 +396,7 @@ export class Duplicates {
     this.#ids?.forget(from, to)
     this.#keyed?.forget(from, to)
     this.#tokens?.forget(from, to)
+    this.#calls?.forget(from, to)
   }
 
   #firstOf(source: Buffer, headers: number, body: number, end: number, nowMs: number): number {

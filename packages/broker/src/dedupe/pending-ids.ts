@@ -20,6 +20,7 @@ import type { Steps } from '../base/steps.ts'
 import type { Moves, SuccessorLog } from '../storage/moves.ts'
 import type { PartState } from '../part/part-state.ts'
 import { ValueFinder } from '../json/value-finder.ts'
+import { type Promotion, readChange } from './change-records.ts'
 import {
   cancelledBy,
   directiveIn,
@@ -35,6 +36,7 @@ import { PendingPairs } from './pending-pairs.ts'
 import { RunningIds } from './running-ids.ts'
 import { SharedIds } from './shared-ids.ts'
 import type { Fanout } from '../part/fanout.ts'
+import type { RecordedChanges } from '../part/recorded-changes.ts'
 import { SAVE_WITHIN_MS } from '../part/removals.ts'
 import type { FoundFrame } from '../log/reading/found-frame.ts'
 import { readAwaitedRuns, readSuperseded } from './superseded-id.ts'
@@ -56,6 +58,13 @@ interface SparingRecord {
   readonly spared: readonly ChannelName[]
 }
 
+interface PromotionRecord {
+  readonly record: number
+  readonly sequence: number
+  readonly delays: readonly Promotion[]
+  readonly promotedMs: number
+}
+
 export interface TrackedPart extends PartState {
   readonly fanout: Fanout
   readonly saver: TopicSaver
@@ -64,6 +73,7 @@ export interface TrackedPart extends PartState {
   readonly isExiting: boolean
   readonly isWithholding: boolean
   readonly pins: Set<Pin>
+  readonly recorded: Pick<RecordedChanges, 'keepUntilSaved'>
   readonly reusedIds: { usedElsewhere(id: JsonValue): void } | undefined
   /** Stops the channels' deliveries while a replacement from another log is pending. */
   readonly gate: DeliveryGate
@@ -107,6 +117,10 @@ export class PendingIds {
   readonly #waiting = new Map<number, { runs: readonly number[]; dueMs: number }>()
   /** Used while a step of the log is being read: the records in that step that spare channels. */
   #sparing: SparingRecord[] = []
+  /** Used while a step of the log is being read: the promotions in that step. */
+  #promotions: PromotionRecord[] = []
+  /** Used while the log is being read: whether a deferred message without an id is pending. */
+  #hasDeferredWithoutId = false
 
   constructor(part: TrackedPart, dedupeBy: string, seed: number, dedupeWithin?: string) {
     this.part = part
@@ -151,6 +165,15 @@ export class PendingIds {
     return [holder, ...others].toSorted(
       (a, b) => Number(this.isRunning(a)) - Number(this.isRunning(b)),
     )
+  }
+
+  /** The running messages that had an id before its present holder. */
+  findOtherRuns(id: Buffer): number[] {
+    const holder = this.find(id, 0, id.length)
+    const { hash } = this.table
+    // A replacement without `##after` comes too late for a run, which then shares the id.
+    const others = [...this.replacedRuns.find(hash), ...this.#shared.findAll(hash)]
+    return others.filter((one) => one !== holder && this.isRunning(one))
   }
 
   /**
@@ -352,8 +375,8 @@ export class PendingIds {
   // ---- Opening --------------------------------------------------------------------------------------------------
 
   /**
-   * Reads the log, and completes the replacements and cancellations that the checkpoints lack. This
-   * must end before any delivery.
+   * Reads the log, and completes the replacements, cancellations and promotions that the
+   * checkpoints lack. This must end before any delivery.
    *
    * @param retriedMs publishes from this Unix ms on may still be retried.
    * @throws file system errors. The table is then incomplete, and must be replaced.
@@ -371,8 +394,9 @@ export class PendingIds {
         endSequence <= this.part.releasedSequence &&
         ![...channels.values()].some(({ usage }) => usage.needs(firstSequence, endSequence))
       // Skip a segment of history only while no message is pending. Once one is, a message in later
-      // history may supersede it.
-      if (isHistory && this.table.count === 0 && segment.newestMs() < unsavedMs) continue
+      // history may supersede or promote it.
+      const hasPending = this.table.count > 0 || this.#hasDeferredWithoutId
+      if (isHistory && !hasPending && segment.newestMs() < unsavedMs) continue
       try {
         for (let from = firstSequence; from < endSequence;) {
           from = this.#restoreStep(segment, from, retriedMs)
@@ -396,6 +420,7 @@ export class PendingIds {
     }
     this.#dropped.clear()
     this.#sparing = []
+    this.#promotions = []
     this.#waiting.clear()
   }
 
@@ -474,7 +499,19 @@ export class PendingIds {
       const some = left.filter((sequence) => cancelled.has(sequence) === (how === 'cancelled'))
       if (some.length > 0) this.drop(some, log, [from, next], how)
     }
+    this.#repeatPromotions()
     return next
+  }
+
+  #repeatPromotions(): void {
+    const { channels, recorded } = this.part
+    for (const { record, sequence, delays, promotedMs } of this.#promotions.splice(0)) {
+      for (const delay of delays) {
+        const channel = channels.get(delay.channel)
+        if (channel?.admin.promoteAgain(sequence, delay, promotedMs) === true)
+          recorded.keepUntilSaved(channel, record)
+      }
+    }
   }
 
   /**
@@ -542,7 +579,27 @@ export class PendingIds {
       }
       return this.#inferRemoved({ named: cancelled }, isReplay)
     }
-    if (!this.#id.find(frames, headers, body, end)) return 0
+    const found = isCancellation ? readChange(frames, headers, body, end) : undefined
+    if (found !== undefined) {
+      const { change } = found
+      if (change.kind === 'cancelled') {
+        const earlier = this.#omit(found.sequence)
+        this.#sparing.push({ sequence, earlier, how: 'cancelled', spared: change.spared })
+      } else if (change.kind === 'promoted' && !isReplay) {
+        const promotedMs = publishedMsAt(frames, at)
+        this.#promotions.push({
+          record: sequence,
+          sequence: found.sequence,
+          delays: change.delays,
+          promotedMs,
+        })
+      }
+      return 0
+    }
+    if (!this.#id.find(frames, headers, body, end)) {
+      if (dueMs > 0 && this.#isPending(sequence)) this.#hasDeferredWithoutId = true
+      return 0
+    }
     const { value } = this.#id
     const holder = this.table.find(value.bytes, value.start, value.end)
     this.pairs?.find(value, this.pairs.keyOf(frames, headers, body, end), this.#holderAfter(holder))

@@ -2,16 +2,19 @@ import { type ChannelName, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
 import { messageOfRecord } from '../channel/finished/format.ts'
 import { ReturnTargets } from '../dead/return-targets.ts'
+import { callKeyOf } from '../dedupe/call-keys.ts'
 import { publishIdFinder } from '../kept/kept-index.ts'
 import { diskFailure, whenStored } from '../log/outcomes.ts'
 import type { KeptEntry } from '../peek/kept.ts'
 import { checkRoomToReturn } from '../publishing/max-depth.ts'
+import { isSufficient, recordChange } from '../topic/recording.ts'
 import type { Topic } from '../topic/topic.ts'
 
 /**
  * Publishes the message of a record again, to one channel, unless a message with its publish id is
  * pending. The record stays. Resolves once the publish is acknowledged.
  *
+ * @param token lets `repeatOf` recognize a repetition, unless the message is routed to a partition.
  * @throws {PublishFailure}
  */
 export async function rerunRecord(
@@ -19,6 +22,7 @@ export async function rerunRecord(
   channel: ChannelName,
   messageId: string,
   { part: records, frame }: KeptEntry,
+  token?: string,
 ): Promise<'added' | 'pending'> {
   const { dedupeBy } = topic.settings.forTopic()
   const hasId = publishIdFinder(dedupeBy).findInFrame(frame.bytes, frame.start, frame.hasHeaders)
@@ -30,7 +34,10 @@ export async function rerunRecord(
   const { intake } = part ?? targets.publisherFor(message)
   if (part !== undefined) checkRoomToReturn(part, channel, message.bytes.length)
   const sequence = intake.publishFor(channel, message.bytes, true)
+  const call = callKeyOf(token)
+  const record = part && call && recordChange(part, sequence, { kind: 'rerun' }, call)
   await whenStored(intake, sequence, sequence + 1)
+  if (part !== undefined && record !== undefined) await isSufficient(part, record)
   return 'added'
 }
 

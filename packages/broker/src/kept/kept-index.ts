@@ -3,6 +3,7 @@ import { HeaderFinder, isRecordTopic, MESSAGE_ID_BYTES } from '@tsq/protocol'
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { RECORD_ID } from '../channel/finished/format.ts'
 import { IdTable } from '../dedupe/id-table.ts'
+import type { JsonValue } from '../json/json-value.ts'
 import { ValueFinder } from '../json/value-finder.ts'
 import type { FoundFrame } from '../log/reading/found-frame.ts'
 import { LogReader } from '../log/reading/log-reader.ts'
@@ -32,6 +33,9 @@ export class KeptIndex {
   readonly #epoch: number
   readonly #dedupeBy: string
   readonly #messageId: HeaderFinder
+  /** The dead letters whose publish id a later one has too, by that id. Undefined for records. */
+  readonly #hidden: Map<string, number[]> | undefined
+  #hiddenCount = 0
   /** The entries below are indexed. */
   #next = 0
 
@@ -42,6 +46,7 @@ export class KeptIndex {
     this.#epoch = kept.epoch
     this.#dedupeBy = dedupeBy
     this.#messageId = isRecordTopic(topic) ? RECORD_ID : DEAD_ID
+    if (!isRecordTopic(topic)) this.#hidden = new Map()
     this.publishId = publishIdFinder(dedupeBy)
     const isKept = (sequence: number): boolean => kept.admin.isPending(sequence)
     this.byPublishId = new IdTable(seed, isKept)
@@ -88,13 +93,44 @@ export class KeptIndex {
     const { value } = this.publishId
     const earlier = this.byPublishId.find(value.bytes, value.start, value.end)
     this.byPublishId.set(sequence)
+    if (earlier > 0) this.#hide(keyOf(value), earlier)
     onPublishId(sequence, earlier)
+  }
+
+  #hide(key: string, sequence: number): void {
+    if (this.#hidden === undefined || !this.#kept.admin.isPending(sequence)) return
+    const sequences = this.#hidden.get(key)
+    if (sequences === undefined) this.#hidden.set(key, [sequence])
+    else sequences.push(sequence)
+    this.#hiddenCount += 1
+    this.#sweepHidden()
+  }
+
+  /** All dead letters with a publish id in canonical form. Some may be gone. */
+  findAll(id: Buffer): number[] {
+    const latest = this.byPublishId.find(id, 0, id.length)
+    const hidden = this.#hidden?.get(id.toString('latin1')) ?? []
+    return latest > 0 ? [...hidden, latest] : hidden
+  }
+
+  /** Keeps the hidden entries within twice the number of dead letters. */
+  #sweepHidden(): void {
+    const hidden = this.#hidden
+    if (hidden === undefined || this.#hiddenCount <= 2 * this.#kept.pendingCount) return
+    this.#hiddenCount = 0
+    for (const [key, sequences] of hidden) {
+      const kept = sequences.filter((sequence) => this.#kept.admin.isPending(sequence))
+      if (kept.length === 0) hidden.delete(key)
+      else hidden.set(key, kept)
+      this.#hiddenCount += kept.length
+    }
   }
 
   /** Frees the memory of some entries that are gone. */
   sweep(): void {
     this.byPublishId.sweep()
     this.byMessageId.sweep()
+    this.#sweepHidden()
   }
 }
 
@@ -103,4 +139,9 @@ export function firstKeptIn(kept: ChannelLog): number {
   const { window, log } = kept.view()
   const first = Math.min(window.skipSettled(0), window.held.next(), window.cursor)
   return log.holes.skip(Math.max(first, log.firstSequence))
+}
+
+/** An id as the key of a map. */
+export function keyOf({ bytes, start, end }: JsonValue): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
 }

@@ -12,7 +12,7 @@ import type { ChannelValues } from '../settings/table.ts'
 import type { TopicState } from '../storage/stored-state.ts'
 import type { Clock } from '../time/clock.ts'
 import { SequenceSet } from '../window/sequence-set.ts'
-import { firstKeptIn, KeptIndex } from './kept-index.ts'
+import { firstKeptIn, KeptIndex, keyOf } from './kept-index.ts'
 
 /** How many reused ids are remembered while the index is incomplete. */
 const MAX_UNCHECKED = 1_000_000
@@ -241,8 +241,4 @@ export class KeptLog {
     this.#nextWarningMs = this.#clock.now() + WARN_INTERVAL_MS
     this.#part.logger.warn(text, { about: 'jobs' })
   }
-}
-
-function keyOf({ bytes, start, end }: JsonValue): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
 }

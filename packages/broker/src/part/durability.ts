@@ -1,6 +1,6 @@
 // A change is confirmed by the log that it was made to, as a publish is. A publish needs only its
-// own acknowledgement, and so does a cancellation that relies on its record in the log: see
-// `recorded-cancellations.ts`. Any other change is first saved in the log's folder, which passes the
+// own acknowledgement, and so does a change that relies on its record in the log: see
+// `recorded-changes.ts`. Any other change is first saved in the log's folder, which passes the
 // change on to the replica. The change is durable once the replica has stored every update so far.
 
 import type { TopicReplica } from '../log/replicator.ts'

@@ -21,7 +21,7 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   readonly isReplicated: boolean
   readonly isExiting: boolean
   readonly moves: Moves
-  readonly cancellations: { flush(): void }
+  readonly recorded: { flush(): void }
   readonly conversion: TopicState['conversion']
   readonly timesMoved: number
   readonly level: { readonly marks: Partial<TopicState> }
@@ -345,7 +345,7 @@ export class TopicSaver {
 
   /** @throws file system errors. */
   *#beforeCheckpoint(channel: CheckpointedChannel, mayPause: boolean): Steps<void> {
-    this.#topic.cancellations.flush()
+    this.#topic.recorded.flush()
     yield* this.#awaitMoves(channel, mayPause)
     // The checkpoint is written even if this save fails, since consumers must be able to empty a
     // full disk.

@@ -6,7 +6,7 @@ import type { Steps } from '../base/steps.ts'
 import { sequenceOf } from '../history/positions.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
 import type { FoundFrame } from '../log/reading/found-frame.ts'
-import { LogReader } from '../log/reading/log-reader.ts'
+import { findOne } from '../log/reading/log-reader.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { idFormsOf } from './filter.ts'
@@ -15,8 +15,12 @@ import { type PeekedMessage, showMessage } from './peek.ts'
 /** A message id may also be that of the dead letter or record itself. */
 export type KeptId = { readonly messageId: string } | { readonly publishId: string }
 
-export interface KeptEntry {
+export interface KeptPlace {
   readonly part: TopicPart
+  readonly sequence: number
+}
+
+export interface KeptEntry extends KeptPlace {
   /** A copy. */
   readonly frame: FoundFrame
 }
@@ -32,17 +36,43 @@ export function* findKept(source: Topic, kept: Topic, id: KeptId): Steps<KeptEnt
   let latest: KeptEntry | undefined
   for (const part of kept.partsOldestFirst) {
     const sequence = yield* sequenceIn(part, id, source.settings.forTopic().dedupeBy)
-    if (sequence < part.log.firstSequence || part.returning.has(sequence)) continue
-    if (part.kept?.channel?.admin.isPending(sequence) !== true) continue
-    const found = new LogReader(part.log).find(sequence)
-    if (found.kind === 'gap' && found.error !== undefined) throw found.error
-    if (found.kind === 'gap') continue
-    const end = found.start + frameBytesAt(found.bytes, found.start)
-    const bytes = Buffer.from(found.bytes.subarray(found.start, end))
-    if (latest === undefined || publishedMsAt(bytes, 0) >= publishedMsAt(latest.frame.bytes, 0))
-      latest = { part, frame: { ...found, bytes, start: 0 } }
+    const entry = entryAt(part, sequence)
+    if (entry !== undefined && (latest === undefined || compareAges(entry, latest) >= 0))
+      latest = entry
   }
   return latest
+}
+
+/**
+ * Where the dead letters with a publish id are, including those whose id was used again. The oldest
+ * log comes first, and each log's letters are ascending. Some may be gone.
+ *
+ * @throws if a read fails.
+ */
+export function* findAllDead(source: Topic, dead: Topic, publishId: string): Steps<KeptPlace[]> {
+  const places: KeptPlace[] = []
+  for (const part of dead.partsOldestFirst) {
+    const index = yield* part.kept!.index(source.settings.forTopic().dedupeBy)
+    const sequences = idFormsOf(publishId).flatMap((form) => index?.findAll(form) ?? [])
+    for (const sequence of sequences.toSorted((a, b) => a - b)) places.push({ part, sequence })
+  }
+  return places
+}
+
+/** Undefined if the entry is gone, or is being removed. @throws if a read fails. */
+export function entryAt(part: TopicPart, sequence: number): KeptEntry | undefined {
+  if (sequence < part.log.firstSequence || part.returning.has(sequence)) return undefined
+  if (part.kept?.channel?.admin.isPending(sequence) !== true) return undefined
+  const found = findOne(part.log, sequence)
+  if (found.kind === 'gap' && found.error !== undefined) throw found.error
+  if (found.kind === 'gap') return undefined
+  const end = found.start + frameBytesAt(found.bytes, found.start)
+  const bytes = Buffer.from(found.bytes.subarray(found.start, end))
+  return { part, sequence, frame: { ...found, bytes, start: 0 } }
+}
+
+function compareAges(a: KeptEntry, b: KeptEntry): number {
+  return publishedMsAt(a.frame.bytes, 0) - publishedMsAt(b.frame.bytes, 0)
 }
 
 /** Returns 0 for an unknown id. */

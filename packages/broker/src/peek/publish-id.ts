@@ -1,6 +1,7 @@
 // Finds messages by the id that their publisher gave them.
 
 import {
+  type ChannelName,
   extensionBytesAt,
   frameBytesAt,
   HEADERS_AT,
@@ -28,7 +29,7 @@ export function resolvePublishId(topic: Topic, publishId: string): string[] {
       const sequences = forms.map((id) => find(part, id)).find((found) => found?.length) ?? []
       return sequences.map((sequence) => messageIdOf(part, sequence))
     })
-  for (const part of topic.parts) if (part.intake.isDirty) part.commit()
+  for (const { intake } of topic.parts) intake.commitPublishes()
   for (const { intake } of topic.parts) intake.replayReader?.complete()
   const pending = search(({ intake }, id) => intake.tracked?.pending.findAll(id, 0, id.length))
   if (pending.length === 1) return pending
@@ -83,5 +84,30 @@ export function frameOf({ log }: TopicPart, sequence: number): FoundFrame | unde
   const found = findOne(log, sequence)
   if (found.kind === 'frame') return found
   if (found.error !== undefined) throw found.error
+  return undefined
+}
+
+/**
+ * The message id of a run that a channel still has in flight, although a replacement has taken its
+ * publish id and waits for it. Undefined if there is none, or the run has its id back.
+ */
+export function replacedRunOf(
+  topic: Topic,
+  channel: ChannelName,
+  publishId: string,
+): string | undefined {
+  for (const part of topic.parts) {
+    const pending = part.intake.tracked?.pending
+    const log = part.channels.get(channel)
+    if (pending === undefined || log === undefined || log.inFlightCount === 0) continue
+    const { admin } = log
+    part.intake.commitPublishes()
+    for (const id of idFormsOf(publishId)) {
+      const run = pending
+        .findOtherRuns(id)
+        .find((one) => admin.isRunning(one) && !admin.isDying(one))
+      if (run !== undefined) return messageIdOf(part, run)
+    }
+  }
   return undefined
 }

@@ -5,6 +5,7 @@ import { type ChannelName, HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protoco
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { Holes } from '../log/holes.ts'
 import { FOR_PUBLISH, FOR_RETURN } from '../compaction/disk-reserve.ts'
+import type { CallKey } from '../dedupe/call-keys.ts'
 import { encodeCancellation, isSet, type RecordKind, REUSE } from '../dedupe/directives.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
 import { PendingIds } from '../dedupe/pending-ids.ts'
@@ -70,6 +71,8 @@ export class Intake extends Appender {
    * sync.
    */
   #refusedOriginals: RefusedOriginals | undefined
+  /** How many of the uncommitted messages are from {@link appendRecord}. */
+  #uncommittedRecords = 0
 
   /** @param idPrefix the id prefix of new messages. */
   constructor(topic: IntakePart, host: IntakeHost, idPrefix: number) {
@@ -404,16 +407,43 @@ export class Intake extends Appender {
    * @returns the record's sequence number, or undefined if none is needed.
    * @throws {PublishFailure}
    */
-  appendRecordOf(sequence: number, kind: RecordKind): number | undefined {
-    const isKnown = this.#duplicates?.release(sequence) === true || this.tracked !== undefined
-    if (!isKnown || this.#topic.isEphemeral || !this.#topic.traits.appliesTopicSettings)
-      return undefined
-    const cancellation = encodeCancellation(sequence, kind)
+  appendRecordOf(sequence: number, kind: RecordKind, call?: CallKey): number | undefined {
+    const isTracked = this.tracked !== undefined
+    if (this.#duplicates?.release(sequence) !== true && !isTracked) return undefined
+    const kept = isTracked ? call : undefined
+    return this.appendRecord(encodeCancellation(sequence, kind, false, undefined, kept), kept)
+  }
+
+  /**
+   * Appends the record of a change to an earlier message.
+   *
+   * @param call the key in the record's headers, which {@link findCall} finds from now on.
+   * @returns the record's sequence number, or undefined if this log keeps no records.
+   * @throws {PublishFailure}
+   */
+  appendRecord(record: Buffer, call: CallKey | undefined): number | undefined {
+    if (this.#topic.isEphemeral || !this.#topic.traits.appliesTopicSettings) return undefined
     this.open(0, this.#host.ownRefusal)
-    this.takeSpace(1, cancellation.length, false, FOR_RETURN)
-    const record = this.appendCancellation(cancellation, 0, cancellation.length)
-    this.#topic.removals.omit(record)
-    return record
+    this.takeSpace(1, record.length, false, FOR_RETURN)
+    const sequence = this.appendCancellation(record, 0, record.length)
+    this.#uncommittedRecords += 1
+    this.#topic.removals.omit(sequence)
+    if (call !== undefined) this.#duplicates?.storedCall(call, sequence)
+    return sequence
+  }
+
+  /** The record that a call has written within `dedupe_for`, or 0. */
+  findCall(call: CallKey): number {
+    return this.#duplicates?.findCall(call) ?? 0
+  }
+
+  /**
+   * Commits this turn's publishes, so that a lookup sees what they have added and replaced. Records
+   * alone need no commit, since their changes are made in memory at once. They share one write.
+   */
+  commitPublishes(): void {
+    const { endSequence, committedSequence } = this.#topic.log
+    if (endSequence - committedSequence > this.#uncommittedRecords) this.#topic.commit()
   }
 
   /** With `track_ids`, records the id of a message that was exempt from deduplication. */
@@ -556,6 +586,7 @@ export class Intake extends Appender {
   }
 
   override commit(): void {
+    this.#uncommittedRecords = 0
     super.commit()
     const warning = this.#duplicates?.takeWarning()
     if (warning !== undefined) this.#topic.logger.warn(warning)

@@ -1,12 +1,13 @@
 import type { ChannelName } from '@tsq/protocol'
 
+import { type CallKey, callKeyOf } from '../dedupe/call-keys.ts'
 import type { RecordKind } from '../dedupe/directives.ts'
 import { checkedSequenceOf, sequenceOf } from '../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
-import { PublishFailure, whenStored } from '../log/outcomes.ts'
 import { whenRecorded } from '../publishing/emptied-ids.ts'
 import { confirmChannels } from './confirming.ts'
 import type { TopicPart } from './part.ts'
+import { isSufficient, recordChange, unlessRefused } from './recording.ts'
 import type { Topic } from './topic.ts'
 import { isSkipped } from '../channel/filter/lookup.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
@@ -23,10 +24,16 @@ export interface Cancelled {
   readonly late: readonly ChannelName[]
 }
 
+/** A call that `repeatOf` is to recognize, if it removes the message from the caller's channel. */
+export interface CancelCall {
+  readonly token: string
+  readonly channel: ChannelName
+}
+
 /**
- * Removes a message from every channel in which it is waiting, and resolves once the removal is
- * durable. Resolves to undefined if there is no such message, or if every channel's filter has
- * skipped the message.
+ * Removes a message from every channel in which it is waiting. The channels change before the call
+ * returns, and the promise resolves once the removal is durable. Resolves to undefined if there is
+ * no such message, or if every channel's filter has skipped the message.
  *
  * @throws {NotDurable}, or the error of a read, in which case nothing has changed.
  */
@@ -34,18 +41,18 @@ export async function cancelMessage(
   topic: Topic,
   id: string,
   isDryRun = false,
+  call?: CancelCall,
 ): Promise<Cancelled | undefined> {
   for (const owner of topic.parts) {
     const sequence = checkedSequenceOf(owner, id)
     if (sequence === undefined) continue
-    const { log, intake, cancellations } = owner
+    const { log, intake } = owner
     if (!isDryRun) owner.durability.check()
     // Commit this turn's publishes first. They precede the cancellation's record in the log, and
     // may replace the message or release it to the channels.
-    const hasPublishes = log.endSequence - log.committedSequence > cancellations.unwrittenCount
-    if (hasPublishes && intake.deduplicates) owner.commit()
+    if (intake.deduplicates) intake.commitPublishes()
     return sequence >= log.firstSequence && log.exists(sequence)
-      ? cancel(owner, sequence, isDryRun)
+      ? cancel(owner, sequence, isDryRun, call)
       : undefined
   }
   return undefined
@@ -55,6 +62,7 @@ async function cancel(
   owner: TopicPart,
   sequence: number,
   isDryRun: boolean,
+  call: CancelCall | undefined,
 ): Promise<Cancelled | undefined> {
   const due = owner.log.dueMsOf(sequence)
   const channels = [...owner.channels.values()].filter(
@@ -71,7 +79,10 @@ async function cancel(
     logs.filter((log) => !excluded.includes(log)).map(({ name }) => name)
   if (!isDryRun && (!isReleased || cancelled.length > 0)) {
     const isGone = late.every((one) => one.isEphemeral || !one.admin.isPending(sequence))
-    await remove(owner, sequence, cancelled, isGone)
+    const isForCaller = call !== undefined && namesOf(cancelled).includes(call.channel)
+    const key = isForCaller ? callKeyOf(call.token) : undefined
+    if (isGone) await removeEverywhere(owner, sequence, cancelled, key)
+    else await removeFromSome(owner, sequence, cancelled, late, key)
   } else if (!isDryRun) {
     // This cancellation may be late only because of an earlier cancellation that is not durable
     // yet. Wait for that one, or a crash could undo what this response reports.
@@ -84,30 +95,47 @@ async function cancel(
 }
 
 /**
- * Removes a message from `channels`, and resolves once that is durable. The first write is the
- * cancellation's record in the log, or else `topic.json`. After a crash, either write is enough to
- * remove the message from all its channels and to free its id.
- *
- * @param isGone whether no other channel has the message pending, so that its id becomes free.
+ * Removes a message from `channels`, when no other channel has it pending, and resolves once that
+ * is durable. The first write is the cancellation's record in the log, or else `topic.json`. After a
+ * crash, either write is enough to remove the message from all its channels and to free its id.
  */
-function remove(
+function removeEverywhere(
   owner: TopicPart,
   sequence: number,
   channels: readonly ChannelLog[],
-  isGone: boolean,
+  call: CallKey | undefined,
 ): Promise<void> {
-  const record = isGone ? appendRecord(owner, sequence, 'cancelled') : undefined
+  const record = appendRecord(owner, sequence, 'cancelled', call)
   // Rely on the record alone only if the topic is releasing messages. A paused topic withholds the
   // record, and may drop what it withholds.
   const isReleased = sequence < owner.releasedSequence && !owner.isWithholding
   if (record !== undefined && owner.intake.tracked !== undefined && isReleased)
     return removeByRecord(owner, sequence, channels, record)
-  return removeBySaving(owner, sequence, channels, isGone, committed(owner, record))
+  return removeBySaving(owner, sequence, channels, true, committed(owner, record))
+}
+
+/**
+ * Removes a message from `channels`, while it runs in one of the `late` channels and so keeps its
+ * id. The checkpoints confirm that. A record is needed only to keep the call's token.
+ */
+async function removeFromSome(
+  owner: TopicPart,
+  sequence: number,
+  channels: readonly ChannelLog[],
+  late: readonly ChannelLog[],
+  call: CallKey | undefined,
+): Promise<void> {
+  const change = { kind: 'cancelled', spared: late.map(({ name }) => name) } as const
+  const record = committed(owner, call && recordChange(owner, sequence, change, call))
+  await Promise.all([
+    removeBySaving(owner, sequence, channels, false, undefined),
+    record !== undefined && isSufficient(owner, record),
+  ])
 }
 
 /**
  * Cancels a message with only a record in the log, which costs as much as a publish. This is the
- * usual case for a job; see `RecordedCancellations`.
+ * usual case for a job; see `RecordedChanges`.
  */
 async function removeByRecord(
   owner: TopicPart,
@@ -116,14 +144,8 @@ async function removeByRecord(
   record: number,
 ): Promise<void> {
   for (const { admin } of channels) admin.cancel([sequence])
-  owner.cancellations.add({ sequence, record, channels })
-  const isStored = await whenStored(owner.intake, record, record + 1).then(
-    () => true,
-    () => false,
-  )
-  // The record is enough if it is stored and released. If the topic has been paused meanwhile,
-  // emptying the topic would drop the record, so the id and the checkpoints must be saved too.
-  if (isStored && record < owner.releasedSequence && owner.log.exists(record)) return
+  owner.recorded.addCancellation({ sequence, record, channels })
+  if (await isSufficient(owner, record)) return
   freeWithoutRecord(owner, sequence)
   await confirmChannels(owner, channels)
 }
@@ -203,13 +225,13 @@ export async function releaseDeadId(
  * number, or undefined if no record was appended. A refused append is no error, because a full disk
  * must not prevent a cancellation.
  */
-function appendRecord(owner: TopicPart, sequence: number, kind: RecordKind): number | undefined {
-  try {
-    return owner.intake.appendRecordOf(sequence, kind)
-  } catch (error) {
-    if (!(error instanceof PublishFailure)) throw error
-    return undefined
-  }
+function appendRecord(
+  { intake }: TopicPart,
+  sequence: number,
+  kind: RecordKind,
+  call?: CallKey,
+): number | undefined {
+  return unlessRefused(() => intake.appendRecordOf(sequence, kind, call))
 }
 
 /**

@@ -43,7 +43,7 @@ import { PART_TRAITS, type PartKind, type PartTraits } from '../storage/part-kin
 import type { PartState } from '../part/part-state.ts'
 import { Durability } from '../part/durability.ts'
 import { PartLevel } from '../part/level.ts'
-import { RecordedCancellations } from '../part/recorded-cancellations.ts'
+import { RecordedChanges } from '../part/recorded-changes.ts'
 import { Removals } from '../part/removals.ts'
 import { ResponseSave } from '../part/response-save.ts'
 import { restorePart } from '../part/restore.ts'
@@ -91,7 +91,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   readonly moves: Moves
   readonly marks = new Marks()
   readonly removals: Removals
-  readonly cancellations: RecordedCancellations = new RecordedCancellations(this)
+  readonly recorded: RecordedChanges = new RecordedChanges(this)
   readonly durability: Durability = new Durability(this)
   readonly level: PartLevel
   readonly idPrefixes: number[]
@@ -315,7 +315,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     log.forEachPendingDeferred((sequence, dueMs) => deferred.push([sequence, dueMs]))
     this.intake.commit()
     if (!this.retention.keepsIds) this.#followIds()
-    this.cancellations.flush()
+    this.recorded.flush()
     this.fanout.committed(log.countBetween(before, log.committedSequence), deferred)
     this.reusedIds?.committed(before)
     this.intake.tracked?.committed()

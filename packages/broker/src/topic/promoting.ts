@@ -1,12 +1,28 @@
 import type { ChannelName } from '@tsq/protocol'
 
+import type { ChannelLog } from '../channel/channel-log.ts'
+import { OWN_DELAY } from '../channel/operations/promotions.ts'
+import { callKeyOf } from '../dedupe/call-keys.ts'
+import type { Promotion } from '../dedupe/change-records.ts'
 import { checkedSequenceOf } from '../history/positions.ts'
 import { confirmChannels } from './confirming.ts'
+import type { TopicPart } from './part.ts'
+import { isSufficient, recordChange } from './recording.ts'
 import type { Topic } from './topic.ts'
 
+export interface PromoteOptions {
+  /** Lets `repeatOf` recognize a repetition of this call. */
+  readonly token?: string | undefined
+  /**
+   * Whether every node that may continue a replicated log repeats the promotions in it. Otherwise
+   * such a log confirms a promotion only once the checkpoints have it.
+   */
+  readonly peersReadPromotions?: boolean | undefined
+}
+
 /**
- * Ends the delay of a message in one channel, or in all. Resolves, once that is durable,
- * to the channels in which it was deferred.
+ * Ends the delay of a message in one channel, or in all. The channels change before the call
+ * returns. Resolves, once that is durable, to the channels in which the message was deferred.
  *
  * @returns `withheld` if no channel has the message yet, because the topic is paused or has none;
  * undefined if there is no such message.
@@ -16,6 +32,7 @@ export async function promoteMessage(
   topic: Topic,
   id: string,
   only?: ChannelName,
+  options: PromoteOptions = {},
 ): Promise<readonly ChannelName[] | 'withheld' | undefined> {
   for (const owner of topic.parts) {
     const sequence = checkedSequenceOf(owner, id)
@@ -23,11 +40,41 @@ export async function promoteMessage(
     if (sequence < owner.log.firstSequence || !owner.log.exists(sequence)) return undefined
     if (sequence >= owner.releasedSequence) return 'withheld'
     owner.durability.check()
-    const promoted = [...owner.channels.values()].filter(
-      ({ name, admin }) => (only ?? name) === name && admin.promote(sequence),
-    )
-    await confirmChannels(owner, promoted)
-    return promoted.map(({ name }) => name)
+    const channels: ChannelLog[] = []
+    const delays: Promotion[] = []
+    for (const channel of owner.channels.values()) {
+      const { name, admin } = channel
+      const delay = (only ?? name) === name ? admin.promote(sequence) : undefined
+      if (delay === undefined) continue
+      channels.push(channel)
+      delays.push({ channel: name, ...delay })
+    }
+    await confirm(owner, sequence, channels, delays, options)
+    return channels.map(({ name }) => name)
   }
   return undefined
+}
+
+/** Records a promotion, and resolves once it is durable: by the record if possible, else by the checkpoints. */
+async function confirm(
+  owner: TopicPart,
+  sequence: number,
+  channels: readonly ChannelLog[],
+  delays: readonly Promotion[],
+  { token, peersReadPromotions = false }: PromoteOptions,
+): Promise<void> {
+  const change = { kind: 'promoted', delays } as const
+  const record =
+    delays.length > 0 ? recordChange(owner, sequence, change, callKeyOf(token)) : undefined
+  if (record === undefined) return confirmChannels(owner, channels)
+  // The last checkpoint may be older than the delay of a retry, and would then show no delay that
+  // the record could end. A message's own delay is in the log.
+  const areOwnDelays = delays.every(({ dueMs }) => dueMs === OWN_DELAY)
+  const isReadEverywhere = peersReadPromotions || !owner.isReplicated
+  if (!areOwnDelays || !isReadEverywhere || owner.isWithholding) {
+    await Promise.all([isSufficient(owner, record), confirmChannels(owner, channels)])
+    return
+  }
+  for (const channel of channels) owner.recorded.keepUntilSaved(channel, record)
+  if (!(await isSufficient(owner, record))) await confirmChannels(owner, channels)
 }

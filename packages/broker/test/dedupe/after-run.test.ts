@@ -194,7 +194,7 @@ describe('promoting', () => {
       assert.deepEqual(await promote(first, 'a'), [])
       const broker = first.afterKill()
       const worker = new Worker(broker.c)
-      broker.run()
+      broker.pass(1)
       worker.req(worker.takeLeased()[0]!)
       assert.deepEqual(await promote(broker, 'a'), ['c'])
       assert.deepEqual(worker.takeRuns(), ['late#2'])

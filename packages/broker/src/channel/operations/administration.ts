@@ -8,6 +8,7 @@ import type { ChannelState } from '../state.ts'
 import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../../window/cells.ts'
 import { copyBelow } from './copying.ts'
 import { dropMessages, isWaiting } from './dropping.ts'
+import { delayOf, endDelayAgain, type EndedDelay } from './promotions.ts'
 import { ReplacedRuns } from './replaced-runs.ts'
 import type { Ending } from '../finished/format.ts'
 
@@ -241,12 +242,26 @@ export class Administration {
 
   // ---- Moving ---------------------------------------------------------------------------------------------------
 
-  /** Makes a deferred message due now. Returns false if the message is not deferred. */
-  promote(sequence: number): boolean {
+  /** Makes a deferred message due now. Returns undefined if the message is not deferred. */
+  promote(sequence: number): EndedDelay | undefined {
     const { window, messages } = this.#state
     this.scanBelow(sequence + 1)
-    if (window.stateOf(sequence) !== DEFERRED) return false
+    if (window.stateOf(sequence) !== DEFERRED) return undefined
+    const delay = { epoch: this.#channel.epoch, dueMs: delayOf(this.#state, sequence) }
     messages.defer(sequence, Math.min(window.deadlineOf(sequence), this.#context.clock.now()))
+    this.#channel.checkpoints.markChanged()
+    return delay
+  }
+
+  /**
+   * Repeats a promotion that was made at `promotedMs`, in Unix ms. Returns false if the channel has
+   * it already. The scan for deferred messages must have covered the message.
+   */
+  promoteAgain(sequence: number, { epoch, dueMs }: EndedDelay, promotedMs: number): boolean {
+    if (epoch !== this.#channel.epoch) return false
+    const offsetMs = this.#state.dueTimes.offsetMs()
+    const promotedAt = Math.min(promotedMs - offsetMs, this.#context.clock.now())
+    if (!endDelayAgain(this.#state, sequence, dueMs, promotedAt)) return false
     this.#channel.checkpoints.markChanged()
     return true
   }

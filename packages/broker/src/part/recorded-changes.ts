@@ -1,9 +1,10 @@
-// With `track_ids`, opening a log repeats the cancellations whose records it finds. So the record alone
-// makes a cancellation durable, and the records of a turn share one write. That takes two rules:
+// With `track_ids`, opening a log repeats the cancellations and promotions whose records it finds. So the
+// record alone makes such a change durable, and the records of a turn share one write. That takes two rules:
 //
-// - No checkpoint is written before the record. A crash would otherwise leave the message cancelled in
-//   some channels only, or its id taken. If the record is late or lost, `topic.json` takes its place.
-// - The record stays in the log until every channel has saved the cancellation.
+// - No checkpoint is written before a cancellation's record. A crash would otherwise leave the message
+//   cancelled in some channels only, or its id taken. If the record is late or lost, `topic.json` takes
+//   its place.
+// - A record stays in the log until every channel has saved the change.
 
 import type { ChannelLog } from '../channel/channel-log.ts'
 import type { Pin } from '../channel/dead/dead-letters.ts'
@@ -25,11 +26,8 @@ interface Cancellation {
   readonly channels: readonly ChannelLog[]
 }
 
-/**
- * The cancellations of one log that rely on their records, until the channels' checkpoints contain
- * the cancellations.
- */
-export class RecordedCancellations {
+/** The changes to one log that rely on their records, until the channels' checkpoints contain them. */
+export class RecordedChanges {
   readonly #part: RecordingPart
   #unwritten: Cancellation[] = []
   /**
@@ -42,13 +40,8 @@ export class RecordedCancellations {
     this.#part = part
   }
 
-  /** How many of the log's uncommitted messages are records of these cancellations. */
-  get unwrittenCount(): number {
-    return this.#unwritten.length
-  }
-
   /** Call when the record has been appended, and the channels have dropped the message. */
-  add(cancellation: Cancellation): void {
+  addCancellation(cancellation: Cancellation): void {
     this.#unwritten.push(cancellation)
   }
 
@@ -69,11 +62,12 @@ export class RecordedCancellations {
       }
       if (intake.syncsAcks) moves.add(sequence, log, record)
       removals.omit(sequence)
-      for (const channel of channels) this.#pin(channel, record)
+      for (const channel of channels) this.keepUntilSaved(channel, record)
     }
   }
 
-  #pin(channel: ChannelLog, record: number): void {
+  /** Keeps a record in the log until a checkpoint that begins after this call is durable. */
+  keepUntilSaved(channel: ChannelLog, record: number): void {
     const earlier = this.#pins.get(channel)
     if (earlier !== undefined) {
       earlier.next ??= record
@@ -86,7 +80,7 @@ export class RecordedCancellations {
     channel.checkpoints.onceDurable(() => {
       pins.delete(pin)
       this.#pins.delete(channel)
-      if (pin.next !== undefined) this.#pin(channel, pin.next)
+      if (pin.next !== undefined) this.keepUntilSaved(channel, pin.next)
     })
   }
 }
