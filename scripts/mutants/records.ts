@@ -28,7 +28,7 @@ export const RECORD_MUTANTS: readonly Mutant[] = [
   {
     name: 'finished records: runs a recorded job again after a crash',
     file: 'broker/dist/src/finished/recovery.js',
-    text: "ending === 'completed'",
+    text: 'endings.get(one) === settling',
     replacement: 'false',
     caughtBy: MODEL,
   },
@@ -49,9 +49,23 @@ export const RECORD_MUTANTS: readonly Mutant[] = [
   {
     name: 'finished records: records a replacement again after a crash',
     file: 'broker/dist/src/finished/recovery.js',
-    text: 'isCompleted.has(sequence)',
+    text: 'endings.has(sequence)',
     replacement: 'false',
     caughtBy: STAGED,
+  },
+  {
+    name: 'finished records: records an ending again that a crash has undone',
+    file: 'broker/dist/src/channel/finished/recorder.js',
+    text: 'this.#takeRecorded(sequence) === ending',
+    replacement: 'false',
+    caughtBy: 'packages/broker/test/crash-states/calls.full.test.ts',
+  },
+  {
+    name: 'finished records: keeps a dead letter whose drop has a record',
+    file: 'broker/dist/src/finished/recovery.js',
+    text: "recorder.isForDeadLetters ? 'dropped' : 'completed'",
+    replacement: "'completed'",
+    caughtBy: 'packages/broker/test/crash-states/calls.full.test.ts',
   },
   {
     name: 'finished records: keeps records on a full disk',

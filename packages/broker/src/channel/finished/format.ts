@@ -9,6 +9,7 @@
 //   ##finished_by        the consumer of that delivery, if known
 //   ##finished_error     the error of the last failed attempt, if known
 //   ##finished_interruptions  how many runs ended with their worker; absent if none did
+//   ##finished_letter    for a dropped dead letter: its own id, and the epoch of the channel that kept it
 
 import {
   extensionBytesAt,
@@ -56,9 +57,10 @@ export interface EndDetails {
 const PREFIX = '##finished_'
 export const RECORD_ID = new HeaderFinder(`${PREFIX}id`)
 export const RECORD_ENDING = new HeaderFinder(`${PREFIX}as`)
+export const RECORD_LETTER = new HeaderFinder(`${PREFIX}letter`)
 const NAMES = ['id', 'as', 'attempts', 'added', 'started', 'by', 'error', 'interruptions']
 /** The headers that few messages have, so that one scan rules them all out. */
-const RARE_HEADERS = [...NAMES.map((name) => new HeaderFinder(PREFIX + name)), ADDED]
+const RARE_HEADERS = [...NAMES.map((name) => new HeaderFinder(PREFIX + name)), RECORD_LETTER, ADDED]
 const BEFORE_ID = Buffer.from(`"${PREFIX}id":"`)
 const NO_HEADERS = Buffer.from('{}')
 const MAX_NAME_LENGTH = 512
@@ -103,12 +105,18 @@ export function encodeRecord(frame: FoundFrame, details: EndDetails): Buffer {
 }
 
 /** Builds the record of a dead letter that was dropped, from what the letter says of its message. */
-export function encodeDroppedRecord({ bytes, start, hasHeaders }: FoundFrame): Buffer {
+export function encodeDroppedRecord(
+  { bytes, start, hasHeaders }: FoundFrame,
+  epoch: number,
+): Buffer {
   const failure = failureHeadersOf(bytes, start, hasHeaders).set('as', 'dropped')
   const added = [...failure]
     .filter(([name]) => NAMES.includes(name))
     .map(([name, text]) => [PREFIX + name, text.slice(0, MAX_ERROR_LENGTH)] as const)
-  return changeHeaders(bytes, start, hasHeaders, isEndingHeader, Object.fromEntries(added))
+  const idEnd = start + MESSAGE_BODY_OFFSET
+  const letterId = bytes.toString('latin1', idEnd - MESSAGE_ID_BYTES, idEnd)
+  const headers = { ...Object.fromEntries(added), [`${PREFIX}letter`]: `${letterId}/${epoch}` }
+  return changeHeaders(bytes, start, hasHeaders, isEndingHeader, headers)
 }
 
 /** The message's headers as JSON, without any that could be mistaken for those of the record. */

@@ -70,7 +70,9 @@ export class Recorder {
   /** The messages without a record yet, and the details of each. */
   #sequences: number[] = []
   #details: EndDetails[] = []
-  /** Keeps those messages in the log. */
+  /** The pending messages whose record has outlasted their ending in a crash. */
+  #recorded: Map<number, Ending> | undefined
+  /** Keeps the messages without a record in the log. */
   readonly #pin = { from: Infinity }
   /** To add to a time on the broker's clock to get Unix ms. It is read once a turn. */
   #offsetMs = 0
@@ -101,6 +103,7 @@ export class Recorder {
     // The record of an earlier job's dead letter would pass for the latest with its id. A consumer
     // of dead letters may have handled or moved them, which is no drop.
     if (this.isForDeadLetters && (consumer !== undefined || part.kept!.isOutdated(sequence))) return
+    if (this.#recorded !== undefined && this.#takeRecorded(sequence) === ending) return
     if (this.count === 0) {
       this.#offsetMs = clock.wallMs() - clock.now()
       part.pins.add(this.#pin)
@@ -147,6 +150,19 @@ export class Recorder {
     this.#details = this.#details.filter((_, i) => !isRecorded(this.#sequences[i]!))
     this.#sequences = this.#sequences.filter((sequence) => !isRecorded(sequence))
     if (this.count === 0) this.clear()
+  }
+
+  /** Notes the records of messages that are pending again after a crash. The same ending gets no second one. */
+  expectAgain(endings: Map<number, Ending>): void {
+    this.#recorded = endings.size > 0 ? endings : undefined
+  }
+
+  #takeRecorded(sequence: number): Ending | undefined {
+    const endings = this.#recorded!
+    const ending = endings.get(sequence)
+    endings.delete(sequence)
+    this.expectAgain(endings)
+    return ending
   }
 
   /** Notes that messages may have ended without records until now. The next flush saves that. */
@@ -215,7 +231,7 @@ export class Recorder {
           continue
         }
         const record = this.isForDeadLetters
-          ? encodeDroppedRecord(found)
+          ? encodeDroppedRecord(found, this.#details[next]!.epoch)
           : encodeRecord(found, this.#details[next]!)
         target.append(record, sequence, found, this.#details[next]!.ending)
         bytes += record.length
