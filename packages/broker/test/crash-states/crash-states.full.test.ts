@@ -14,7 +14,9 @@ test('the durability guarantees hold after a crash or power cut at any moment', 
   const appends = t.mock.method(TopicFolder.prototype, 'appendToChannel')
   const paddings = t.mock.method(Segments.prototype, 'pad')
   let states = 0
-  for (let seed = SEED; states < STATES; seed++) states += await runScenario(seed)
+  // Only about one scenario in ten pads its log, so the run goes on until one has.
+  const wanted = () => (paddings.mock.callCount() > 0 ? STATES : 10 * STATES)
+  for (let seed = SEED; states < wanted(); seed++) states += await runScenario(seed)
   assert.ok(rewrites.mock.callCount() > 0, 'some crashes interrupt a compaction')
   assert.ok(paddings.mock.callCount() > 0, 'some crashes interrupt a write into padding')
   assert.ok(appends.mock.callCount() > 0, 'some crashes interrupt a frame of changes')

@@ -82,7 +82,9 @@ test('a replay includes the messages that have only freed their id, also after a
   const broker = retained()
   add(broker, 'dead', 'dead')
   finishAll(broker)
-  await releaseDeadId(broker.t, broker.t.intake.idOf(1), Buffer.from('"dead"'))
+  const releasing = releaseDeadId(broker.t, broker.t.intake.idOf(1), Buffer.from('"dead"'))
+  broker.pass(50)
+  await releasing
   add(broker, 'emptied', 'emptied')
   add(broker, 'older', 'emptied by 0.6.0')
   broker.run()

@@ -131,6 +131,8 @@ test('a default does not partition a queue of which its node hears only meanwhil
 
 test("a default keeps the order of a topic's backlog", async () => {
   const world = await joinedWorld()
+  // A topic that the setting creates would get partitions at once.
+  await world.must(world.b, 'POST /topic/create?topic=plain')
   await world.set({ order_by: 'key' }, 'plain')
   await world.must(world.a, 'POST /pub?topic=plain&key=k')
   const { warnings } = await world.must(

@@ -24,7 +24,7 @@ for (const [route, state, silenceMs, isConfirmed] of [
   ['POST /reject', "the node's own log is served", 0, true],
   ['POST /reject', ADOPTED, 0, true],
   ['POST /dead/drop to one node', CLOSING, 20_000, false],
-  ['POST /channel/empty', "the node's own log is served", 3_000, true],
+  ['POST /channel/empty to one node', "the node's own log is served", 3_000, true],
 ] as const) {
   test(`${route} while ${state}, whose stream is silent for ${silenceMs} ms`, async () => {
     const request = REQUESTS.find(({ name }) => name === route)!

@@ -84,12 +84,15 @@ function namesJob(route: string): boolean {
   return 'publish_id' in { ...required, ...optional }
 }
 
-/** `Admin` sends the requests for one job to each node itself, so those are also tested without `cluster=true`. */
+/**
+ * `Admin` sends the requests for one job, and those that empty, to each node itself. So those are also tested
+ * without `cluster=true`.
+ */
 export const REQUESTS = [...ENDPOINTS.keys()]
   .filter((route) => !route.startsWith('GET '))
   .filter((route) => !Object.values(LEFT_OUT).some((paths) => paths.test(route.split(' ')[1]!)))
   .flatMap((route) =>
-    (namesJob(route) ? [true, false] : [true]).map(
+    (namesJob(route) || route.endsWith('/empty') ? [true, false] : [true]).map(
       (isForCluster) => new ChangeRequest(route, isForCluster),
     ),
   )

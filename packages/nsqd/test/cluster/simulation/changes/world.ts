@@ -43,7 +43,7 @@ export class World {
   static async start(seed: number, isPartitioned: boolean): Promise<World> {
     const world = new World(await SimulatedCluster.start(seed))
     const settings = { max_attempts: 5, keep_finished: '1h' }
-    const defaults = isPartitioned ? { partitions: 1 } : {}
+    const defaults = { partitions: isPartitioned ? 1 : 0 }
     const line = `PUT /channel/declare?${QUEUE}&queue=true`
     await world.must(world.cluster.listening[0]!, line, { settings, defaults })
     await world.cluster.timeline.pass(5_000)
