@@ -60,8 +60,8 @@ export const REMOVAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'removals: drops emptied messages from a replay',
     file: 'broker/dist/src/dedupe/pending-ids.js',
-    text: "kind === 'cancelled'",
-    replacement: 'true',
+    text: "return kind === 'cancelled'",
+    replacement: 'return true',
     caughtBy: REPLAYS,
   },
   {

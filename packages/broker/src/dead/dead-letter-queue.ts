@@ -5,7 +5,6 @@ import { SETTLED } from '../window/cells.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { PAGE_SPAN } from '../window/straggler-page.ts'
 import { releaseDeadId } from '../topic/cancelling.ts'
-import { confirmChannels } from '../topic/confirming.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
 import { sequenceOf } from '../history/positions.ts'
 import type { FoundFrame } from '../log/reading/found-frame.ts'
@@ -402,10 +401,17 @@ function* takeInSteps(letters: readonly Claimed[], isDone: boolean): Steps<numbe
   return count
 }
 
-/** Starts checkpoints, and waits until they are durable. @throws {NotDurable} */
+/** Starts checkpoints, and waits for them. */
 async function allSaved(letters: readonly Claimed[]): Promise<void> {
   const channels = new Map(letters.map(({ kept, dead }) => [kept, dead]))
-  await Promise.all(Array.from(channels, ([kept, dead]) => confirmChannels(dead, [kept])))
+  await Promise.all(Array.from(channels, ([kept, dead]) => save(kept, dead)))
+}
+
+function save(kept: ChannelLog, dead: TopicPart): Promise<void> {
+  return new Promise((resolve) => {
+    kept.checkpoints.onceDurable(resolve)
+    if (!kept.isExiting) dead.channelAwaitsSave(kept)
+  })
 }
 
 function release(letters: readonly Claimed[]): void {
