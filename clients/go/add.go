@@ -15,6 +15,9 @@ const (
 	batchBytes = 384 << 10
 )
 
+// A full request of shared adds of this size stays within batchBytes.
+const maxSharedJobBytes = batchBytes / maxShared
+
 // AddOptions are the options of a job.
 type AddOptions = PublishOptions
 
@@ -187,27 +190,30 @@ func (q *Queue[T]) addOne(ctx context.Context, job *outgoing) error {
 	if job.replace != "" {
 		return q.replace(ctx, job)
 	}
-	query := job.publishQuery(q.topic)
-	query.Set("declared", "true")
-	query.Set("existing", q.channel)
-	query.Set("answer", "id")
-	return q.client.call(ctx, nil, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) error {
-		alone := func() error {
-			reply, err := n.postAdds(ctx, "/pub", query, job.body)
-			if err == nil {
-				job.confirm(string(reply) == "OK")
-			}
-			return err
+	return q.client.call(ctx, nil, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) (err error) {
+		alone := func() (isDuplicate bool, err error) {
+			query := job.publishQuery(q.topic)
+			query.Set("declared", "true")
+			query.Set("existing", q.channel)
+			query.Set("answer", "id")
+			reply, err := n.postRepeatable(ctx, "/pub", query, job.body)
+			return string(reply) == "OK", err
 		}
+		var isDuplicate bool
 		// A custom transport may read each caller's context, as for tracing.
 		if job.hasShared || n.custom != nil || job.size() > maxSharedJobBytes || !n.takesBatches() {
-			return alone()
+			isDuplicate, err = alone()
+		} else {
+			isDuplicate, job.hasShared, err = q.states[n].adds.attempt(ctx, job, alone)
 		}
-		return q.states[n].adds.add(ctx, n, job, alone)
+		if err == nil {
+			job.confirm(isDuplicate)
+		}
+		return err
 	}))
 }
 
-// A jsonMessage is a message in the body of /pub/batch or /message/replace.
+// A jsonMessage is a message in the body of /pub/batch.
 type jsonMessage struct {
 	Body    string  `json:"body"`
 	Headers Headers `json:"headers,omitempty"`
@@ -238,7 +244,7 @@ func (q *Queue[T]) sendBatch(ctx context.Context, n *node, jobs []*outgoing) (is
 	}
 	body, _ := json.Marshal(map[string]any{"messages": messages}) // strings cannot fail
 	query := url.Values{"topic": {q.topic}, "declared": {"true"}, "existing": {q.channel}}
-	body, err = n.postAdds(ctx, path, query, body)
+	body, err = n.postRepeatable(ctx, path, query, body)
 	if hasCode(err, "NOT_FOUND", "HTTP_404") {
 		n.lacksBatches.Store(n.info.Load())
 		asError(err).temporary = false // if nsqd is away, the single adds wait for it
@@ -261,49 +267,4 @@ func (q *Queue[T]) sendBatch(ctx context.Context, n *node, jobs []*outgoing) (is
 		isDuplicate = append(isDuplicate, result.Duplicate)
 	}
 	return isDuplicate, nil
-}
-
-func (q *Queue[T]) replace(ctx context.Context, job *outgoing) error {
-	scope, err := q.scopeOfPending(ctx, job.id)
-	if err != nil {
-		return err
-	}
-	query := q.messageQuery("publish_id", job.id)
-	query.Set("token", randomID())
-	query.Set("existing", q.channel)
-	job.setKeyAndDelay(query)
-	if job.replace == ReplaceAfterRun {
-		query.Set("after_run", "true")
-	}
-	var reply struct {
-		Result AddStatus `json:"result"`
-	}
-	err = q.client.call(ctx, scope, q.whileAdding([]*outgoing{job}, func(ctx context.Context, n *node) error {
-		query := inScope(query, scope, n)
-		return n.sendJSON(ctx, "POST", "/message/replace", query, jsonMessage{Body: string(job.body), Headers: job.headers}, &reply)
-	}))
-	if job.status = reply.Result; job.status == StatusDuplicate {
-		job.status = StatusReplaced // nsqd has seen the token in an earlier attempt of this call
-	}
-	return err
-}
-
-// scopeOfPending returns where to replace a job. Nodes without replication know only their own
-// jobs, so a replacement at any other than the one that has it would add a second job.
-func (q *Queue[T]) scopeOfPending(ctx context.Context, id string) (*node, error) {
-	scopes, err := q.client.scopes(ctx)
-	if err != nil || len(scopes) == 1 {
-		return nil, err
-	}
-	var failure error
-	for _, scope := range scopes {
-		query := q.messageQuery("publish_id", id)
-		query.Set("channel", q.channel)
-		status, err := q.lookUp(ctx, scope, query)
-		if status != nil && status.isPending() {
-			return scope, nil
-		}
-		failure = cmp.Or(failure, err)
-	}
-	return scopes[0], failure
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"reflect"
 	"time"
+	"unicode/utf8"
 )
 
 // check is the first step of every call.
@@ -29,13 +30,16 @@ func (q *Queue[T]) check(ctx context.Context) error {
 	return q.client.check(ctx)
 }
 
-// checkByID also keeps nsqd from refusing the id, which would look like a topic that was deleted.
 func (q *Queue[T]) checkByID(ctx context.Context, id string) error {
 	if err := q.check(ctx); err != nil {
 		return err
 	}
 	if id == "" {
 		return errors.New("tsq: the id is empty; pass the ID that Add has returned")
+	}
+	// Its bytes would be replaced, so that it could name another job.
+	if !utf8.ValidString(id) {
+		return fmt.Errorf("tsq: the id must be text in UTF-8, but is %.64q", id)
 	}
 	return checkLength("the id", id)
 }

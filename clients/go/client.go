@@ -1,6 +1,6 @@
 // Package tsq runs background jobs, and publishes and consumes messages, over tsq's HTTP API.
 //
-// A [Client] holds the connections, and works with any topic. A [Queue] adds, finds, cancels and
+// A [Client] holds the connections, and works with any topic. A [Queue] adds, finds, changes and
 // runs jobs, which it shares with the queues of that name in Node and Python. Both are safe for
 // concurrent use.
 package tsq
@@ -267,7 +267,7 @@ func (c *Client) callWith(ctx context.Context, only *node, timeout time.Duration
 		if err = n.try(limited, timeout, send); !c.mayRetry(err) {
 			return err
 		}
-		if hasCode(err, CodeTimeout) {
+		if hasCode(err, CodeTimeout) || asError(err).mayNeedTime {
 			timeout += timeout / 2 // nsqd may be slow rather than gone
 		}
 		// Only this node may know that it has stored the message. If it is down, the next attempt tells at once.
@@ -305,12 +305,17 @@ func (c *Client) mayRetry(err error) bool {
 	return errors.Is(err, ErrUnavailable)
 }
 
+var anyNode = []*node{nil}
+
 // scopes returns whom to ask so that every node is covered. Nil stands for any node of a cluster.
 func (c *Client) scopes(ctx context.Context) ([]*node, error) {
-	scopes := []*node{nil}
 	if len(c.nodes) == 1 {
-		return scopes, nil
+		return anyNode, nil
 	}
+	if n := c.pick(c.nodes[0]); !n.isStale.Load() && n.info.Load() != nil && n.isReplicated() {
+		return anyNode, nil
+	}
+	scopes := anyNode
 	err := c.call(ctx, nil, func(ctx context.Context, n *node) error {
 		if err := n.refresh(ctx); err != nil {
 			return err

@@ -85,8 +85,8 @@ func TestAWrongPortIsNamedAtOnce(t *testing.T) {
 
 func TestAnOlderNsqdIsRefusedByName(t *testing.T) {
 	for info, want := range map[string]string{
-		`{"version":"1.3.0","tcp_port":4150}`:                       "http://old:4151 is an nsqd of NSQ",
-		`{"version":"1.3.0","tcp_port":4150,"features":["queues"]}`: "http://old:4151 is an nsqd that is older than this library",
+		`{"version":"1.3.0","tcp_port":4150}`:                                    "http://old:4151 is an nsqd of NSQ",
+		`{"version":"1.3.0","tcp_port":4150,"features":["queues","durability"]}`: "http://old:4151 is an nsqd that is older than this library",
 	} {
 		t.Run(want, func(t *testing.T) {
 			s := newStage(t, nil)
@@ -227,26 +227,27 @@ func TestNodesThatBecomeAClusterAnswerForOneThatIsDown(t *testing.T) {
 	config.URLs = []string{"a", "b"}
 	s.connect(config, nil)
 	equal(t, s.queue.Declare(background), nil)
-	var askedCluster atomic.Bool
+	var calls atomic.Int32
 	s.intercept = func(url string) (int, string) {
 		switch {
 		case strings.HasPrefix(url, "b:"):
 			return 502, ""
 		case strings.HasSuffix(url, "/info"):
-			return 200, `{"features":["durability"],"peers":[]}`
-		case strings.Contains(url, "/message?channel=workers&cluster=true"):
-			askedCluster.Store(true)
+			return 200, `{"features":["calls"],"peers":[]}`
+		case strings.HasSuffix(url, "/calls") && calls.Add(1) == 1:
+			return 200, `{"replies":[{"outcome":"absent","scope":"node","result":"not_found"}]}`
 		}
 		return 0, ""
 	}
 	_, err := s.queue.Find(background, "none")
-	equal(t, []any{err, askedCluster.Load()}, []any{tsq.ErrNotFound, true})
+	equal(t, []any{err, calls.Load()}, []any{tsq.ErrNotFound, int32(2)})
 }
 
 func TestANodeWithoutReplicationAnswersForNoOther(t *testing.T) {
 	s := newStage(t, nil)
 	s.connect(tsq.Config{URLs: []string{"a", "b"}, Lease: time.Second}, nil)
 	s.intercept = func(url string) (int, string) { return map[byte]int{'b': 502}[url[0]], "" }
+	s.rewrite = strings.NewReplacer(`"scope":"cluster"`, `"scope":"node"`)
 	_, err := s.queue.Find(background, "none")
 	equal(t, errors.Is(err, tsq.ErrUnavailable), true)
 }

@@ -1,7 +1,7 @@
 package tsq
 
-// An add spends most of its time in net/http, which hands each request to two other goroutines.
-// So adds to an http:// address are written to a socket by the goroutine that makes them.
+// A short call spends most of its time in net/http, which hands each request to two other goroutines.
+// So adds and job calls to an http:// address are written to a socket by the goroutine that makes them.
 
 import (
 	"bufio"
@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// maxDirectIdle is small, because concurrent adds share their requests.
-const maxDirectIdle = 4
+// maxDirectIdle is small, because concurrent calls share their requests.
+const maxDirectIdle = 16
 
 // errWasClosed means that the server had closed an idle connection, or has closed it without a response.
 var errWasClosed = errors.New("the connection was closed")
@@ -85,7 +85,7 @@ func (p *directPool) closeIdle() {
 	}
 }
 
-// post fails with errSilent if the whole response has not come within the timeout.
+// post fails with errSilent once nothing has been received for the timeout.
 func (p *directPool) post(ctx context.Context, target string, body []byte, timeout time.Duration) (int, []byte, error) {
 	if conn := p.take(); conn != nil {
 		// Nothing watches an idle connection, so only a request shows that it was closed.
@@ -109,7 +109,7 @@ func (p *directPool) exchange(ctx context.Context, conn *directConn, target stri
 
 	_ = conn.SetDeadline(time.Now().Add(timeout)) // on a closed connection, the write fails too
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	response, reply, err := conn.roundTrip()
+	response, reply, err := conn.roundTrip(timeout)
 	if stop() && err == nil && !response.Close && response.StatusCode == http.StatusOK && conn.reader.Buffered() == 0 {
 		p.keep(conn)
 	} else {
@@ -135,7 +135,7 @@ func (p *directPool) keep(conn *directConn) {
 	}
 }
 
-func (c *directConn) roundTrip() (*http.Response, []byte, error) {
+func (c *directConn) roundTrip(timeout time.Duration) (*http.Response, []byte, error) {
 	_, err := c.Write(c.request)
 	if err == nil {
 		_, err = c.reader.Peek(1)
@@ -149,6 +149,11 @@ func (c *directConn) roundTrip() (*http.Response, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	reply, err := io.ReadAll(response.Body)
+	if length := response.ContentLength; length >= 0 && length <= int64(c.reader.Buffered()) {
+		reply := make([]byte, length)
+		_, err = io.ReadFull(response.Body, reply)
+		return response, reply, err
+	}
+	reply, err := io.ReadAll(progressReader{response.Body, func() { _ = c.SetDeadline(time.Now().Add(timeout)) }})
 	return response, reply, err
 }

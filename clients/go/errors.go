@@ -27,7 +27,7 @@ const (
 	CodeBadResponse     = "BAD_RESPONSE"     // the response is not nsqd's
 	CodeBadCertificate  = "BAD_CERTIFICATE"  // the server's certificate is not trusted
 	CodeNotSupported    = "NOT_SUPPORTED"    // the address is not nsqd's, or that nsqd is older than the library
-	CodeOutcomeUnknown  = "OUTCOME_UNKNOWN"  // a cancellation may have taken effect
+	CodeKeepsChanging   = "KEEPS_CHANGING"   // other calls have changed the job each time that Update has read it
 	CodeAuthFailed      = "AUTH_FAILED"      // the secret is wrong
 	CodeUnauthorized    = "UNAUTHORIZED"     // the user lacks a permission
 	CodeMessageTooBig   = "MSG_TOO_BIG"      // see nsqd's --max-msg-size
@@ -49,6 +49,7 @@ type Error struct {
 	Detail string
 
 	temporary   bool
+	mayNeedTime bool          // nsqd may have given up at the call's timeout_ms
 	isOfAddress bool          // another address may work, although this one will not
 	results     []tokenResult // if nsqd has applied only some of the request's tokens
 	cause       error

@@ -14,7 +14,7 @@ import (
 )
 
 // neededFeature is in the /info of an nsqd that has everything that the library uses.
-const neededFeature = "durability"
+const neededFeature = "calls"
 
 type nodeInfo struct {
 	Features []string `json:"features"`
@@ -89,9 +89,7 @@ var fieldOfReply = map[string][]byte{
 	"/channel/declare": []byte(`"settings"`),
 	"/topic/settings":  []byte(`"settings"`),
 	"/pub/batch":       []byte(`"results"`),
-	"/message":         []byte(`"channels"`),
-	"/message/cancel":  []byte(`"cancelled"`),
-	"/message/replace": []byte(`"result"`),
+	callsPath:          []byte(`"replies"`),
 	"/receive":         []byte(`"messages"`),
 	"/finish":          []byte(`"results"`),
 	"/extend":          []byte(`"results"`),
@@ -100,6 +98,8 @@ var fieldOfReply = map[string][]byte{
 	"/reject":          []byte(`"results"`),
 }
 
+var messageID = regexp.MustCompile(`^[0-9a-f]{16}$`)
+
 // isReplyOfNsqd judges a response with status 200 by its body, since a proxy may drop any header.
 func isReplyOfNsqd(path string, body []byte) bool {
 	switch path {
@@ -107,6 +107,8 @@ func isReplyOfNsqd(path string, body []byte) bool {
 		return string(body) == "OK" || messageID.Match(body)
 	case "/delivering":
 		return string(body) == "OK"
+	case "/channel/pause", "/channel/unpause":
+		return len(body) == 0 || bytes.Contains(body, []byte(`"scope"`))
 	}
 	return bytes.Contains(body, fieldOfReply[path])
 }

@@ -12,16 +12,19 @@ import (
 	"sync/atomic"
 )
 
-// keyUse is what the latest declaration has shown. Before the first, neither field is true.
+// keyUse is what the latest declaration has shown. Before the first, no field is set.
 type keyUse struct {
 	isUsed, isIgnored atomic.Bool
-	hasAsked          atomic.Bool // whether a transaction has tried to find out
+	hasAsked          atomic.Bool  // whether a transaction has tried to find out
+	orderBy           atomic.Value // that setting, as a string
 }
 
 func (k *keyUse) learn(settings Settings) {
 	isIgnored := areOff(settings, "order_by", "fair_by")
 	k.isIgnored.Store(isIgnored)
 	k.isUsed.Store(!isIgnored)
+	orderBy, _ := settings["order_by"].(string)
+	k.orderBy.Store(orderBy)
 }
 
 func hasOwnKey(jobs []*outgoing) bool {

@@ -24,13 +24,15 @@ type (
 	workerIDKey struct{} // the id of the worker that sends it, if any
 )
 
+func timeoutOf(ctx context.Context) time.Duration { return ctx.Value(timeoutKey{}).(time.Duration) }
+
 // A node is one address: an nsqd, or a load balancer in front of several.
 type node struct {
 	url          string
 	header       http.Header
 	log          *slog.Logger
 	pool         atomic.Pointer[http.Transport]
-	direct       atomic.Pointer[directPool] // used for adds, unless the address has TLS
+	direct       atomic.Pointer[directPool] // used for adds and job calls, unless the address has TLS
 	custom       http.RoundTripper          // used instead of pool, if set
 	info         atomic.Pointer[nodeInfo]   // set before the first attempt
 	isStale      atomic.Bool                // from a failure, which may be a restart, until info is read again; see refresh
@@ -38,6 +40,9 @@ type node struct {
 	failing      atomic.Bool
 	probing      atomic.Bool
 	down         atomic.Bool // from a sign that nsqd is not running, until it responds
+
+	// The job calls of all queues share these.
+	reads, changes *sharer[*encodedCall, *callReply]
 }
 
 func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duration, log *slog.Logger) *node {
@@ -47,6 +52,7 @@ func newNode(address, secret string, tlsConfig *tls.Config, timeout time.Duratio
 	}
 	n.pool.Store(newTransport(tlsConfig, 2*timeout))
 	n.direct.Store(newDirectPool(address, n.header, 2*timeout))
+	n.reads, n.changes = newSharer(n, callsPath, n.sendCalls), newSharer(n, callsPath, n.sendCalls)
 	return n
 }
 
@@ -100,21 +106,25 @@ func (n *node) send(ctx context.Context, method, path string, query url.Values, 
 	if transport == nil {
 		transport = n.pool.Load()
 	}
-	status, reply, err := exchange(transport, request, body, ctx.Value(timeoutKey{}).(time.Duration))
+	status, reply, err := exchange(transport, request, body, timeoutOf(ctx))
 	if err != nil {
 		return nil, n.networkError(ctx, path, err)
 	}
 	return n.checkReply(path, status, reply, len(body))
 }
 
-// postAdds is like send, for a request that nsqd recognizes if it is repeated.
-func (n *node) postAdds(ctx context.Context, path string, query url.Values, body []byte) ([]byte, error) {
+// postRepeatable is like send, for a read, or a change that nsqd recognizes if it is repeated.
+func (n *node) postRepeatable(ctx context.Context, path string, query url.Values, body []byte) ([]byte, error) {
 	direct := n.direct.Load()
 	// A long body needs a timeout that counts from its last progress.
 	if direct == nil || n.custom != nil || len(body) > sendBuffer {
 		return n.send(ctx, "POST", path, query, body)
 	}
-	status, reply, err := direct.post(ctx, path+"?"+query.Encode(), body, ctx.Value(timeoutKey{}).(time.Duration))
+	target := path
+	if len(query) > 0 {
+		target += "?" + query.Encode()
+	}
+	status, reply, err := direct.post(ctx, target, body, timeoutOf(ctx))
 	if n.direct.Load() != direct {
 		direct.closeIdle() // it was replaced during the request
 	}

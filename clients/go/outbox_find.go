@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"time"
 )
 
@@ -35,15 +36,19 @@ func (q *Queue[T]) FindTx(ctx context.Context, tx Tx, id string) (*FoundJob[T], 
 		return nil, err
 	}
 	if row != nil && !row.has("##cancel") {
-		job := foundJob[T](id, &messageStatus{Body: []byte(row.Body), Headers: row.Headers})
-		job.State, job.Key, job.Due = InOutbox, row.Key, row.Due
-		return job, nil
+		priority, _ := strconv.Atoi(row.Headers["##priority"]) // 0 without the header
+		data := dataOf[T]([]byte(row.Body))
+		return &FoundJob[T]{ID: id, State: InOutbox, Data: data, Name: row.Headers["name"], Key: row.Key, Priority: priority, Due: row.Due}, nil
 	}
 	job, err := q.Find(ctx, id)
-	if err == nil && row != nil && (job.State == Waiting || job.State == Delayed) {
-		return nil, ErrNotFound // its cancellation is on the way
+	if err != nil || row == nil || !job.State.hasNotStarted() {
+		return job, err
 	}
-	return job, err
+	// Its cancellation is on the way, but a run that it waits for goes on.
+	if job.Running != nil {
+		return job.Running, nil
+	}
+	return nil, ErrNotFound
 }
 
 // decidingRow returns nil if the id has no rows. A second add is a duplicate, and decides nothing.

@@ -37,7 +37,7 @@ type outgoing struct {
 	at         time.Time
 	replace    Replace
 	maxRunTime time.Duration
-	hasShared  bool      // whether an attempt has shared its request; see sharedAdds
+	hasShared  bool      // whether an attempt has shared its request; see sharer
 	status     AddStatus // set once it is stored
 }
 
@@ -156,20 +156,16 @@ func (m *outgoing) size() int {
 // publishQuery returns the parameters of /pub.
 func (m *outgoing) publishQuery(topic string) url.Values {
 	query := url.Values{"topic": {topic}, "id": {m.id}}
-	m.setKeyAndDelay(query)
-	if len(m.headers) > 0 {
-		query.Set("headers_json", m.headers.encode())
-	}
-	return query
-}
-
-func (m *outgoing) setKeyAndDelay(query url.Values) {
 	if m.key != "" {
 		query.Set("key", m.key)
 	}
 	if delay := m.delay(); delay > 0 {
 		query.Set("defer", formatDuration(delay))
 	}
+	if len(m.headers) > 0 {
+		query.Set("headers_json", m.headers.encode())
+	}
+	return query
 }
 
 func (m *outgoing) confirm(isDuplicate bool) {

@@ -64,7 +64,7 @@ type queueState struct {
 	declared       atomic.Bool
 	enabled        sync.Map     // by the names of the settings that jobs have needed
 	longestRunTime atomic.Int64 // the longest MaxRunTime that nsqd grants, as a Duration
-	adds           sharedAdds
+	adds           *sharer[*outgoing, bool]
 	unchecked      atomic.Pointer[Settings] // the settings in effect, until a job has been checked against them
 }
 
@@ -83,10 +83,9 @@ func NewQueue[T any](client *Client, name string, options *QueueOptions) *Queue[
 		return q // each call reports that
 	}
 	for _, n := range client.nodes {
-		q.states[n] = &queueState{}
-		q.states[n].adds.send = func(ctx context.Context, jobs []*outgoing) ([]bool, error) {
+		q.states[n] = &queueState{adds: newSharer(n, "/pub/batch", func(ctx context.Context, jobs []*outgoing) ([]bool, error) {
 			return q.sendBatch(ctx, n, jobs)
-		}
+		})}
 	}
 	if q.wanted.Settings, q.invalid = client.queueSettings(given); q.invalid == nil {
 		q.wanted.Schedules, q.needed, q.invalid = client.encodeSchedules(name, given.Schedules)
@@ -168,7 +167,7 @@ func (q *Queue[T]) whileDeclared(send attempt) attempt {
 			return err
 		}
 		err := send(ctx, n)
-		if hasCode(err, "IDS_NOT_TRACKED", "INVALID_ARG_PUBLISH_ID", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND") {
+		if hasCode(err, "IDS_NOT_TRACKED", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND") {
 			// The topic was deleted, or a node behind a load balancer has yet to learn of it.
 			q.incarnation.Store("")
 			for _, state := range q.states {

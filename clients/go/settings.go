@@ -65,11 +65,14 @@ func withoutZeros(settings Settings) Settings {
 
 // formatDuration rounds up to whole milliseconds.
 func formatDuration(d time.Duration) string {
-	ms := d.Milliseconds()
+	return strconv.FormatInt(wholeMilliseconds(d), 10) + "ms"
+}
+
+func wholeMilliseconds(d time.Duration) int64 {
 	if d%time.Millisecond > 0 {
-		ms++
+		return d.Milliseconds() + 1
 	}
-	return strconv.FormatInt(ms, 10) + "ms"
+	return d.Milliseconds()
 }
 
 // parseDuration also takes days, as nsqd does.

@@ -76,6 +76,12 @@ func inputsFor(t *testing.T, place, field string, kind reflect.Type) []input {
 			return []input{{"1s..2s", effect}, {"false", message}, {"off", message}, {"0", message}, {"3", message}, {"never", message}}
 		}
 		return []input{{}, {"other", effect}, {"a b:\xff\n", effect}}
+	case *tsq.State:
+		return []input{{}, {"dead", effect}, {"failed", message}, {"cancelled", message}}
+	case **int:
+		return []input{{}, {pointer(-1), effect}, {pointer(1 << 30), message}}
+	case **any:
+		return []input{{}, {pointer[any](2), effect}, {pointer[any](hidden{"ann"}), message}, {pointer[any](func() {}), message}}
 	case *[]string:
 		return []input{{}, {[]string{"other"}, effect}, {[]string{""}, message}, {[]string{"redis://other"}, message}}
 	case *[]byte:
@@ -169,6 +175,7 @@ func (w *world) usual(t *testing.T, kind reflect.Type) any {
 		w.client, w.queue, w.server, &tsq.Error{}, &tsq.Headers{}, tsq.Settings{}, tsq.Message{}, "q", []byte("{}"), time.Hour,
 		tsq.Config{Transport: w}, &tsq.AddOptions{}, &tsq.WorkOptions{}, []tsq.NewJob[any]{{Data: 1}, {Data: 2}},
 		&tsq.QueueOptions{Schedules: map[string]tsq.Schedule{"tick": {Every: time.Hour, Data: 1}}},
+		&tsq.ListOptions{}, tsq.Changes[any]{Data: pointer[any](3)},
 		succeed, tsq.Handlers{"": succeed}, func(context.Context, *tsq.Job[any]) error { return nil },
 		func(ctx context.Context) error {
 			return w.queue.Work(ctx, func(context.Context, *tsq.Job[any]) error { return nil }, nil)

@@ -45,6 +45,7 @@ type fields struct {
 	Messages                             []message
 	Settings, Defaults                   object
 	Topic, Channel, Delay, Reason, Error string
+	Calls                                []call
 	Max                                  int
 	Finish, Tokens                       []string
 }
@@ -90,7 +91,7 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 	t := s.topic(cmp.Or(query.Get("topic"), given.Topic))
 	switch path {
 	case "/info":
-		return object{"features": []string{"durability"}}
+		return object{"features": []string{"calls"}}
 	case "/delivering":
 		return []byte("OK")
 	case "/channel/declare":
@@ -107,26 +108,22 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 		if !s.add(t, given.message) {
 			return []byte("OK")
 		}
-		return fmt.Appendf(nil, "%016x", len(t.jobs))
+		return []byte(t.jobs[len(t.jobs)-1].messageID)
 	case "/pub/batch":
 		var results []object
 		for _, m := range given.Messages {
 			results = append(results, object{"duplicate": !s.add(t, m)})
 		}
 		return object{"results": results}
-	case "/message/replace":
-		given.ID = query.Get("publish_id")
-		return object{"result": s.replace(t, given.message, query.Has("after_run"))}
-	case "/message":
-		return s.status(t.latest[query.Get("publish_id")])
-	case "/message/cancel":
-		j := t.latest[query.Get("publish_id")]
-		if j == nil || !j.hasNotStarted() {
-			return object{"cancelled": []string{}}
+	case "/calls":
+		replies := make([]object, len(given.Calls))
+		for i, c := range given.Calls {
+			replies[i] = s.answer(c)
 		}
-		j.State = tsq.Cancelled
-		delete(t.latest, j.ID)
-		return object{"cancelled": []string{t.queueChannel}}
+		return object{"replies": replies}
+	case "/channel/pause", "/channel/unpause":
+		t.isPaused = path == "/channel/pause"
+		return []byte{}
 	case "/receive":
 		if t.consumed = cmp.Or(t.consumed, given.Channel); t.consumed != given.Channel {
 			return refusal{"UNSUPPORTED_ARG", "tsqtest lets only one channel of a topic be consumed"}
@@ -148,7 +145,7 @@ func (s *Server) add(t *topic, m message) bool {
 	if maps.Copy(headers, m.Headers); m.Key != "" {
 		headers["##key"] = m.Key
 	}
-	j := &job{topic: t, added: s.now}
+	j := &job{topic: t, added: s.now, messageID: fmt.Sprintf("%016x", len(t.jobs)+1)}
 	j.Message, j.Name = tsq.Message{ID: m.ID, Key: m.Key, Headers: headers, Body: []byte(m.Body)}, headers["name"]
 	j.priority, _ = strconv.Atoi(headers["##priority"]) // each is 0 without its header
 	j.maxAttempts, _ = strconv.Atoi(headers["##max_attempts"])
@@ -173,35 +170,15 @@ func (s *Server) enqueue(j *job, delay string) {
 	}
 }
 
-func (s *Server) replace(t *topic, m message, isAfterRun bool) tsq.AddStatus {
-	status := tsq.StatusAdded
-	switch earlier := t.latest[m.ID]; {
-	case earlier == nil:
-	case earlier.State == tsq.Running && !isAfterRun:
-		return tsq.StatusRunning
-	case earlier.State == tsq.Running:
-		status = tsq.StatusReplaced
-	case earlier.hasNotStarted():
-		earlier.State, status = tsq.Replaced, tsq.StatusReplaced
-	}
-	delete(t.latest, m.ID)
-	s.add(t, m)
-	return status
-}
-
-func (s *Server) status(j *job) any {
-	if j == nil {
-		return refusal{Message: "MESSAGE_NOT_FOUND"}
-	}
-	state := map[tsq.State]tsq.State{tsq.Delayed: "deferred", tsq.Running: "in_flight"}[j.State]
-	channel := object{
-		"state": cmp.Or(state, j.State), "completed": j.State == tsq.Finished, "attempts": j.Attempts,
-		"due": time.Now().Add(j.due - s.now).UnixMilli(), "error": j.Error,
-	}
-	return object{"stored": true, "body_base64": j.Body, "headers": j.Headers, "channels": []object{channel}}
+func (s *Server) end(j *job, state tsq.State) {
+	s.endings++
+	j.State, j.ended, j.endNumber = state, s.now, s.endings
 }
 
 func (s *Server) deliver(t *topic, count int) (messages []object) {
+	if t.isPaused {
+		return nil
+	}
 	isRunning := map[string]bool{} // by id, for a replacement that waits for a run
 	var waiting []*job
 	for _, j := range t.jobs {
@@ -245,7 +222,7 @@ func (s *Server) endRun(j *job, path string, given fields) {
 	j.Error = cmp.Or(given.Error, j.Error)
 	switch {
 	case path == "/finish":
-		j.State = tsq.Finished
+		s.end(j, tsq.Finished)
 	case given.Reason == "unhandled":
 		j.Attempts--
 		s.enqueue(j, "1s")
@@ -257,7 +234,7 @@ func (s *Server) endRun(j *job, path string, given fields) {
 		j.Attempts--
 		s.enqueue(j, given.Delay)
 	case path == "/reject" || j.Attempts >= cmp.Or(j.maxAttempts, j.topic.maxAttempts, defaultAttempts):
-		j.State = tsq.Dead
+		s.end(j, tsq.Dead)
 	default:
 		j.State = tsq.Waiting
 	}

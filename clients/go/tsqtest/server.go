@@ -1,7 +1,8 @@
 // Package tsqtest tests an application's use of tsq in memory, without nsqd.
 //
-// A [Server] has ids, delays, priorities, replacements, cancellations, attempts and dead jobs. It
-// retries a failed job at once, and a lease never expires. A job's MaxRunTime passes in real time.
+// A [Server] has ids, delays, priorities, attempts and dead jobs, and answers every call of a queue.
+// With the setting keep_finished, it keeps every record. It retries a failed job at once, and a
+// lease never expires. A job's MaxRunTime passes in real time.
 // A job with a Key is refused unless its queue has declared order_by or fair_by, and a message with
 // the ID of one from the last 5 minutes is dropped unless dedupe_by is off. The server applies no other
 // setting, runs no schedule, and lets only one channel of a topic be consumed. Test those against "tsq up".
@@ -34,10 +35,12 @@ type Job struct {
 
 type job struct {
 	Job
-	topic       *topic
-	added, due  time.Duration // on the server's clock
-	maxAttempts int           // 0 for the topic's
-	priority    int
+	topic             *topic
+	messageID         string
+	endNumber         int           // its place in the order in which jobs have ended
+	added, due, ended time.Duration // on the server's clock
+	maxAttempts       int           // 0 for the topic's
+	priority          int
 }
 
 func (j *job) hasNotStarted() bool { return j.State == tsq.Waiting || j.State == tsq.Delayed }
@@ -46,6 +49,7 @@ type topic struct {
 	jobs         []*job
 	latest       map[string]*job // by id
 	queueChannel string          // empty unless it is a queue
+	isPaused     bool
 	maxAttempts  int
 	settings     object
 	consumed     string // the name of the channel
@@ -57,6 +61,8 @@ type Server struct {
 	topics     map[string]*topic
 	leases     map[string]*job // by token
 	deliveries int
+	endings    int
+	answers    map[string]object // by the token of each change that was made
 	now        time.Duration
 }
 
@@ -131,7 +137,7 @@ func (s *Server) Drain(ctx context.Context, name string, work func(context.Conte
 
 func (s *Server) topic(name string) *topic {
 	if s.topics == nil {
-		s.topics, s.leases = map[string]*topic{}, map[string]*job{}
+		s.topics, s.leases, s.answers = map[string]*topic{}, map[string]*job{}, map[string]object{}
 	}
 	if s.topics[name] == nil {
 		s.topics[name] = &topic{latest: map[string]*job{}, settings: object{"order_by": "off", "fair_by": "off"}}

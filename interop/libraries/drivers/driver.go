@@ -48,13 +48,19 @@ var postponed sync.Map
 
 type command struct {
 	tsq.AddOptions
-	Call, Hex, Channel    string
-	Data                  any
-	Settings              tsq.Settings
-	DelayMs, MaxRunTimeMs time.Duration
-	Replace               any
-	Jobs                  []command
-	AtMs                  int64
+	measurement
+	Call, Hex, Channel string
+	Data               json.RawMessage
+	Priority           *int
+	State              tsq.State
+	Where, After       string
+	Limit              int
+	Settings           tsq.Settings
+	DelayMs            *time.Duration
+	MaxRunTimeMs       time.Duration
+	Replace            any
+	Jobs               []command
+	AtMs               int64
 }
 
 func say(event, subject string, details object) {
@@ -116,13 +122,39 @@ func show(_ context.Context, m *tsq.Message) error {
 
 func (c command) options() *tsq.AddOptions {
 	options := c.AddOptions
-	options.Delay = c.DelayMs * time.Millisecond
+	if c.DelayMs != nil {
+		options.Delay = *c.DelayMs * time.Millisecond
+	}
+	if c.Priority != nil {
+		options.Priority = *c.Priority
+	}
 	options.MaxRunTime = c.MaxRunTimeMs * time.Millisecond
 	if c.AtMs != 0 {
 		options.At = time.UnixMilli(c.AtMs)
 	}
 	options.Replace = map[any]tsq.Replace{true: tsq.ReplaceWaiting, "after": tsq.ReplaceAfterRun}[c.Replace]
 	return &options
+}
+
+func (c command) data() (data any) {
+	if c.Data != nil {
+		check(json.Unmarshal(c.Data, &data))
+	}
+	return data
+}
+
+func (c command) changes() tsq.Changes[any] {
+	options := c.options()
+	changes := tsq.Changes[any]{
+		Delay: options.Delay, At: options.At, Priority: c.Priority, Attempts: options.Attempts, Retry: options.Retry, MaxRunTime: options.MaxRunTime,
+	}
+	if data := c.data(); c.Data != nil {
+		changes.Data = &data
+	}
+	if c.DelayMs != nil && *c.DelayMs == 0 {
+		changes.At = time.Now()
+	}
+	return changes
 }
 
 func (c command) result(added tsq.Added) object {
@@ -144,12 +176,12 @@ func (s *statements) ExecContext(_ context.Context, text string, values ...any) 
 func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c command) (any, error) {
 	switch c.Call {
 	case "add":
-		added, err := queue.Add(ctx, c.Data, c.options())
+		added, err := queue.Add(ctx, c.data(), c.options())
 		return c.result(added), err
 	case "addBulk":
 		jobs := make([]tsq.NewJob[any], len(c.Jobs))
 		for i, job := range c.Jobs {
-			jobs[i] = tsq.NewJob[any]{Data: job.Data, Options: *job.options()}
+			jobs[i] = tsq.NewJob[any]{Data: job.data(), Options: *job.options()}
 		}
 		all, err := queue.AddBulk(ctx, jobs)
 		results := make([]object, len(all))
@@ -159,10 +191,33 @@ func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c c
 		return results, err
 	case "addInTransaction":
 		var tx statements
-		_, err := queue.AddTx(ctx, &tx, c.Data, c.options())
+		_, err := queue.AddTx(ctx, &tx, c.data(), c.options())
 		return tx, err
 	case "cancel":
 		return queue.Cancel(ctx, c.ID)
+	case "promote":
+		return queue.Promote(ctx, c.ID)
+	case "retry":
+		return queue.Retry(ctx, c.ID)
+	case "rerun":
+		return queue.Rerun(ctx, c.ID)
+	case "drop":
+		return queue.Drop(ctx, c.ID)
+	case "update":
+		return queue.Update(ctx, c.ID, c.changes())
+	case "counts":
+		n, err := queue.Counts(ctx)
+		return object{"waiting": n.Waiting, "delayed": n.Delayed, "running": n.Running, "dead": n.Dead, "finished": n.Finished}, err
+	case "list":
+		return list(ctx, queue, &tsq.ListOptions{State: c.State, Where: c.Where, Name: c.Name, Limit: c.Limit, After: c.After})
+	case "pause":
+		return nil, queue.Pause(ctx)
+	case "resume":
+		return nil, queue.Resume(ctx)
+	case "isPaused":
+		return queue.IsPaused(ctx)
+	case "measure":
+		return c.measurement.run(ctx, queue)
 	case "declare":
 		return nil, client.Declare(ctx, config.Topic, c.Channel, c.Settings)
 	case "publish":
@@ -173,13 +228,34 @@ func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c c
 	job, err := queue.Find(ctx, c.ID)
 	if errors.Is(err, tsq.ErrNotFound) {
 		return nil, nil
-	} else if err != nil {
+	}
+	return describe(job), err
+}
+
+func list(ctx context.Context, queue *tsq.Queue[any], options *tsq.ListOptions) (any, error) {
+	page, err := queue.List(ctx, options)
+	if err != nil {
 		return nil, err
 	}
+	jobs := make([]object, len(page.Jobs))
+	for i, job := range page.Jobs {
+		jobs[i] = describe(job)
+	}
+	result := object{"jobs": jobs, "next": nil, "complete": page.Complete}
+	if page.Next != "" {
+		result["next"] = page.Next
+	}
+	return result, nil
+}
+
+func describe(job *tsq.FoundJob[any]) object {
+	if job == nil {
+		return nil
+	}
 	return object{
-		"state": job.State, "completed": job.Completed, "data": job.Data, "name": job.Name,
-		"key": job.Key, "attempts": job.Attempts, "due": job.Due.UnixMilli(), "error": job.Error,
-	}, nil
+		"id": job.ID, "state": job.State, "completed": job.Completed, "data": job.Data, "name": job.Name, "key": job.Key,
+		"priority": job.Priority, "attempts": job.Attempts, "due": job.Due.UnixMilli(), "error": job.Error, "running": describe(job.Running),
+	}
 }
 
 func serve(ctx context.Context, client *tsq.Client) {

@@ -1,0 +1,189 @@
+package tsqtest
+
+// The calls of POST /calls that are about one job.
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	tsq "tsq.invalid/tsq.git/clients/go"
+)
+
+type call struct {
+	Op, Topic, ID, Token, Key, Body string
+	MessageID                       string `json:"message_id"`
+	DryRun                          bool   `json:"dry_run"`
+	BodyBase64                      []byte `json:"body_base64"`
+	HeadersJSON                     string `json:"headers_json"`
+	DelayMs                         int64  `json:"delay_ms"`
+	AfterRun                        bool   `json:"after_run"`
+	IfID                            string `json:"if_id"`
+	State                           tsq.State
+	Where, Name, After              string
+	Limit                           int
+}
+
+func (s *Server) answer(c call) object {
+	if earlier := s.answers[c.Token]; earlier != nil {
+		return earlier
+	}
+	reply := s.perform(s.topic(c.Topic), c)
+	if reply["scope"] = "cluster"; reply["outcome"] == "done" && c.Token != "" {
+		s.answers[c.Token] = reply
+	}
+	return reply
+}
+
+func done[Word ~string](result Word) object { return object{"outcome": "done", "result": result} }
+
+func invalidCall(detail string) object {
+	return object{"outcome": "refused", "status": 400, "code": "INVALID_CALL", "detail": detail}
+}
+
+func (s *Server) perform(t *topic, c call) object {
+	switch c.Op {
+	case "counts":
+		return t.counts()
+	case "list":
+		return s.list(t, c)
+	case "replace":
+		return s.replace(t, c)
+	}
+	j := t.find(c.ID, c.MessageID)
+	switch {
+	case j == nil:
+		return object{"outcome": "absent", "result": tsq.ResultNotFound}
+	case c.Op == "cancel" && j.hasNotStarted():
+		return s.cancel(j, c.DryRun)
+	case c.Op == "promote" && j.State == tsq.Delayed:
+		j.State = tsq.Waiting
+		return done(tsq.ResultPromoted)
+	case c.Op == "retry" && j.State == tsq.Dead:
+		j.State, j.Attempts, j.Error, j.added = tsq.Waiting, 0, "", s.now
+		t.latest[j.ID] = j
+		return done(tsq.ResultRetried)
+	case c.Op == "rerun" && j.hasRecord():
+		delete(t.latest, j.ID)
+		s.add(t, message{ID: j.ID, Key: j.Key, Body: string(j.Body), Headers: j.Headers})
+		return done(tsq.ResultAdded)
+	case c.Op == "drop" && s.drop(t, j.ID):
+		return done(tsq.ResultDropped)
+	}
+	result := tsq.Result(j.State)
+	if j.isRemoved() {
+		result = tsq.ResultNotFound
+	}
+	return object{"outcome": "unchanged", "result": result, "job": s.view(j)}
+}
+
+// find returns a pending job with the id, or else the latest that nsqd would still know.
+func (t *topic) find(id, messageID string) *job {
+	if messageID == "" && t.latest[id] != nil {
+		return t.latest[id]
+	}
+	for i := len(t.jobs) - 1; i >= 0; i-- {
+		j := t.jobs[i]
+		if (j.ID == id || j.messageID == cmp.Or(messageID, id)) && (j.State == tsq.Dead || j.hasRecord()) {
+			return j
+		}
+	}
+	return nil
+}
+
+// runBefore returns the running job that a replacement waits for, or nil.
+func (j *job) runBefore() *job {
+	i := slices.IndexFunc(j.topic.jobs, func(other *job) bool { return other.ID == j.ID && other.State == tsq.Running })
+	if i < 0 || !j.hasNotStarted() {
+		return nil
+	}
+	return j.topic.jobs[i]
+}
+
+func (j *job) isRemoved() bool {
+	return j.State == tsq.Cancelled || j.State == tsq.Replaced || j.State == tsq.Dropped
+}
+
+func (j *job) hasRecord() bool {
+	return j.topic.keepsFinished() && (j.State == tsq.Finished || j.isRemoved())
+}
+
+func (t *topic) keepsFinished() bool {
+	return !slices.Contains([]string{"<nil>", "off", "no", "false", "0"}, fmt.Sprint(t.settings["keep_finished"]))
+}
+
+func (s *Server) cancel(j *job, isDryRun bool) object {
+	run := j.runBefore()
+	if !isDryRun {
+		s.end(j, tsq.Cancelled)
+		if delete(j.topic.latest, j.ID); run != nil {
+			j.topic.latest[j.ID] = run
+		}
+	}
+	if run != nil {
+		return object{"outcome": "done", "result": tsq.ResultRunning, "job": s.view(run)}
+	}
+	return done(tsq.ResultCancelled)
+}
+
+// drop reports whether the id had dead jobs.
+func (s *Server) drop(t *topic, id string) (hasDropped bool) {
+	for _, j := range t.jobs {
+		if j.ID == id && j.State == tsq.Dead {
+			s.end(j, tsq.Dropped)
+			if hasDropped = true; t.latest[id] == j {
+				delete(t.latest, id)
+			}
+		}
+	}
+	return hasDropped
+}
+
+func (s *Server) replace(t *topic, c call) object {
+	m := message{ID: c.ID, Key: c.Key, Body: c.Body + string(c.BodyBase64), Defer: fmt.Sprint(c.DelayMs, "ms")}
+	if json.Unmarshal([]byte(cmp.Or(c.HeadersJSON, "{}")), &m.Headers) != nil {
+		return invalidCall("headers_json is not a JSON object")
+	}
+	status := tsq.StatusAdded
+	switch earlier := t.latest[c.ID]; {
+	case c.IfID != "" && (earlier == nil || earlier.messageID != c.IfID || !earlier.hasNotStarted()):
+		return object{"outcome": "unchanged", "result": "changed"}
+	case earlier == nil:
+	case earlier.State == tsq.Running && !c.AfterRun:
+		return object{"outcome": "unchanged", "result": tsq.StatusRunning}
+	case earlier.State == tsq.Running:
+		status = tsq.StatusReplaced
+	case earlier.hasNotStarted():
+		s.end(earlier, tsq.Replaced)
+		status = tsq.StatusReplaced
+	}
+	delete(t.latest, c.ID)
+	s.add(t, m)
+	return done(status)
+}
+
+func (s *Server) view(j *job) object {
+	realTime := func(at time.Duration) int64 { return time.Now().Add(at - s.now).UnixMilli() }
+	headers, _ := json.Marshal(j.Headers) // strings cannot fail
+	view := object{
+		"id": j.ID, "message_id": j.messageID, "state": j.State, "attempts": j.Attempts, "error": j.Error, "added": realTime(j.added),
+		"name": j.Name, "key": j.Key, "priority": j.priority, "body_base64": j.Body, "headers_json": string(headers),
+	}
+	switch j.State {
+	case tsq.Delayed:
+		view["due"] = realTime(j.due)
+	case tsq.Finished:
+		view["outcome"] = "completed"
+	case tsq.Dead:
+		view["died"] = realTime(j.ended)
+	}
+	if j.hasRecord() {
+		view["finished"] = realTime(j.ended)
+	}
+	if run := j.runBefore(); run != nil {
+		view["running"] = s.view(run)
+	}
+	return view
+}
