@@ -271,8 +271,7 @@ export class DeadLetterQueue {
       const kept = dead.channels.get(KEPT)
       if (kept === undefined) continue
       // Without a filter they can be counted without being read.
-      if (filter.matchesAll)
-        matching += kept.pendingCount - kept.inFlightCount - dead.returning.size
+      if (filter.matchesAll) matching += countIn(dead)
       yield* eachWaiting(dead, kept, from, onReadError, (sequence, frame) => {
         if (!filter.matches(frame)) return true
         if (!filter.matchesAll) matching += 1
@@ -287,6 +286,18 @@ export class DeadLetterQueue {
     }
     return Math.max(0, matching - taken)
   }
+}
+
+/** How many dead letters wait in a dead-letter topic. It reads none of them. */
+export function countDead(dead: Topic): number {
+  let count = 0
+  for (const part of dead.parts) count += countIn(part)
+  return Math.max(0, count)
+}
+
+function countIn({ channels, returning }: TopicPart): number {
+  const kept = channels.get(KEPT)
+  return kept === undefined ? 0 : kept.pendingCount - kept.inFlightCount - returning.size
 }
 
 function showLetter(

@@ -237,6 +237,8 @@ async function remove(
     sequences.filter((one) => isRemovable(dead, one)),
     how === 'returned',
   )
+  // End the claims now, or the letters would be subtracted from the count a second time.
+  for (const sequence of sequences) dead.returning.delete(sequence)
   // The checkpoint waits for the sync of the returned message, or of the drop's finished record.
   kept.recorder?.flush()
   dead.moves.hurry()

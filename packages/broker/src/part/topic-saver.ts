@@ -473,6 +473,7 @@ export class TopicSaver {
   saveStateNow(change: Partial<TopicState> = {}): void {
     try {
       this.#folder?.writeState({ ...this.#state(), ...change })
+      this.#isStateStale = false
     } catch (error) {
       this.#failed('writing topic.json', error as Error)
       throw diskFailure(error as Error)

@@ -27,6 +27,7 @@ const POINTER = 'json:'
 const DEAD_ID = new HeaderFinder('##dead_id')
 const NAME = new HeaderFinder('name')
 const VALUE = new JsonValue()
+const STARTS_LIKE_NUMBER = /^[-\d]/
 const JSON_STRING = /^"(?:[^"\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/
 
 /** The syntax of `where=`, for error messages. */
@@ -181,6 +182,7 @@ function textOf({ bytes, start, end }: JsonValue): string {
 /** The canonical forms that a publisher's id may have. In the body it may be a number. */
 export function idFormsOf(publishId: string): Buffer[] {
   const text = Buffer.from(`"${publishId}"`)
+  if (!STARTS_LIKE_NUMBER.test(publishId)) return [text]
   const number = asFoundBy(POINTER, text)
   return number.equals(text) ? [text] : [text, number]
 }

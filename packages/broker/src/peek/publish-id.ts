@@ -24,25 +24,45 @@ import { findOne } from '../log/reading/log-reader.ts'
  */
 export function resolvePublishId(topic: Topic, publishId: string): string[] {
   const forms = idFormsOf(publishId)
-  const search = (find: (part: TopicPart, id: Buffer) => number[] | undefined): string[] =>
-    topic.parts.flatMap((part) => {
-      const sequences = forms.map((id) => find(part, id)).find((found) => found?.length) ?? []
-      return sequences.map((sequence) => messageIdOf(part, sequence))
-    })
   for (const { intake } of topic.parts) intake.commitPublishes()
   for (const { intake } of topic.parts) intake.replayReader?.complete()
-  const pending = search(({ intake }, id) => intake.tracked?.pending.findAll(id, 0, id.length))
+  const pending = search(topic, forms, pendingIn)
   if (pending.length === 1) return pending
-  if (pending.length > 1) {
-    // A replacement that came too late for a run may be in another log, and has the id now.
-    const waiting = search(({ intake: { tracked } }, id) =>
-      tracked?.pending.findAll(id, 0, id.length).filter((one) => !tracked.pending.isRunning(one)),
-    )
-    return [...new Set([...waiting, ...pending])]
-  }
+  // A replacement that came too late for a run may be in another log, and has the id now.
+  if (pending.length > 1) return [...new Set([...search(topic, forms, waitingIn), ...pending])]
   for (const { intake } of topic.parts)
     if (intake.tracked?.pending.error) throw intake.tracked.pending.error
-  return search(({ intake }, id) => [intake.findRecent(id)].filter(Boolean))
+  return search(topic, forms, recentIn)
+}
+
+/** The ids of the messages that `find` gives in each log, for the first form of an id that has any. */
+function search(
+  topic: Topic,
+  forms: readonly Buffer[],
+  find: (part: TopicPart, id: Buffer) => readonly number[],
+): string[] {
+  const ids: string[] = []
+  for (const part of topic.parts) {
+    for (const form of forms) {
+      const sequences = find(part, form)
+      for (const sequence of sequences) ids.push(messageIdOf(part, sequence))
+      if (sequences.length > 0) break
+    }
+  }
+  return ids
+}
+
+function pendingIn({ intake }: TopicPart, id: Buffer): readonly number[] {
+  return intake.tracked?.pending.findAll(id, 0, id.length) ?? []
+}
+
+function waitingIn(part: TopicPart, id: Buffer): readonly number[] {
+  return pendingIn(part, id).filter((one) => !part.intake.tracked!.pending.isRunning(one))
+}
+
+function recentIn({ intake }: TopicPart, id: Buffer): readonly number[] {
+  const recent = intake.findRecent(id)
+  return recent > 0 ? [recent] : []
 }
 
 /** @throws if a read fails. */

@@ -9,8 +9,8 @@ const MAX_EVICTION_TRIES = 64
 const LARGE_STEP_BYTES = 32 * 1024
 /** A free chunk is reused for a large message that fills at least this part of it. */
 const MIN_LARGE_FILL = 0.5
-/** The budget of the directories for lookups, as a share of the pool's. By default that is about 450,000 delayed jobs. */
-const LOOKUP_SHARE = 1 / 8
+/** The budget of the directories for lookups, as a share of the pool's. By default that is about 1.8 million delayed jobs. */
+const LOOKUP_SHARE = 1 / 2
 
 /**
  * The pool of all chunks in the process. Chunks are reused, since the first access to fresh memory is the most
