@@ -64,6 +64,46 @@ func ExampleQueue_Add() {
 	// true <nil>
 }
 
+func ExampleQueue_Update() {
+	ctx := context.Background()
+	mail := tsq.NewQueue[Mail](tsqtest.NewServer().Client(), "mail", nil)
+	if _, err := mail.Add(ctx, Mail{To: "ann@example.com"}, &tsq.AddOptions{ID: "trial-17", Delay: time.Hour}); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(mail.Update(ctx, "trial-17", tsq.Changes[Mail]{Data: &Mail{To: "ann@example.org"}}))
+	fmt.Println(mail.Promote(ctx, "trial-17"))
+	fmt.Println(mail.Promote(ctx, "trial-17"))
+	// Output:
+	// updated <nil>
+	// promoted <nil>
+	// waiting <nil>
+}
+
+func ExampleQueue_List() {
+	ctx := context.Background()
+	mail := tsq.NewQueue[Mail](tsqtest.NewServer().Client(), "mail", nil)
+	if _, err := mail.AddBulk(ctx, []tsq.NewJob[Mail]{{Data: Mail{To: "ann"}}, {Data: Mail{To: "bob"}}, {Data: Mail{To: "cy"}}}); err != nil {
+		log.Fatal(err)
+	}
+	options := &tsq.ListOptions{State: tsq.Waiting, Limit: 2}
+	for {
+		page, err := mail.List(ctx, options)
+		if err != nil {
+			log.Fatal(err)
+		}
+		for _, job := range page.Jobs {
+			fmt.Println(job.Data.To)
+		}
+		if options.After = page.Next; page.Next == "" {
+			break
+		}
+	}
+	// Output:
+	// ann
+	// bob
+	// cy
+}
+
 func ExampleQueue_WorkByName() {
 	ctx, server := context.Background(), tsqtest.NewServer()
 	shop := tsq.NewQueue[any](server.Client(), "shop", nil)
