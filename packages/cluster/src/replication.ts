@@ -71,6 +71,8 @@ export class Replication implements ReplicationView {
   coordinator: Coordinator | undefined
   /** Runs an HTTP route for another node. Undefined until this one serves its routes. */
   answerRoute: ((call: RouteCall) => Promise<RouteAnswer>) | undefined
+  /** Runs the job calls of another node. Set by nsqd, which defines their form. */
+  answerJobs: ((request: object) => Promise<object>) | undefined
   #cluster: Cluster | undefined
   #broker: Broker | undefined
   #adoptions: Adoptions | undefined
@@ -202,6 +204,7 @@ export class Replication implements ReplicationView {
         freeDiskBytes: () => this.#context.freeBytes(),
         written: () => this.written([...(this.#adoptions?.adopted.values() ?? [])]),
         servedStreams: () => this.holdingsOf(undefined).streams,
+        answerJobs: (request) => (signal.aborted ? undefined : this.answerJobs?.(request)),
         answerRoute: (call) => (signal.aborted ? undefined : this.answerRoute?.(call)),
       })
     if (transport !== undefined)

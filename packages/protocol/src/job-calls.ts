@@ -25,10 +25,11 @@ interface Content {
   readonly headers?: boolean | undefined
 }
 
-/** Exactly one of the two ids is given. */
+/** Exactly one of the ids is given. */
 interface ById extends Call, Content {
   /** A publish id, or else a message id. */
   readonly id?: string | undefined
+  readonly publish_id?: string | undefined
   readonly message_id?: string | undefined
 }
 
@@ -152,6 +153,8 @@ export interface JobView {
   readonly headers_json?: string | undefined
   /** When the job's message was published, while the topic's log has it. */
   readonly published?: number | undefined
+  /** True while the topic's log has the job's message. In a list, only pending jobs have it. */
+  readonly stored?: boolean | undefined
   /** The HTTP address of the node that has the job. Present if the topic is replicated. */
   readonly node?: string | undefined
   /** The earlier job with this id, whose run this job waits for. */

@@ -41,6 +41,7 @@ export const RESPONSES = {
   Discarded: messages.DISCARDED,
   MessageStatus: messages.MESSAGE_STATUS,
   PublishedBatch: messages.PUBLISHED_BATCH,
+  CallReplies: messages.CALL_REPLIES,
   Replaced: messages.REPLACED,
   Cancelled: messages.CANCELLED,
   Promoted: messages.PROMOTED,

@@ -212,6 +212,10 @@ export const PUBLISHED_BATCH = object({
   ),
 })
 
+export const CALL_REPLIES = object({
+  replies: list(map('A reply.'), 'The reply to each job call, in the order given.'),
+})
+
 export const REPLACED = object(
   {
     result: choice(

@@ -15,6 +15,15 @@ const PERMITTED = new Map<unknown, readonly Permission[]>([
   ['publish', ['publish', 'declare', 'manage']],
 ])
 
+/** For what a route requires, the words of an authorization that permit it. */
+const PERMISSION_WORDS = {
+  subscribe: '"subscribe_only" or "subscribe"',
+  manage_channel: '"subscribe"',
+  publish: '"publish_only" or "manage"',
+  declare: '"manage" or "declare"',
+  manage: '"manage"',
+} as const
+
 interface Authorization {
   readonly topic: Pattern
   readonly channels: readonly Pattern[]
@@ -115,4 +124,16 @@ function listOf(value: unknown, what: string): readonly unknown[] {
 function textOf(value: unknown, what: string): string {
   if (typeof value !== 'string') throw new Error(`${what} is not a string`)
   return value
+}
+
+export function isOnChannel(needed: RoutePermission): boolean {
+  return needed === 'subscribe' || needed === 'manage_channel'
+}
+
+/** Tells a refused user what it lacks. */
+export function adviceFor(needed: Permission, topic: string, channel: string): string {
+  if (isOnChannel(needed) && channel === '')
+    return 'name a channel, or have the permission "subscribe" for all channels'
+  const target = isOnChannel(needed) ? `channel ${topic}/${channel}` : `topic ${topic}`
+  return `this needs the permission ${PERMISSION_WORDS[needed]} for ${target}`
 }

@@ -6,7 +6,7 @@ import { LRUCache } from 'lru-cache'
 
 import { commonNameOf } from '../tls/names.ts'
 import type { AuthClient, Authenticator } from './authenticator.ts'
-import type { Grant, RoutePermission } from './grant.ts'
+import { adviceFor, type Grant, isOnChannel, type RoutePermission } from './grant.ts'
 import { AuthRateLimiter } from './rate-limiter.ts'
 
 /** The most recently used grants are kept. */
@@ -128,15 +128,6 @@ function keyOf(secret: Buffer, { remoteIp, isTls, commonName, basicUser }: AuthC
   return hash.update(secret).digest('base64')
 }
 
-/** For what a route requires, the words of an authorization that permit it. */
-const PERMISSION_WORDS = {
-  subscribe: '"subscribe_only" or "subscribe"',
-  manage_channel: '"subscribe"',
-  publish: '"publish_only" or "manage"',
-  declare: '"manage" or "declare"',
-  manage: '"manage"',
-} as const
-
 /** @throws {HttpError} 403 `UNAUTHORIZED` */
 function checkPermission(grant: Grant, { query }: HttpRequest, needed?: RoutePermission): void {
   if (needed === 'operate') {
@@ -149,17 +140,6 @@ function checkPermission(grant: Grant, { query }: HttpRequest, needed?: RoutePer
   const channel = isOnChannel(needed) ? (query.get('channel') ?? '') : ''
   if (grant.allows(needed, topic, channel)) return
   throw new HttpError(403, 'UNAUTHORIZED', {}, adviceFor(needed, topic, channel))
-}
-
-function isOnChannel(needed: RoutePermission): boolean {
-  return needed === 'subscribe' || needed === 'manage_channel'
-}
-
-function adviceFor(needed: keyof typeof PERMISSION_WORDS, topic: string, channel: string): string {
-  if (isOnChannel(needed) && channel === '')
-    return 'name a channel, or have the permission "subscribe" for all channels'
-  const target = isOnChannel(needed) ? `channel ${topic}/${channel}` : `topic ${topic}`
-  return `this needs the permission ${PERMISSION_WORDS[needed]} for ${target}`
 }
 
 /** A client with TLS sends its secret only to the HTTPS port. It cannot look that up, since `/info` needs the secret too. */

@@ -4,6 +4,7 @@ import type { Route } from '@tsq/daemon'
 import { adminRoutes } from '../http/admin/admin-routes.ts'
 import { messageRoute } from '../http/admin/message-route.ts'
 import { scheduleRoutes } from '../http/admin/schedule-routes.ts'
+import { callsRoute } from '../http/jobs/calls-route.ts'
 import { declareRoute } from '../http/jobs/declare-route.ts'
 import { listRoute } from '../http/jobs/list-route.ts'
 import { promoteRoute } from '../http/jobs/promote-route.ts'
@@ -54,6 +55,7 @@ export function embeddedRoutes(
     { method: 'GET', path: '/info', handle: () => ({ features: FEATURES }) },
     statsRoute({ slicer, startedAt, statsSource, versionText: VERSION_TEXT }),
     ...adminRoutes({ broker, slicer }).map(strict),
+    callsRoute({ broker, slicer, options, statsSource }),
     strict(declareRoute({ broker, slicer, schedules })),
     strict(replaceRoute({ broker, options })),
     strict(messageRoute({ broker, slicer, statsSource })),

@@ -10,6 +10,7 @@ import {
 } from '@tsq/broker'
 import { goJson, HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
 
+import { clientName } from '../jobs/host.ts'
 import type { HttpHost } from './host.ts'
 import { channelOf, paramsOf, topicOf } from './params.ts'
 import { missingArg } from './spec/parameter.ts'
@@ -104,12 +105,4 @@ function targetOf(
   const topic = topicOf(nsqd, topicName)
   if (channelName === undefined && !topic.isUnclaimed) throw missingArg('channel')
   return { topic, channel: channelName && channelOf(topic, channelName) }
-}
-
-export function clientName(nsqd: Pick<HttpHost, 'statsSource'>, owner: number): string | undefined {
-  if (owner === 0) return undefined
-  for (const session of nsqd.statsSource().sessions) {
-    if (session.id === owner) return session.subscriber.name
-  }
-  return undefined
 }

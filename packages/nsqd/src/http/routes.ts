@@ -1,14 +1,17 @@
 import { IgnoredInput, type Route } from '@tsq/daemon'
 
+import { Cluster } from '../jobs/cluster/nodes.ts'
 import { OFFERS_PATH, offersOf } from '../shared-topics/offers.ts'
 import { metricsRoute } from '../stats/metrics/route.ts'
 import { adminRoutes } from './admin/admin-routes.ts'
 import { messageRoute } from './admin/message-route.ts'
 import { scheduleRoutes } from './admin/schedule-routes.ts'
 import { unregisterRoutes } from './admin/unregister-routes.ts'
+import { askByRoutes } from './cluster/route-peer.ts'
 import { configRoutes } from './config-routes.ts'
 import { debugRoutes } from './debug/debug-routes.ts'
 import type { HttpHost } from './host.ts'
+import { callsRoute } from './jobs/calls-route.ts'
 import { countsRoute } from './jobs/counts-route.ts'
 import { declareRoute } from './jobs/declare-route.ts'
 import { listRoute } from './jobs/list-route.ts'
@@ -59,7 +62,8 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     .map((route) => warnOfLocalTimes(route, nsqd.logger))
     .map((route) => strict(ignored.watch(checkGivenValues(route, nsqd.logger), inputOf(route))))
   // These refuse all input that they do not read.
-  return [...routes, ...consumerRoutes(nsqd.httpConsumers, nsqd)]
+  const calls = callsRoute(nsqd, new Cluster(nsqd, askByRoutes(nsqd)))
+  return [...routes, calls, ...consumerRoutes(nsqd.httpConsumers, nsqd)]
 }
 
 function offersRoute({ broker, sharedNames }: HttpHost): Route {

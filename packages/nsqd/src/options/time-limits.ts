@@ -54,3 +54,8 @@ export function effectiveLimits(flags: TimeFlags): Record<keyof TimeFlags, numbe
     maxDeferTimeoutMs: maxDeferMs(flags),
   }
 }
+
+/** Says why a delay is refused. */
+export function excessiveDelay(limitMs: number): string {
+  return `the delay exceeds ${Math.floor(limitMs)} ms (see nsqd's --max-defer-timeout, which defaults to --max-req-timeout, and the topic's max_delay)`
+}

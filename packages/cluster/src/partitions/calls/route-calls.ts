@@ -1,6 +1,7 @@
-// Runs an HTTP route on another node, through NATS or the direct connection. The sender has checked the caller's permission.
+// Runs an HTTP route or job calls on another node, through NATS or the direct connection. The sender has checked the caller's permission.
 //
 // response to `route`      => id(uint32) size(uint32) first piece of the answer
+// response to `jobs`       => the same
 // request `route_piece`    => id(uint32) offset(uint32)
 //
 // An answer may exceed NATS's payload limit. Its node then keeps it, and the sender fetches the rest.
@@ -88,6 +89,8 @@ interface RouteCallsContext {
   readonly requests: Requests
   /** Returns undefined while the node starts or stops. */
   answer(call: RouteCall): Promise<RouteAnswer> | undefined
+  /** Likewise. */
+  answerJobs(request: object): Promise<object> | undefined
 }
 
 export class RouteCalls {
@@ -103,7 +106,12 @@ export class RouteCalls {
 
   constructor(context: RouteCallsContext) {
     this.#context = context
-    context.requests.handle('route', (_shard, body) => this.#serve(body))
+    context.requests.handle('route', (_shard, body) =>
+      this.#serve(context.answer(json.parse(CALL, body)), (one) => json.toBytes(ANSWER, one)),
+    )
+    context.requests.handle('jobs', (_shard, body) =>
+      this.#serve(context.answerJobs(fromJson(body)), toJson),
+    )
     context.requests.handle('route_piece', async (_shard, body) => this.#servePiece(body))
   }
 
@@ -111,33 +119,59 @@ export class RouteCalls {
    * Runs a route on another node. Gives up before `timeoutMs` if the node no longer announces
    * itself.
    */
-  async send(node: string, call: RouteCall, timeoutMs: number): Promise<RouteAnswer | NoAnswer> {
+  send(node: string, call: RouteCall, timeoutMs: number): Promise<RouteAnswer | NoAnswer> {
+    const read = (bytes: Buffer): RouteAnswer => json.parse(ANSWER, bytes)
+    return this.#send(
+      node,
+      'route',
+      json.toBytes(CALL, call),
+      timeoutMs,
+      QUICK.test(call.url),
+      read,
+    )
+  }
+
+  /**
+   * Like {@link send}, for job calls. The node must have the feature `calls`.
+   *
+   * @param isQuick whether they may use the direct connection.
+   */
+  sendJobs<Response extends object>(
+    node: string,
+    request: object,
+    timeoutMs: number,
+    isQuick: boolean,
+  ): Promise<Response | NoAnswer> {
+    const read = (bytes: Buffer): Response => fromJson(bytes) as Response
+    return this.#send(node, 'jobs', toJson(request), timeoutMs, isQuick, read)
+  }
+
+  async #send<Answer>(
+    node: string,
+    kind: 'route' | 'jobs',
+    call: Buffer,
+    timeoutMs: number,
+    isQuick: boolean,
+    read: (bytes: Buffer) => Answer,
+  ): Promise<Answer | NoAnswer> {
     const { clock, peers, requests } = this.#context
     if ((this.#inFlight.get(node) ?? 0) >= MAX_IN_FLIGHT)
       return { reason: 'too many requests wait for it', mayHaveArrived: false, isGone: false }
     const isHeard = (): boolean => peers.find(node) !== undefined
     const endMs = clock.now() + timeoutMs
-    const request = async (method: 'route' | 'route_piece', body: Buffer): Promise<Buffer> => {
+    const request = async (method: typeof kind | 'route_piece', body: Buffer): Promise<Buffer> => {
       if (endMs - clock.now() < 1) throw new Error('timeout')
-      return requests.send(
-        node,
-        method,
-        0,
-        body,
-        endMs - clock.now(),
-        isHeard,
-        QUICK.test(call.url),
-      )
+      return requests.send(node, method, 0, body, endMs - clock.now(), isHeard, isQuick)
     }
     const pieces: Buffer[] = []
     this.#count(node, 1)
     try {
-      const first = await request('route', json.toBytes(CALL, call))
+      const first = await request(kind, call)
       const [id, size] = [first.readUInt32BE(0), first.readUInt32BE(4)]
       pieces.push(first.subarray(HEADER_BYTES))
       for (let at = pieces[0]!.length; at < size; at += pieces.at(-1)!.length)
         pieces.push(await request('route_piece', headerOf(id, at)))
-      return json.parse(ANSWER, pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces))
+      return read(pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces))
     } catch (error) {
       const isUnsent = error instanceof NotDelivered && pieces.length === 0
       const reason = (error as Error).message
@@ -157,10 +191,12 @@ export class RouteCalls {
     return Math.min(PIECE_BYTES, this.#context.requests.fragmentBytes)
   }
 
-  async #serve(body: Buffer): Promise<Buffer> {
-    const answer = this.#context.answer(json.parse(CALL, body))
+  async #serve<Answer>(
+    answer: Promise<Answer> | undefined,
+    encode: (answer: Answer) => Buffer,
+  ): Promise<Buffer> {
     if (answer === undefined) throw new NotDelivered('it is starting or stopping')
-    const bytes = json.toBytes(ANSWER, await answer)
+    const bytes = encode(await answer)
     const id = (this.#lastId = (this.#lastId + 1) >>> 0)
     if (bytes.length > this.#pieceBytes) {
       const cancel = this.#context.clock.after(KEPT_MS, () => void this.#kept.delete(id))
@@ -177,6 +213,14 @@ export class RouteCalls {
     if (end >= bytes.length) this.#kept.delete(id)
     return bytes.subarray(start, end)
   }
+}
+
+function toJson(value: object): Buffer {
+  return Buffer.from(JSON.stringify(value))
+}
+
+function fromJson(bytes: Buffer): object {
+  return JSON.parse(bytes.toString()) as object
 }
 
 function headerOf(id: number, bytes: number): Buffer {

@@ -44,6 +44,7 @@ export interface CoordinatorContext {
   /** The replica streams whose logs are open here. */
   readonly servedStreams: () => readonly string[]
   /** Runs an HTTP route for another node. Returns undefined while this one starts or stops. */
+  readonly answerJobs: (request: object) => Promise<object> | undefined
   readonly answerRoute: (call: RouteCall) => Promise<RouteAnswer> | undefined
 }
 

@@ -78,7 +78,13 @@ export class Coordinator {
     const direct = network && new DirectLinks({ network, clock, logger: streams.logger }, peers)
     const requests = new Requests(transport.bus, { clock, random, signal, direct }, ownId)
     broker.channelLimits.permits = new PermitRequests(broker, catalog, peers, requests)
-    this.routes = new RouteCalls({ clock, peers, requests, answer: context.answerRoute })
+    this.routes = new RouteCalls({
+      clock,
+      peers,
+      requests,
+      answer: context.answerRoute,
+      answerJobs: context.answerJobs,
+    })
     const restored = new RestoredNode(streams.files, context.dataPath, streams.logger)
     const topics = new LocalTopics(broker, catalog, restored, {
       routerOf: (entry) => this.routing.routerOf(entry),

@@ -36,6 +36,7 @@ export const FEATURES = [
   'locate',
   'durability',
   'migrates_number_keys',
+  'calls',
 ] as const
 
 export interface Leader extends ShardStatus {

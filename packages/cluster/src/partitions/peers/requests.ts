@@ -34,6 +34,7 @@ const METHOD = {
   give: 17,
   open: 18,
   locate: 24,
+  jobs: 25,
 } as const
 export type Method = keyof typeof METHOD
 const DIRECT_METHODS: ReadonlySet<number> = new Set([

@@ -2,11 +2,12 @@ import type { Channel, Topic } from '@tsq/broker'
 import type { Change } from '@tsq/cluster'
 import type { HttpRequest, Route } from '@tsq/daemon'
 
+import { saveErrorOf } from '../../jobs/confirming.ts'
 import { countUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
 import { changePause } from './pauses.ts'
 import { checkUnprotected } from './protection.ts'
-import { checkSaved, saveErrorOf, withSaveTimeout } from './save-timeout.ts'
+import { checkSaved, withSaveTimeout } from './save-timeout.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 
 export function channelRoutes(nsqd: AdminHost): Route[] {

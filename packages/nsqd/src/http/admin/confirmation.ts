@@ -3,6 +3,8 @@
 import { type Broker, NotDurable, type TopicPart } from '@tsq/broker'
 import { HttpError, withTimeout } from '@tsq/daemon'
 
+import { quorumTimeoutOf } from '../../jobs/confirming.ts'
+
 interface Host {
   readonly broker: Broker
 }
@@ -85,11 +87,6 @@ async function withQuorumTimeout(
   )
     return
   throw new ConfirmationOverdue(() => withQuorumTimeout(host, logs, confirmed))
-}
-
-/** How long to wait for NATS to confirm a change. Undefined if none of the logs is replicated. */
-export function quorumTimeoutOf(logs: readonly TopicPart[]): number | undefined {
-  return logs.find(({ replica }) => replica !== undefined)?.replica!.timeoutMs
 }
 
 /** Turns a log's refusal into a response, and leaves other errors as they are. */

@@ -15,12 +15,13 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 import { isFull } from '@tsq/protocol/system-errors'
 
+import { saveErrorOf } from '../../jobs/confirming.ts'
 import { type AdminHost, channelOf, filterWarningsOf, paramsOf, topicOf } from '../params.ts'
 import { messagesReply } from '../peek-routes.ts'
 import { MESSAGE_ID } from '../spec/parameters.ts'
 import { changeLogs } from './confirmation.ts'
 import { checkUnprotected } from './protection.ts'
-import { saveErrorOf, withSaveTimeout } from './save-timeout.ts'
+import { withSaveTimeout } from './save-timeout.ts'
 
 const listing = paramsOf('GET /dead/list')
 const returning = paramsOf('POST /dead/return')

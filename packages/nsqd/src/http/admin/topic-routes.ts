@@ -1,11 +1,12 @@
 import type { Topic } from '@tsq/broker'
 import type { Route } from '@tsq/daemon'
 
+import { saveErrorOf } from '../../jobs/confirming.ts'
 import { countAllUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
 import { changePause } from './pauses.ts'
 import { checkUnprotected } from './protection.ts'
-import { checkSaved, saveErrorOf } from './save-timeout.ts'
+import { checkSaved } from './save-timeout.ts'
 import { type AdminHost, openTopic, paramsOf, topicOf } from '../params.ts'
 
 export function topicRoutes(nsqd: AdminHost): Route[] {

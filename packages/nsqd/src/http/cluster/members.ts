@@ -1,26 +1,14 @@
 // The nodes that a request with `cluster=true` can ask: all nodes of a replicated cluster, and
-// otherwise this node alone. A node without replication knows other nodes only from discovery,
-// where anyone can register. It therefore sends those nodes neither requests nor the caller's
-// secret.
+// otherwise this node alone.
 
 import { heldThroughout, type Holdings, type NoAnswer, type RouteCall } from '@tsq/cluster'
 import { callRoute, HttpError, type HttpRequest, parseQuery, type Route } from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
 
+import { NO_NATS, outsidersOf } from '../../jobs/cluster/outsiders.ts'
+import { CHANGE_MS, READ_MS } from '../../jobs/cluster/peer-calls.ts'
 import type { HttpHost } from '../host.ts'
 import { onBehalfOf } from '../middleware/require-auth.ts'
-
-/**
- * The timeout of a read on another node. It is shorter than the request timeout of `Admin`, so that
- * `Admin` learns which node did not answer.
- */
-const READ_MS = 8_000
-/**
- * The timeout of a change on another node. It is longer, because a change also waits for that
- * node's disk and for NATS.
- */
-const CHANGE_MS = 30_000
-const NO_NATS = 'this nsqd has not reached NATS yet'
 
 export interface Answer {
   readonly status: number
@@ -69,7 +57,7 @@ export function joinMembers(
   host: HttpHost,
   routes: readonly Route[],
 ): (topic: string | undefined, caller: HttpRequest) => Members {
-  const { replication, lookupds } = host
+  const { replication } = host
 
   /**
    * @param caller undefined for a request from another node. That node itself hides what its caller
@@ -107,18 +95,7 @@ export function joinMembers(
     return { shards, nodes }
   }
 
-  async function outsiders(topic: string | undefined): Promise<string[]> {
-    if (replication !== undefined && replication.coordinator?.peers.others.length !== 0)
-      return ['the other nodes were not asked, because the topic is local']
-    const { running, departed, isComplete } = await lookupds.otherNodes(topic)
-    return [
-      ...running.map((node) => `${node} was not asked, because the nodes do not replicate`),
-      ...departed.map(
-        (node) => `${node} has left; if it is gone for good, run "tsq forget ${node}"`,
-      ),
-      ...(isComplete ? [] : ['no nsqlookupd can list all nodes now']),
-    ]
-  }
+  const outsiders = (topic: string | undefined): Promise<string[]> => outsidersOf(host, topic)
 
   if (replication !== undefined) replication.answerRoute = answer
   return (topic, caller) => {

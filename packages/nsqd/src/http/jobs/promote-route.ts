@@ -1,31 +1,27 @@
 import type { ResponseBody } from '@tsq/admin/responses'
-import { promoteMessage } from '@tsq/broker'
 import { HttpError, type Route } from '@tsq/daemon'
 
-import { withConfirmationTimeout } from '../admin/save-timeout.ts'
+import { confirmed } from '../../jobs/confirming.ts'
+import { promoteMessages } from '../../jobs/operations/promote.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
-import { checkNotMoving, messageIdsOf } from './message-ids.ts'
+import { adapted, targetOf } from './adapting.ts'
 
 const params = paramsOf('POST /message/promote')
 
 /** `POST /message/promote`: makes a deferred message due now. */
 export function promoteRoute(host: AdminHost): Route {
-  return {
+  return adapted({
     method: 'POST',
     path: '/message/promote',
     handle: async (request): Promise<ResponseBody<'Promoted'>> => {
       const topic = topicOf(host, params.topic(request))
       const only = params.channel(request)
-      const ids = messageIdsOf(topic, params.id(request), params.publish_id(request))
-      checkNotMoving(host, topic, ids)
+      const target = targetOf(topic, params.id(request), params.publish_id(request))
       if (only !== undefined) channelOf(topic, only)
-      const work = Promise.all(ids.map((id) => promoteMessage(topic, id, only)))
-      const outcomes = await withConfirmationTimeout(host, topic, work)
-      const found = outcomes.filter((one) => typeof one === 'object')
-      if (found.length > 0) return { promoted: found.flat() }
-      if (!outcomes.includes('withheld')) throw new HttpError(404, 'MESSAGE_NOT_FOUND')
-      const detail = `no channel has the message yet, because topic ${topic.name} is paused or has no channel`
-      throw new HttpError(409, 'MESSAGE_WITHHELD', {}, detail)
+      const work = promoteMessages(host, topic, target, only)
+      const result = await confirmed(host.broker.clock, topic, work)
+      if (result === undefined) throw new HttpError(404, 'MESSAGE_NOT_FOUND')
+      return { promoted: result.channels }
     },
-  }
+  })
 }

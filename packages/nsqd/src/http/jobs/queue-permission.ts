@@ -3,27 +3,24 @@ import type { HttpRequest, Route } from '@tsq/daemon'
 import { parseBoolean } from '@tsq/protocol'
 
 import type { Grant } from '../../auth/grant.ts'
+import { publishesJobs, runsQueue } from '../../jobs/permissions.ts'
 
-/**
- * Whether a request to a route with `isForQueues` comes from the application that runs the queue:
- * a user who may both declare the topic and consume the channel. That user can hold the channel and
- * discard its messages through settings anyway, so it may also pause it and remove jobs by their ids.
- */
-export function runsQueue(
+/** Whether a request to a route with `isForQueues` comes from the application that runs the queue. */
+export function isFromQueue(
   broker: Broker,
   grant: Grant,
   { path }: Route,
   { query }: HttpRequest,
 ): boolean {
-  const name = query.get('topic') ?? ''
-  const topic = broker.find(name)
-  if (!grant.allows('declare', name, '')) return false
-  // A queue whose topic was deleted must get a 404, so that it declares the topic again.
-  if (topic?.settings.forTopic().trackIds === false) return false
-  const consumes = (channel: string): boolean => grant.allows('subscribe', name, channel)
-  if (path === '/message/cancel') return [...(topic?.channels.keys() ?? [''])].some(consumes)
   if (path === '/dead/drop' && !query.get('id') && !query.get('publish_id')) return false
-  return consumes(query.get('channel') ?? '')
+  const channel = path === '/message/cancel' ? undefined : (query.get('channel') ?? '')
+  return runsQueue(broker, grant, query.get('topic') ?? '', channel)
+}
+
+/** Whether a request to a route with `isForPublishers` asks for no more than its publisher may. */
+export function isFromPublisher(broker: Broker, grant: Grant, { query }: HttpRequest): boolean {
+  if (!query.has('publish_id') || query.has('max_bytes')) return false
+  return publishesJobs(broker, grant, query.get('topic') ?? '')
 }
 
 /**

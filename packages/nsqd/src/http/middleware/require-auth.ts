@@ -4,8 +4,7 @@ import { parseBoolean } from '@tsq/protocol'
 
 import type { Grant } from '../../auth/grant.ts'
 import type { HttpAuth } from '../../auth/http-auth.ts'
-import { isForPublishers } from '../jobs/message-ids.ts'
-import { consumesEvents, runsQueue } from '../jobs/queue-permission.ts'
+import { consumesEvents, isFromPublisher, isFromQueue } from '../jobs/queue-permission.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 
 const MAX_WARNINGS = 100
@@ -17,6 +16,26 @@ const MAX_WARNINGS = 100
  */
 const grants = new WeakMap<HttpRequest['raw'], Grant>()
 
+/** Logs once that a user discards messages with the permission `publish`, which NSQ's auth servers give to every publisher. */
+export class DiscardWarnings {
+  readonly #logger: Logger | undefined
+  readonly #warned = new Set<string>()
+
+  constructor(logger: Logger | undefined) {
+    this.#logger = logger
+  }
+
+  warn(grant: Grant, path: string, topic: string): void {
+    const use = `${JSON.stringify(grant.identity)} uses ${path}`
+    if (grant.namesManage(topic) || this.#warned.has(use) || this.#warned.size >= MAX_WARNINGS)
+      return
+    this.#warned.add(use)
+    this.#logger?.warn(
+      `AUTH: ${use} to discard messages of topic ${JSON.stringify(topic)}, with the permission "publish". Grant "manage" if it should, and otherwise "publish_only" (logged once)`,
+    )
+  }
+}
+
 /** The routes with `--http-auth`: all but the health checks require a secret, which is checked before a body is read. */
 export function requireAuth(
   routes: readonly Route[],
@@ -24,17 +43,12 @@ export function requireAuth(
   logger?: Logger,
   broker?: Broker,
 ): Route[] {
-  const warned = new Set<string>()
+  const warnings = new DiscardWarnings(logger)
 
   function warnOfDiscarding(grant: Grant, { path }: Route, { query }: HttpRequest): void {
     const topic = query.get('topic')
-    if (topic === undefined || parseBoolean(query.get('dry_run') ?? '') === true) return
-    const use = `${JSON.stringify(grant.identity)} uses ${path}`
-    if (grant.namesManage(topic) || warned.has(use) || warned.size >= MAX_WARNINGS) return
-    warned.add(use)
-    logger?.warn(
-      `AUTH: ${use} to discard messages of topic ${JSON.stringify(topic)}, with the permission "publish". Grant "manage" if it should, and otherwise "publish_only" (logged once)`,
-    )
+    if (topic !== undefined && parseBoolean(query.get('dry_run') ?? '') !== true)
+      warnings.warn(grant, path, topic)
   }
 
   function guarded(route: Route): Route {
@@ -75,9 +89,8 @@ export function requireAuth(
       return usual
     const needsNoMore = (grant: Grant, request: HttpRequest): boolean => {
       if (endpoint.isForEvents && consumesEvents(grant, request)) return true
-      if (endpoint.isForQueues && runsQueue(broker, grant, route, request)) return true
-      const mayPublish = grant.allows('publish', request.query.get('topic') ?? '', '')
-      return endpoint.isForPublishers === true && mayPublish && isForPublishers(broker, request)
+      if (endpoint.isForQueues && isFromQueue(broker, grant, route, request)) return true
+      return endpoint.isForPublishers === true && isFromPublisher(broker, grant, request)
     }
     return {
       ...route,

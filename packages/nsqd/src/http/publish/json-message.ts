@@ -25,7 +25,7 @@ function tooBig(): HttpError {
  * value than for a byte, so this is checked first. Every value but the outermost follows a comma or
  * an opening bracket that is outside a string.
  */
-function hasTooManyValues(json: Buffer): boolean {
+export function hasTooManyValues(json: Buffer): boolean {
   let count = 0
   let isInString = false
   for (let at = 0; at < json.length && count <= MAX_HEADERS_BYTES; at++) {

@@ -12,6 +12,7 @@ import {
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, type TopicName } from '@tsq/protocol'
 
+import { excessiveDelay } from '../../options/time-limits.ts'
 import { publishExtMessage } from '../../session/ext-message.ts'
 import { SIZE_BYTES } from '../../session/input.ts'
 import { MAX_PUBLISHED_AT_ONCE, skipMessages } from '../../session/mpub-walk.ts'
@@ -180,8 +181,7 @@ export function limitsOf({ options, broker }: Pick<HttpHost, 'options' | 'broker
 export function checkDefer(delayMs: number, limitMs: number): void {
   if (Number.isNaN(delayMs)) throw new HttpError(400, 'INVALID_DEFER')
   if (delayMs <= limitMs) return
-  const detail = `the delay exceeds ${Math.floor(limitMs)} ms (see nsqd's --max-defer-timeout, which defaults to --max-req-timeout, and the topic's max_delay)`
-  throw new HttpError(400, 'INVALID_DEFER', {}, detail)
+  throw new HttpError(400, 'INVALID_DEFER', {}, excessiveDelay(limitMs))
 }
 
 /** Creates the topic if necessary. If that fails on disk, the publish is refused. */

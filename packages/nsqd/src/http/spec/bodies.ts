@@ -8,6 +8,9 @@ import { SETTINGS } from '@tsq/broker'
 const { body, ...timing } = SCHEDULE_DEFINITION_FIELDS
 
 const REQUESTS = {
+  Calls: annotated(object({ calls: list(map('A call.'), 'Up to 256 job calls.') }), {
+    examples: [{ calls: [{ op: 'counts', topic: 'orders', channel: 'billing' }] }],
+  }),
   Receive: annotated(object({}, { finish: list(text(), 'Tokens to finish first.') }), {
     description: 'Any parameter of the route may be a field too.',
     examples: [{ finish: [] }],

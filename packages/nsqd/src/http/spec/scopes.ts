@@ -47,6 +47,7 @@ export const SCOPES = {
   ],
   /** Any node passes these on to the leaders of a partitioned topic. */
   routed: [
+    'POST /calls',
     'POST /topic/grow',
     'POST /pub',
     'POST /mpub',

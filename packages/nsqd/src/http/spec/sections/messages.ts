@@ -163,6 +163,16 @@ export const MESSAGES = {
       ...PUBLISH_REFUSED,
     },
   },
+  'POST /calls': {
+    summary: 'Find, change, count and list jobs, with many calls in one request',
+    notes:
+      'Each call has its own permission and its own reply, which holds for the whole cluster. [Job calls](job-calls.md) describes them.',
+    permission: 'subscribe',
+    isCheckedByHandler: true,
+    body: 'Calls',
+    returns: ['CallReplies'],
+    errors: { 400: 'INVALID_BODY UNSUPPORTED_ARG' },
+  },
   'GET /peek': {
     summary: 'Show messages without consuming them',
     permission: 'subscribe',

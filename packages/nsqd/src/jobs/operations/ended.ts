@@ -1,4 +1,4 @@
-// What a dead letter or a finished record says of its message, for `GET /message`.
+// What a dead letter or a finished record says of its message.
 
 import { recordedErrorIn, recordIn, type ResponseBody } from '@tsq/admin/responses'
 import {
@@ -9,14 +9,18 @@ import {
   isSameOrLater,
   recordsOf,
   showKept,
+  type Steps,
   type Topic,
 } from '@tsq/broker'
-import { HttpError } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
-import type { AdminHost } from '../params.ts'
+export type Headers = Readonly<Record<string, unknown>>
 
-export type ChannelView = Omit<ResponseBody<'MessageStatus'>['channels'][number], 'channel'>
+/** What has become of a message in one channel. */
+export type ChannelView = Omit<ResponseBody<'MessageStatus'>['channels'][number], 'channel'> & {
+  /** The headers of its dead letter or record. */
+  readonly endHeaders?: Headers | undefined
+}
 
 export interface Message {
   readonly id: string | undefined
@@ -37,13 +41,13 @@ interface End {
  *
  * @param ids with a `publishId`, `id` is the latest message that its topic still knows by it.
  */
-export async function endOf(
-  { broker, slicer }: AdminHost,
+export function* endOf(
+  broker: Broker,
   topic: Topic,
   channel: ChannelName,
   { id, publishId }: { readonly id: string | undefined; readonly publishId: string | undefined },
   maxBytes = 1,
-): Promise<End | undefined> {
+): Steps<End | undefined> {
   const wanted = publishId === undefined ? { messageId: id! } : { publishId }
   const sources = [
     ['finished', recordsOf(broker, topic, channel)],
@@ -51,7 +55,7 @@ export async function endOf(
   ] as const
   let latest: End | undefined
   for (const [state, kept] of sources) {
-    const entry = kept && (await slicer.run(findKept(topic, kept, wanted)))
+    const entry = kept && (yield* findKept(topic, kept, wanted))
     if (entry === undefined) continue
     const end = endIn(state, showKept(entry.frame, maxBytes))
     // A message id, which may be the dead letter's own, names only one message.
@@ -72,7 +76,7 @@ function isCurrent(topic: Topic, endedId = '', id: string | undefined): boolean 
   return id === undefined || isSameOrLater(topic, endedId, id)
 }
 
-function endIn(state: 'finished' | 'dead', entry: ReturnType<typeof showKept>): End {
+export function endIn(state: 'finished' | 'dead', entry: ReturnType<typeof showKept>): End {
   const headers = JSON.parse(entry.headers ?? '{}') as Record<string, unknown>
   const text = (name: string): string | undefined => {
     const value = headers[`##${state}_${name}`]
@@ -88,6 +92,7 @@ function endIn(state: 'finished' | 'dead', entry: ReturnType<typeof showKept>): 
       interruptions: Number(text('interruptions')) || undefined,
       error: record === undefined ? text('error') : recordedErrorIn(headers),
       ...(record === undefined ? { why: text('why') } : { record }),
+      endHeaders: headers,
     },
     message: {
       id: text('id')?.split('/')[0],
@@ -99,17 +104,12 @@ function endIn(state: 'finished' | 'dead', entry: ReturnType<typeof showKept>): 
   }
 }
 
-/** The error for an unknown message. It says how far back each channel's records go. */
-export function notFound(
+/** The time since which a channel's records are complete. Undefined if it has none. */
+export function recordsSince(
   broker: Broker,
   topic: Topic,
-  channels: readonly ChannelName[],
-): HttpError {
-  const details = channels.flatMap((channel) => {
-    const { oldestMs = 0, missingUntilMs = 0 } = coverageOf(broker, topic, channel) ?? {}
-    const sinceMs = Math.max(oldestMs, missingUntilMs)
-    if (sinceMs === 0) return []
-    return `the records of channel ${channel} go back to ${new Date(sinceMs).toISOString()}`
-  })
-  return new HttpError(404, 'MESSAGE_NOT_FOUND', {}, details.join(', and ') || undefined)
+  channel: ChannelName,
+): number | undefined {
+  const { oldestMs = 0, missingUntilMs = 0 } = coverageOf(broker, topic, channel) ?? {}
+  return Math.max(oldestMs, missingUntilMs) || undefined
 }

@@ -1,0 +1,58 @@
+import { HttpError, HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
+import {
+  CALLS_PATH,
+  isObject,
+  MAX_CALLS_PER_REQUEST,
+  MAX_SHARED_REQUEST_BYTES,
+} from '@tsq/protocol'
+
+import type { Cluster } from '../../jobs/cluster/nodes.ts'
+import { andThen } from '../../jobs/eventually.ts'
+import type { JobHost } from '../../jobs/host.ts'
+import { JobCalls } from '../../jobs/job-calls.ts'
+import type { SharedReply } from '../../jobs/shared-request.ts'
+import { DiscardWarnings, grantOf } from '../middleware/require-auth.ts'
+import { hasTooManyValues } from '../publish/json-message.ts'
+import { ESCAPE_FACTOR } from './replace-route.ts'
+
+/** `POST /calls`. @param cluster undefined for an embedded broker. */
+export function callsRoute(host: JobHost, cluster?: Cluster): Route {
+  const calls = new JobCalls(host, cluster)
+  const warnings = new DiscardWarnings(host.logger)
+  const { maxMsgSize, maxBodySize } = host.options
+  return {
+    method: 'POST',
+    path: CALLS_PATH,
+    quiet: true,
+    maxBodyBytes: MAX_SHARED_REQUEST_BYTES + Math.min(ESCAPE_FACTOR * maxMsgSize, 2 * maxBodySize),
+    handle: (request) => {
+      if (request.url.length > CALLS_PATH.length + 1)
+        throw new HttpError(400, 'UNSUPPORTED_ARG', {}, 'this route reads only its body')
+      const grant = grantOf(request)
+      const caller = grant && {
+        grant,
+        onManaged: (topic: string) => warnings.warn(grant, CALLS_PATH, topic),
+      }
+      return andThen(calls.answer(callsIn(request.body), caller), responseOf)
+    },
+  }
+}
+
+function responseOf(replies: readonly SharedReply[]): HttpReply {
+  return new HttpReply({ contentType: JSON_TYPE, body: JSON.stringify({ replies }) })
+}
+
+/** @throws {HttpError} 400 */
+function callsIn(body: Buffer): readonly unknown[] {
+  let request: unknown
+  try {
+    const isPlausible = body.length <= MAX_SHARED_REQUEST_BYTES || !hasTooManyValues(body)
+    request = isPlausible ? JSON.parse(body.toString()) : undefined
+  } catch {
+    // Refused below.
+  }
+  const calls = isObject(request) && Object.keys(request).length === 1 && request['calls']
+  if (Array.isArray(calls) && calls.length <= MAX_CALLS_PER_REQUEST) return calls
+  const detail = `expected a JSON object whose only field, calls, lists up to ${MAX_CALLS_PER_REQUEST} calls`
+  throw new HttpError(400, 'INVALID_BODY', {}, detail)
+}

@@ -1,0 +1,115 @@
+import { cancelMessage, type KeptId, type Topic } from '@tsq/broker'
+import type { CancelCall, ChannelName, JobAnswer, JobView } from '@tsq/protocol'
+
+import type { JobHost } from '../host.ts'
+import { targetOf, tokenOf } from '../node-call.ts'
+import { find, replacedRun, settle } from './find.ts'
+import { done } from './job-view.ts'
+import { checkNotMoving, messageIdsOf } from './message-ids.ts'
+import { once } from './repeats.ts'
+
+export interface Cancellation {
+  readonly messageId: string | undefined
+  readonly cancelled: readonly string[]
+  readonly late: readonly string[]
+}
+
+/**
+ * The cancellations that are not durable yet, the latest for each id. Their messages are gone from
+ * memory, but would return after a failure, so another cancellation must not say "not found" yet.
+ */
+const unconfirmed = new WeakMap<Topic, Map<string, Promise<unknown>>>()
+
+export function cancel(host: JobHost, topic: Topic, call: CancelCall): Promise<JobAnswer> {
+  const channel = call.channel as ChannelName | undefined
+  const isDryRun = call.dry_run === true
+  const token = isDryRun ? undefined : tokenOf(call)
+  const attempt = async (): Promise<JobAnswer | undefined> => {
+    const run = replacedRun(host, topic, call)
+    const own = channel ?? topic.channels.keys().next().value
+    const recorded = token === undefined || own === undefined ? undefined : { token, channel: own }
+    const result = await cancelMessages(host, topic, targetOf(call), isDryRun, recorded)
+    if (result !== undefined && hasCancelled(result, channel)) return cancelled(result, run)
+    return notCancelled(await find(host, topic, call), result)
+  }
+  return once(
+    host,
+    topic,
+    token,
+    () => settle(attempt),
+    (messageId) => {
+      const lists = { messageId, cancelled: channel === undefined ? [] : [channel], late: [] }
+      return cancelled(lists, undefined)
+    },
+  )
+}
+
+/** A message that no channel has yet, as in a topic without channels, is in neither list. */
+export function hasCancelled(result: Cancellation, channel: string | undefined): boolean {
+  if (channel !== undefined) return result.cancelled.includes(channel)
+  return result.cancelled.length > 0 || result.late.length === 0
+}
+
+/** @param run the run that the cancelled job has waited for. */
+export function cancelled(result: Cancellation, run: JobView | undefined): JobAnswer {
+  return done(run === undefined ? 'cancelled' : 'running', {
+    job: run,
+    message_id: result.messageId,
+    channels: result.cancelled,
+    late: result.late,
+  })
+}
+
+/** The reply for a job that was not cancelled. Undefined if it could be now. */
+export function notCancelled(
+  found: JobAnswer,
+  result: Cancellation | undefined,
+): JobAnswer | undefined {
+  const state = found.job?.state
+  if (state === 'waiting' || state === 'delayed') return undefined
+  const ended = state === 'expired' ? 'not_found' : found.result
+  return {
+    ...found,
+    result: state === 'finished' ? state : ended,
+    channels: result?.cancelled,
+    late: result?.late,
+  }
+}
+
+/**
+ * Removes the messages with an id from every channel in which they wait, and resolves once that is
+ * durable. Resolves to undefined if there is no such message.
+ *
+ * @param recorded the token to store if the message is removed from this channel, or from any.
+ * @throws {CallError}, or {@link NotDurable}.
+ */
+export async function cancelMessages(
+  host: Pick<JobHost, 'replication'>,
+  topic: Topic,
+  target: KeptId,
+  isDryRun: boolean,
+  recorded?: { readonly token: string; readonly channel: ChannelName },
+): Promise<Cancellation | undefined> {
+  const ids = messageIdsOf(topic, target)
+  if (!isDryRun) checkNotMoving(host, topic, ids)
+  const key = 'messageId' in target ? `message ${target.messageId}` : `id ${target.publishId}`
+  const works = unconfirmed.get(topic) ?? new Map<string, Promise<unknown>>()
+  unconfirmed.set(topic, works)
+  const earlier = isDryRun ? undefined : works.get(key)
+  const work = Promise.all(ids.map((id) => cancelMessage(topic, id, isDryRun, recorded)))
+  if (!isDryRun && ids.length > 0) works.set(key, work)
+  try {
+    const all = await work
+    const outcomes = all.filter((one) => one !== undefined)
+    const at = all.findIndex((one) => one !== undefined && one.cancelled.length > 0)
+    if (at === -1) await earlier
+    if (outcomes.length === 0) return undefined
+    return {
+      messageId: ids[Math.max(at, 0)],
+      cancelled: outcomes.flatMap((one) => one.cancelled),
+      late: outcomes.flatMap((one) => one.late),
+    }
+  } finally {
+    if (works.get(key) === work) works.delete(key)
+  }
+}

@@ -1,0 +1,64 @@
+import type { ResponseBody } from '@tsq/admin/responses'
+import { coverageOf, deadTopicName, KEPT, type Topic } from '@tsq/broker'
+import type { ChannelName } from '@tsq/protocol'
+
+import type { JobHost } from '../host.ts'
+import type { NodeAnswer } from '../node-call.ts'
+
+type Counts = ResponseBody<'Counts'>
+
+/** How many messages a channel of the topic has in each state. */
+export function countMessages(
+  host: Pick<JobHost, 'broker' | 'slicer'>,
+  topic: Topic,
+  name: ChannelName,
+): Counts {
+  const channel = topic.channels.get(name)!
+  const ofChannel = channel.stats()
+  return {
+    // The topic itself has messages while it is paused.
+    waiting: topic.stats().depth + ofChannel.depth,
+    deferred: ofChannel.deferredCount,
+    in_flight: ofChannel.inFlightCount,
+    dead: countDead(host, topic, name),
+    paused: topic.isPaused || channel.isPaused,
+    records: recordsIn(host, topic, name),
+  }
+}
+
+function countDead({ broker }: Pick<JobHost, 'broker'>, topic: Topic, name: ChannelName): number {
+  let count = 0
+  for (const { channels, returning } of broker.find(deadTopicName(topic.name, name) ?? '')?.parts ??
+    []) {
+    const kept = channels.get(KEPT)
+    if (kept !== undefined) count += kept.pendingCount - kept.inFlightCount - returning.size
+  }
+  return Math.max(count, 0)
+}
+
+/** Undefined if the channel neither writes records nor has any. */
+export function recordsIn(
+  { broker }: Pick<JobHost, 'broker'>,
+  topic: Topic,
+  channel: ChannelName,
+): Counts['records'] {
+  const coverage = coverageOf(broker, topic, channel)
+  return (
+    coverage && {
+      count: coverage.count,
+      oldest: coverage.oldestMs,
+      missing_until: coverage.missingUntilMs,
+    }
+  )
+}
+
+export function countsAnswer(counts: Counts): NodeAnswer {
+  const { waiting, deferred, in_flight: running, dead, paused, records } = counts
+  return {
+    outcome: 'unchanged',
+    scope: 'cluster',
+    counts: { waiting, delayed: deferred, running, dead, finished: records?.count, paused },
+    records_since: Math.max(records?.oldest ?? 0, records?.missing_until ?? 0) || undefined,
+    records,
+  }
+}

@@ -1,0 +1,71 @@
+import { replacedRunOf, type Steps, type Topic } from '@tsq/broker'
+import type { ChannelName, FindCall, JobAnswer, JobView } from '@tsq/protocol'
+
+import { CallError } from '../call-error.ts'
+import { type Eventually, runSteps } from '../eventually.ts'
+import type { JobHost } from '../host.ts'
+import { targetOf } from '../node-call.ts'
+import { recordsSince } from './ended.ts'
+import { absent, answerOf } from './job-view.ts'
+import { statusOf } from './status.ts'
+
+type Lookup = Omit<FindCall, 'op'>
+
+/** How often a change is tried while its job keeps entering the state to which the change applies. */
+const MAX_ATTEMPTS = 3
+
+export function find(host: JobHost, topic: Topic, call: Lookup): Eventually<JobAnswer> {
+  return runSteps(host.slicer, findInSteps(host, topic, call))
+}
+
+function* findInSteps(host: JobHost, topic: Topic, call: Lookup): Steps<JobAnswer> {
+  const channel = call.channel as ChannelName | undefined
+  const status = yield* statusOf(host, topic, targetOf(call), channel, call.max_bytes)
+  const answer = typeof status === 'object' ? answerOf(status, call) : undefined
+  if (answer === undefined)
+    return absent(recordsSinceIn(host, topic, channel), status === 'filtered')
+  const { state } = answer.job!
+  const running =
+    state === 'waiting' || state === 'delayed' ? replacedRun(host, topic, call) : undefined
+  return running === undefined ? answer : { ...answer, job: { ...answer.job!, running } }
+}
+
+/** Without a channel, only the latest of the channels' times holds for all. */
+function recordsSinceIn(
+  { broker }: JobHost,
+  topic: Topic,
+  only: ChannelName | undefined,
+): number | undefined {
+  if (only !== undefined) return recordsSince(broker, topic, only)
+  const times = Array.from(topic.channels.keys(), (one) => recordsSince(broker, topic, one) ?? 0)
+  return Math.max(0, ...times) || undefined
+}
+
+/** The run of an earlier job with the call's publish id, whose replacement holds the id now. */
+export function replacedRun(host: JobHost, topic: Topic, call: Lookup): JobView | undefined {
+  if (call.id === undefined) return undefined
+  const only = call.channel as ChannelName | undefined
+  for (const channel of only === undefined ? topic.channels.keys() : [only]) {
+    const messageId = replacedRunOf(topic, channel, call.id)
+    if (messageId === undefined) continue
+    // The status of a message in flight takes one step.
+    const status = statusOf(host, topic, { messageId }, channel, call.max_bytes).next().value
+    if (typeof status === 'object') return answerOf(status, call)?.job
+  }
+  return undefined
+}
+
+/**
+ * Runs a change until its reply is true. A change that does not apply may wait for the disk, and the
+ * job can meanwhile enter the state to which the change applies.
+ *
+ * @param attempt resolves to undefined in that case.
+ * @throws {CallError} 503 if that keeps happening.
+ */
+export async function settle(attempt: () => Promise<JobAnswer | undefined>): Promise<JobAnswer> {
+  for (let count = 0; count < MAX_ATTEMPTS; count++) {
+    const answer = await attempt()
+    if (answer !== undefined) return answer
+  }
+  throw new CallError(503, 'INCOMPLETE', 'the state of the job is changing')
+}

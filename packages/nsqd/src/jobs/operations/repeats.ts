@@ -1,0 +1,45 @@
+// Recognizes a repeated cancellation or promotion by its token.
+
+import { repeatOf, type Topic } from '@tsq/broker'
+import type { JobAnswer } from '@tsq/protocol'
+import { LRUCache } from 'lru-cache'
+
+import { confirmed } from '../confirming.ts'
+import type { JobHost } from '../host.ts'
+
+/** For each topic without `track_ids`. */
+const MAX_REMEMBERED = 1_024
+
+/** A log without `track_ids` stores no tokens, so these last only as long as the process. */
+const remembered = new WeakMap<Topic, LRUCache<string, Promise<JobAnswer>>>()
+
+/**
+ * Runs `change`, unless its token has made a change before.
+ *
+ * @param repeated the reply in that case. It is sent once the first change is durable.
+ */
+export function once(
+  { broker }: JobHost,
+  topic: Topic,
+  token: string | undefined,
+  change: () => Promise<JobAnswer>,
+  repeated: (messageId: string | undefined) => JobAnswer,
+): Promise<JobAnswer> {
+  const first = token === undefined ? undefined : repeatOf(topic, token)
+  if (first !== undefined)
+    return confirmed(broker.clock, topic, first).then(({ messageId }) => repeated(messageId))
+  if (token === undefined || topic.intake.tracked !== undefined)
+    return confirmed(broker.clock, topic, change())
+  const answers = remembered.get(topic) ?? new LRUCache({ max: MAX_REMEMBERED })
+  remembered.set(topic, answers)
+  let work = answers.get(token)
+  if (work === undefined) {
+    work = change()
+    answers.set(token, work)
+    work.then(
+      ({ outcome }) => outcome === 'done' || answers.delete(token),
+      () => answers.delete(token),
+    )
+  }
+  return confirmed(broker.clock, topic, work)
+}

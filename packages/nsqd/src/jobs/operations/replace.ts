@@ -1,0 +1,161 @@
+import { randomUUID } from 'node:crypto'
+
+import {
+  confirmChannels,
+  maxDeferMs,
+  PublishFailure,
+  type Topic,
+  type TopicPart,
+  whenStored,
+} from '@tsq/broker'
+import {
+  HeaderError,
+  isObject,
+  type JobAnswer,
+  MAX_HEADERS_BYTES,
+  parseExactJson,
+  type ReplaceCall,
+  stringifyExactJson,
+  withHeaders,
+} from '@tsq/protocol'
+
+import { excessiveDelay } from '../../options/time-limits.ts'
+import { checkExtMessage } from '../../session/ext-message.ts'
+import { CallError, callErrorOf } from '../call-error.ts'
+import { confirmed } from '../confirming.ts'
+import type { JobHost } from '../host.ts'
+import { done } from './job-view.ts'
+
+/** They would contradict the call's own fields. */
+export const RESERVED_HEADERS = ['##id', '##replace', '##cancel', '##once', '##defer', '##expects']
+
+type ReplaceHost = Pick<JobHost, 'broker' | 'options' | 'flow'>
+
+export interface Replaced {
+  readonly result: 'added' | 'replaced' | 'duplicate' | 'running' | 'changed'
+  /** The id of the new message. */
+  readonly id?: string | undefined
+}
+
+export interface Replacement extends Pick<
+  ReplaceCall,
+  'id' | 'token' | 'key' | 'after_run' | 'if_id' | 'headers_json'
+> {
+  readonly body: Buffer
+  readonly delayMs: number
+  readonly ttl: string | undefined
+}
+
+export async function replace(host: JobHost, topic: Topic, call: ReplaceCall): Promise<JobAnswer> {
+  const { body: text, body_base64: base64, delay_ms: delayMs = 0 } = call
+  const body = text === undefined ? Buffer.from(base64!, 'base64') : Buffer.from(text)
+  const limitMs = maxDeferMs(host.options, host.broker.maxDelayOf(topic.name))
+  if (delayMs > limitMs) throw new CallError(400, 'INVALID_DEFER', excessiveDelay(limitMs))
+  if (body.length === 0) throw new CallError(400, 'MSG_EMPTY')
+  const ttl = call.ttl_ms?.toString()
+  return replacedAnswer(await replaceMessage(host, topic, { ...call, body, delayMs, ttl }))
+}
+
+export function replacedAnswer({ result, id }: Replaced): JobAnswer {
+  if (result === 'running' || result === 'changed')
+    return { outcome: 'unchanged', scope: 'cluster', result }
+  return done(result === 'added' ? result : 'replaced', { message_id: id })
+}
+
+/** Stores a message in place of the pending one with its publish id. @throws {CallError} */
+export async function replaceMessage(
+  host: ReplaceHost,
+  topic: Topic,
+  replacement: Replacement,
+): Promise<Replaced> {
+  const message = messageOf(replacement, host.options.maxMsgSize)
+  checkTracked(topic)
+  try {
+    const adopted = topic.parts.filter(({ kind }) => kind === 'adopted')
+    const publisher = topic.openPublisher()
+    const stored = publisher.intake.replace(message, replacement.delayMs)
+    await whenStored(publisher.intake, stored.from, publisher.endSequence)
+    const outcome = stored.result()
+    if (adopted.length > 0 && (outcome === 'replaced' || outcome === 'duplicate'))
+      await confirmed(host.broker.clock, topic, confirmRemovals(adopted))
+    // A partition's leader on another node does not tell these two apart.
+    const result = replacement.if_id !== undefined && outcome === 'running' ? 'changed' : outcome
+    const isStored = result === 'added' || result === 'replaced'
+    return { result, id: isStored ? publisher.receiptOf(stored.from)?.id : undefined }
+  } catch (error) {
+    if (error instanceof PublishFailure) host.flow?.refusals.failed(topic.name, error)
+    throw callErrorOf(error, topic)
+  }
+}
+
+function messageOf(replacement: Replacement, maxBytes: number): Buffer {
+  const headers = Buffer.from(headersOf(replacement))
+  if (headers.length > MAX_HEADERS_BYTES) throw invalidHeader('headers too big')
+  const message = withHeaders(headers, replacement.body)
+  if (message.length > maxBytes) throw new CallError(413, 'MSG_TOO_BIG')
+  try {
+    checkExtMessage(message, 0, message.length)
+  } catch (error) {
+    throw error instanceof HeaderError ? invalidHeader(error.message) : error
+  }
+  return message
+}
+
+/** The given headers, and those that stand for the other fields. */
+function headersOf(replacement: Replacement): string {
+  const own = {
+    '##id': replacement.id,
+    '##replace': replacement.token ?? randomUUID(),
+    '##after': replacement.after_run === true ? 'true' : undefined,
+    '##expects': replacement.if_id,
+    '##key': replacement.key,
+    '##ttl': replacement.ttl,
+  }
+  const text = replacement.headers_json?.trim() ?? '{}'
+  const given = parseHeaders(text)
+  const reserved = RESERVED_HEADERS.find((name) => Object.hasOwn(given, name))
+  if (reserved !== undefined) throw invalidHeader(`header ${reserved} is not allowed here`)
+  if (Object.keys(given).length === 0) return JSON.stringify(own)
+  const added = Object.entries(own).filter(([, value]) => value !== undefined)
+  // Joining the texts leaves every value as it was written.
+  if (!added.some(([name]) => Object.hasOwn(given, name)))
+    return `${text.slice(0, -1)},${JSON.stringify(own).slice(1)}`
+  try {
+    return stringifyExactJson({
+      ...(parseExactJson(text) as object),
+      ...Object.fromEntries(added),
+    })!
+  } catch {
+    throw invalidHeader('headers nested too deeply')
+  }
+}
+
+function parseHeaders(text: string): object {
+  if (text.length > MAX_HEADERS_BYTES) throw invalidHeader('headers too big')
+  try {
+    const headers: unknown = JSON.parse(text)
+    if (isObject(headers)) return headers
+  } catch {
+    // Refused below.
+  }
+  throw invalidHeader('headers are not a JSON object')
+}
+
+function invalidHeader(problem: string): CallError {
+  return new CallError(400, 'INVALID_HEADER', problem)
+}
+
+/** The replacement is in another stream than an adopted message, so only the adopted log's checkpoints record its removal. */
+async function confirmRemovals(adopted: readonly TopicPart[]): Promise<void> {
+  for (const part of adopted) part.durability.check()
+  await Promise.all(adopted.map((part) => confirmChannels(part, [...part.channels.values()])))
+}
+
+function checkTracked({ intake, name, settings }: Topic): void {
+  if (intake.tracked === undefined || settings.forTopic().dedupeBy === 'body')
+    throw new CallError(
+      409,
+      'IDS_NOT_TRACKED',
+      `topic ${name} needs dedupe_by=id and track_ids=yes`,
+    )
+}

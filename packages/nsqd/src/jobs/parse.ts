@@ -1,0 +1,139 @@
+// Checks the fields of a call. A field that nsqd would ignore is refused, since `dryrun` would otherwise cancel a job.
+
+import { expectedWhere, parseWhere } from '@tsq/broker'
+import { isObject, isValidName, type JobCall, MAX_CALL_TIMEOUT_MS } from '@tsq/protocol'
+
+import { MESSAGE_STATES } from './operations/pages.ts'
+
+const MAX_TOKEN_LENGTH = 64
+const MAX_PAGE_JOBS = 1_000
+const MAX_NAME_SHOWN = 64
+
+/** Returns what the value must be, unless it is valid. */
+type Check = (value: unknown) => string | undefined
+
+interface Shape {
+  readonly fields: ReadonlyMap<string, Check>
+  readonly required: readonly string[]
+  /** Exactly one of these is required. */
+  readonly either: readonly string[] | undefined
+}
+
+export function isMessageId(id: string): boolean {
+  return id.length === 16 && /^[0-9a-f]+$/.test(id)
+}
+
+function string(expected: string, isValid: (text: string) => boolean): Check {
+  return (value) => (typeof value === 'string' && isValid(value) ? undefined : expected)
+}
+
+function integer(min: number, max = Number.MAX_SAFE_INTEGER): Check {
+  const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`
+  return (value) =>
+    Number.isInteger(value) && (value as number) >= min && (value as number) <= max
+      ? undefined
+      : `an integer ${range}`
+}
+
+const boolean: Check = (value) => (typeof value === 'boolean' ? undefined : 'true or false')
+const anyText = string('a string', () => true)
+const someText = string('a string that is not empty', (text) => text !== '')
+const name = string('a valid name', isValidName)
+const messageId = string('16 hexadecimal digits', isMessageId)
+const where: Check = (value) => {
+  if (typeof value !== 'string') return 'a string'
+  return parseWhere(value) === undefined ? expectedWhere(value) : undefined
+}
+
+const COMMON = {
+  op: anyText,
+  topic: name,
+  channel: name,
+  // A longer time is valid, and is cut to the limit.
+  timeout_ms: integer(0),
+  each_node: boolean,
+}
+const CONTENT = { max_bytes: integer(1), headers: boolean }
+const BY_ID = { ...CONTENT, id: someText, publish_id: someText, message_id: messageId }
+const TOKEN = {
+  token: string(
+    `a string of 1 to ${MAX_TOKEN_LENGTH} characters`,
+    (text) => text !== '' && text.length <= MAX_TOKEN_LENGTH,
+  ),
+}
+const IDS = ['id', 'publish_id', 'message_id']
+
+function shape(
+  fields: Readonly<Record<string, Check>>,
+  required: readonly string[],
+  either?: Shape['either'],
+): Shape {
+  const all = new Map(Object.entries({ ...COMMON, ...fields }))
+  return { fields: all, required: ['topic', ...required], either }
+}
+
+const FOR_ENDED = shape({ ...BY_ID, ...TOKEN }, ['channel'], IDS)
+const SHAPES = new Map<unknown, Shape>(
+  Object.entries({
+    find: shape(BY_ID, [], IDS),
+    cancel: shape({ ...BY_ID, ...TOKEN, dry_run: boolean }, [], IDS),
+    promote: shape({ ...BY_ID, ...TOKEN }, [], IDS),
+    retry: FOR_ENDED,
+    rerun: FOR_ENDED,
+    drop: FOR_ENDED,
+    replace: shape(
+      {
+        ...TOKEN,
+        id: someText,
+        body: anyText,
+        body_base64: string('Base64', (text) => /^[\w+/-]*={0,2}$/.test(text)),
+        headers_json: anyText,
+        key: anyText,
+        delay_ms: integer(0),
+        ttl_ms: integer(0),
+        after_run: boolean,
+        if_id: messageId,
+      },
+      ['id'],
+      ['body', 'body_base64'],
+    ),
+    counts: shape({}, ['channel']),
+    list: shape(
+      {
+        ...CONTENT,
+        state: string(`one of ${Object.keys(MESSAGE_STATES).join(', ')}`, (text) =>
+          Object.hasOwn(MESSAGE_STATES, text),
+        ),
+        where,
+        name: someText,
+        limit: integer(1, MAX_PAGE_JOBS),
+        after: someText,
+      },
+      ['channel'],
+    ),
+  } satisfies Record<JobCall['op'], Shape>),
+)
+
+/** Returns the call, or else what is wrong with it. */
+export function parseCall(given: unknown): JobCall | string {
+  if (!isObject(given)) return 'a call must be an object'
+  const { fields, required, either } = SHAPES.get(given['op']) ?? {}
+  if (fields === undefined) return `op must be one of ${[...SHAPES.keys()].join(', ')}`
+  for (const field in given) {
+    const check = fields.get(field)
+    if (check === undefined)
+      return `${JSON.stringify(field.slice(0, MAX_NAME_SHOWN))} is not a field of this call, which takes ${[...fields.keys()].join(', ')}`
+    const expected = check(given[field])
+    if (expected !== undefined) return `${field} must be ${expected}`
+  }
+  for (const field of required!) if (given[field] === undefined) return `${field} is missing`
+  if (either !== undefined && either.filter((field) => given[field] !== undefined).length !== 1)
+    return `give exactly one of ${either.join(', ')}`
+  if (given['headers'] === true && given['max_bytes'] === undefined && given['op'] !== 'list')
+    return 'headers needs max_bytes'
+  return given as unknown as JobCall
+}
+
+export function timeoutOf(call: { readonly timeout_ms?: number | undefined }): number {
+  return Math.min(call.timeout_ms ?? MAX_CALL_TIMEOUT_MS, MAX_CALL_TIMEOUT_MS)
+}
