@@ -101,7 +101,7 @@ export const COMPACTION_MUTANTS: readonly Mutant[] = [
   ),
   expiry(
     'a seek turns finished history into dead letters',
-    'broker/topic/part',
+    'broker/topic/part/channels',
     'history.record(source?.admin.history, unreadFrom);',
     ';',
   ),

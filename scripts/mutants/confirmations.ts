@@ -28,7 +28,7 @@ export const CONFIRMATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'confirmations: confirms a replacement before the adopted log has saved it',
-    file: 'nsqd/dist/src/http/jobs/replace-route.js',
+    file: 'nsqd/dist/src/jobs/operations/replace.js',
     text: 'confirmRemovals(adopted));',
     replacement: 'confirmRemovals([]));',
     caughtBy: CASES,

@@ -139,10 +139,9 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'does not persist a seek',
-    file: 'broker/dist/src/topic/part.js',
-    text: `this.saver.saveMoved(channel);
-        this.deleteUnneeded();`,
-    replacement: 'this.deleteUnneeded();',
+    file: 'broker/dist/src/topic/part/channels.js',
+    text: 'part.saver.saveMoved(channel);',
+    replacement: ';',
     caughtBy: SIMULATION,
   },
   {

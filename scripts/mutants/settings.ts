@@ -207,7 +207,7 @@ export const SETTING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'settings: ignores trace_headers',
-    file: 'broker/dist/src/topic/part.js',
+    file: 'broker/dist/src/topic/part/applied-settings.js',
     text: '= values.traceHeaders',
     replacement: '= false',
     caughtBy: REQUESTS,

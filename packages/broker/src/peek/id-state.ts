@@ -1,6 +1,6 @@
 import { MOVED_FROM } from '../dedupe/intent.ts'
 import type { TopicPart } from '../topic/part.ts'
-import { frameOf, messageIdOf } from './publish-id.ts'
+import { frameOf, messageIdOf } from '../history/stored-message.ts'
 
 /** What one log with `track_ids` knows of a publish id. */
 export interface IdState {

@@ -6,7 +6,6 @@ import {
   frameBytesAt,
   HEADERS_AT,
   MESSAGE_BODY_OFFSET,
-  MESSAGE_ID_OFFSET,
 } from '@tsq/protocol'
 
 import { idFormsOf } from './filter.ts'
@@ -14,8 +13,7 @@ import { checkedSequenceOf } from '../history/positions.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { EXACT_TO_MS, publishedMsAt } from '../log/reading/frame-time.ts'
-import type { FoundFrame } from '../log/reading/found-frame.ts'
-import { findOne } from '../log/reading/log-reader.ts'
+import { frameOf, messageIdOf } from '../history/stored-message.ts'
 
 /**
  * The ids of the pending messages with a publish id, at most one per log and key. If there is none, those within `dedupe_for`.
@@ -65,17 +63,6 @@ function recentIn({ intake }: TopicPart, id: Buffer): readonly number[] {
   return recent > 0 ? [recent] : []
 }
 
-/** @throws if a read fails. */
-export function messageIdOf(part: TopicPart, sequence: number): string {
-  const frame = part.idPrefixes.length > 1 ? frameOf(part, sequence) : undefined
-  if (frame === undefined) return part.intake.idOf(sequence)
-  return frame.bytes.toString(
-    'latin1',
-    frame.start + MESSAGE_ID_OFFSET,
-    frame.start + MESSAGE_BODY_OFFSET,
-  )
-}
-
 /** A copy of a message; undefined if it is no longer stored. @throws if a read fails. */
 export function readContent(
   topic: Topic,
@@ -96,14 +83,6 @@ export function readContent(
       publishedMs: Math.floor(publishedMsAt(bytes, start) + EXACT_TO_MS),
     }
   }
-  return undefined
-}
-
-/** Undefined if the message is no longer stored. @throws if a read fails. */
-export function frameOf({ log }: TopicPart, sequence: number): FoundFrame | undefined {
-  const found = findOne(log, sequence)
-  if (found.kind === 'frame') return found
-  if (found.error !== undefined) throw found.error
   return undefined
 }
 

@@ -7,6 +7,7 @@ import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
 import { whenRecorded } from '../publishing/emptied-ids.ts'
 import { confirmChannels } from './confirming.ts'
 import type { TopicPart } from './part.ts'
+import { dropUnreleased } from './part/unreleased.ts'
 import { isSufficient, recordChange, unlessRefused } from './recording.ts'
 import type { Topic } from './topic.ts'
 import { isSkipped } from '../channel/filter/lookup.ts'
@@ -177,7 +178,7 @@ async function removeBySaving(
   } else {
     recordUnreleased(owner, [sequence], 'cancelled')
     waits.push(
-      durability.confirm(new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve))),
+      durability.confirm(new Promise<void>((resolve) => dropUnreleased(owner, sequence, resolve))),
     )
   }
   // With `track_ids`, save the channels even for an unreleased message: it may have replaced an

@@ -151,11 +151,11 @@ test('a block that has grown is read again', async () => {
 })
 
 test('the directories stay within their budget', async () => {
-  const count = 20_000
+  const count = 80_000
   const stored = await Stored.of(count, { maxBytesPerFile: 200_000 })
   for (let sequence = 1; sequence <= count; sequence += 97) {
     stored.assertFinds(sequence)
-    assert.ok(stored.directories.bytes <= 128 * 1024)
+    assert.ok(stored.directories.bytes <= 512 * 1024)
   }
   stored.assertFinds(1)
 })
