@@ -2,6 +2,7 @@
 // See docs/reference/job-calls.md#nodes-that-do-not-replicate.
 
 import {
+  type CancelCall,
   chooseAnswer,
   type CountsCall,
   type EndedJobCall,
@@ -11,15 +12,18 @@ import {
   type JobCall,
   type JobReply,
   type ListCall,
+  type PromoteCall,
   type ReplaceCall,
 } from '@tsq/protocol'
 
 import { emptyLists, nodesAway, withFailures } from '../api/departed.ts'
 import { AdminError } from '../api/error.ts'
 import { type OnNode, Operation } from '../api/operation.ts'
+import { refuseAmbiguous } from '../api/operations/one-message.ts'
 import type { Transport } from '../api/transport.ts'
 import type { NodeFailure } from '../api/types.ts'
 import { readAs } from '../responses/fields.ts'
+import { MESSAGE_ID } from '../responses/messages.ts'
 import { INFO } from '../responses/nodes.ts'
 import { errorOf, failureIn, failureOfRequest, isAnswer, lacksQueue, resultOf } from './failures.ts'
 import type { Answer, AskOptions } from './job-caller.ts'
@@ -49,12 +53,28 @@ export class EachNode {
   }
 
   /** @throws {AdminError} */
-  answer(call: JobCall, options: AskOptions): Promise<Answer> {
+  async answer(call: JobCall, options: AskOptions): Promise<Answer> {
     if (call.op === 'counts') return this.#count(call)
     if (call.op === 'list') return this.#list(call)
     if (call.op === 'replace') return this.#replace(call, options.ignoresDeparted === true)
+    if (call.op !== 'find') await this.#refuseAmbiguous(call)
     if (call.op === 'retry' || call.op === 'rerun') return this.#changeLatest(call)
     return this.#search(call)
+  }
+
+  /** Nodes with the same `--node-id` give one message id to different jobs. */
+  async #refuseAmbiguous(call: CancelCall | PromoteCall | EndedJobCall): Promise<void> {
+    const { topic, channel } = call
+    const named = call.message_id ?? call.id ?? ''
+    if (!MESSAGE_ID.test(named)) return
+    const answers = await this.#askAll(() => ({ op: 'find', topic, channel, message_id: named }))
+    refuseAmbiguous(
+      named,
+      answers.filter(({ job }) => job !== undefined),
+    )
+    // The change itself reports the nodes that fail.
+    this.#failed.length = 0
+    this.#lacking.length = 0
   }
 
   async #search(call: JobCall): Promise<OnNode<JobAnswer>> {
@@ -70,10 +90,10 @@ export class EachNode {
 
   /** Several nodes may have an ended job with the id, and only the latest may run again. */
   async #changeLatest(call: EndedJobCall): Promise<JobAnswer> {
-    const { topic, channel, id, message_id: messageId } = call
-    const found = await this.#search({ op: 'find', topic, channel, id, message_id: messageId })
+    const { op, topic, channel, token, ...byId } = call
+    const found = await this.#search({ op: 'find', topic, channel, ...byId })
     if (found.job === undefined) return found
-    return this.#askOne(found.node, { ...call, id: undefined, message_id: found.job.message_id })
+    return this.#askOne(found.node, { op, topic, channel, token, message_id: found.job.message_id })
   }
 
   async #replace(call: ReplaceCall, ignoresDeparted: boolean): Promise<Answer> {

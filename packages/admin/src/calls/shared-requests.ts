@@ -13,6 +13,7 @@ import {
 
 import type { Transport } from '../api/transport.ts'
 import { SourceError } from '../http/upstream-error.ts'
+import type { Json } from '../shapes.ts'
 
 /** How long nsqd may search for the jobs of one page. */
 const SEARCH_MS = 5_000
@@ -102,8 +103,7 @@ export class SharedRequests {
       this.#inFlight--
       for (const { reject } of calls) reject(error)
     }
-    this.#inFlight++
-    this.#transport.request(node, request).then(({ replies }) => {
+    const settle = ({ replies }: Json): void => {
       if (!areReplies(replies, calls.length)) return fail(invalidResponse(node))
       this.#inFlight--
       const again: Waiting[] = []
@@ -112,7 +112,9 @@ export class SharedRequests {
         else calls[i]!.resolve(reply)
       }
       if (again.length > 0) this.#post(node, kind, again)
-    }, fail)
+    }
+    this.#inFlight++
+    this.#transport.request(node, request).then(settle, fail)
   }
 }
 
