@@ -5,6 +5,7 @@ import type { Mutant } from './mutant.ts'
 const SIMULATION = 'packages/tsq/test/simulation/queue/simulation.full.test.ts'
 const CALLS = 'packages/tsq/test/queue/queue.full.test.ts'
 const CONTROLS = 'packages/tsq/test/queue/control.full.test.ts'
+const PRODUCERS = 'packages/queue/test/shared-producers.test.ts'
 const PRIORITIES = 'packages/broker/test/channel/order/priorities.test.ts'
 
 function mutant(
@@ -39,8 +40,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   mutant(
     'reads the outbox beside an earlier add of the id',
     QUEUE,
-    'this.#order.has(',
-    '!String(',
+    '&& this.#order.has(',
+    '&& !String(',
     CALLS,
   ),
   mutant('does not declare a deleted topic again for a request', CONNECTOR, "this.#on('lose')", ''),
@@ -49,6 +50,13 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     CONNECTOR,
     'Object.fromEntries(this.#appliedOn)',
     '{}',
+  ),
+  mutant(
+    'lends one producer to two queues',
+    'queue/dist/src/connection/shared-producers',
+    'slot.isLent = true',
+    '',
+    PRODUCERS,
   ),
   mutant(
     'lets a lower version win',

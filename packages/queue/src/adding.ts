@@ -3,10 +3,11 @@
 import { randomUUID } from 'node:crypto'
 
 import { withJobOptionNames } from './arguments/option-names.ts'
-import { replaceJob } from './by-id.ts'
+import { ROUTING_KEY } from './connection/client-symbols.ts'
 import type { Clients, QueueConnector } from './connector.ts'
+import { replaceJob } from './job-calls.ts'
 import type { NewJob } from './new-job.ts'
-import { ROUTING_KEY, routingKeyOf } from './routing.ts'
+import { routingKeyOf } from './routing.ts'
 import type { AddResult } from './types.ts'
 
 /**
@@ -16,52 +17,48 @@ import type { AddResult } from './types.ts'
 const ROUND_JOBS = 1_000
 const ROUND_CHARACTERS = 1_048_576
 
+/** Sends one job to nsqd. A publish has its place in the producer's order before any await. */
+export function addJob(
+  connector: QueueConnector,
+  { producers }: Clients,
+  job: NewJob,
+): Promise<AddResult> {
+  if (job.action === 'replace') return replaceJob(connector, job)
+  return producers!.use(async (producer) => {
+    const { topic } = connector
+    const { id, key, delayMs, body, hasGeneratedId } = job
+    // nsqd applies a `##once` token only once. Without it, the producer's retry could bring back a
+    // job that was cancelled after the first attempt.
+    const headers = hasGeneratedId ? job.headers : { '##once': randomUUID(), ...job.headers }
+    const options = { id, key, delayMs, headers, [ROUTING_KEY]: routingKeyOf(connector, job) }
+    try {
+      if (hasGeneratedId) await producer.publish(topic, body, options)
+      else if ((await producer.publishForId(topic, body, options)) === undefined)
+        return { id, status: 'duplicate' }
+      return { id, status: 'added' }
+    } catch (error) {
+      throw delayMs === undefined ? error : withJobOptionNames(error as Error)
+    }
+  })
+}
+
 /**
- * Sends jobs to nsqd, in rounds. The first round's publishes reach the producer before any await,
- * so that a later call cannot overtake them.
+ * Sends jobs to nsqd, in rounds. The first round's publishes have their place before any await, so
+ * that a later call cannot overtake them.
  */
 export async function addJobs(
   connector: QueueConnector,
-  { producer }: Clients,
-  topic: string,
+  clients: Clients,
   jobs: readonly NewJob[],
 ): Promise<AddResult[]> {
-  const publish = async (job: NewJob): Promise<AddResult> => {
-    const { id, key, delayMs, body } = job
-    const options = {
-      id,
-      key,
-      delayMs,
-      headers: job.headers,
-      [ROUTING_KEY]: routingKeyOf(connector, job),
-    }
-    if (job.hasGeneratedId) {
-      await producer.publish(topic, body, options)
-      return { id, status: 'added' }
-    }
-    // nsqd applies a `##once` token only once. Without it, the producer's retry could bring back a
-    // job that was cancelled after the first attempt.
-    options.headers = { ...job.headers, '##once': randomUUID() }
-    const stored = await producer.publishForId(topic, body, options)
-    return { id, status: stored === undefined ? 'duplicate' : 'added' }
-  }
-  const addOne = (job: NewJob): Promise<AddResult> => {
-    if (job.action === 'replace') return replaceJob(connector, topic, job)
-    if (job.delayMs === undefined) return publish(job)
-    return publish(job).catch((error: Error) => Promise.reject(withJobOptionNames(error)))
-  }
-  if (jobs.length === 1) return [await addOne(jobs[0]!)]
   const results: AddResult[] = []
   for (const round of roundsOf(jobs)) {
     if (round.length > 1 && round.every(isPlain)) {
       const ids = round.map(({ id }) => id)
-      await producer.publishMany(
-        topic,
-        round.map(({ body }) => body),
-        { ids },
-      )
+      const bodies = round.map(({ body }) => body)
+      await clients.producers!.use((one) => one.publishMany(connector.topic, bodies, { ids }))
       for (const id of ids) results.push({ id, status: 'added' })
-    } else results.push(...(await allEnded(round.map(addOne))))
+    } else results.push(...(await allEnded(round.map((job) => addJob(connector, clients, job)))))
   }
   return results
 }

@@ -39,6 +39,7 @@ export class CallOrder {
    * has ended.
    */
   run<R>(kind: CallKind, names: readonly string[], start: () => Promise<R>): Promise<R> {
+    if (!names.some((name) => this.#ends.has(name))) return this.#runFirst(kind, names, start)
     const earlier = new Set(
       names.map((name) => this.#ends.get(name)).filter((one) => one !== undefined),
     )
@@ -47,15 +48,28 @@ export class CallOrder {
     )
     const turn = awaited.length > 0 ? ended(awaited) : undefined
     const call = turn ? this.#limit(turn).then(start) : start()
-    if (kind === 'read' || names.length === 0) return call
+    if (kind === 'read') return call
 
     const all = ended([call, ...Array.from(earlier, (one) => one.all)])
     const ends = { all, requests: kind === 'request' ? all : turn }
     for (const name of names) this.#ends.set(name, ends)
-    void all.finally(() => {
-      for (const name of names) if (this.#ends.get(name) === ends) this.#ends.delete(name)
-    })
+    void all.then(() => this.#forget(names, ends))
     return call
+  }
+
+  /** Hot: the usual call has no earlier one to wait for. */
+  #runFirst<R>(kind: CallKind, names: readonly string[], start: () => Promise<R>): Promise<R> {
+    const call = start()
+    if (kind === 'read' || names.length === 0) return call
+    const forget = (): void => this.#forget(names, ends)
+    const all = call.then(forget, forget)
+    const ends = { all, requests: kind === 'request' ? all : undefined }
+    for (const name of names) this.#ends.set(name, ends)
+    return call
+  }
+
+  #forget(names: readonly string[], ends: Ends): void {
+    for (const name of names) if (this.#ends.get(name) === ends) this.#ends.delete(name)
   }
 }
 

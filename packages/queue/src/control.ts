@@ -1,36 +1,15 @@
-// What concerns a queue as a whole: its counts, pausing it, and holding it back.
+// What concerns a queue as a whole: pausing it, and holding it back.
 
-import { type Admin, type AdminResult, failingDeparted } from '@tsq/admin/api'
+import { failingDeparted } from '@tsq/admin/api'
 
-import { complete, type QueueConnector } from './connector.ts'
-import type { JobCounts } from './types.ts'
+import { complete } from './connection/failures.ts'
+import type { QueueConnector } from './connector.ts'
 
 /** A longer hold stands for "until further notice", and may exceed the durations that nsqd reads. */
 const MAX_CORRECTED_HOLD_MS = 3_650 * 86_400_000
 
-export async function countJobs(connector: QueueConnector, topic: string): Promise<JobCounts> {
-  const { waiting, deferred, inFlight, dead, finished } = await askAll(connector, (admin) =>
-    admin.countMessages(topic, connector.channel),
-  )
-  return {
-    waiting,
-    delayed: deferred,
-    running: inFlight,
-    dead,
-    ...(finished !== undefined && { finished }),
-  }
-}
-
-export async function recordsSince(
-  connector: QueueConnector,
-  topic: string,
-): Promise<Date | undefined> {
-  const counts = await askAll(connector, (admin) => admin.countMessages(topic, connector.channel))
-  return counts.recordsSince === undefined ? undefined : new Date(counts.recordsSince)
-}
-
 export async function isPaused(connector: QueueConnector, topic: string): Promise<boolean> {
-  return connector.request(async (admin) => {
+  return connector.request(async ({ admin }) => {
     const result = await admin.stats({ topic, channel: connector.channel })
     const [own] = result.topics
     if (own?.paused === true || own?.channels[0]?.paused === true) return true
@@ -46,7 +25,9 @@ export async function setPaused(
   paused: boolean,
 ): Promise<void> {
   const method = paused ? 'pauseChannel' : 'unpauseChannel'
-  await askAll(connector, (admin) => admin[method](topic, connector.channel))
+  await connector.request(async ({ admin }) =>
+    complete(await admin[method](topic, connector.channel)),
+  )
 }
 
 /**
@@ -73,12 +54,4 @@ export async function holdUntil(
   // A longer hold always applies, but only an operator can end an operator's hold.
   if (untilMs === null && Date.parse(effective) > connector.nowMs)
     throw new Error(`the hold is not changed: an operator has set hold_until=${effective}`)
-}
-
-/** Sends a request that every node with the queue must answer. */
-function askAll<R extends AdminResult>(
-  connector: QueueConnector,
-  send: (admin: Admin) => Promise<R>,
-): Promise<R> {
-  return connector.request(async (admin) => complete(await send(admin)))
 }

@@ -2,7 +2,8 @@
 
 import type { Message } from '@tsq/client'
 
-import { ignoreDeparted, type QueueConnector, Unsettled } from './connector.ts'
+import { ignoreDeparted, Unsettled } from './connection/failures.ts'
+import type { QueueConnector } from './connector.ts'
 import type { Job } from './types.ts'
 
 /**
@@ -14,11 +15,9 @@ export class EndedRuns {
   /** By the name that `CallOrder` has for the job. */
   readonly #runs = new Map<string, Message>()
   readonly #connector: QueueConnector
-  readonly #topic: string
 
-  constructor(connector: QueueConnector, topic: string) {
+  constructor(connector: QueueConnector) {
     this.#connector = connector
-    this.#topic = topic
   }
 
   /** @param callListeners resolves when they have all returned, and never rejects. */
@@ -28,20 +27,25 @@ export class EndedRuns {
     void callListeners().then(() => this.#runs.get(name) === message && this.#runs.delete(name))
   }
 
+  has(name: string): boolean {
+    return this.#runs.has(name)
+  }
+
   /** Returns `start`, delayed until nsqd has ended the runs of these jobs. */
   before<R>(names: readonly string[], start: () => Promise<R>): () => Promise<R> {
-    const runs = this.#runs.size === 0 ? [] : names.flatMap((name) => this.#runs.get(name) ?? [])
+    if (this.#runs.size === 0) return start
+    const runs = names.flatMap((name) => this.#runs.get(name) ?? [])
     if (runs.length === 0) return start
     // If nsqd cannot tell, the call reports the state that it meets, or fails by itself.
     return () => Promise.allSettled(runs.map((run) => this.#ended(run))).then(start)
   }
 
   #ended(run: Message): Promise<void> {
-    const { channel } = this.#connector
-    return this.#connector.request(async (admin) => {
-      const status = await admin.findMessage(this.#topic, run.id, { channel }).catch(ignoreDeparted)
-      const found = status?.channels[0]
-      const isRunning = found?.state === 'in_flight' && found.attempts === run.attempts
+    const { topic, channel } = this.#connector
+    const call = { op: 'find', topic, channel, message_id: run.id } as const
+    return this.#connector.request(async ({ caller }) => {
+      const found = (await caller.ask(call).catch(ignoreDeparted))?.job
+      const isRunning = found?.state === 'running' && found.attempts === run.attempts
       // A dead letter has its reason once it is stored. Until then its message keeps the id.
       const isDying = found?.state === 'dead' && found.why === undefined
       if (run.hasResponded && (isRunning || isDying))

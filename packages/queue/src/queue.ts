@@ -6,10 +6,10 @@ import { EventEmitter } from 'node:events'
 import { encodeJson, QueueFullError } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
 import { type JobWrite, type OutboxClient, OutboxJobs, type OutboxTransaction } from '@tsq/outbox'
-import { parseExactJson } from '@tsq/protocol'
+import { type JobAnswer, parseExactJson } from '@tsq/protocol'
 import { ClosedAtOnce, guard, isOptions, kindOf, unboundText, checkCall } from '@tsq/protocol/calls'
 
-import { addJobs } from './adding.ts'
+import { addJob, addJobs } from './adding.ts'
 import { ADD, checkAddArguments } from './arguments/add.ts'
 import { JOB_ADVICE, WORK_ADVICE } from './arguments/advice.ts'
 import { NEW_QUEUE, QUEUE_API } from './arguments/api.ts'
@@ -26,17 +26,24 @@ import {
 import { KeyUseCheck } from './arguments/key-use.ts'
 import { MissingKeyCheck } from './arguments/missing-key.ts'
 import { hasSchema, schemaFor, withSchemas } from './arguments/schemas.ts'
-import { cancelJob, dataOf, findJob, hasNotStarted, labelsOf } from './by-id.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
-import { countJobs, holdUntil, isPaused, recordsSince, setPaused } from './control.ts'
+import { holdUntil, isPaused, setPaused } from './control.ts'
 import { DrainWatcher } from './draining.ts'
 import { EndedRuns } from './ended-runs.ts'
+import { dataOf, foundJobOf, labelsOf } from './found-job.ts'
+import {
+  cancelBesideOutbox,
+  changeJob,
+  countJobs,
+  findJob,
+  listJobs,
+  retryJob,
+} from './job-calls.ts'
 import { JOB_OPTIONS, type NewJob, newJob, settingsFor } from './new-job.ts'
 import { checkNames, checkOptions, checkText, refuse } from './options.ts'
 import { OwnRunTimeCheck } from './own-run-time.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
 import { QueueReporter } from './reporter.ts'
-import { dropJob, listJobs, promoteJob, rerunJob, retryJob, stateOf } from './support.ts'
 import type {
   DropResult,
   JobChanges,
@@ -115,7 +122,11 @@ export class Queue<Input = unknown, Output = Input>
   #lastSent: Promise<void> = Promise.resolve()
   #closing: Promise<void> | undefined
   #acceptsCalls = true
+  /** How many adds have neither reached the producer nor failed. */
+  #unsent = 0
   #adds = 0
+  #finds = 0
+  #counts = 0
 
   /**
    * @throws {OptionError} for invalid options. An option that only nsqd can find invalid makes
@@ -138,7 +149,7 @@ export class Queue<Input = unknown, Output = Input>
     })
     this.#keyUse = new KeyUseCheck(this.#connector, name, options)
     this.#drains = new DrainWatcher()
-    this.#ended = new EndedRuns(this.#connector, name)
+    this.#ended = new EndedRuns(this.#connector)
     this.#releaseClock = this.#connector.broker?.clock?.waitFor?.({
       name: `queue ${name}`,
       waitMs: CLOCK_WAIT_MS,
@@ -168,7 +179,8 @@ export class Queue<Input = unknown, Output = Input>
     if (!this) refuse(unboundText(ADD))
     checkAddArguments(arguments, hasSchema(this.#options))
     const job = newJob(this.#connector, data, options)
-    const result = (await this.#add([job], options.transaction))[0]!
+    const adding = options.transaction === undefined ? this.#addAtOnce(job) : undefined
+    const result = adding ? await adding : (await this.#add([job], options.transaction))[0]!
     if (result.status === 'duplicate' && [...this.#workers].some((one) => one.isRunning(job.id)))
       warnOfRunningId()
     return this.#adds++ < EXPLAINED_OBJECTS ? explainAddResult(result) : result
@@ -249,32 +261,39 @@ export class Queue<Input = unknown, Output = Input>
    */
   async find(id: string): Promise<FoundJob<Input> | undefined> {
     checkText('id', id)
-    return explainFoundJob(await this.#find(id))
+    const found = await this.#inOrder<JobAnswer | FoundJob>('read', [`id ${id}`], () =>
+      this.#outbox === undefined ? findJob(this.#connector, id) : this.#findBesideOutbox(id),
+    )
+    const job = ('state' in found ? found : found.job && foundJobOf(found.job)) as
+      | FoundJob<Input>
+      | undefined
+    return job && this.#finds++ < EXPLAINED_OBJECTS ? explainFoundJob(job) : job
   }
 
-  #find(id: string): Promise<FoundJob<Input> | undefined> {
-    return this.#inOrder('read', [`id ${id}`], async () => {
-      const row = (await this.#outbox?.read([id]))?.get(id)
-      if (row === undefined)
-        return (await findJob(this.#connector, this.name, id)) as FoundJob<Input> | undefined
-      if (row.isCancelled)
-        return (await this.#despiteCancellation(id)) as FoundJob<Input> | undefined
-      const data = dataOf(row.body) as Input | undefined
-      const labels = labelsOf({ ...row.headers, '##key': row.key })
-      const addedMs = Number(row.headers['##added'])
-      const times = { due: row.due, ...(addedMs > 0 && { added: new Date(addedMs) }) }
-      return { id, state: 'outbox', data, attempts: 0, error: undefined, ...times, ...labels }
-    })
+  /** Resolves to the job if it is a row in the outbox, and otherwise to nsqd's answer. */
+  async #findBesideOutbox(id: string): Promise<JobAnswer | FoundJob> {
+    const row = (await this.#outbox!.read([id])).get(id)
+    if (row === undefined) return findJob(this.#connector, id)
+    if (row.isCancelled) return this.#despiteCancellation(id)
+    const data = dataOf(row.body)
+    const labels = labelsOf({ ...row.headers, '##key': row.key })
+    const addedMs = Number(row.headers['##added'])
+    const times = { due: row.due, ...(addedMs > 0 && { added: new Date(addedMs) }) }
+    return { id, state: 'outbox', data, attempts: 0, error: undefined, ...times, ...labels }
   }
 
-  /** The job in nsqd, if a cancellation in the outbox comes too late to stop that job. */
-  async #despiteCancellation(id: string): Promise<FoundJob | undefined> {
-    const job = await findJob(this.#connector, this.name, id)
-    return hasNotStarted(job) ? undefined : job
+  /** What `find` will say once the relay has applied the job's cancellation. */
+  async #despiteCancellation(id: string): Promise<JobAnswer> {
+    const answer = await findJob(this.#connector, id)
+    const { job, scope } = answer
+    if (job?.state !== 'waiting' && job?.state !== 'delayed') return answer
+    if (job.running === undefined) return { outcome: 'absent', scope, result: 'not_found' }
+    return { outcome: 'unchanged', scope, result: 'running', job: job.running }
   }
 
   /**
    * Cancels a job in every channel, unless the job has started. Its id can then be used again.
+   * If a replacement waits for a running job, that replacement is cancelled, and the result is `running`.
    * Without `transaction`, it rejects while a node that may have the job is away.
    */
   async cancel(id: string, options: CancelOptions = {}): Promise<CancelResult> {
@@ -286,24 +305,23 @@ export class Queue<Input = unknown, Output = Input>
       return 'outbox'
     }
     return this.#inOrder('request', [`id ${id}`], async () => {
-      const row = (await this.#outbox?.read([id]))?.get(id)
-      const isInOutbox = row?.isCancelled === false
-      if (isInOutbox)
+      const row = this.#outbox && (await this.#outbox.read([id])).get(id)
+      if (row?.isCancelled === false) {
         await this.#write(undefined, [{ action: 'cancel', id, key: row.key, body: row.body }])
-      // nsqd may have an earlier job with this id. Cancel that job now, or it could start before
-      // the relay applies the row. If the job's node is stopped, the relay cancels the job later.
-      const result = await cancelJob(this.#connector, this.name, id, isInOutbox)
+        // nsqd may have an earlier job with this id. Cancel that job now, or it could start before
+        // the relay applies the row.
+        return cancelBesideOutbox(this.#connector, id)
+      }
+      const { result } = await changeJob(this.#connector, 'cancel', id)
       if (result === 'not_found' && Object.hasOwn(this.#options.schedules ?? {}, id))
         warnOfScheduleName()
-      return isInOutbox && result !== 'running' ? 'outbox' : result
+      return result as CancelResult
     })
   }
 
   /** Lists a page of the jobs in a state. Jobs that are still in the outbox are left out. */
   async list(options: ListOptions = {}): Promise<JobPage<Input>> {
-    return this.#track(
-      () => listJobs(this.#connector, this.name, options) as Promise<JobPage<Input>>,
-    )
+    return this.#track(() => listJobs(this.#connector, options) as Promise<JobPage<Input>>)
   }
 
   /**
@@ -338,12 +356,12 @@ export class Queue<Input = unknown, Output = Input>
       const result = this.#outbox && (await updateRow(this.#outbox, update))
       if (result === 'outbox') this.#enableLater([changed])
       if (result === 'not_found')
-        return stateOf(await this.#despiteCancellation(id)) as UpdateResult
+        return (await this.#despiteCancellation(id)).result as UpdateResult
       if (result !== undefined) return result
       await this.#enable([changed])
       await this.#connector.ready()
       this.#ownRunTime.check(this.#connector, [changed])
-      return updateJob(this.#connector, this.name, update)
+      return updateJob(this.#connector, update)
     })
   }
 
@@ -354,11 +372,17 @@ export class Queue<Input = unknown, Output = Input>
   async promote(id: string): Promise<PromoteResult> {
     checkText('id', id)
     return this.#inOrder('request', [`id ${id}`], async () => {
-      const update = { changes: { delay: 0 }, changed: newJob(this.#connector, null, { id }) }
-      const result = this.#outbox && (await updateRow(this.#outbox, update))
-      if (result === 'not_found')
-        return stateOf(await this.#despiteCancellation(id)) as PromoteResult
-      return result ?? promoteJob(this.#connector, this.name, id)
+      const row =
+        this.#outbox &&
+        (await updateRow(this.#outbox, {
+          changes: { delay: 0 },
+          changed: newJob(this.#connector, null, { id }),
+        }))
+      if (row === 'outbox') return row
+      const { result } = await (row === 'not_found'
+        ? this.#despiteCancellation(id)
+        : changeJob(this.#connector, 'promote', id))
+      return result as PromoteResult
     })
   }
 
@@ -368,7 +392,8 @@ export class Queue<Input = unknown, Output = Input>
    */
   async retry(id: string): Promise<RetryResult> {
     checkText('id', id)
-    return this.#inOrder('request', [`id ${id}`], () => retryJob(this.#connector, this.name, id))
+    const retry = (): Promise<JobAnswer> => retryJob(this.#connector, id)
+    return (await this.#inOrder('request', [`id ${id}`], retry)).result as RetryResult
   }
 
   /**
@@ -379,7 +404,8 @@ export class Queue<Input = unknown, Output = Input>
     checkText('id', id)
     return this.#inOrder('request', [`id ${id}`], async () => {
       const isInOutbox = (await this.#outbox?.read([id]))?.has(id) === true
-      return isInOutbox ? 'outbox' : rerunJob(this.#connector, this.name, id)
+      if (isInOutbox) return 'outbox'
+      return (await changeJob(this.#connector, 'rerun', id)).result as RerunResult
     })
   }
 
@@ -389,12 +415,19 @@ export class Queue<Input = unknown, Output = Input>
    */
   async drop(id: string): Promise<DropResult> {
     checkText('id', id)
-    return this.#inOrder('request', [`id ${id}`], () => dropJob(this.#connector, this.name, id))
+    const drop = (): Promise<JobAnswer> => changeJob(this.#connector, 'drop', id)
+    return (await this.#inOrder('request', [`id ${id}`], drop)).result as DropResult
   }
 
   /** Counts the jobs in each state. Waits for a failover, and rejects if a node stays unreachable. */
   async counts(): Promise<JobCounts> {
-    return explainCounts(await this.#track(() => countJobs(this.#connector, this.name)))
+    const answer = await this.#track(() => countJobs(this.#connector))
+    const { waiting, delayed, running, dead, finished } = answer.counts!
+    const counts =
+      finished === undefined
+        ? { waiting, delayed, running, dead }
+        : { waiting, delayed, running, dead, finished }
+    return this.#counts++ < EXPLAINED_OBJECTS ? explainCounts(counts) : counts
   }
 
   /**
@@ -403,7 +436,8 @@ export class Queue<Input = unknown, Output = Input>
    * know may have ended before this time.
    */
   async recordsSince(): Promise<Date | undefined> {
-    return this.#track(() => recordsSince(this.#connector, this.name))
+    const { records_since: sinceMs } = await this.#track(() => countJobs(this.#connector))
+    return sinceMs === undefined ? undefined : new Date(sinceMs)
   }
 
   /** Starts no more jobs, on any worker, until {@link resume}. Running jobs continue. */
@@ -478,6 +512,35 @@ export class Queue<Input = unknown, Output = Input>
     await withTimeout(systemTimers, CLOSE_STEP_MS, ended, () => undefined)
   }
 
+  /**
+   * Hot: sends a job for which {@link #send} would have nothing to await. Returns undefined for any
+   * other job, and while an earlier add has not reached the producer.
+   */
+  #addAtOnce(job: NewJob): Promise<AddResult> | undefined {
+    const connector = this.#connector
+    const { clients } = connector
+    if (clients === undefined || this.#unsent > 0 || job.action === 'replace') return undefined
+    if (this.#outbox !== undefined || hasSchema(this.#options)) return undefined
+    const jobs = [job]
+    if (this.#keyUse.isInDoubt(jobs) || settingsFor(jobs) !== undefined) return undefined
+    const names = this.#namesOf(jobs)
+    if (names.some((name) => this.#order.has(name) || this.#ended.has(name))) return undefined
+    this.#idleListener.onAdd(this.listenerCount('completed') > 0)
+    this.#ownRunTime.check(connector, jobs)
+    this.#missingKey.check(connector, job)
+    return this.#inOrder('publish', names, () => addJob(connector, clients, job))
+  }
+
+  /** The names by which {@link CallOrder} keeps these jobs in order with other calls. */
+  #namesOf(jobs: readonly NewJob[]): string[] {
+    const names: string[] = []
+    for (const { id, key, hasGeneratedId } of jobs) {
+      if (!hasGeneratedId) names.push(`id ${id}`)
+      if (key && this.#options.orderBy) names.push(`key ${key}`)
+    }
+    return names
+  }
+
   #add(jobs: readonly NewJob[], transaction: OutboxTransaction | undefined): Promise<AddResult[]> {
     this.#idleListener.onAdd(this.listenerCount('completed') > 0)
     if (transaction !== undefined) {
@@ -492,8 +555,7 @@ export class Queue<Input = unknown, Output = Input>
         return jobs.map(({ id }) => ({ id, status: 'outbox' }))
       })
     }
-    const names = jobs.filter(({ hasGeneratedId }) => !hasGeneratedId).map(({ id }) => `id ${id}`)
-    if (this.#options.orderBy) for (const { key } of jobs) if (key) names.push(`key ${key}`)
+    const names = this.#namesOf(jobs)
     if (jobs.every(({ action }) => action === 'replace'))
       return this.#inOrder('request', names, () => this.#send(jobs))
     // Each add waits for the previous one to reach the producer. So jobs are sent in the order of
@@ -510,6 +572,8 @@ export class Queue<Input = unknown, Output = Input>
     const kind = mustWait ? 'request' : 'publish'
     const call = this.#inOrder(kind, names, () => this.#send(jobs, before, onSent))
     this.#lastSent = sent
+    this.#unsent++
+    void sent.then(() => this.#unsent--)
     call.catch(() => before.then(onSent))
     return call
   }
@@ -536,7 +600,7 @@ export class Queue<Input = unknown, Output = Input>
     // The next add can be released before this one is sent. The next add resumes only at this
     // function's next await, and `addJobs` has sent its first round by then.
     onSent?.()
-    const sent = clients ? await addJobs(this.#connector, clients, this.name, direct) : []
+    const sent = clients ? await addJobs(this.#connector, clients, direct) : []
     let next = 0
     return diverted.size > 0 ? jobs.map((job) => diverted.get(job) ?? sent[next++]!) : sent
   }
@@ -547,7 +611,9 @@ export class Queue<Input = unknown, Output = Input>
    */
   #enable(jobs: readonly NewJob[]): Promise<unknown> | undefined {
     const settings = settingsFor(jobs)
-    return settings && Promise.all(Array.from(settings, (one) => this.#connector.enable(one)))
+    return (
+      settings && Promise.all(Array.from(settings, (one) => this.#connector.onDemand.enable(one)))
+    )
   }
 
   /**

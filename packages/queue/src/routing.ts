@@ -6,8 +6,6 @@ import { valueInBody } from '@tsq/admin/api'
 import type { QueueConnector } from './connector.ts'
 import type { NewJob } from './new-job.ts'
 
-/** The client's private option, in its `publish-options.ts`. */
-export const ROUTING_KEY = Symbol.for('tsq.routingKey')
 const POINTER_PREFIX = 'json:/'
 
 /**

@@ -236,6 +236,7 @@ export interface CancelOptions {
 /**
  * What `cancel()` did. `outbox` means that the cancellation is in the outbox, for the relay to
  * apply. `running`, `finished` and `dead` are the state of a job that can no longer be cancelled.
+ * With `running`, a replacement that was waiting for that run is cancelled.
  */
 export type CancelResult = 'cancelled' | 'outbox' | 'running' | 'finished' | 'dead' | 'not_found'
 
@@ -280,6 +281,11 @@ export interface FoundJob<Input = unknown> {
   readonly priority?: number
   /** The last error of a dead or recorded job, or of one that waits for a retry while nsqd remembers it. */
   readonly error: string | undefined
+  /**
+   * Present if this job was added with `replace: 'after'`, and waits for the run of the job that it
+   * has replaced. This is that job.
+   */
+  readonly running?: FoundJob<Input>
 }
 
 /**

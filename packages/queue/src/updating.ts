@@ -2,17 +2,15 @@
 // job is read and then replaced. nsqd applies that replacement only to the message that was read.
 // Otherwise it could bring back a job that has run or was cancelled, or undo another update.
 
-import { randomUUID } from 'node:crypto'
-
 import type { OutboxJobs } from '@tsq/outbox'
-import { RUN_TIME_HEADER } from '@tsq/protocol'
+import { parseExactJson, RUN_TIME_HEADER } from '@tsq/protocol'
 
 import { JOB_ADVICE } from './arguments/advice.ts'
-import { locate } from './by-id.ts'
-import { type QueueConnector, Unsettled } from './connector.ts'
+import { Unsettled } from './connection/failures.ts'
+import type { QueueConnector } from './connector.ts'
+import { replacementOf } from './job-calls.ts'
 import { deliveryOf, type NewJob } from './new-job.ts'
 import { refuse } from './options.ts'
-import { stateOf } from './support.ts'
 import type { JobChanges, UpdateResult } from './support-types.ts'
 
 /** For each option, the header that stores it. */
@@ -76,37 +74,46 @@ export async function updateRow(
 
 export function updateJob(
   connector: QueueConnector,
-  topic: string,
   { changes, changed, validateFor, onMoved }: Update,
 ): Promise<UpdateResult> {
   const { id } = changed
-  return connector.request(async (admin): Promise<UpdateResult> => {
-    const found = await locate(admin, topic, connector, id)
-    if (found === undefined) return 'not_found'
-    const { job, messageId, message } = found
-    if (job.state !== 'waiting' && job.state !== 'delayed') return stateOf(job) as UpdateResult
+  const { topic, channel, maxMessageBytes } = connector
+  const find = {
+    op: 'find',
+    topic,
+    channel,
+    id,
+    max_bytes: maxMessageBytes,
+    headers: true,
+  } as const
+  return connector.request(async ({ caller }): Promise<UpdateResult> => {
+    const { job, result: state } = await caller.ask(find)
+    if (job?.state !== 'waiting' && job?.state !== 'delayed') return state as UpdateResult
     // Such a job is stored only for other channels.
     if (job.attempts === undefined) return 'not_found'
-    const { headers = {}, body: stored, bodyBytes } = message
+    const headers = parseExactJson(job.headers_json ?? '{}') as Record<string, unknown>
     if (String(headers['##id']) !== id) refuse(`job ${id} was added without an id of its own`)
-    if (changes.data === undefined && stored?.length !== bodyBytes)
+    const keepsData = changes.data === undefined
+    if (keepsData && job.body_bytes! > maxMessageBytes)
       refuse(`job ${id} is larger than the option maxMessageBytes`)
     await validateFor?.(job.name)
-    const body = changes.data === undefined ? stored! : changed.body
-    const timing = deliveryOf(connector, { delay: changes.delay ?? job.due })
-    const options = {
-      key: job.key,
-      delayMs: timing.delayMs,
-      headers: { ...keptOf(headers, changes), ...changed.headers, ...timing.headers },
-      ifId: messageId,
-      token: randomUUID(),
+    const due = job.state === 'delayed' && job.due !== undefined ? new Date(job.due) : undefined
+    const { delayMs, headers: timing } = deliveryOf(connector, { delay: changes.delay ?? due })
+    const replacement = {
+      ...replacementOf(connector, {
+        id,
+        key: job.key,
+        delayMs,
+        headers: { ...keptOf(headers, changes), ...changed.headers, ...timing },
+      }),
+      ...(keepsData ? { body: job.body, body_base64: job.body_base64 } : { body: changed.body }),
+      if_id: job.message_id,
+      after_run: job.running && true,
     }
     // This request is repeated by itself, so that its token shows whether an attempt has succeeded.
-    const { result } = await connector.request(
-      () => admin.replace(topic, id, body, options),
-      timing.delayMs,
-    )
-    if (result === 'changed') throw new Unsettled(`job ${id} keeps changing`)
+    const { result } = await connector.call(replacement, delayMs)
+    if (result === 'changed' || result === 'running')
+      throw new Unsettled(`job ${id} keeps changing`)
     // A job that waits for a retry holds up its key, whereas one that was added with a delay does not.
     const hadPlace = job.state === 'waiting' || job.attempts > 0
     if (hadPlace && changed.delayMs === undefined) onMoved?.(job.key)

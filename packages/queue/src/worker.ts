@@ -98,7 +98,7 @@ export class Worker<Data> implements QueueWorker {
         headers: true,
         sendStacks: true,
       }))
-      connector.watch(consumer, true)
+      connector.watch(consumer)
       consumer.waitsForRunLimits = this.#keepsJobs
       consumer.on('handlerError', (error, message) => this.#onFailed(error, message))
       consumer.observer = {

@@ -41,6 +41,14 @@ export function warnOfUnrecoverable(error: Error): void {
   )
 }
 
+/** @param subject such as `queue mail`. */
+export function warnOfUnclosed(subject: string, instances: number): void {
+  warnOnce(
+    'open instances',
+    `this process has ${instances} open instances of ${subject}. Each keeps its memory until it is closed, so create one and reuse it, or call close()`,
+  )
+}
+
 export function warnOfScheduleName(): void {
   warnOnce(
     'queue.cancel',
@@ -49,8 +57,8 @@ export function warnOfScheduleName(): void {
 }
 
 /**
- * Defining an accessor on an object is slow, so only this many jobs of a worker and results of a
- * queue's adds get the ones that print advice. A program makes its mistake with the first ones too.
+ * Defining an accessor on an object is slow, so only this many jobs of a worker and results of each
+ * call of a queue get the ones that print advice. A program makes its mistake with the first ones too.
  */
 export const EXPLAINED_OBJECTS = 100
 

@@ -8,6 +8,7 @@ import { systemTimers, withTimeout } from '@tsq/daemon'
 import { ClosedAtOnce, guard, checkCall } from '@tsq/protocol/calls'
 
 import { explainingFirst } from '../arguments/likely-mistakes.ts'
+import { isEmbedded } from '../connection/shared-connection.ts'
 import { CLOSE_STEP_MS, QueueConnector } from '../connector.ts'
 import { DrainWatcher } from '../draining.ts'
 import { QueueReporter } from '../reporter.ts'
@@ -71,8 +72,7 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
     this.#options = options
     this.#drains = new DrainWatcher()
     const { connection } = options
-    const isEmbedded = typeof connection === 'object' && 'request' in connection
-    this.#releaseClock = (isEmbedded ? connection.clock : undefined)?.waitFor?.({
+    this.#releaseClock = (isEmbedded(connection) ? connection.clock : undefined)?.waitFor?.({
       name: 'event bus',
       waitMs: CLOCK_WAIT_MS,
       pending: () => [],

@@ -8,8 +8,8 @@ import { fallbackIdOf, parseExactJson } from '@tsq/protocol'
 import { jsonText } from '@tsq/protocol/calls'
 
 import { delayMsOf } from '../arguments/delay.ts'
+import { ROUTING_KEY } from '../connection/client-symbols.ts'
 import { type Clients, type ConnectorEvents, QueueConnector } from '../connector.ts'
-import { ROUTING_KEY } from '../routing.ts'
 import { checkEventOptions, checkTopic, labelOf } from './arguments.ts'
 import type { EventBusOptions, EventOptions } from './types.ts'
 
@@ -38,7 +38,7 @@ export class EventPublisher {
     const isTyped = typeof target !== 'string'
     const body = !isTyped && isBody(value) ? value : jsonText('the event', value, invalidBody)
 
-    const { producer } = (this.#clients = await this.#connect())
+    const { producers } = (this.#clients = await this.#connect())
     const reading = await this.#keys.read(topic)
     const options = {
       // The producer repeats a publish whose connection has failed, and nsqd must recognize that.
@@ -48,9 +48,12 @@ export class EventPublisher {
       delayMs: delayMs || undefined,
       [ROUTING_KEY]: key ?? routingKeyOf(reading.rules, { topic, id, body }),
     }
-    await (isTyped
-      ? producer.publishJson(target, parseExactJson(body as string), options)
-      : producer.publish(topic, body, options))
+    const parsed = isTyped ? parseExactJson(body as string) : undefined
+    await producers!.use((producer) =>
+      isTyped
+        ? producer.publishJson(target, parsed, options)
+        : producer.publish(topic, body, options),
+    )
 
     if (reading.rules !== undefined) this.#check(topic, reading, { id, key })
     else this.#check(topic, await this.#keys.readCreated(topic), { id, key })

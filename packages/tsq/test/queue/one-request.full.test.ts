@@ -1,134 +1,160 @@
-// While there is one nsqd, each call for a job is one request to it, and its result stays true when that changes.
+// On one nsqd, each outcome of each call is one request, and its result stays true when nodes join.
 
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { createServer, request as forward } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { test, type TestContext } from 'node:test'
 
-import type { Nsqd } from '@tsq/nsqd'
 import { until } from '@tsq/testing'
 
 import { Admin, Queue } from '../../src/index.ts'
 import { startNsqd } from '../support/tsq.ts'
+import { watch } from './proxy.ts'
+import { gate } from './set-up.ts'
 
 const LATER = { delay: '1h' }
+const STATES = ['waiting', 'delayed', 'running', 'finished', 'dead', 'absent'] as const
+/** nsqd also tries this id as a message id. */
+const LIKE_A_MESSAGE_ID = '0123456789abcdef'
 
-/** A proxy that lists the paths of its requests. `respond` may answer one in place of nsqd. */
-async function watch(t: TestContext, nsqd: Nsqd) {
-  const proxy = {
-    address: '',
-    connections: 0,
-    paths: [] as string[],
-    respond: (_url: string): [status: number, code: string] | undefined => undefined,
-    async pathsOf(call: Promise<unknown>): Promise<string> {
-      proxy.paths = []
-      await call
-      return proxy.paths.join(' ')
-    },
-  }
-  const server = createServer((request, response) => {
-    const { method, url = '', headers } = request
-    proxy.paths.push(url.split('?')[0]!)
-    const own = proxy.respond(url)
-    if (own !== undefined) {
-      response.writeHead(own[0]).end(JSON.stringify({ message: own[1] }))
-      return
-    }
-    const onward = forward(`http://${nsqd.httpAddress}${url}`, { method, headers }, (reply) =>
-      reply.pipe(response.writeHead(reply.statusCode!, reply.headers)),
-    )
-    request.pipe(onward.on('error', () => response.destroy()))
-  }).on('connection', () => (proxy.connections += 1))
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  t.after(() => server.close().closeAllConnections())
-  proxy.address = `127.0.0.1:${(server.address() as AddressInfo).port}`
-  return proxy
+/** For each call, its result for a job in each of the `STATES`. */
+const RESULTS = {
+  find: 'waiting delayed running finished dead undefined',
+  cancel: 'cancelled cancelled running finished dead not_found',
+  promote: 'waiting promoted running finished dead not_found',
+  retry: 'waiting delayed running finished retried not_found',
+  rerun: 'waiting delayed running added dead not_found',
+  drop: 'waiting delayed running finished dropped not_found',
+  replace: 'replaced replaced running added added added',
+  update: 'updated updated running finished dead not_found',
+}
+const CALLS = Object.keys(RESULTS) as (keyof typeof RESULTS)[]
+
+async function resultOf(queue: Queue, call: keyof typeof RESULTS, id: string): Promise<string> {
+  if (call === 'find') return String((await queue.find(id))?.state)
+  if (call === 'replace') return (await queue.add('new', { id, replace: true })).status
+  return call === 'update' ? queue.update(id, { data: 'new' }) : queue[call](id)
 }
 
-async function addOn({ httpAddress }: Nsqd, id: string): Promise<void> {
-  using own = new Admin({ nsqd: httpAddress })
-  await own.declare('mail', 'c', { settings: { dedupe_by: 'id', track_ids: true } })
-  const url = `http://${httpAddress}/pub?topic=mail&id=${id}&defer=60000`
-  assert.equal(await (await fetch(url, { method: 'POST', body: '1' })).text(), 'OK')
-}
-
-test('each call is one request on a connection that stays open', async (t) => {
+/** A queue behind a proxy, with a job `<call> <state>` for each call and state. */
+async function setUp(t: TestContext) {
+  const closing = gate()
+  const queues: Queue[] = []
+  t.after(async () => {
+    closing.open()
+    await Promise.all(queues.map((one) => one.close()))
+  })
   const nsqd = await startNsqd(t)
   const proxy = await watch(t, nsqd)
-  const connection = { address: proxy.address, tcpAddress: nsqd.tcpAddress }
-  await using queue = new Queue('mail', { connection })
-  await queue.addBulk(['a', 'b', 'c'].map((id) => ({ id, data: 1, ...LATER })))
-  await queue.find('c')
-  await queue.cancel('c')
-  proxy.connections = 0
-  proxy.paths = []
-
-  assert.equal((await queue.find('a'))?.state, 'delayed')
-  assert.equal(await queue.find('other'), undefined)
-  assert.equal((await queue.add(2, { id: 'a', replace: true, ...LATER })).status, 'replaced')
-  assert.equal(await queue.promote('b'), 'promoted')
-  assert.deepEqual({ ...(await queue.counts()) }, { waiting: 1, delayed: 1, running: 0, dead: 0 })
-  assert.equal(await queue.cancel('a'), 'cancelled')
-  assert.equal(
-    proxy.paths.join(' '),
-    '/message /message /message/replace /message/promote /channel/counts /message/cancel',
+  const direct = new Queue('mail', { connection: nsqd.httpAddress, keepFinished: '1h' })
+  const queue = new Queue('mail', { connection: proxy.connection })
+  queues.push(direct, queue)
+  const add = (state: string, options = {}) =>
+    direct.addBulk(CALLS.map((call) => ({ id: `${call} ${state}`, data: state, ...options })))
+  const worker = direct.work(
+    (job) => (job.data === 'dead' ? job.deadLetter() : job.data === 'running' && closing.opened),
+    { concurrency: 20 },
   )
+  for (const state of ['running', 'finished', 'dead']) await add(state)
+  await until('the jobs have run', async () => {
+    const { running, finished, dead } = await direct.counts()
+    return [running, finished, dead].every((count) => count === CALLS.length)
+  })
+  worker.pause()
+  await direct.pause()
+  await add('waiting')
+  await add('delayed', LATER)
+  await queue.counts()
+  proxy.requests = []
+  proxy.connections = 0
+  return { queue, proxy }
+}
+
+test('each outcome of each call is one request, on a connection that stays open', async (t) => {
+  const { queue, proxy } = await setUp(t)
+  for (const call of CALLS) {
+    const results = RESULTS[call].split(' ')
+    const ids = [...STATES.map((state) => `${call} ${state}`), LIKE_A_MESSAGE_ID]
+    for (const [i, id] of ids.entries()) {
+      const result = results[i] ?? results.at(-1)
+      assert.equal(await resultOf(queue, call, id), result, id)
+      // The client validates an update, so it reads the job first.
+      const ofUpdate = result === 'updated' ? ['find', 'replace'] : ['find']
+      assert.deepEqual(proxy.requests.splice(0), call === 'update' ? ofUpdate : [call], id)
+    }
+    if (call === 'replace') await queue.cancel(LIKE_A_MESSAGE_ID)
+    proxy.requests = []
+  }
+  await queue.counts()
+  await queue.recordsSince()
+  for (const state of ['pending', 'dead', 'finished'] as const)
+    assert.ok((await queue.list({ state })).jobs.length > 0)
+  assert.deepEqual(proxy.requests, ['counts', 'counts', 'list', 'list', 'list'])
   assert.equal(proxy.connections, 0)
 })
 
-test('a call asks anew what the node is, if that refuses what was assumed', async (t) => {
-  const nsqd = await startNsqd(t)
-  const proxy = await watch(t, nsqd)
-  await using queue = new Queue('mail', { connection: nsqd.httpAddress })
-  using admin = new Admin({ nsqd: proxy.address })
-  const cancel = async (publishId: string): Promise<void> => {
-    await queue.add(1, { id: publishId, ...LATER })
-    assert.equal((await admin.cancel('mail', { publishId })).cancelled.length, 1)
-  }
-  assert.equal(await proxy.pathsOf(cancel('first')), '/stats /info /info /message/cancel')
-  // It has restarted with replication, or is no longer tsq's nsqd.
-  for (const refusal of [
-    [409, 'NOT_STANDALONE'],
-    [400, 'UNSUPPORTED_ARG'],
+test('a change whose response is lost is repeated, and gets its first result', async (t) => {
+  const { queue, proxy } = await setUp(t)
+  for (const [call, state, result] of [
+    ['cancel', 'waiting', 'cancelled'],
+    ['cancel', 'absent', 'not_found'],
+    ['promote', 'delayed', 'promoted'],
+    ['retry', 'dead', 'retried'],
+    ['rerun', 'finished', 'added'],
+    ['drop', 'dead', 'dropped'],
+    ['replace', 'waiting', 'replaced'],
   ] as const) {
-    proxy.respond = (url) => (url.includes('if_standalone=true') ? [...refusal] : undefined)
-    const paths = await proxy.pathsOf(cancel(refusal[1]))
-    assert.equal(paths, '/message/cancel /stats /info /message/cancel')
+    proxy.losses = 1
+    assert.equal(await resultOf(queue, call, `${call} ${state}`), result)
+    assert.deepEqual(proxy.requests.splice(0), [call, call])
   }
-  proxy.respond = () => undefined
-  await assert.rejects(admin.cancel('other', { publishId: 'a' }), { code: 'TOPIC_NOT_FOUND' })
-  await assert.rejects(admin.countMessages('mail', 'other'), { code: 'CHANNEL_NOT_FOUND' })
+  proxy.closeConnections()
+  assert.equal(await queue.cancel('cancel delayed'), 'cancelled')
 })
 
-test('a change that may have been made is reported, and not sent again', async (t) => {
-  const nsqd = await startNsqd(t)
-  const proxy = await watch(t, nsqd)
-  await using queue = new Queue('mail', { connection: nsqd.httpAddress })
-  await queue.add(1, { id: 'a', ...LATER })
-  using admin = new Admin({ nsqd: proxy.address })
-  await admin.findMessage('mail', { publishId: 'a' })
-  proxy.respond = () => [503, 'NOT_SAVED']
-  const failure = assert.rejects(admin.cancel('mail', { publishId: 'a' }), { code: 'INCOMPLETE' })
-  assert.equal(await proxy.pathsOf(failure), '/message/cancel')
+test('find and cancel tell of both a running job and its waiting replacement', async (t) => {
+  const { queue, proxy } = await setUp(t)
+  const id = 'cancel running'
+  await queue.add('next', { id, replace: 'after' })
+  const { state, data, running } = (await queue.find(id))!
+  assert.deepEqual([state, data], ['delayed', 'next'])
+  assert.deepEqual([running?.state, running?.data], ['running', 'running'])
+  assert.equal(await queue.cancel(id), 'running')
+  const left = await queue.find(id)
+  assert.deepEqual([left?.state, left?.running], ['running', undefined])
+  assert.deepEqual(proxy.requests, ['replace', 'find', 'cancel', 'find'])
 })
 
-test('with discovery, a cancellation reaches a node that has joined since the last call', async (t) => {
+test('simultaneous calls share a request, also across queues, and keep their own results', async (t) => {
+  const { queue, proxy } = await setUp(t)
+  await using other = new Queue('billing', { connection: { ...proxy.connection } })
+  await other.add(1, { id: 'invoice' })
+  proxy.requests = []
+  const [found, missing, counts, cancelled, tooLate] = await Promise.allSettled([
+    other.find('invoice').then((job) => job?.data),
+    queue.find('invoice'),
+    other.counts().then(({ waiting }) => waiting),
+    queue.cancel('cancel waiting'),
+    other.add(1, { id: 'late', replace: true, delay: '9000d' }),
+  ])
+  assert.deepEqual(
+    [found, missing, counts, cancelled],
+    [1, undefined, 1, 'cancelled'].map((value) => ({ status: 'fulfilled', value })),
+  )
+  assert.match(String(tooLate.status === 'rejected' && tooLate.reason), /INVALID_DEFER/)
+  assert.deepEqual(proxy.requests.toSorted(), ['cancel+replace', 'find+find+counts'])
+})
+
+test('with discovery, a call reaches a node that has joined since the last call', async (t) => {
   const gossipAddress = '127.0.0.1:0'
   const first = await startNsqd(t, undefined, { gossipAddress })
-  const proxy = await watch(t, first)
-  await addOn(first, 'a')
-  using admin = new Admin({ lookupd: proxy.address })
-  const find = (publishId: string) => admin.findMessage('mail', { publishId })
-  await find('a')
-  assert.equal(await proxy.pathsOf(find('a')), '/nodes /message')
-  // Only a full discovery can tell that no node has an id.
-  const absent = assert.rejects(find('b'), { code: 'MESSAGE_NOT_FOUND' })
-  assert.match(await proxy.pathsOf(absent), /\/stats .*\/departed/)
+  await using queue = new Queue('mail', { connection: first.httpAddress })
+  assert.equal(await queue.find('a'), undefined)
 
   const gossipJoin = [first.gossip!.address]
   const second = await startNsqd(t, undefined, { gossipAddress, gossipJoin })
   await until('both are listed', () => first.gossip!.directory.listed().length === 2)
-  await addOn(second, 'a')
-  assert.deepEqual((await admin.cancel('mail', { publishId: 'a' })).cancelled, ['c', 'c'])
+  using admin = new Admin({ nsqd: second.httpAddress })
+  await admin.declare('mail', 'workers', { settings: { dedupe_by: 'id', track_ids: true } })
+  const url = `http://${second.httpAddress}/pub?topic=mail&id=a&defer=60000`
+  assert.equal(await (await fetch(url, { method: 'POST', body: '1' })).text(), 'OK')
+  assert.equal(await queue.cancel('a'), 'cancelled')
 })

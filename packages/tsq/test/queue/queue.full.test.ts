@@ -407,7 +407,7 @@ test("a refusal that an operator's setting causes is reported with its code", as
   await admin.setTopicSettings('mail', { dedupe_by: 'body' })
   await assert.rejects(queue.add(1, { id: 'x', replace: true }), { code: 'NOT_SUPPORTED' })
   await assert.rejects(queue.find('x'), ({ result }: AdminError) => {
-    assert.equal(result?.failed[0]?.code, 'INVALID_ARG_PUBLISH_ID')
+    assert.equal(result?.failed[0]?.code, 'IDS_NOT_TRACKED')
     return true
   })
 })

@@ -1,17 +1,14 @@
-// Which of nsqd's responses make a queue repeat a request.
+// Which of nsqd's replies make a queue repeat a call.
 
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 
+import type { CallsRequest, JobCall, JobReply } from '@tsq/protocol'
+
 import { openBroker, Queue } from '../../src/index.ts'
 
-/** A queue with the job `x`, whose first `count` requests to `path` are answered with `response`. */
-async function queueWith(
-  t: TestContext,
-  path: string,
-  response: { status: number; json: object },
-  count = Infinity,
-): Promise<{ queue: Queue; answered: () => number }> {
+/** A queue with the job `x`, whose first `count` calls with this operation get `reply`. */
+async function queueWith(t: TestContext, op: JobCall['op'], reply: JobReply, count = Infinity) {
   const broker = await openBroker({ inMemory: true })
   const queue = new Queue('mail', { connection: broker })
   t.after(async () => {
@@ -20,52 +17,47 @@ async function queueWith(
   })
   await queue.add(1, { id: 'x' })
   const request = broker.request.bind(broker)
-  let answered = 0
+  const calls: JobCall[] = []
   broker.request = async (method, target, body) => {
-    if (!target.startsWith(`${path}?`) || answered >= count) return request(method, target, body)
-    answered += 1
-    return { status: response.status, text: JSON.stringify(response.json) }
+    const call = target.startsWith('/calls') && (JSON.parse(body!) as CallsRequest).calls[0]!
+    if (!call || call.op !== op || calls.push(call) > count) return request(method, target, body)
+    return { status: 200, text: JSON.stringify({ replies: [reply] }) }
   }
-  return { queue, answered: () => answered }
+  return { queue, calls }
+}
+
+function unknown(code: string): JobReply {
+  return { outcome: 'unknown', scope: 'cluster', code, detail: 'why', may_have_changed: true }
 }
 
 test('a final code fails the call at once, whatever its explanation mentions', async (t) => {
-  for (const message of ['BODY_TOO_BIG', 'INVALID_ARG_NEW_PARAMETER', 'TOPIC_FULL']) {
-    const json = { message, detail: 'not IDS_NOT_TRACKED' }
-    const { queue, answered } = await queueWith(t, '/message/replace', { status: 400, json })
-    await assert.rejects(queue.add(2, { id: 'x', replace: true }), new RegExp(message))
-    assert.equal(answered(), 1, message)
+  for (const code of ['MSG_TOO_BIG', 'INVALID_CALL', 'UNAUTHORIZED', 'TOPIC_FULL']) {
+    const refusal = {
+      outcome: 'refused',
+      status: 400,
+      code,
+      detail: 'not IDS_NOT_TRACKED',
+    } as const
+    const { queue, calls } = await queueWith(t, 'replace', refusal)
+    await assert.rejects(queue.add(2, { id: 'x', replace: true }), new RegExp(code))
+    assert.equal(calls.length, 1, code)
   }
 })
 
-test('a temporary code, or an unknown one, is retried', async (t) => {
-  for (const message of ['NOT_SAVED', 'OF_A_NEWER_NSQD']) {
-    const response = { status: 503, json: { message } }
-    const { queue } = await queueWith(t, '/message/cancel', response, 1)
+test('a call is repeated with the same token after a temporary code, or an unknown one', async (t) => {
+  for (const code of ['NOT_SAVED', 'OF_A_NEWER_NSQD']) {
+    const { queue, calls } = await queueWith(t, 'cancel', unknown(code), 1)
     assert.equal(await queue.cancel('x'), 'cancelled')
+    assert.equal(await queue.cancel('x'), 'not_found')
+    assert.deepEqual(calls[1], calls[0])
+    assert.notDeepEqual(calls[2], calls[0])
   }
 })
 
-test('the cancellation of a job that is still waiting is repeated, until the timeout', async (t) => {
-  const late = { status: 200, json: { cancelled: [], late: ['workers'] } }
-  const once = await queueWith(t, '/message/cancel', late, 1)
-  assert.equal(await once.queue.cancel('x'), 'cancelled')
-  const always = await queueWith(t, '/message/cancel', late)
+test('a call rejects if nsqd still cannot tell after the timeout', async (t) => {
+  const { queue } = await queueWith(t, 'cancel', unknown('NOT_SAVED'))
   // Each reading of the clock uses up the timeout, so the test need not wait for it.
   let nowMs = performance.now()
   t.mock.method(performance, 'now', () => (nowMs += 30_000))
-  await assert.rejects(always.queue.cancel('x'), {
-    code: 'ERR_QUEUE_TIMEOUT',
-    message: /^job x is waiting, but nsqd did not cancel it/,
-  })
-})
-
-test('a job that is gone after an attempt with an unknown outcome is not reported as not_found', async (t) => {
-  const response = { status: 503, json: { message: 'NOT_SAVED' } }
-  const { queue } = await queueWith(t, '/message/cancel', response, 1)
-  await assert.rejects(queue.cancel('gone'), {
-    code: 'INCOMPLETE',
-    message: /unknown whether this call has cancelled it.*NOT_SAVED/,
-  })
-  assert.equal(await queue.cancel('gone'), 'not_found')
+  await assert.rejects(queue.cancel('x'), { code: 'INCOMPLETE', message: /NOT_SAVED why/ })
 })

@@ -19,7 +19,7 @@ async function setUp(t: TestContext, options: QueueOptions = {}) {
   const interpose = (action: () => Promise<unknown>): void => {
     const request = broker.request.bind(broker)
     broker.request = async (...args) => {
-      if (!args[1].startsWith('/message/replace')) return request(...args)
+      if (args[2]?.includes('"op":"replace"') !== true) return request(...args)
       broker.request = request
       await action()
       return request(...args)

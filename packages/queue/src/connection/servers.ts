@@ -5,6 +5,8 @@ import { type ConnectedServers, type RemoteConnection, serversAt } from '@tsq/ad
 
 import { checkRelease } from './release-check.ts'
 
+export { fieldsOf } from '@tsq/admin'
+
 /** Shorter intervals than the client's, so that a new or restarted node is used within seconds. */
 const PROMPT = { reconnectMaxMs: 2_000, lookupdPollIntervalMs: 5_000 }
 

@@ -6,7 +6,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test, type TestContext } from 'node:test'
 
-import { EventBus, Queue } from '../../src/index.ts'
+import { EventBus, Queue } from '../src/index.ts'
 
 /** Answers as an older nsqd does, and also as its nsqlookupd if it `gossips`. */
 async function olderNsqd(t: TestContext, gossips: boolean) {
@@ -20,7 +20,8 @@ async function olderNsqd(t: TestContext, gossips: boolean) {
       tcp_port: port,
     }
     const path = url.split('?')[0]
-    if (path === '/info') response.end(JSON.stringify({ ...node, features: ['jobs', 'queues'] }))
+    if (path === '/info')
+      response.end(JSON.stringify({ ...node, features: ['jobs', 'queues', 'durability'] }))
     else if (path === '/nodes' && gossips) response.end(JSON.stringify({ producers: [node] }))
     else response.writeHead(404).end('{"message":"NOT_FOUND"}')
   })

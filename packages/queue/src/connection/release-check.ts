@@ -2,9 +2,10 @@
 
 import { ClusterInfo, httpAddressOf, INFO, readAs, UpstreamError } from '@tsq/admin'
 import { AdminError, type AdminOptions } from '@tsq/admin/api'
+import { CALLS_FEATURE } from '@tsq/protocol'
 
 /** The latest feature of nsqd that the libraries rely on. */
-const FEATURE = 'durability'
+const FEATURE = CALLS_FEATURE
 /** Shorter than Admin's timeout, because the declaration that follows waits for a silent node again. */
 const REQUEST_TIMEOUT_MS = 2_000
 

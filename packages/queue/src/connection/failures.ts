@@ -1,0 +1,68 @@
+// What a queue makes of a request that has failed.
+
+import { AdminError, type AdminResult, lacksOnlyDeparted } from '@tsq/admin/api'
+import { canRetryHelp, type HttpErrorCode } from '@tsq/daemon/error-codes'
+
+/** The codes with which nsqd refuses a request for a topic that lacks the queue's settings. */
+const UNDECLARED: ReadonlySet<string> = new Set<HttpErrorCode>(['IDS_NOT_TRACKED', 'INVALID_DEFER'])
+
+/** Thrown by a request that nsqd has answered, but that must be repeated to get a result. */
+export class Unsettled extends Error {
+  override readonly name = 'Unsettled'
+}
+
+/** The error for a result that cannot be trusted, because some nodes have failed. */
+export function failureOf(result: AdminResult): AdminError {
+  const reasons = result.failed.map(({ node, message }) => `${node}: ${message}`)
+  return new AdminError('INCOMPLETE', reasons.join('; '), result)
+}
+
+/** @throws {AdminError} if some nodes have failed. */
+export function complete<R extends AdminResult>(result: R): R {
+  if (!result.ok) throw failureOf(result)
+  return result
+}
+
+/** An error handler for a request that can do without the nodes that have left discovery. */
+export function ignoreDeparted(error: unknown): undefined {
+  if (lacksOnlyDeparted(error)) return undefined
+  throw error
+}
+
+/**
+ * Whether a request has succeeded on at least one node, and on every node that could be reached.
+ */
+export function hasReachedAll({ nodes, failed }: AdminResult): boolean {
+  return nodes.length > 0 && failed.every(({ code }) => code === 'UNREACHABLE')
+}
+
+/** Whether some node has refused the request with this code. */
+export function isRefusedWith(error: unknown, wanted: HttpErrorCode): error is AdminError {
+  return (
+    error instanceof AdminError && error.result?.failed.some(({ code }) => code === wanted) === true
+  )
+}
+
+export function isUndeclared(error: unknown): boolean {
+  if (!(error instanceof AdminError)) return false
+  if (error.code === 'TOPIC_NOT_FOUND' || error.code === 'CHANNEL_NOT_FOUND') return true
+  return error.result?.failed.some(({ code }) => UNDECLARED.has(code)) === true
+}
+
+/**
+ * Whether the queue retries after this error. A full topic may have room later, but is reported at
+ * once, so that the application can slow down.
+ */
+export function isTemporary(error: unknown): boolean {
+  if (!(error instanceof AdminError)) return false
+  const causes = error.code === 'INCOMPLETE' ? error.result!.failed : [error]
+  return causes.every(({ code }) => canRetryHelp(code) && code !== 'TOPIC_FULL')
+}
+
+/**
+ * Whether the request failed only at stopped nodes that have been away for `limitMs`. Counting from
+ * the departure keeps a node that is lost for good from delaying every call.
+ */
+export function hasStayedAway(error: unknown, limitMs: number): boolean {
+  return lacksOnlyDeparted(error) && error.result.failed.every(({ awayMs }) => awayMs! >= limitMs)
+}

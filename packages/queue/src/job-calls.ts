@@ -1,0 +1,106 @@
+// The calls about a queue's jobs. nsqd answers each in one request; see docs/reference/job-calls.md.
+
+import { randomUUID } from 'node:crypto'
+
+import type { Answer } from '@tsq/admin/calls'
+import { QueueFullError } from '@tsq/client'
+import type { JobWrite } from '@tsq/outbox'
+import { encodeHeaders, type ReplaceCall } from '@tsq/protocol'
+import { whereWarnings } from '@tsq/protocol/values'
+
+import { LIST_ADVICE } from './arguments/advice.ts'
+import { ignoreDeparted, isRefusedWith } from './connection/failures.ts'
+import type { QueueConnector } from './connector.ts'
+import { foundJobOf } from './found-job.ts'
+import { checkNames, refuse } from './options.ts'
+import type { JobPage, ListOptions } from './support-types.ts'
+import type { AddResult, CancelResult } from './types.ts'
+
+const MAX_PAGE = 1_000
+const STATES = ['pending', 'waiting', 'delayed', 'running', 'dead', 'finished']
+const STATE_ADVICE = 'an active job is running, a failed one dead, and a completed one finished'
+
+export function findJob(connector: QueueConnector, id: string): Promise<Answer> {
+  const { topic, channel, maxMessageBytes } = connector
+  return connector.call({ op: 'find', topic, channel, id, max_bytes: maxMessageBytes })
+}
+
+export function changeJob(
+  connector: QueueConnector,
+  op: 'cancel' | 'promote' | 'retry' | 'rerun' | 'drop',
+  id: string,
+): Promise<Answer> {
+  const { topic, channel } = connector
+  return connector.call({ op, topic, channel, id, token: randomUUID() })
+}
+
+export function retryJob(connector: QueueConnector, id: string): Promise<Answer> {
+  return changeJob(connector, 'retry', id).catch((error: unknown) => {
+    throw isRefusedWith(error, 'TOPIC_FULL') ? new QueueFullError(error.message) : error
+  })
+}
+
+/**
+ * Cancels a job whose cancellation is also in the outbox. A stopped node is no error then, because
+ * the relay will bring the cancellation to that node.
+ */
+export async function cancelBesideOutbox(
+  connector: QueueConnector,
+  id: string,
+): Promise<CancelResult> {
+  const { topic, channel } = connector
+  const call = { op: 'cancel', topic, channel, id, token: randomUUID() } as const
+  const answer = await connector.request(({ caller }) => caller.ask(call).catch(ignoreDeparted))
+  return answer?.result === 'running' ? 'running' : 'outbox'
+}
+
+export function replacementOf(
+  connector: QueueConnector,
+  { id, body, key, delayMs, headers }: Omit<JobWrite, 'action'>,
+): ReplaceCall {
+  return {
+    op: 'replace',
+    topic: connector.topic,
+    channel: connector.requiredChannel,
+    id,
+    body,
+    headers_json: headers && encodeHeaders(headers),
+    key,
+    delay_ms: delayMs && Math.ceil(delayMs),
+    after_run: headers?.['##after'] === undefined ? undefined : true,
+    token: randomUUID(),
+  }
+}
+
+export async function replaceJob(connector: QueueConnector, job: JobWrite): Promise<AddResult> {
+  const { id, delayMs } = job
+  const call = replacementOf(connector, job)
+  // A stopped node may have the id, so wait for it. But go on without it after `timeoutMs`, or every
+  // new id would be refused until an operator acts.
+  const { result, warning } =
+    (await connector.call(call, delayMs).catch(ignoreDeparted)) ??
+    (await connector.request(({ caller }) => caller.ask(call, { ignoresDeparted: true }), delayMs))
+  const status = result as AddResult['status']
+  if (warning === undefined) return { id, status }
+  connector.warn(`job ${id} is added, but may not have replaced an earlier one; ${warning}`)
+  return { id, status, complete: false }
+}
+
+export function countJobs(connector: QueueConnector): Promise<Answer> {
+  return connector.call({ op: 'counts', topic: connector.topic, channel: connector.channel })
+}
+
+export async function listJobs(connector: QueueConnector, options: ListOptions): Promise<JobPage> {
+  checkNames(options, ['state', 'where', 'name', 'limit', 'after'], LIST_ADVICE)
+  const { state = 'pending', where, name, limit, after } = options
+  if (!STATES.includes(state)) refuse(`state must be one of ${STATES.join(', ')}; ${STATE_ADVICE}`)
+  if (limit !== undefined && limit > MAX_PAGE) refuse(`limit must be at most ${MAX_PAGE}`)
+  if (name !== undefined && (typeof name !== 'string' || name === ''))
+    refuse('name must be a string that is not empty')
+  const { topic, channel, maxMessageBytes } = connector
+  const query = { state, where, name, limit, after, max_bytes: maxMessageBytes }
+  const { page } = await connector.call({ op: 'list', topic, channel, ...query })
+  const { jobs, next, complete } = page!
+  const warnings = [...new Set([...whereWarnings(where), ...page!.warnings])]
+  return { jobs: jobs.map(foundJobOf), next, complete, warnings }
+}
