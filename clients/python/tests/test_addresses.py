@@ -110,7 +110,7 @@ def test_a_wrong_port_or_scheme_is_refused_at_once(nsqd, proxy):
 
 
 def test_an_older_nsqd_is_refused_by_name(proxy, url, topic):
-    proxy.rewrite = lambda body: body.replace(b'"durability"', b'"other"')
+    proxy.rewrite = lambda body: body.replace(b'"calls"', b'"other"')
     for call in (
         lambda: Queue(topic, proxy.url).add(1),
         lambda: Queue(topic, proxy.url).work(print, signals=False),
@@ -193,7 +193,7 @@ def test_every_call_outlasts_responses_that_are_not_from_nsqd(proxy, topic):
     def reject(job):
         raise Reject
 
-    routes = "/info /channel/declare /pub /pub/batch /message /message/replace /message/cancel"
+    routes = "/info /channel/declare /pub /pub/batch /calls"
     proxy.faults = {path: list(FOREIGN) for path in f"{routes} /receive /reject".split()}
     queue = Queue(topic, proxy.url, lease=3, timeout=60)
     queue.add(1, id="a")

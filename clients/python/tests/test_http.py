@@ -1,6 +1,7 @@
 """Reading responses, and the time limits of a request."""
 
 import asyncio
+import gc
 import os
 import random
 import socket
@@ -102,7 +103,7 @@ def test_a_slow_lookup_fails_only_a_hurried_call_and_its_answer_is_kept(url, top
         return look_up("127.0.0.1", *args, **options)
 
     monkeypatch.setattr(socket, "getaddrinfo", slow)
-    queue = Queue(topic, url.replace("127.0.0.1", "mq.test"), lease=5)
+    queue = Queue(topic, url.replace("127.0.0.1", "slow.test"), lease=5)
     with pytest.raises(UnavailableError, match="lookup has timed out"):
         queue.add(1, enqueue_timeout=0.1)
     threading.Timer(1.2, answers.release).start()  # A request may take 1 s.
@@ -125,6 +126,7 @@ def test_a_busy_queue_keeps_the_connection_of_its_declaration(url, topic, monkey
         connect(sock, address)
 
     monkeypatch.setattr(socket.socket, "connect", counting)
+    gc.collect()  # The queues of other tests have a connection to share.
     queue = Queue(topic, url, lease=60)
     for _ in range(250):
         queue.add(1)
@@ -138,6 +140,7 @@ def test_a_body_that_is_too_large_is_refused(queue):
 
 
 def test_many_coroutines_share_few_connections_across_loops(url, topic):
+    gc.collect()  # The queues of other tests would keep the connections open.
     queue = AsyncQueue(topic, url)
     before = len(os.listdir("/dev/fd"))
 
@@ -162,7 +165,7 @@ def test_only_a_cluster_passes_over_a_silent_first_address(
         "q", [listener_url, f"{listener_url}/other"], lease=50 if is_passed_over else 5
     )._transport
     other = transport.nodes[1]
-    other.known_info = {"features": ["durability"], **info}
+    other.known_info = {"features": ["calls"], **info}
 
     async def chosen(node, _):
         return node

@@ -40,12 +40,14 @@ REQUIRED = {
     "status": "added",
     "topic": "orders",
 } | dict.fromkeys(["attempts", "completed", "due", "error", "key", "state"])
+REQUIRED |= dict.fromkeys(["dead", "delayed", "running", "waiting"], 0)
 """A valid value for each parameter without a default."""
 
 COMPANIONS = {"max_jobs_per_child": {"processes": True}, "replace": {"id": "a"}}
 """What a parameter needs beside it."""
 
-RECORDS = (tsq.Added, tsq.FoundJob, tsq.Job, tsq.Message, tsq.Reject, tsq.TsqError)
+RESULTS = (tsq.Added, tsq.FoundJob, tsq.JobCounts, tsq.JobPage)
+RECORDS = (*RESULTS, tsq.Job, tsq.Message, tsq.Reject, tsq.TsqError)
 """These only hold what the library or a test puts in them."""
 
 HARMLESS = {
@@ -158,6 +160,8 @@ def use(result):
 def public_calls():
     for module in tsq, tsq.testing:
         for target in (getattr(module, name) for name in module.__all__):
+            if target is tsq.Outcome:
+                continue  # Its constructor and methods are those of `str`.
             if inspect.isfunction(target) or inspect.isclass(target):
                 yield Call(target)
             if inspect.isclass(target):

@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 from ._arguments.foreign import MODULE_ATTRIBUTES as _ADVICE
 from ._client import AsyncClient, Client
 from ._errors import Postpone, RefusedError, Reject, TsqError, UnavailableError
-from ._models import Added, AddStatus, FoundJob, Job, JobState, Message, NewJob, Schedule
+from ._found import FoundJob, JobCounts, JobPage, Outcome
+from ._models import Added, AddStatus, Job, JobState, Message, NewJob, Schedule
 from ._queue import AsyncQueue, Queue
 
 __all__ = [
@@ -22,9 +23,12 @@ __all__ = [
     "Client",
     "FoundJob",
     "Job",
+    "JobCounts",
+    "JobPage",
     "JobState",
     "Message",
     "NewJob",
+    "Outcome",
     "Postpone",
     "Queue",
     "RefusedError",

@@ -1,13 +1,12 @@
 """What handlers and callers get, and how it is read from nsqd's JSON."""
 
 import json
-import math
 from base64 import b64decode
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
-from datetime import datetime, timedelta, timezone, tzinfo
+from datetime import datetime, timedelta, tzinfo
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
 
 from ._arguments import foreign
 from ._arguments.assignments import warn_of_assignment
@@ -46,8 +45,6 @@ Setting = Retry | datetime | dict[str, int] | None
 Settings = Mapping[str, Setting]
 Encoder = type[json.JSONEncoder]
 Json = dict[str, Any]
-
-_STATES = {"deferred": "delayed", "in_flight": "running"}
 
 
 @dataclass(slots=True)
@@ -236,25 +233,6 @@ class Added:
     """With `running`, the job to replace has started, and nothing has changed."""
 
 
-@explained(foreign.RESULT_ATTRIBUTES)
-@dataclass(frozen=True, slots=True)
-class FoundJob:
-    """What nsqd knows of a job. A field is None if it is unknown."""
-
-    id: str
-    state: JobState
-    """`waiting`, `delayed`, `running`, `finished` or `dead`. With the setting `keep_finished`,
-    also `cancelled`, `replaced`, `expired` or `dropped`. With a `transaction`, also `outbox`."""
-    completed: bool
-    """Whether a handler is known to have succeeded. `finished` alone does not prove that."""
-    data: Any
-    name: str | None
-    key: str | None
-    attempts: int | None
-    due: datetime | None
-    error: str | None
-
-
 def new_added(id: str, status: AddStatus) -> Added:
     """Like `Added(…)`, without the cost of explaining a wrong call."""
     added = object.__new__(Added)
@@ -293,55 +271,4 @@ def read_job(received: Json) -> Job:
         attempts=received["attempts"],
         headers=received["headers"],
         published_ms=received["published_ms"],
-    )
-
-
-def merge_ended(statuses: list[Json]) -> Json:
-    """Merge what several nodes know of ended jobs with one id, as nsqd does for a cluster."""
-    latest_first = sorted(statuses, key=_recency, reverse=True)
-    channels = [channel for status in latest_first for channel in status["channels"]]
-    return latest_first[0] | {"channels": channels}
-
-
-def _recency(status: Json) -> tuple[float, bool]:
-    """A job without any known time may be the latest. In a tie, a dead job counts as earlier."""
-    own = status["channels"][0]
-    is_dead = own["state"] == "dead"
-    headers = status.get("headers", {})
-    end = headers.get("##dead_at") if is_dead else own.get("record", {}).get("finished")
-    try:
-        time_ms = round(datetime.fromisoformat(str(end).replace("Z", "+00:00")).timestamp() * 1000)
-    except ValueError:
-        time_ms = status.get("published", math.inf)
-    return time_ms, not is_dead
-
-
-def read_found(id: str, status: Json) -> FoundJob | None:
-    if not status["channels"] and not status["stored"]:
-        return None
-    # A job that is in no channel yet waits in its topic, which may be paused.
-    own: Json = status["channels"][0] if status["channels"] else {"state": "waiting"}
-    outcome = own.get("record", {}).get("outcome", "unknown")
-    state: str = own["state"] if outcome in ("completed", "unknown") else outcome
-    if "record" in own:
-        completed = outcome == "completed"
-    else:
-        # Several nodes may have had a job with this id. Without a record, all must agree.
-        completed = state == "finished" and all(one.get("completed") for one in status["channels"])
-    headers = status.get("headers", {})
-    due_ms = own.get("due") if state == "deferred" else None
-    try:
-        data = json.loads(b64decode(status["body_base64"]))
-    except (KeyError, ValueError):
-        data = None  # The body is no longer stored, or another client's is not JSON.
-    return FoundJob(
-        id=id,
-        state=cast(JobState, _STATES.get(state, state)),
-        completed=completed,
-        data=data,
-        name=headers.get("name"),
-        key=headers.get("##key"),
-        attempts=own.get("attempts"),
-        due=None if due_ms is None else datetime.fromtimestamp(due_ms / 1000, timezone.utc),
-        error=own.get("error"),
     )

@@ -4,7 +4,7 @@ import inspect
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Generic, Literal, overload
+from typing import TYPE_CHECKING, Any, Literal, overload
 
 from ._arguments.assignments import check_class_attributes, check_fields, watch_assignments
 from ._arguments.calls import explained
@@ -16,24 +16,25 @@ from ._arguments.job import (
     warns_if_attempts_is_none,
 )
 from ._arguments.values import check_name, check_text, describe, id_of, integer_of
-from ._calls import fake
+from ._calls import fake, operations
 from ._calls.data import check_encoder, encode_data
 from ._calls.declaration import format_schedules, format_settings, settings_of
 from ._calls.jobs import Jobs
 from ._calls.outbox import DEFAULT_TABLE, Outbox
 from ._calls.outgoing import outgoing
 from ._calls.queue_channel import QueueChannel
+from ._found import FoundJob
 from ._http.address import DEFAULT_URL
 from ._http.closing import AsyncClosing, Closing
 from ._http.node import Tls
 from ._http.transport import DEFAULT_LEASE, Transport, enqueue_timeout_of
 from ._http.waiting import AsyncWaiter, Waiter, check_blocking_worker, run_blocking
+from ._job_methods import AsyncJobMethods, JobMethods
 from ._models import (
     Added,
     Data,
     Duration,
     Encoder,
-    FoundJob,
     Job,
     NewJob,
     Retry,
@@ -137,7 +138,7 @@ class _BaseQueue:
             return True  # Otherwise Python would ask the next method.
 
         def __len__(self):
-            raise TypeError("a queue has no len(); use `tsq status` or the web UI for its depth")
+            raise TypeError("a queue has no len(); write counts().waiting")
 
         def __contains__(self, id):
             raise TypeError("a queue does not support `in`; write find(id)")
@@ -183,7 +184,8 @@ class _BaseQueue:
     async def _cancel(self, waiter: Waiter, id: str, transaction: object) -> _Cancelled:
         id = id_of(id)
         if transaction is None:
-            if not (is_cancelled := await self._jobs.cancel(waiter, id)):
+            is_cancelled = await operations.change(self._jobs, waiter, "cancel", id) == "cancelled"
+            if not is_cancelled:
                 self._explain_not_cancelled(id)
             return is_cancelled
         await self._jobs.cancel_in(waiter, transaction, id)
@@ -218,7 +220,7 @@ class _BaseQueue:
 
 
 @explained()
-class Queue(_BaseQueue, Closing, Generic[Data]):
+class Queue(_BaseQueue, Closing, JobMethods[Data]):
     """A queue of jobs, shared with the queues of that name in Node and Go.
 
     It may be shared by threads, and survives a fork. `Queue[Mail]` gives its data a type.
@@ -320,6 +322,9 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
     def cancel(self, id: str, *, transaction: object = None) -> _Cancelled:
         """Remove a waiting or delayed job. Returns False if there is none; `find` tells why.
 
+        If the job waits for the run of one that it has replaced, it is removed, but the result is
+        False, because that run goes on.
+
         With a `transaction`, the cancellation is written to the outbox, where it also meets a job
         that the relay has not published yet. The result is then `"outbox"`, since the job may
         start before the relay applies it.
@@ -369,7 +374,7 @@ class Queue(_BaseQueue, Closing, Generic[Data]):
 
 
 @explained()
-class AsyncQueue(_BaseQueue, AsyncClosing, Generic[Data]):
+class AsyncQueue(_BaseQueue, AsyncClosing, AsyncJobMethods[Data]):
     """`Queue` for asyncio. It is not bound to an event loop."""
 
     async def add(

@@ -220,8 +220,15 @@ QUEUE_ATTRIBUTES = _by_name(
         "on": "a queue has no events; work() takes around=, and failures go to the logger tsq",
         "stop shutdown": "give work() an event as stop=, and set that",
         "connect ready wait_until_ready": "it connects by itself, or at once with declare()",
-        "count size qsize jobs get_jobs get_job_counts counts stats pause resume empty purge drain"
-        " clean obliterate retry retry_jobs promote": _UI,
+        "count size qsize get_job_counts stats": "write counts()",
+        "is_paused paused": "write counts().paused",
+        "records_since": "write counts().records_since",
+        "jobs get_jobs": 'write list("waiting").jobs, or name another state',
+        "requeue retry_job": "write retry(id)",
+        "reschedule change_delay change_priority update_data": "write update(id, …)",
+        "replace": "write add(data, id=…, replace=True), or update(id, …)",
+        "unpause": "write resume()",
+        "empty purge drain clean obliterate retry_jobs": _UI,
     }
 )
 CLIENT_ATTRIBUTES = _by_name(
@@ -266,8 +273,9 @@ _ASSIGNED = _by_name(
         " tsq.testing.FakeServer",
         "running stopped stopping should_stop closed": "give work() or consume() an event as"
         " stop=, and set that",
-        "paused": _UI,
+        "paused": "call the queue's pause() or resume()",
         "jobs": "write add_bulk([NewJob(data), …])",
+        "state where limit after": "it is an option of Queue.list()",
         "settings": "give settings= to Queue() or Client.declare()",
     }
 )

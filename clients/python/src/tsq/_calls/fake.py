@@ -9,8 +9,9 @@ from functools import cache, wraps
 from importlib import import_module
 from typing import Any, Protocol
 
+from .._found import FoundJob
 from .._http.waiting import Waiter
-from .._models import Added, FoundJob, Json
+from .._models import Added, Json
 from .outgoing import Outgoing
 
 
@@ -31,7 +32,9 @@ class Topic(Protocol):
 
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None: ...
 
-    async def cancel(self, waiter: Waiter, id: str) -> bool: ...
+    async def answer(self, waiter: Waiter, call: Json, needs: frozenset[str] = ...) -> Json: ...
+
+    async def set_paused(self, waiter: Waiter, is_paused: bool) -> None: ...
 
     async def cancel_in(self, waiter: Waiter, transaction: object, id: str) -> None: ...
 

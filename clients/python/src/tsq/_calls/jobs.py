@@ -1,35 +1,33 @@
-"""Adds, replaces, finds and cancels the jobs of a queue."""
+"""Sends a queue's jobs to nsqd or the outbox, and its calls to the nodes that can answer them."""
 
-import re
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Iterator
 from functools import partial
 
-from .._errors import RefusedError, TsqError, UnavailableError
+from .._errors import RefusedError, TsqError
+from .._found import FoundJob
 from .._http.node import Node
-from .._http.transport import Attempt
+from .._http.shared_calls import send_call
 from .._http.waiting import AsyncWaiter, Waiter
-from .._models import Added, FoundJob, Json, encode_json, merge_ended, read_found
+from .._models import Added, Json
+from . import operations
+from .each_node import EachNode
 from .effects import warn_of_missing_key
 from .outbox import Outbox
 from .outgoing import Outgoing, settings_for
-from .queue_channel import QueueChannel
+from .queue_channel import Needs, QueueChannel
 from .shared_adds import MAX_JOB_BYTES, SharedAdds
 
-_MAX_BODY_BYTES = 2**30
 _BATCH_JOBS = 1_000
 _BATCH_BYTES = 256 * 1024
 _NO_BATCHES = ("NOT_FOUND", "BODY_TOO_BIG", "HTTP_413")
 """A proxy may not pass the route on, and it or nsqd may have a low limit."""
-_PENDING = ("waiting", "delayed", "running")
-_WITHOUT_EFFECT = ("UNREACHABLE", "INCOMPLETE", "TOO_MANY_ATTEMPTS")
 
 
 class Jobs:
     def __init__(self, channel: QueueChannel, outbox: Outbox) -> None:
         self._channel = channel
         self._transport = channel.transport
-        self._outbox = outbox
+        self.outbox = outbox
         self._target = {"topic": channel.topic, "declared": "true", "existing": channel.name}
         self._has_checked_key = False
         self._shared_adds = SharedAdds(partial(_send_batch, self._target))
@@ -46,7 +44,7 @@ class Jobs:
             if has_key:
                 await self.check_key_in_transaction(waiter)
             self._channel.declare_soon(settings_for(name for job in jobs for name in job.headers))
-            await self._outbox.write(waiter, transaction, jobs)
+            await self.outbox.write(waiter, transaction, jobs)
             return [job.result("outbox") for job in jobs]
         results = await self._send(waiter, jobs, has_key)
         self._channel.warn_of_run_time(max((job.max_run_time or 0 for job in jobs), default=0))
@@ -130,133 +128,42 @@ class Jobs:
         ]
 
     async def _replace(self, waiter: Waiter, job: Outgoing) -> Added:
-        scopes = await self._transport.scopes(waiter)
-        scope = scopes[0]
-        if scope is not None:
-            holder, _ = await self._search(waiter, scopes, job.id, 1)
-            scope = holder or scope
-        query = {"topic": self._channel.topic, "publish_id": job.id, "token": str(job.token)}
-        query |= {"existing": self._channel.name} | job.placement() | _cluster(scope)
-        if job.replace == "after":
-            query["after_run"] = "true"
-        body = encode_json({"body": job.body.decode(), "headers": job.headers}).encode()
-
-        async def send(node: Node, waiter: Waiter) -> Json:
-            return await node.send_json("POST", "/message/replace", waiter, query, body)
-
-        reply = await self._channel.call(waiter, send, scope, needs=settings_for(job.headers))
-        # `duplicate` means that an earlier request of this call has been applied.
-        return job.result("replaced" if reply["result"] == "duplicate" else reply["result"])
+        call = operations.replacement_of(job, {"body": job.body.decode()})
+        return job.result((await self.answer(waiter, call, settings_for(job.headers)))["result"])
 
     async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
         # A row is deleted only after nsqd has its job, so in this order a job cannot be missed.
-        row = None if transaction is None else await self._outbox.find(waiter, transaction, id)
+        row = None if transaction is None else await self.outbox.find(waiter, transaction, id)
         if row is not None and row.state == "outbox":
             return row
-        scopes = await self._transport.scopes(waiter)
-        _, found = await self._search(waiter, scopes, id, _MAX_BODY_BYTES)
+        found = await operations.find(self, waiter, id)
         if row is not None and found is not None and found.state in ("waiting", "delayed"):
-            return None  # Its cancellation is on the way.
+            return found.running  # Its cancellation is on the way.
         return found
-
-    async def _search(
-        self, waiter: Waiter, scopes: Sequence[Node | None], id: str, max_bytes: int
-    ) -> tuple[Node | None, FoundJob | None]:
-        """Find a job, and the scope in which it is pending."""
-        ended: list[Json] = []
-        failure = None
-        for scope in scopes:
-            try:
-                status = await self._status(waiter, scope, {"publish_id": id}, max_bytes)
-                if status is None and _is_message_id(id):
-                    status = await self._status(waiter, scope, {"id": id}, max_bytes)
-            except UnavailableError as error:
-                failure = error  # It does not matter if another node has the job pending.
-                continue
-            if status is None or (found := read_found(id, status)) is None:
-                continue
-            if found.state in _PENDING:
-                return scope, found
-            ended.append(status)
-        if failure is not None:
-            raise failure
-        return None, read_found(id, merge_ended(ended)) if ended else None
 
     async def cancel_in(self, waiter: Waiter, transaction: object, id: str) -> None:
         self._channel.declare_soon(frozenset())
-        await self._outbox.cancel(waiter, transaction, id)
+        await self.outbox.cancel(waiter, transaction, id)
 
-    async def cancel(self, waiter: Waiter, id: str) -> bool:
-        scopes = await self._transport.scopes(waiter)
-        failure = None
-        for index, scope in enumerate(scopes):
-            try:
-                if await self._cancel_by_either_id(waiter, scope, id):
-                    await self._cancel_copies(waiter, scopes[index + 1 :], id)
-                    return True
-            except UnavailableError as error:
-                failure = error  # It does not matter if another node has the job.
-        if failure is not None:
-            raise failure
-        return False
+    async def answer(self, waiter: Waiter, call: Json, needs: Needs = frozenset()) -> Json:
+        """Implements `operations.Server`."""
 
-    async def _cancel_by_either_id(self, waiter: Waiter, scope: Node | None, id: str) -> bool:
-        if await self._cancel(waiter, scope, {"publish_id": id}):
-            return True
-        # Cancelling by nsqd's id needs a further permission, so it is not tried blindly.
-        exists = _is_message_id(id) and await self._status(waiter, scope, {"id": id}, 1) is not None
-        return exists and await self._cancel(waiter, scope, {"id": id})
+        async def ask(call: Json, node: Node | None) -> Json:
+            return await self._channel.call(waiter, partial(send_call, call), node, needs)
 
-    async def _cancel_copies(self, waiter: Waiter, scopes: list[Node | None], id: str) -> None:
-        """Without replication, an add that was repeated at another node is stored on both.
+        call = call | self._channel.names
+        nodes = [node for node in await self._transport.scopes(waiter) if node is not None]
+        if not nodes:
+            return await ask(call, None)
+        return await EachNode(nodes, ask, waiter, self._transport.request_timeout).answer(call)
 
-        The job has been found, so each node gets one attempt, and its failure is only logged.
-        """
-        query = {"topic": self._channel.topic, "publish_id": id}
-        waiter.timeout = self._transport.request_timeout
-        for node in filter(None, scopes):
-            with suppress(TsqError):
-                await node.send("POST", "/message/cancel", waiter, query)
-
-    async def _status(
-        self, waiter: Waiter, scope: Node | None, target: Json, max_bytes: int
-    ) -> Json | None:
-        query = self._channel.names | target | _cluster(scope) | {"max_bytes": str(max_bytes)}
-        return await self._ask(
-            waiter, scope, lambda node, waiter: node.send_json("GET", "/message", waiter, query)
-        )
-
-    async def _cancel(self, waiter: Waiter, scope: Node | None, target: Json) -> bool:
-        query = {"topic": self._channel.topic} | target | _cluster(scope)
-        doubts: list[str] = []
-
-        async def send(node: Node, waiter: Waiter) -> Json:
-            try:
-                return await node.send_json("POST", "/message/cancel", waiter, query)
-            except UnavailableError as error:
-                if error.code not in _WITHOUT_EFFECT:
-                    doubts.append(str(error))
-                raise
-
-        # nsqd may wait for a silent node, and giving up would leave the outcome in doubt.
-        reply = await self._ask(waiter, scope, send, patience=3)
-        if reply is not None and self._channel.name in reply["cancelled"]:
-            return True
-        if doubts:
-            detail = "the job is not waiting, but it is unknown whether this call has cancelled it"
-            raise UnavailableError("OUTCOME_UNKNOWN", f"{detail}, after {doubts[-1]}")
-        return False
-
-    async def _ask(
-        self, waiter: Waiter, scope: Node | None, send: Attempt[Json], patience: int = 1
-    ) -> Json | None:
-        """Make a call about one message. Returns None if nsqd does not know it."""
-        try:
-            return await self._channel.call(waiter, send, scope, patience)
-        except RefusedError as error:
-            if error.code == "MESSAGE_NOT_FOUND":
-                return None
-            raise
+    async def set_paused(self, waiter: Waiter, is_paused: bool) -> None:
+        path = "/channel/pause" if is_paused else "/channel/unpause"
+        query = self._channel.names | {"cluster": "true", "request_id": operations.new_token()}
+        for scope in await self._transport.scopes(waiter):
+            await self._channel.call(
+                waiter, lambda node, waiter: node.send("POST", path, waiter, query), scope
+            )
 
 
 async def _send_batch(target: Json, node: Node, waiter: Waiter, jobs: list[Outgoing]) -> list[bool]:
@@ -280,12 +187,3 @@ def _batches(jobs: list[Outgoing]) -> Iterator[tuple[list[Outgoing], list[bytes]
         entries.append(entry)
         size += len(entry)
     yield batch, entries
-
-
-def _cluster(scope: Node | None) -> dict[str, str]:
-    return {"cluster": "true"} if scope is None else {}
-
-
-def _is_message_id(id: str) -> bool:
-    """A job from a schedule or another client may have no id of its own, and goes by nsqd's."""
-    return re.fullmatch("[0-9a-f]{16}", id) is not None

@@ -10,8 +10,9 @@ from contextlib import closing, suppress
 from datetime import datetime, timezone
 from typing import Any
 
+from .._found import FoundJob
 from .._http.waiting import AsyncWaiter, Waiter
-from .._models import FoundJob, Json, encode_json
+from .._models import Json, encode_json
 from .._runtime import log
 from .outgoing import Outgoing
 

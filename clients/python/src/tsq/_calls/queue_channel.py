@@ -23,7 +23,7 @@ T = TypeVar("T")
 Needs = frozenset[str]
 """Settings that have a cost, so that only the first job that needs one turns it on."""
 
-_UNDECLARED = ("IDS_NOT_TRACKED", "INVALID_ARG_PUBLISH_ID", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
+_UNDECLARED = ("IDS_NOT_TRACKED", "TOPIC_NOT_FOUND", "CHANNEL_NOT_FOUND")
 
 
 class QueueChannel(Channel):
@@ -129,12 +129,11 @@ class QueueChannel(Channel):
         waiter: Waiter,
         send: Attempt[T],
         only: Node | None = None,
-        patience: int = 1,
         needs: Needs = frozenset(),
     ) -> T:
         """Like `Transport.call`, at a node where the queue is declared."""
         attempt = partial(self._while_declared, send, needs)
-        return await self.transport.call(waiter, attempt, only, patience)
+        return await self.transport.call(waiter, attempt, only)
 
     async def declare_now(self, waiter: Waiter) -> None:
         self._declared.clear()

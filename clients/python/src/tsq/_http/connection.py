@@ -98,9 +98,13 @@ class Connection:
 
 
 class Pool:
-    """The idle connections of one process. It needs no lock: a deque's operations are atomic."""
+    """The idle connections of one process, which all its queues and clients share.
+
+    It needs no lock: a deque's operations are atomic.
+    """
 
     def __init__(self, host: str, port: int, tls: ssl.SSLContext | None) -> None:
+        self.users: weakref.WeakSet[object] = weakref.WeakSet()
         self._host = host
         self._tls = tls
         self._resolver = Resolver(host, port)

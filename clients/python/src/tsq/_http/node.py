@@ -8,6 +8,7 @@ import ssl
 from collections.abc import Mapping, Sequence
 from functools import partial
 from urllib.parse import quote, urlsplit
+from weakref import WeakValueDictionary
 
 from .._errors import RefusedError, TsqError, UnavailableError
 from .._models import Json
@@ -30,6 +31,8 @@ _NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
 """OpenSSL's reasons for a response in plain text, before and since its release 3.2."""
 _UNRESERVED = re.compile(r"[A-Za-z0-9._-]*")
 _DOWN_CODES = ("EXITING", "HTTP_404", "HTTP_502", "HTTP_503")
+_pools: "PerProcess[WeakValueDictionary[object, Pool]]" = PerProcess(WeakValueDictionary)
+"""Each lasts as long as a queue or client has its address."""
 
 
 class TokensPending(UnavailableError):
@@ -61,7 +64,9 @@ class Node:
         authority = parts.netloc if parts.netloc.isascii() else f"{host}:{port}"
         self._prefix = quote(parts.path, safe="/%")
         self._head = "".join(f"{k}: {v}\r\n" for k, v in {"Host": authority, **headers}.items())
-        self._pool = PerProcess(partial(_new_pool, host, port, is_secure, tls))
+        self._pool = PerProcess(partial(_shared_pool, host, port, is_secure, tls))
+        self.identity = (url, self._head, tls)
+        """Equal for the nodes of two queues if either may send the other's calls."""
 
     async def info(self, waiter: Waiter) -> Json:
         """What nsqd says of itself. After a failure it may have restarted, and is asked again."""
@@ -100,7 +105,7 @@ class Node:
             raise self._not_from_nsqd(path)
         # `/info` is read after a failure, and may work while the failing request still does not.
         if path != "/info" or not self.known_info:
-            self.is_healthy, self.is_down = True, False
+            self.succeeded()
         return reply
 
     async def send(
@@ -116,7 +121,7 @@ class Node:
         reply = await self._request(method, path, waiter, query, body, worker)
         if not origin.is_nsqd_text(path, reply):
             raise self._not_from_nsqd(path)
-        self.is_healthy, self.is_down = True, False
+        self.succeeded()
         return reply
 
     async def _request(
@@ -138,16 +143,18 @@ class Node:
             head += f"Content-Type: application/octet-stream\r\nContent-Length: {len(body)}\r\n"
         url = self.url + path
         pool = self._pool.get()
+        if self not in pool.users:
+            pool.users.add(self)
         try:
             connection = await pool.acquire(waiter)
         except ssl.SSLCertVerificationError as cause:
-            raise self._failed(RefusedError("BAD_CERTIFICATE", f"{self.url}: {cause}")) from cause
+            raise self.failed(RefusedError("BAD_CERTIFICATE", f"{self.url}: {cause}")) from cause
         except OSError as cause:
             if isinstance(cause, ssl.SSLError) and getattr(cause, "reason", None) in _NOT_TLS:
                 raise self._wrong_port(f"a port without TLS; {origin.RIGHT_PORT}") from cause
             self.is_down |= isinstance(cause, ConnectionRefusedError | socket.gaierror)
             detail = f"cannot connect to {self.url}: {cause}"
-            raise self._failed(UnavailableError("UNREACHABLE", detail)) from cause
+            raise self.failed(UnavailableError("UNREACHABLE", detail)) from cause
         is_kept = False
         try:
             status, reply, is_kept = await connection.exchange(
@@ -155,13 +162,13 @@ class Node:
             )
         except TimeoutError:
             detail = f"no response from {url} in {waiter.timeout:.1f} s"
-            raise self._failed(UnavailableError("TIMEOUT", detail)) from None
+            raise self.failed(UnavailableError("TIMEOUT", detail)) from None
         except OSError as cause:
-            raise self._failed(UnavailableError("DISCONNECTED", f"{url}: {cause}")) from cause
+            raise self.failed(UnavailableError("DISCONNECTED", f"{url}: {cause}")) from cause
         except TcpProtocol as cause:
             raise self._wrong_port(f"the TCP port of {cause.daemon}; {origin.RIGHT_PORT}") from None
         except BadResponse as cause:
-            raise self._failed(UnavailableError("BAD_RESPONSE", f"{url}: {cause}")) from cause
+            raise self.failed(UnavailableError("BAD_RESPONSE", f"{url}: {cause}")) from cause
         finally:
             if is_kept:
                 pool.release(connection)
@@ -172,13 +179,20 @@ class Node:
             if status == 413:
                 limits = "nsqd's --max-msg-size, 1 MiB by default, and the limit of any proxy"
                 fields.setdefault("detail", f"the request has {len(body)} bytes; see {limits}")
-            raise self._error_of(url, status, fields)
+            raise self.error_of(url, status, fields)
         return reply
 
     def disconnect(self) -> None:
         self._pool.get().clear()
 
-    def _error_of(self, url: str, status: int, reply: Json) -> TsqError:
+    def close(self) -> None:
+        """Close the connections, unless another queue or client uses them."""
+        pool = self._pool.get()
+        pool.users.discard(self)
+        if not pool.users:
+            pool.clear()
+
+    def error_of(self, url: str, status: int, reply: Json) -> TsqError:
         if origin.is_nsqd_error(reply):
             code, _, cause = printable(reply["message"]).partition(" ")
             is_temporary = status >= 500 or status in (408, 429)
@@ -199,25 +213,28 @@ class Node:
             is_applied = all(
                 one.get("unsaved") or one["outcome"] in ("ok", "lost") for one in pending.results
             )
-            return pending if is_applied else self._failed(pending)
+            return pending if is_applied else self.failed(pending)
         # A full topic is reported at once, so that the application can slow down.
         if is_temporary and code != "TOPIC_FULL":
-            return self._failed(UnavailableError(code, detail))
+            return self.failed(UnavailableError(code, detail))
         return RefusedError(code, detail)
 
     def _not_from_nsqd(self, path: str) -> TsqError:
         """A proxy has responded with status 200, as for a maintenance page."""
         self.is_down = True
         detail = f"the response from {self.url}{path} is not nsqd's"
-        return self._failed(UnavailableError("BAD_RESPONSE", detail))
+        return self.failed(UnavailableError("BAD_RESPONSE", detail))
 
     def _wrong_port(self, what: str) -> TsqError:
         """An address that has been nsqd's is not mistyped, so nsqd may return there."""
         if self.known_info:
-            return self._failed(UnavailableError("BAD_RESPONSE", f"{self.url} is now {what}"))
-        return self._failed(RefusedError("NOT_SUPPORTED", f"{self.url} is {what}"))
+            return self.failed(UnavailableError("BAD_RESPONSE", f"{self.url} is now {what}"))
+        return self.failed(RefusedError("NOT_SUPPORTED", f"{self.url} is {what}"))
 
-    def _failed(self, error: TsqError) -> TsqError:
+    def succeeded(self) -> None:
+        self.is_healthy, self.is_down = True, False
+
+    def failed(self, error: TsqError) -> TsqError:
         self._may_have_restarted = True
         if self.is_healthy:
             log.warning("a request has failed: %s", str(error))
@@ -234,8 +251,12 @@ def _encode_query(query: Mapping[str, str]) -> str:
     return "&".join(f"{name}={quote(value)}" for name, value in query.items())
 
 
-def _new_pool(host: str, port: int, is_secure: bool, tls: Trust) -> Pool:
-    return Pool(host, port, _context_of(tls) if is_secure else None)
+def _shared_pool(host: str, port: int, is_secure: bool, tls: Trust) -> Pool:
+    """A connection has no login, since each request carries its own."""
+    pools, key = _pools.get(), (host, port, is_secure, tls)
+    if (pool := pools.get(key)) is None:
+        pool = pools.setdefault(key, Pool(host, port, _context_of(tls) if is_secure else None))
+    return pool
 
 
 def _context_of(tls: Trust) -> ssl.SSLContext:

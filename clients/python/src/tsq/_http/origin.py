@@ -7,13 +7,11 @@ from .._models import Json
 _ERROR_CODE = re.compile(r"[A-Z][A-Z0-9_]+(?: |$)")
 _TEXT_BY_ROUTE = {"/pub": re.compile(rb"OK|[0-9a-f]{16}"), "/delivering": re.compile(rb"OK")}
 _FIELD_BY_ROUTE = {
+    "/calls": "replies",
     "/channel/declare": "warnings",
     "/extend": "results",
     "/finish": "results",
     "/info": "version",
-    "/message": "channels",
-    "/message/cancel": "cancelled",
-    "/message/replace": "result",
     "/postpone": "results",
     "/pub/batch": "results",
     "/receive": "messages",
@@ -26,7 +24,7 @@ _FIELD_BY_ROUTE = {
 ABOUT_THE_REQUEST = (400, 401, 407, 413, 414, 431)
 """With these a proxy refuses the request's form, size or login, whether nsqd is up or not."""
 
-NEEDED_FEATURE = "durability"
+NEEDED_FEATURE = "calls"
 """An nsqd whose `/info` lists this has everything that the library uses."""
 
 RIGHT_PORT = "give nsqd's HTTP address, whose port is 4151 by default, or 4152 for https"

@@ -103,7 +103,7 @@ class Transport:
             advice = "give work() or consume() an event as stop=, and set that first"
             warn_once(f"close() and the end of a with block stop no worker; {advice}")
         for node in self.nodes:
-            node.disconnect()
+            node.close()
 
     def starting_at(self, node: Node) -> list[Node]:
         index = self.nodes.index(node)
@@ -177,12 +177,10 @@ class Transport:
             return [None]
         return [*self.starting_at(self.pick())]
 
-    async def call(
-        self, waiter: Waiter, attempt: Attempt[T], only: Node | None = None, patience: int = 1
-    ) -> T:
+    async def call(self, waiter: Waiter, attempt: Attempt[T], only: Node | None = None) -> T:
         """Repeat `attempt` until it succeeds, is refused, or the call's time is up.
 
-        If `only` is given, no other node is asked. `patience` multiplies an attempt's timeout.
+        If `only` is given, no other node is asked.
         """
         given = waiter.call_timeout or self._call_timeout
         seconds = given or 2 * self.lease
@@ -192,7 +190,7 @@ class Transport:
             waiter.deadline = deadline
 
         async def repeat() -> T:
-            timeout = patience * self.request_timeout
+            timeout = self.request_timeout
             if only is None and len(self.nodes) > 1:
                 timeout = min(timeout, seconds / 3)  # Leaves time for another address.
                 if self.nodes[0].is_healthy and not self.nodes[0].known_info:
@@ -214,7 +212,8 @@ class Transport:
                 except TsqError as error:
                     if not self.may_retry(error):
                         raise
-                    if error.code == "TIMEOUT":
+                    took = time.monotonic() - (deadline - left)
+                    if error.code == "TIMEOUT" or took > timeout / 2:
                         timeout *= 1.5  # nsqd may be slow rather than gone.
                     # Only this node may know that it has stored the message. If it is down, the
                     # next attempt tells at once.

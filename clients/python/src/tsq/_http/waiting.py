@@ -10,6 +10,7 @@ import math
 import queue
 import select
 import socket
+import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, TypeVar, cast
@@ -82,6 +83,52 @@ class CallLimit:
         self.loops: WeakValueDictionary[object, asyncio.Semaphore] = WeakValueDictionary()
 
 
+class Signal:
+    """Lets one thread wake another, once."""
+
+    def __init__(self) -> None:
+        self.is_abandoned = False
+        """Whether the waiting has ended without the signal."""
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def set(self) -> None:
+        self._lock.release()
+
+    async def wait(self, seconds: float) -> bool:
+        is_set = False
+        try:
+            is_set = self._lock.acquire(timeout=seconds)
+            return is_set
+        finally:
+            self.is_abandoned = not is_set
+
+
+class AsyncSignal(Signal):
+    """The same for two coroutines of one event loop."""
+
+    def __init__(self) -> None:
+        self._woken: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
+        self.is_abandoned = False
+
+    def set(self) -> None:
+        self._wake(True)
+
+    def _wake(self, is_set: bool) -> None:
+        if not self._woken.done():
+            self._woken.set_result(is_set)
+
+    async def wait(self, seconds: float) -> bool:
+        timer = self._woken.get_loop().call_later(seconds, self._wake, False)
+        is_set = False
+        try:
+            is_set = await self._woken
+            return is_set
+        finally:
+            timer.cancel()
+            self.is_abandoned = not is_set
+
+
 class Waiter:
     """Waits on the caller's thread, and holds the time limits of one call, in seconds."""
 
@@ -105,6 +152,13 @@ class Waiter:
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(max(seconds, 0))
+
+    def loop(self) -> object:
+        """Callers with the same value can wake each other."""
+        return None
+
+    def new_signal(self) -> Signal:
+        return Signal()
 
     async def in_turn(
         self, limit: CallLimit, seconds: float, call: Callable[[], Awaitable[T]]
@@ -146,6 +200,12 @@ class AsyncWaiter(Waiter):
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
+
+    def loop(self) -> object:
+        return asyncio.get_running_loop()
+
+    def new_signal(self) -> Signal:
+        return AsyncSignal()
 
     async def in_turn(
         self, limit: CallLimit, seconds: float, call: Callable[[], Awaitable[T]]

@@ -75,7 +75,7 @@ class Backend(BaseTaskBackend):
         self._commits_first = params.get("ENQUEUE_ON_COMMIT", True)
 
     def queue(self, name: str = "default") -> Queue:
-        """The `tsq.Queue` behind one of Django's queues, to find or cancel a job."""
+        """The `tsq.Queue` behind one of Django's queues, to find, change, count or list jobs."""
         if self.options.get("outbox_table"):
             return cast(Queue, self._shared(name, OutboxQueue, self._database))
         if self._commits_first:

@@ -5,9 +5,12 @@ from typing import Any
 
 from django.db import connections
 
+from .._arguments.values import id_of
 from .._calls import fake
 from .._errors import UnavailableError
-from .._models import Added, FoundJob, NewJob
+from .._found import FoundJob, Outcome
+from .._http.waiting import Waiter, run_blocking
+from .._models import Added, NewJob
 from .._queue import Queue
 from .._runtime import warn_once
 from ._advice import TAKEN_ID
@@ -58,6 +61,30 @@ class OutboxQueue(Queue):
             if job.state != "outbox" and not self._is_in_transaction():
                 return super().cancel(id)  # nsqd can tell at once whether it was in time.
         return super().cancel(id, transaction=connections[self._database])
+
+    def update(self, id: str, **changes: Any) -> Outcome:
+        outcome = self._in_outbox(id)
+        return super().update(id, **changes) if outcome is None else outcome
+
+    def promote(self, id: str) -> Outcome:
+        return super().promote(id) if (outcome := self._in_outbox(id)) is None else outcome
+
+    def retry(self, id: str) -> Outcome:
+        return super().retry(id) if (outcome := self._in_outbox(id)) is None else outcome
+
+    def rerun(self, id: str) -> Outcome:
+        return super().rerun(id) if (outcome := self._in_outbox(id)) is None else outcome
+
+    def _in_outbox(self, id: str) -> Outcome | None:
+        """A change in nsqd would overtake the rows that the outbox has for this id."""
+        if fake.active() is not None:
+            return None
+        outbox, db = self._real_jobs.outbox, connections[self._database]
+        return (
+            None
+            if run_blocking(outbox.find(Waiter(), db, id_of(id))) is None
+            else Outcome("outbox")
+        )
 
     def _or_default(self, transaction: object) -> object:
         return connections[self._database] if transaction is None else transaction

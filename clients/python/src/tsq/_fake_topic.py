@@ -1,0 +1,237 @@
+"""A topic of `FakeServer`, which keeps its jobs in memory and answers calls as nsqd does."""
+
+import json
+from base64 import b64decode, b64encode
+from dataclasses import dataclass
+from itertools import count
+
+from ._calls.effects import useless_key, uses_keys
+from ._calls.operations import change, find
+from ._calls.outgoing import Outgoing
+from ._errors import RefusedError
+from ._found import FoundJob
+from ._http.waiting import Waiter
+from ._models import Added, AddStatus, JobState, Json
+
+_JOB_ID_SECONDS = 3600
+_MESSAGE_ID_SECONDS = 300
+_PENDING = ("waiting", "delayed", "running")
+_numbers = count(1)
+
+
+@dataclass
+class Clock:
+    now: float
+
+
+@dataclass(eq=False)
+class Entry:
+    job: Outgoing
+    number: int
+    added: float
+    due: float
+    state: JobState = "waiting"
+    """A delayed job is a waiting one that is not due."""
+    attempts: int = 0
+    error: str | None = None
+    ended: float | None = None
+
+    def received(self) -> Json:
+        return {
+            "id": self.job.id,
+            "published_ms": round(self.added * 1000),
+            "key": self.job.key,
+            "headers": self.job.headers,
+            "attempts": self.attempts + (self.state == "waiting"),
+            "body_base64": b64encode(self.job.body),
+        }
+
+
+class FakeTopic:
+    """Implements `fake.Topic`."""
+
+    def __init__(self, clock: Clock, name: str) -> None:
+        self.is_paused = False
+        self._clock = clock
+        self._name = name
+        self._settings: Json = {}
+        self._entries: list[Entry] = []
+        self._by_id: dict[str, Entry] = {}
+
+    def pending(self) -> list[Entry]:
+        return [entry for entry in self._entries if entry.state == "waiting"]
+
+    def configure(self, settings: Json) -> None:
+        self._settings |= {name.replace("-", "_"): value for name, value in settings.items()}
+
+    def publish(self, message: Outgoing) -> None:
+        earlier = self._by_id.get(message.id)
+        is_recent = earlier is not None and self._clock.now - earlier.added < _MESSAGE_ID_SECONDS
+        if not is_recent or self._settings.get("dedupe_by") in (False, "off", "body"):
+            self._append(message, message.delay)
+
+    def _append(self, job: Outgoing, delay: float | None) -> None:
+        now = self._clock.now
+        self._by_id[job.id] = entry = Entry(job, next(_numbers), now, now + (delay or 0))
+        self._entries.append(entry)
+
+    async def declare(self, waiter: Waiter) -> None:
+        """`configure` has got the settings."""
+
+    async def check_key_in_transaction(self, waiter: Waiter) -> None:
+        if not uses_keys(self._settings):
+            raise useless_key(self._name)
+
+    async def add(self, waiter: Waiter, jobs: list[Outgoing], transaction: object) -> list[Added]:
+        if any(job.key for job in jobs):
+            await self.check_key_in_transaction(waiter)
+        results = [job.result(self._add(job, transaction)) for job in jobs]
+        return results if transaction is None else [job.result("outbox") for job in jobs]
+
+    def _add(self, job: Outgoing, transaction: object = None) -> AddStatus:
+        status: AddStatus = "added"
+        if (earlier := self._by_id.get(job.id)) is not None:
+            is_recent = self._clock.now - earlier.added < _JOB_ID_SECONDS
+            if not job.replace and (is_recent or earlier.state in ("waiting", "running")):
+                return "duplicate"
+            if earlier.state == "running" and job.replace != "after" and transaction is None:
+                return "running"
+            if earlier.state == "waiting":
+                earlier.state = status = "replaced"
+        self._append(job, job.delay)
+        return status
+
+    async def find(self, waiter: Waiter, id: str, transaction: object) -> FoundJob | None:
+        return await find(self, waiter, id)
+
+    async def cancel_in(self, waiter: Waiter, transaction: object, id: str) -> None:
+        await change(self, waiter, "cancel", id)
+
+    async def set_paused(self, waiter: Waiter, is_paused: bool) -> None:
+        self.is_paused = is_paused
+
+    async def answer(self, waiter: Waiter, call: Json, needs: frozenset[str] = frozenset()) -> Json:
+        if call["op"] == "counts":
+            return {"counts": self._counts()}
+        if call["op"] == "list":
+            return {"page": self._page(call)}
+        if (entry := self._by_id.get(call["id"])) is None:
+            return {"outcome": "absent", "result": "not_found"}
+        if (result := self._change(call, entry)) is not None:
+            return {"outcome": "done", "result": result}
+        job = self._view(entry)
+        if entry.state == "waiting" and (run := self._run_of(entry.job.id)):
+            job["running"] = self._view(run)
+        return {"outcome": "unchanged", "result": job["state"], "job": job}
+
+    def _change(self, call: Json, entry: Entry) -> str | None:
+        """Returns the result, or None if the call does not apply to the job in its state."""
+        id = entry.job.id
+        match call["op"], self._state_of(entry):
+            case "cancel", "waiting" | "delayed":
+                self._by_id.pop(id).state = "cancelled"
+                if (run := self._run_of(id)) is None:
+                    return "cancelled"
+                self._by_id[id] = run
+                return "running"
+            case "replace", "waiting" | "delayed":
+                self._update(call, entry)
+                return "replaced"
+            case "promote", "delayed":
+                entry.due = self._clock.now
+                return "promoted"
+            case "retry", "dead":
+                self._entries.remove(entry)
+                self._append(entry.job, None)
+                return "retried"
+            case "rerun", "finished" if self._keeps_records():
+                self._append(entry.job, None)
+                return "added"
+            case "drop", _ if dead := [one for one in self._in("dead") if one.job.id == id]:
+                for one in dead:
+                    one.state = "dropped"
+                if entry in dead:
+                    del self._by_id[id]
+                return "dropped"
+        return None
+
+    def _update(self, call: Json, entry: Entry) -> None:
+        body = call["body"].encode() if "body" in call else b64decode(call["body_base64"])
+        headers = json.loads(call.get("headers_json", "{}"))
+        delay = call.get("delay_ms", 0) / 1000
+        if "##due" in headers:  # The server's clock is not the one that has given `delay_ms`.
+            delay = max(int(headers["##due"]) / 1000 - self._clock.now, 0)
+        earlier, entry.state = entry.job, "replaced"
+        self._append(
+            Outgoing(body, earlier.id, earlier.key, delay, headers, True, None, None), delay
+        )
+
+    def _keeps_records(self) -> bool:
+        return self._settings.get("keep_finished") not in (None, 0, "0", "off")
+
+    def _state_of(self, entry: Entry) -> JobState:
+        return (
+            "delayed" if entry.state == "waiting" and entry.due > self._clock.now else entry.state
+        )
+
+    def _in(self, *states: str) -> list[Entry]:
+        return [entry for entry in self._entries if self._state_of(entry) in states]
+
+    def _run_of(self, id: str) -> Entry | None:
+        return next((entry for entry in self._in("running") if entry.job.id == id), None)
+
+    def _view(self, entry: Entry) -> Json:
+        job, state = entry.job, self._state_of(entry)
+        ended_ms = None if entry.ended is None else entry.ended * 1000
+        fields = {
+            "id": job.id,
+            "message_id": f"{entry.number:016x}",
+            "state": state,
+            "outcome": "completed" if state == "finished" else None,
+            "attempts": entry.attempts,
+            "added": entry.added * 1000,
+            "due": entry.due * 1000,
+            "died": ended_ms if state == "dead" else None,
+            "finished": ended_ms if state == "finished" and self._keeps_records() else None,
+            "error": entry.error,
+            "name": job.headers.get("name"),
+            "key": job.key,
+            "priority": int(job.headers.get("##priority", 0)),
+            "body_base64": b64encode(job.body).decode(),
+            "headers_json": json.dumps(job.headers | {"##id": job.id}),
+        }
+        return {name: value for name, value in fields.items() if value is not None}
+
+    def _counts(self) -> Json:
+        states = [*_PENDING, "dead", *(["finished"] if self._keeps_records() else [])]
+        return {state: len(self._in(state)) for state in states} | {"paused": self.is_paused}
+
+    def _page(self, call: Json) -> Json:
+        state = call["state"]
+        if state == "finished" and not self._keeps_records():
+            return {"jobs": [], "complete": False, "warnings": ["keep_finished is not set"]}
+        sign = -1 if state == "finished" else 1
+        entries = [
+            entry
+            for entry in self._in(*(_PENDING if state == "pending" else [state]))[::sign]
+            if ("after" not in call or sign * entry.number > sign * int(call["after"]))
+            and ("name" not in call or entry.job.headers.get("name") == call["name"])
+            and ("where" not in call or _matches(call["where"], entry.job.body))
+        ]
+        shown = entries[: call["limit"]]
+        page = {"jobs": [self._view(entry) for entry in shown], "complete": True, "warnings": []}
+        return page | ({"next": str(shown[-1].number)} if len(shown) < len(entries) else {})
+
+
+def _matches(where: str, body: bytes) -> bool:
+    path, separator, wanted = where.partition("=")
+    if not separator or not path.startswith("json:/"):
+        raise RefusedError("INVALID_CALL", "a FakeServer reads where only as json:/path=value")
+    try:
+        value = json.loads(body)
+        for step in path.split("/")[1:]:
+            name = step.replace("~1", "/").replace("~0", "~")
+            value = value[int(name)] if isinstance(value, list) else value[name]
+    except (LookupError, TypeError, ValueError):
+        return False
+    return (value if isinstance(value, str) else json.dumps(value)) == wanted

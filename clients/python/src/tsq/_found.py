@@ -1,0 +1,149 @@
+"""What the calls about jobs return, and how it is read from nsqd's replies."""
+
+import json
+from base64 import b64decode
+from dataclasses import dataclass
+from datetime import datetime, timezone
+from typing import Any, Literal
+
+from ._arguments import foreign
+from ._arguments.calls import explained
+from ._models import JobState, Json
+
+ListedState = Literal["pending", "waiting", "delayed", "running", "dead", "finished"]
+
+_CHANGES = frozenset(["promoted", "updated", "retried", "added", "dropped"])
+
+
+class Outcome(str):
+    """What a call has done, such as `"promoted"`, or else the state of the job that it has left.
+
+    It is a string that is true only if the call has made its change.
+    """
+
+    __slots__ = ()
+
+    def __bool__(self) -> bool:
+        return self in _CHANGES
+
+
+@explained(foreign.RESULT_ATTRIBUTES)
+@dataclass(frozen=True)
+class FoundJob:
+    """What nsqd knows of a job. A field is None if it is unknown."""
+
+    id: str
+    state: JobState
+    """`waiting`, `delayed`, `running`, `finished` or `dead`. With the setting `keep_finished`,
+    also `cancelled`, `replaced`, `expired` or `dropped`. With a `transaction`, also `outbox`."""
+    completed: bool
+    """Whether a handler is known to have succeeded. `finished` alone does not prove that."""
+    data: Any
+    name: str | None
+    key: str | None
+    attempts: int | None
+    due: datetime | None
+    error: str | None
+    priority: int = 0
+    interruptions: int = 0
+    """How many runs have ended with their worker, and so have used no attempt."""
+    repeat: Literal["retry", "rerun"] | None = None
+    """Whether the record is of a dead job that was retried, or of a rerun."""
+    added: datetime | None = None
+    started: datetime | None = None
+    died: datetime | None = None
+    finished: datetime | None = None
+    """When the job has ended, if it has a record."""
+    worker: str | None = None
+    running: "FoundJob | None" = None
+    """The earlier job with this id, if this one replaces it and waits for the end of its run."""
+
+
+@explained({})
+@dataclass(frozen=True)
+class JobCounts:
+    """How many jobs nsqd has in each state. Those in the outbox are not counted."""
+
+    waiting: int
+    delayed: int
+    """Includes the jobs that wait for a retry."""
+    running: int
+    dead: int
+    finished: int | None = None
+    """The number of records, if the queue has the setting `keep_finished`."""
+    records_since: datetime | None = None
+    """How far back the records go without a gap."""
+    paused: bool = False
+
+
+@explained({})
+@dataclass(frozen=True)
+class JobPage:
+    """A page of `Queue.list`."""
+
+    jobs: list[FoundJob]
+    next: str | None = None
+    """Pass it as `after` for the next page. None on the last one."""
+    complete: bool = True
+    """False if matching jobs may be missing."""
+    warnings: tuple[str, ...] = ()
+    """Why the page is not complete."""
+
+
+def read_found(job: Json) -> FoundJob:
+    """Fills the fields directly, which saves the cost of explaining a wrong call."""
+    field = job.get
+    state = job["state"]
+    found = object.__new__(FoundJob)
+    vars(found).update(
+        id=job["id"],
+        state=state,
+        completed=field("outcome") == "completed",
+        data=_data_of(job),
+        name=field("name"),
+        key=field("key"),
+        attempts=field("attempts"),
+        due=time_of(field("due")) if state == "delayed" else None,
+        error=field("error"),
+        priority=field("priority", 0),
+        interruptions=field("interruptions", 0),
+        repeat=field("repeat"),
+        added=time_of(field("added")),
+        started=time_of(field("started")),
+        died=time_of(field("died")),
+        finished=time_of(field("finished")),
+        worker=field("worker"),
+        running=read_found(job["running"]) if "running" in job else None,
+    )
+    return found
+
+
+def read_counts(reply: Json) -> JobCounts:
+    given = reply["counts"]
+    return JobCounts(
+        given["waiting"],
+        given["delayed"],
+        given["running"],
+        given["dead"],
+        given.get("finished"),
+        time_of(reply.get("records_since")),
+        given["paused"],
+    )
+
+
+def read_page(page: Json) -> JobPage:
+    jobs = [read_found(job) for job in page["jobs"]]
+    return JobPage(jobs, page.get("next"), page["complete"], tuple(page["warnings"]))
+
+
+def time_of(milliseconds: float | None) -> datetime | None:
+    if milliseconds is None:
+        return None
+    return datetime.fromtimestamp(milliseconds / 1000, timezone.utc)
+
+
+def _data_of(job: Json) -> Any:
+    try:
+        return json.loads(job["body"] if "body" in job else b64decode(job["body_base64"]))
+    except (KeyError, ValueError):
+        return None  # The body is no longer stored, or another client's is not JSON.

@@ -1,0 +1,193 @@
+"""The methods of `Queue` and `AsyncQueue` that change, count and list existing jobs."""
+
+from datetime import datetime
+from types import EllipsisType
+from typing import TYPE_CHECKING, Generic
+
+from ._arguments.calls import explained
+from ._arguments.durations import run_time_of
+from ._arguments.values import id_of
+from ._calls import fake, operations
+from ._calls.data import encode_data
+from ._calls.jobs import Jobs
+from ._calls.queue_channel import QueueChannel
+from ._found import JobCounts, JobPage, ListedState, Outcome
+from ._http.waiting import AsyncWaiter, Waiter, run_blocking
+from ._models import Data, Duration, Encoder, Json, Retry
+from ._runtime import warn_once
+
+
+class _Methods:
+    _channel: QueueChannel
+    _encoder: Encoder | None
+
+    if TYPE_CHECKING:
+
+        @property
+        def _jobs(self) -> Jobs | fake.Topic: ...
+
+    async def _update(self, waiter: Waiter, id: str, data: object, options: Json) -> Outcome:
+        body = None if data is ... else encode_data(data, "data", self._encoder)
+        changes = operations.Update(id_of(id), body, options)
+        outcome, earlier = await operations.update(self._jobs, waiter, changes)
+        if not outcome:
+            return outcome
+        if options["max_run_time"] is not None:
+            self._channel.warn_of_run_time(run_time_of(options["max_run_time"]))
+        order_by = self._channel.settings_in_effect.get("order_by", "off")
+        is_ordered = order_by != "off" and (order_by != "key" or "key" in earlier)
+        # A job that waits for a retry holds up its key, unlike one that was added with a delay.
+        had_place = earlier["state"] == "waiting" or earlier.get("attempts")
+        if is_ordered and had_place and not options["delay"]:
+            warn_once("update() moves a job behind the other jobs with its order_by value")
+        return outcome
+
+
+@explained()
+class JobMethods(_Methods, Generic[Data]):
+    def update(
+        self,
+        id: str,
+        *,
+        data: Data | EllipsisType = ...,
+        delay: Duration | datetime | None = None,
+        priority: int | None = None,
+        attempts: int | None = None,
+        retry: Retry | None = None,
+        max_run_time: Duration | None = None,
+    ) -> Outcome:
+        """Change a waiting or delayed job. Returns `"updated"`, or else the job's state.
+
+        The options are those of `add`, and a `delay` counts from this call. The job keeps the
+        others and its due time. It goes behind the jobs that are waiting, with all its attempts.
+        """
+        options = _options_of(delay, priority, attempts, retry, max_run_time)
+        return run_blocking(self._update(Waiter(), id, data, options))
+
+    def promote(self, id: str) -> Outcome:
+        """End the delay of a job or of its retry. Returns `"promoted"`, or else the job's state."""
+        return run_blocking(operations.change(self._jobs, Waiter(), "promote", id))
+
+    def retry(self, id: str) -> Outcome:
+        """Run a dead job again, with all its attempts. Returns `"retried"`, or else its state.
+
+        Of the jobs that have had a reused id, only the latest counts, as for `find`.
+        """
+        return run_blocking(operations.change(self._jobs, Waiter(), "retry", id))
+
+    def rerun(self, id: str) -> Outcome:
+        """Run a job again from its record. Returns `"added"`, or else the job's state.
+
+        It needs the setting `keep_finished`. The job runs at once, with its data and options.
+        """
+        return run_blocking(operations.change(self._jobs, Waiter(), "rerun", id))
+
+    def drop(self, id: str) -> Outcome:
+        """Delete the dead jobs with this id. Returns `"dropped"`, or else the job's state."""
+        return run_blocking(operations.change(self._jobs, Waiter(), "drop", id))
+
+    def counts(self) -> JobCounts:
+        """Count the jobs in each state. It fails while a node that may have some is away."""
+        return run_blocking(operations.count(self._jobs, Waiter()))
+
+    def pause(self) -> None:
+        """Start no more jobs, on any worker, until `resume`. Running jobs continue."""
+        run_blocking(self._jobs.set_paused(Waiter(), True))
+
+    def resume(self) -> None:
+        """End a pause. `counts().paused` tells whether there is one."""
+        run_blocking(self._jobs.set_paused(Waiter(), False))
+
+    def list(
+        self,
+        state: ListedState = "pending",
+        *,
+        where: str | None = None,
+        name: str | None = None,
+        limit: int = 100,
+        after: str | None = None,
+    ) -> JobPage:
+        """List a page of jobs, in the order in which they were added or have died.
+
+        Args:
+            state: `pending` stands for `waiting`, `delayed` and `running`. `finished` lists the
+                records of the setting `keep_finished`, newest first.
+            where: Only jobs with this value in their data, such as `json:/customer/id=c7`.
+            name: Only jobs with this name.
+            limit: The size of the page, up to 1,000. It also ends after 16 MiB of data.
+            after: The `next` of the previous page.
+        """
+        return run_blocking(
+            operations.list_jobs(self._jobs, Waiter(), state, where, name, limit, after)
+        )
+
+
+@explained()
+class AsyncJobMethods(_Methods, Generic[Data]):
+    async def update(
+        self,
+        id: str,
+        *,
+        data: Data | EllipsisType = ...,
+        delay: Duration | datetime | None = None,
+        priority: int | None = None,
+        attempts: int | None = None,
+        retry: Retry | None = None,
+        max_run_time: Duration | None = None,
+    ) -> Outcome:
+        """Change a waiting or delayed job. See `Queue.update`."""
+        options = _options_of(delay, priority, attempts, retry, max_run_time)
+        return await self._update(AsyncWaiter(), id, data, options)
+
+    async def promote(self, id: str) -> Outcome:
+        """End the delay of a job. See `Queue.promote`."""
+        return await operations.change(self._jobs, AsyncWaiter(), "promote", id)
+
+    async def retry(self, id: str) -> Outcome:
+        """Run a dead job again. See `Queue.retry`."""
+        return await operations.change(self._jobs, AsyncWaiter(), "retry", id)
+
+    async def rerun(self, id: str) -> Outcome:
+        """Run a job again from its record. See `Queue.rerun`."""
+        return await operations.change(self._jobs, AsyncWaiter(), "rerun", id)
+
+    async def drop(self, id: str) -> Outcome:
+        """Delete the dead jobs with this id. See `Queue.drop`."""
+        return await operations.change(self._jobs, AsyncWaiter(), "drop", id)
+
+    async def counts(self) -> JobCounts:
+        """Count the jobs in each state. See `Queue.counts`."""
+        return await operations.count(self._jobs, AsyncWaiter())
+
+    async def pause(self) -> None:
+        """Start no more jobs. See `Queue.pause`."""
+        await self._jobs.set_paused(AsyncWaiter(), True)
+
+    async def resume(self) -> None:
+        """End a pause. See `Queue.resume`."""
+        await self._jobs.set_paused(AsyncWaiter(), False)
+
+    async def list(
+        self,
+        state: ListedState = "pending",
+        *,
+        where: str | None = None,
+        name: str | None = None,
+        limit: int = 100,
+        after: str | None = None,
+    ) -> JobPage:
+        """List a page of jobs. See `Queue.list`."""
+        waiter = AsyncWaiter()
+        return await operations.list_jobs(self._jobs, waiter, state, where, name, limit, after)
+
+
+def _options_of(
+    delay: object, priority: object, attempts: object, retry: object, max_run_time: object
+) -> Json:
+    return {
+        "delay": delay,
+        "priority": priority,
+        "attempts": attempts,
+        "retry": retry,
+        "max_run_time": max_run_time,
+    }
