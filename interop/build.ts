@@ -324,6 +324,7 @@ function isReferenceName(name: string): name is ReferenceName {
 
 function buildProgram(name: string): Promise<string> {
   if (name === 'nats-server') return buildNatsServer()
+  if (name === 'go-driver') return buildGoDriver()
   if (name === 'python-dev')
     return buildPythonWith(join(repositoryFolder, 'clients/python/requirements-dev.txt'))
   if (name === 'python-versions') return buildPythonForLibrary().then(installPythonVersions)
@@ -332,6 +333,7 @@ function buildProgram(name: string): Promise<string> {
   if (isReferenceName(name)) return buildReference(name)
   const known = [
     'nats-server',
+    'go-driver',
     'python-dev',
     'python-versions',
     'python-bench',

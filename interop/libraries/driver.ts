@@ -165,8 +165,21 @@ export class WorkerProcess implements Disposable {
   }
 }
 
+/**
+ * Besides the methods of {@link Caller}, a driver has these calls. A field without a value may be
+ * absent, null, empty or 0.
+ *
+ * - `promote`, `retry`, `rerun` and `drop` take an `id`, and return the word that Node returns.
+ * - `update` also takes `data`, `delayMs`, `priority`, `attempts`, `retry` and `maxRunTimeMs`.
+ * - `counts`, `list`, `pause`, `resume` and `isPaused` are as in Node. Jobs are as from `find`.
+ * - `measure` makes a series of calls for bench/calls, which describes it.
+ */
+export interface Calls {
+  call<Result>(call: string, fields?: Fields): Promise<Result>
+}
+
 /** A driver that makes calls, in the order given. */
-export class Caller implements Disposable {
+export class Caller implements Calls, Disposable {
   readonly #child: ChildProcess
   readonly #replies: AsyncIterator<string, undefined>
   readonly #closed: Promise<unknown>
@@ -180,17 +193,17 @@ export class Caller implements Disposable {
   }
 
   add(data: TestJob, options: Fields = {}): Promise<Added> {
-    return this.#call('add', { data, ...options })
+    return this.call('add', { data, ...options })
   }
 
   /** Each job has `data` and the options of an add. */
   addBulk(jobs: readonly Fields[]): Promise<Added[]> {
-    return this.#call('addBulk', { jobs })
+    return this.call('addBulk', { jobs })
   }
 
   /** Returns the statements that the library has given to its transaction, for `pg` to run. */
   async addInTransaction(job: Fields): Promise<{ text: string; values: unknown[] }[]> {
-    const statements = await this.#call<{ text: string; values: unknown[] }[]>(
+    const statements = await this.call<{ text: string; values: unknown[] }[]>(
       'addInTransaction',
       job,
     )
@@ -201,23 +214,23 @@ export class Caller implements Disposable {
   }
 
   find(id: string): Promise<Fields | null> {
-    return this.#call('find', { id })
+    return this.call('find', { id })
   }
 
   cancel(id: string): Promise<boolean> {
-    return this.#call('cancel', { id })
+    return this.call('cancel', { id })
   }
 
   declare(channel: string, settings?: Fields): Promise<null> {
-    return this.#call('declare', { channel, settings })
+    return this.call('declare', { channel, settings })
   }
 
   publish(hex: string, options: Fields = {}): Promise<null> {
-    return this.#call('publish', { hex, ...options })
+    return this.call('publish', { hex, ...options })
   }
 
   /** Rejects with an error that has the library's `code`, and `isUnavailable`. */
-  async #call<Result>(call: string, fields: Fields): Promise<Result> {
+  async call<Result>(call: string, fields: Fields = {}): Promise<Result> {
     this.#child.stdin!.write(`${JSON.stringify({ call, ...fields })}\n`)
     const { value: line } = await this.#replies.next()
     if (line === undefined) {

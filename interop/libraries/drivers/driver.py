@@ -8,9 +8,10 @@ import ssl
 import sys
 import time
 from collections.abc import Iterator
-from dataclasses import asdict
 from datetime import datetime, timedelta, timezone
 from typing import Any
+
+from series import measure
 
 import tsq
 
@@ -135,6 +136,17 @@ def describe(added: tsq.Added, given: dict[str, Any]) -> object:
     return fields | ({"status": added.status} if "replace" in given else {})
 
 
+def describe_job(job: tsq.FoundJob | None) -> object:
+    if job is None:
+        return None
+    times = {
+        name: round(value.timestamp() * 1000)
+        for name, value in vars(job).items()
+        if isinstance(value, datetime)
+    }
+    return vars(job) | times | {"running": describe_job(job.running)}
+
+
 def perform(call: str, **given: Any) -> object:
     given = with_times(given)
     if call == "add":
@@ -145,14 +157,22 @@ def perform(call: str, **given: Any) -> object:
     if call == "addBulk":
         results = result_of(queue.add_bulk(tsq.NewJob(**with_times(one)) for one in given["jobs"]))
         return [describe(*pair) for pair in zip(results, given["jobs"], strict=True)]
-    if call == "cancel":
-        return result_of(queue.cancel(**given))
+    if call in ("cancel", "promote", "retry", "rerun", "drop", "update", "pause", "resume"):
+        return result_of(getattr(queue, call)(**given))
+    if call == "counts":
+        return vars(result_of(queue.counts())) | {"records_since": None}
+    if call == "isPaused":
+        return result_of(queue.counts()).paused
+    if call == "list":
+        page = result_of(queue.list(**given))
+        return vars(page) | {"jobs": [describe_job(job) for job in page.jobs]}
+    if call == "measure":
+        return measure(queue, **given)
     if call == "declare":
         return result_of(client.declare(topic, **given))
     if call == "publish":
         return result_of(client.publish(topic, bytes.fromhex(given.pop("hex")), **given))
-    found = result_of(queue.find(**given))
-    return found and asdict(found) | {"due": found.due and round(found.due.timestamp() * 1000)}
+    return describe_job(result_of(queue.find(**given)))
 
 
 if "channel" in config:

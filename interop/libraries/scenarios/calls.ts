@@ -54,10 +54,10 @@ export const CALLS: Scenarios = {
   async 'repeats a call whose response is lost, and has it take effect once'(stage) {
     const proxy = await stage.proxy()
     const [caller, queue] = [stage.caller({ urls: [proxy.url] }), stage.queue()]
-    proxy.fail({ '/pub': ['cut', 502, 429, 'cut'], '/message/cancel': ['cut'] })
+    proxy.fail({ '/pub': ['cut', 502, 429, 'cut'], '/calls': ['cut'] })
     const { id, duplicate } = await caller.add(ANN)
     assert.deepEqual([duplicate, await stage.counts()], [false, [1, 0, 0]])
-    await assert.rejects(caller.cancel(id), { code: 'OUTCOME_UNKNOWN' })
+    assert.deepEqual([await caller.cancel(id), proxy.count('/calls')], [true, 2])
 
     // The repeat must not bring back a job that was cancelled in between.
     proxy.faultFor = async () => ((await queue.cancel('own')) === 'cancelled' ? undefined : 'cut')

@@ -25,7 +25,7 @@ export const CONNECTIONS: Scenarios = {
     const proxy = await stage.proxy()
     const caller = stage.caller({ urls: [proxy.url] })
     await caller.add({ to: 'ann' })
-    proxy.fail({ '/pub': [404, 200, 302], '/message': [200, 404] })
+    proxy.fail({ '/pub': [404, 200, 302], '/calls': [200, 404] })
     const { id } = await caller.add({ to: 'bob' })
     assert.deepEqual(pick(await caller.find(id), 'state'), ['waiting'])
 
