@@ -13,7 +13,7 @@ export const DELAY_MS = 3_600_000
 export const DATA = { text: 'x'.repeat(75) }
 const BULK = 1_000
 
-export function expectResult(call: Call, found: unknown, wanted: unknown): void {
+export function expectResult(call: string, found: unknown, wanted: unknown): void {
   if (found !== wanted) throw new Error(`${call} gave ${String(found)}, not ${String(wanted)}`)
 }
 
