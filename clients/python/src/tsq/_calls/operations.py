@@ -139,7 +139,7 @@ async def update(server: Server, waiter: Waiter, changes: Update) -> tuple[Outco
         if (await server.answer(waiter, call, settings_for(new.headers)))["outcome"] == "done":
             return Outcome("updated"), job
     raise UnavailableError(
-        "CONFLICT", f"job {id} is not updated, since other calls keep changing it"
+        "KEEPS_CHANGING", f"job {id} is not updated, since other calls keep changing it"
     )
 
 
