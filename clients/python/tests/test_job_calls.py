@@ -162,13 +162,13 @@ def test_concurrent_updates_lose_no_change(together):
 
 def test_an_update_keeps_the_bytes_and_headers_of_another_client(queue, url):
     queue.declare()
-    Client(url).publish(queue.name, b"\xff", id="a", headers={"order": 2**64})
+    Client(url).publish(queue.name, b"\xff", id="a", headers={"order": "Zoë"})
     assert queue.update("a", priority=1)
     seen, stop = [], threading.Event()
     Client(url).consume(
         queue.name, "workers", lambda one: seen.append(one) or stop.set(), stop=stop
     )
-    assert (seen[0].body, seen[0].user_headers) == (b"\xff", {"order": 2**64})
+    assert (seen[0].body, seen[0].user_headers) == (b"\xff", {"order": "Zoë"})
 
 
 @pytest.mark.parametrize("is_fake", [True, False])
@@ -193,7 +193,7 @@ def test_a_fake_server_answers_as_nsqd_does(topic, url, is_fake):
         else:
             with working(queue, handle):
                 reaches(queue, "done", "finished")
-        assert seen == ["waiting", "first", False]
+        assert seen == ["delayed", "first", False]
         assert [job.id for job in queue.list("dead").jobs] == ["retry", "drop"]
 
         refused = [queue.promote("drop"), queue.retry("later"), queue.update("none", data=1)]

@@ -51,10 +51,11 @@ export function tableOf(keepsRecords: boolean): Record<State, Row> {
     retrying: delayed,
     running: { ...unchanged('running old', 'running'), replace: ['running'] },
     following: {
-      ...unchanged('waiting next, running old', 'waiting'),
+      ...unchanged('delayed next, running old', 'delayed'),
       cancel: [false, 'running old'],
-      update: ['updated', 'waiting new, running old'],
-      replace: ['running'],
+      promote: ['promoted'],
+      update: ['updated', 'delayed new, running old'],
+      replace: ['replaced', 'delayed new, running old'],
     },
     finished: { ...unchanged('finished old', 'finished'), ...rerun },
     dead: {

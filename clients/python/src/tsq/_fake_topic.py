@@ -35,6 +35,15 @@ class Entry:
     attempts: int = 0
     error: str | None = None
     ended: float | None = None
+    earlier: "Entry | None" = None
+    """The job that had its id before."""
+
+    @property
+    def awaited_run(self) -> "Entry | None":
+        earlier = self.earlier
+        while earlier is not None and earlier.state == "replaced":
+            earlier = earlier.earlier
+        return earlier if earlier is not None and earlier.state == "running" else None
 
     def received(self) -> Json:
         return {
@@ -72,7 +81,8 @@ class FakeTopic:
 
     def _append(self, job: Outgoing, delay: float | None) -> None:
         now = self._clock.now
-        self._by_id[job.id] = entry = Entry(job, next(_numbers), now, now + (delay or 0))
+        entry = Entry(job, next(_numbers), now, now + (delay or 0), earlier=self._by_id.get(job.id))
+        self._by_id[job.id] = entry
         self._entries.append(entry)
 
     async def declare(self, waiter: Waiter) -> None:
@@ -120,7 +130,7 @@ class FakeTopic:
         if (result := self._change(call, entry)) is not None:
             return {"outcome": "done", "result": result}
         job = self._view(entry)
-        if entry.state == "waiting" and (run := self._run_of(entry.job.id)):
+        if entry.state == "waiting" and (run := entry.awaited_run):
             job["running"] = self._view(run)
         return {"outcome": "unchanged", "result": job["state"], "job": job}
 
@@ -130,7 +140,7 @@ class FakeTopic:
         match call["op"], self._state_of(entry):
             case "cancel", "waiting" | "delayed":
                 self._by_id.pop(id).state = "cancelled"
-                if (run := self._run_of(id)) is None:
+                if (run := entry.awaited_run) is None:
                     return "cancelled"
                 self._by_id[id] = run
                 return "running"
@@ -170,15 +180,12 @@ class FakeTopic:
         return self._settings.get("keep_finished") not in (None, 0, "0", "off")
 
     def _state_of(self, entry: Entry) -> JobState:
-        return (
-            "delayed" if entry.state == "waiting" and entry.due > self._clock.now else entry.state
-        )
+        if entry.state == "waiting" and (entry.due > self._clock.now or entry.awaited_run):
+            return "delayed"
+        return entry.state
 
     def _in(self, *states: str) -> list[Entry]:
         return [entry for entry in self._entries if self._state_of(entry) in states]
-
-    def _run_of(self, id: str) -> Entry | None:
-        return next((entry for entry in self._in("running") if entry.job.id == id), None)
 
     def _view(self, entry: Entry) -> Json:
         job, state = entry.job, self._state_of(entry)
