@@ -65,8 +65,8 @@ export const CHANGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'changes: keeps the token of a cancellation that came too late for the caller',
     file: 'broker/dist/src/topic/cancelling.js',
-    text: ' && namesOf(cancelled).includes(call.channel)',
-    replacement: '',
+    text: 'namesOf(cancelled).includes(call.channel)',
+    replacement: 'true',
     caughtBy: CHANGES,
   },
   {

@@ -28,7 +28,8 @@ export interface Cancelled {
 /** A call that `repeatOf` is to recognize, if it removes the message from the caller's channel. */
 export interface CancelCall {
   readonly token: string
-  readonly channel: ChannelName
+  /** Undefined if a removal from any channel, or from the topic, counts. */
+  readonly channel?: ChannelName | undefined
 }
 
 /**
@@ -80,8 +81,8 @@ async function cancel(
     logs.filter((log) => !excluded.includes(log)).map(({ name }) => name)
   if (!isDryRun && (!isReleased || cancelled.length > 0)) {
     const isGone = late.every((one) => one.isEphemeral || !one.admin.isPending(sequence))
-    const isForCaller = call !== undefined && namesOf(cancelled).includes(call.channel)
-    const key = isForCaller ? callKeyOf(call.token) : undefined
+    const isForCaller = call?.channel === undefined || namesOf(cancelled).includes(call.channel)
+    const key = isForCaller ? callKeyOf(call?.token) : undefined
     if (isGone) await removeEverywhere(owner, sequence, cancelled, key)
     else await removeFromSome(owner, sequence, cancelled, late, key)
   } else if (!isDryRun) {
