@@ -11,6 +11,7 @@ import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
 
 import { readFixtures } from './archives/fixture.ts'
+import { checkChanges } from './parts/changes.ts'
 import { checkCheckpoints } from './parts/checkpoints.ts'
 import { checkConfiguration } from './parts/configuration.ts'
 import { checkConfirmations } from './parts/confirmations.ts'
@@ -160,6 +161,7 @@ async function checkSettings(folder: string) {
 const CHECKS: Record<string, (folder: string, release: string) => Promise<void> | void> = {
   log: checkLog,
   settings: checkSettings,
+  changes: checkChanges,
   checkpoints: checkCheckpoints,
   configuration: checkConfiguration,
   confirmations: checkConfirmations,

@@ -17,6 +17,7 @@ import { natsProgram } from '../replication/nats-program.ts'
 import { archiveOf, packFixture } from './archives/fixture.ts'
 import { writeCluster } from './cluster.ts'
 import { writePartitions } from './partitions.ts'
+import { writeChanges } from './parts/changes.ts'
 import { writeCheckpoints } from './parts/checkpoints.ts'
 import { writeConfiguration } from './parts/configuration.ts'
 import { writeConfirmations } from './parts/confirmations.ts'
@@ -308,6 +309,10 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   'replicated-confirmations': [
     hasSharedNames,
     async (into) => writeReplicatedConfirmations(release, into, await natsProgram()),
+  ],
+  changes: [
+    existsSync(path.join(release, 'packages/broker/src/dedupe/change-records.ts')),
+    (into) => writeChanges(release, into),
   ],
 }
 

@@ -235,7 +235,7 @@ for (const deferred of [1, DEFERRED]) {
     assert.deepEqual([...pending, afterCut()], [deferred - 1, deferred, 0])
   })
 
-  // Unlike a cancellation, a promotion is stored nowhere but in the checkpoint.
+  // Without `track_ids`, a promotion is stored nowhere but in the checkpoint.
   test(`a confirmed promotion survives a power cut, with ${deferred} deferred messages`, async () => {
     const broker = new MemoryBroker({ ackAfter: 'fsync' }, freshFiles())
     const { c } = broker

@@ -12,6 +12,7 @@ import { parsePosition, previewSeek, resolvePosition } from '../../src/history/p
 import { locateMessage } from '../../src/peek/locate.ts'
 import { readContent, resolvePublishId } from '../../src/peek/publish-id.ts'
 import { cancelMessage } from '../../src/topic/cancelling.ts'
+import { promoteMessage } from '../../src/topic/promoting.ts'
 import { type MemoryBroker, withSettings } from '../support/memory-broker.ts'
 import { listAll } from '../support/pages.ts'
 import { add, AFTER, replace, REUSE } from './jobs.ts'
@@ -64,6 +65,7 @@ class Player {
       [4, ['replace', () => this.#replace(id)]],
       [1, ['replace a run', () => this.#replaceRun()]],
       [4, ['cancel', () => this.#cancel()]],
+      [3, ['promote', () => this.#promote(channel?.name)]],
       [1, ['cancel by header', () => this.#cancelByHeader(id)]],
       [1, ['return', () => this.#return(id)]],
       [4, ['consume', () => channel && this.#consume(name)]],
@@ -185,6 +187,13 @@ class Player {
     const result = await cancelMessage(this.broker.t, id)
     if (result !== undefined && result.cancelled.length > 0) this.#removed.add(body)
     return [body, result?.cancelled.toSorted(), result?.late.toSorted()]
+  }
+
+  async #promote(only: ChannelName | undefined): Promise<unknown> {
+    if (this.#stored.size === 0) return undefined
+    const [body, id] = this.#random.pick([...this.#stored].slice(-6))
+    const result = await promoteMessage(this.broker.t, id, only, { token: `${++this.#count}` })
+    return [body, typeof result === 'object' ? result.toSorted() : result]
   }
 
   #consume(name: string): string[] {
