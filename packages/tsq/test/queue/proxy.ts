@@ -1,7 +1,7 @@
 // An HTTP proxy before an nsqd, which records the requests of a queue.
 
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
@@ -24,20 +24,20 @@ export async function watch(t: TestContext, nsqd: Nsqd) {
       for (const socket of sockets) socket.destroy()
     },
   }
-  const server = createServer(async (request, response) => {
+  const forward = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { method = 'GET', url = '' } = request
     const body = await text(request)
     const calls = url === '/calls' ? (JSON.parse(body) as CallsRequest).calls : undefined
     proxy.requests.push(calls?.map(({ op }) => op).join('+') ?? url.split('?')[0]!)
-    try {
-      const reply = await fetch(`http://${nsqd.httpAddress}${url}`, { method, body: body || null })
-      const answer = await reply.text()
-      if (proxy.losses === 0) return void response.writeHead(reply.status).end(answer)
+    const reply = await fetch(`http://${nsqd.httpAddress}${url}`, { method, body: body || null })
+    const answer = await reply.text()
+    if (proxy.losses > 0) {
       proxy.losses--
       response.destroy()
-    } catch {
-      response.destroy()
-    }
+    } else response.writeHead(reply.status).end(answer)
+  }
+  const server = createServer((request, response) => {
+    forward(request, response).catch(() => response.destroy())
   })
   server.on('connection', (socket) => {
     proxy.connections++

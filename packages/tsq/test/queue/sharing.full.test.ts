@@ -36,8 +36,8 @@ test('queues with the same connection add through one socket, which the last of 
   assert.equal(shared.length, 1)
 
   const last = queues.pop()!
-  const [, added] = await Promise.all([queues.map((queue) => queue.close()), last.add(2)])
-  await Promise.all(queues.map((queue) => queue.close()))
+  const closing = Promise.all(queues.map((queue) => queue.close()))
+  const [added] = await Promise.all([last.add(2), closing])
   assert.equal((await last.find(added.id))?.state, 'waiting')
   assert.deepEqual(await producersOf(nsqd), shared)
   await last.close()
