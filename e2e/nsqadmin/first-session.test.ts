@@ -131,7 +131,7 @@ describe('a first session in nsqadmin', () => {
     await view.button('Pause Topic').click()
     await view.shoot('confirm')
     await view.confirm('Pause', 1)
-    await page.locator('h1 + *', { hasText: 'paused' }).waitFor()
+    await page.locator('h1 ~ *', { hasText: 'paused' }).waitFor()
     await view.button('UnPause Topic').click()
     await view.confirm('UnPause', 1)
     await view.button('Pause Topic').waitFor()

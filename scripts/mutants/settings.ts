@@ -5,10 +5,25 @@ import type { Mutant } from './mutant.ts'
 const LIMITS_MODEL = 'packages/broker/test/limits-model/limits-model.full.test.ts'
 const SETTINGS_MODEL = 'packages/broker/test/settings-model/settings-model.full.test.ts'
 const FILTER_MODEL = 'packages/broker/test/filter/twin.model.full.test.ts'
+const LEVELS = 'packages/broker/test/recovery/levels.test.ts'
 const RATES = 'packages/nsqd/test/cluster/simulation/rates/rates.full.test.ts'
 const REQUESTS = 'packages/nsqd/test/simulation/settings/requests.full.test.ts'
 
 export const SETTING_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'settings: confirms jobs and events without a sync',
+    file: 'broker/dist/src/part/level.js',
+    text: '!isReplicated && (this.hasEvents || settings.hasJobsOrEvents)',
+    replacement: 'false',
+    caughtBy: LEVELS,
+  },
+  {
+    name: 'settings: accepts publishes that it cannot replicate',
+    file: 'broker/dist/src/part/level.js',
+    text: 'isReplicated || !needsReplica',
+    replacement: 'true',
+    caughtBy: LEVELS,
+  },
   {
     name: 'settings: filters a message that is addressed to the channel',
     file: 'broker/dist/src/channel/filter/channel-filter.js',

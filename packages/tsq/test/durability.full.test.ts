@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import type { TopicSummary } from '@tsq/admin/api'
+import { REQUIRED } from '@tsq/admin/queue-settings'
 
 import { Admin, EventBus, Producer, ProducerPool, Queue } from '../src/index.ts'
 import { expectFailure, fileWith, start } from './apply/support.ts'
@@ -91,4 +92,18 @@ test('partitions that could reorder a backlog need consent before they are set',
   assert.match(await world.must('topic show t'), /partitions +0/)
   await world.must('topic set t partitions=3 --yes')
   assert.match(await world.must('topic show t'), /partitions +3/)
+})
+
+test('a node that cannot replicate refuses the jobs of a queue that the others replicate', async (t) => {
+  const world = await start(t, 'replicated')
+  const stray = await startNsqd(t)
+  using admin = new Admin({ nsqd: [world.first.address, stray.httpAddress] })
+  await admin.declare('q', 'c', { settings: REQUIRED })
+
+  const response = await fetch(`http://${stray.httpAddress}/pub?topic=q`, {
+    method: 'POST',
+    body: 'x',
+  })
+  assert.equal(response.status, 503)
+  assert.equal(stray.broker.find('q')!.stats().messageCount, 0)
 })
