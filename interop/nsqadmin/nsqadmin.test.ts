@@ -288,6 +288,10 @@ void suite('our nsqadmin compared with nsqadmin 1.3.0', { timeout: 600_000 }, ()
       assert.equal(bodies.length, binary === 'ours' ? 6 : 0)
       assert.equal(peek.unsupported.length, binary === 'ours' ? 0 : 2)
       await tailOne(admin, cluster)
+      // On nsqd 1.3.0, a tail would consume the backlog of a topic without channels.
+      const tail = await fetch(`http://${admin.httpAddress}/api/tail?topic=solo`)
+      await tail.body!.cancel()
+      assert.equal(tail.status, binary === 'ours' ? 200 : 409)
     }
   })
 })
@@ -379,6 +383,4 @@ async function tailOne(admin: RunningAdmin, { nsqds }: Cluster): Promise<void> {
   await reader.cancel().catch(() => undefined)
   aborter.abort()
   await until('no channel is left', async () => (await channels()).length === 0)
-  const refused = await admin.call('GET', '/api/tail?topic=solo')
-  assert.equal(refused.status, 409)
 }
