@@ -247,6 +247,25 @@ describe('jobs in a browser', () => {
     await view.shoot('job-unknown')
   })
 
+  it('show the run for which a replacement waits, and cancel only the replacement', async () => {
+    await using exports = new Queue('exports', { connection: cluster.lookupd.httpAddress })
+    const running = new AbortController()
+    using _ = { [Symbol.dispose]: () => running.abort() }
+    exports.work(() => new Promise((resolve) => running.signal.addEventListener('abort', resolve)))
+    await exports.add('first', { id: 'export-7' })
+    await until('it runs', async () => (await exports.counts()).running === 1)
+    await exports.add('second', { id: 'export-7', replace: 'after' })
+    await view.open('/topics/exports/workers/job?id=export-7')
+    await text('"second"').waitFor()
+    await link('Show the running job').click()
+    await text('"first"').waitFor()
+    await link('Show the latest').click()
+    await view.button('Cancel export-7').click()
+    await view.button('Cancel job').click()
+    await page.getByText('the job that it has replaced is still running').first().waitFor()
+    assert.equal((await exports.find('export-7'))?.state, 'running')
+  })
+
   it('are counted for a viewer, who does not see their data', async () => {
     const flags = [`--lookupd-http-address=${cluster.lookupd.httpAddress}`, '--admin-user=ann']
     await using admin = await startDaemon('nsqadmin', { flags })

@@ -292,6 +292,8 @@ export interface CancelResult extends ActionResult {
   readonly cancelled: readonly string[]
   /** Channels that have it in flight or have finished it. */
   readonly late: readonly string[]
+  /** The message id of the earlier job with this id, if the cancelled one was waiting for it. Its run goes on. */
+  readonly running?: string
 }
 
 /** `GET /api/features?topic=`: the tsq extensions that each node of a topic supports. */
@@ -461,6 +463,8 @@ export interface TailedMessage {
 export interface FoundMessage {
   /** Present if a node or partition was not searched, which may have the message or a later one with its id. */
   readonly complete?: false
+  /** The message id, if the message is known. */
+  readonly id?: string | undefined
   readonly stored: boolean
   readonly channels: readonly {
     readonly channel: string
@@ -473,6 +477,8 @@ export interface FoundMessage {
     readonly error?: string | undefined
     /** Present if a worker is known to have finished it. */
     readonly completed?: true
+    /** The earlier message with this publish id, for whose delivery this one waits. */
+    readonly running?: { readonly id: string; readonly client?: string | undefined }
   }[]
   /** With `body=true`, while nsqd has the message or its dead letter. */
   readonly content?: Omit<PeekedMessage, 'timestamp_ns' | 'attempts' | 'state'>

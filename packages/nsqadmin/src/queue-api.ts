@@ -103,6 +103,8 @@ export interface JobDetail extends JobFacts {
   /** The worker that runs it, or that ran it last. */
   readonly client?: string | undefined
   readonly stack?: string | undefined
+  /** The earlier job with this id, for whose run this one waits. `id` is its message id. */
+  readonly running?: { readonly id: string; readonly client?: string | undefined } | undefined
   /** Absent if nsqd no longer has the data. */
   readonly content?:
     | Pick<PeekedMessage, 'headers' | 'body_base64' | 'body_bytes' | 'truncated'>

@@ -62,9 +62,12 @@ export type {
 } from './types.ts'
 export { jobHeadersOf } from './job-headers.ts'
 
-// For `Queue`, nsqadmin and the outbox relay. The `tsq` package does not export these.
+// For `Queue`, the commands, nsqadmin and the outbox relay. The `tsq` package does not export these.
 export { failingDeparted, lacksOnlyDeparted } from './departed.ts'
 export { lookUpMessage } from './lookup.ts'
+export { type AnswerOfNode, callJob, jobResult } from './one-job/call.ts'
+export { cancelJob, type JobCancellation, rerunJob } from './one-job/changes.ts'
+export { type JobInChannel, type JobStatus, jobStatusOf } from './one-job/status.ts'
 export { type KeyReading, type KeyRules, TopicKeys, valueInBody } from './topic-keys.ts'
 export { TopicNodes } from './topic-nodes.ts'
 export { describeFilterPreview } from './operations/filters.ts'

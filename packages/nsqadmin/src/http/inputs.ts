@@ -17,7 +17,7 @@ export const INPUTS: Readonly<Record<string, RouteInput>> = {
   'GET /api/start': { query: [...TARGET, 'at'] },
   'GET /api/peek': { query: [...TARGET, 'node', 'state', 'limit', 'max_bytes'] },
   'GET /api/message': {
-    query: ['topic', 'id', 'publish_id', 'body'],
+    query: ['topic', 'id', 'publish_id', 'any_id', 'body'],
     values: { body: ['true', 'false'] },
   },
   'GET /api/messages': { query: [...TARGET, 'state', 'where', 'name', 'limit', 'after'] },

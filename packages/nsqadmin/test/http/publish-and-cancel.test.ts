@@ -58,10 +58,11 @@ test('cancelling warns of channels that have delivered the message', async (t) =
   let asked = 0
   cluster.responses.set('/info', {
     get features() {
-      return asked++ === 0 ? ['dead'] : []
+      return asked++ === 0 ? ['calls'] : []
     },
   })
-  cluster.responses.set('/message/cancel', { cancelled: ['a'], late: ['b'] })
+  const done = { outcome: 'done', scope: 'node', result: 'cancelled', channels: ['a'], late: ['b'] }
+  cluster.responses.set('/calls', { replies: [done] })
   assert.deepEqual(await admin.outcome('POST /api/cancel', { ...CANCEL, channel: 'a' }), [
     400,
     'UNSUPPORTED_ARG',
@@ -79,9 +80,11 @@ test('finding a message names the nodes that cannot be searched', async (t) => {
   let asked = 0
   cluster.responses.set('/info', {
     get features() {
-      return asked++ === 0 ? ['find_message'] : []
+      return asked++ === 0 ? ['calls'] : []
     },
   })
+  cluster.responses.set('/calls', { replies: [{ outcome: 'absent', scope: 'node' }] })
   const { json } = await admin.request(`GET /api/message?topic=${CANCEL.topic}&id=${CANCEL.id}`)
-  assert.match(String(json['message']), /does not support finding a message/)
+  assert.match(String(json['message']), /does not answer calls about single messages/)
+  assert.equal(json['complete'], false)
 })

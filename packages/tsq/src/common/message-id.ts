@@ -1,4 +1,3 @@
-import { type Admin, AdminError, type PublishId } from '@tsq/admin/api'
 import { boolean } from '@tsq/daemon'
 import { argument } from '@tsq/daemon/command'
 
@@ -10,40 +9,20 @@ export const idOptions = {
   isPublishId: boolean({
     flag: 'publish-id',
     default: false,
-    doc: "treat the id as the publisher's id, even if it has 16 hexadecimal digits like a message id",
+    doc: "treat the id only as the publisher's id, even if it has 16 hexadecimal digits like a message id",
   }),
 }
 
 interface IdCall {
   readonly args: { readonly topic: string; readonly id: string }
-  readonly options: { readonly isPublishId: boolean; readonly channel?: string | undefined }
+  readonly options: { readonly isPublishId: boolean }
 }
 
-/**
- * Sends a request for the message that the argument names. A publisher's id may look like a message
- * id, as a short hash does. It is then used if no nsqd has a message with that message id.
- */
-export async function byId<T>(
-  admin: Admin,
-  { args: { topic, id }, options: { isPublishId, channel } }: IdCall,
-  send: (target: string | PublishId) => Promise<T>,
-): Promise<T> {
-  const own = { publishId: id }
-  if (isPublishId || !/^[0-9a-f]{16}$/i.test(id)) return send(own)
-  try {
-    return await send(id)
-  } catch (error) {
-    // A message id is in lower case, so one with capitals is an invalid argument.
-    if (!hasCode(error, 'MESSAGE_NOT_FOUND', 'INVALID_ARGUMENT', 'UNREACHABLE')) throw error
-    // A topic or an nsqd may support no other ids, and the first error then describes it best.
-    const found = await admin.findMessage(topic, own, { channel }).catch((second: unknown) => {
-      throw second instanceof AdminError && second.code !== 'UNREACHABLE' ? error : second
-    })
-    if (found.nodes.length === 0) throw error
-    return send(own)
-  }
-}
-
-function hasCode(error: unknown, ...codes: AdminError['code'][]): boolean {
-  return error instanceof AdminError && codes.includes(error.code)
+/** The fields by which a call to nsqd names the command's message. */
+export function targetOf({ args: { topic, id }, options }: IdCall): {
+  readonly topic: string
+  readonly id?: string
+  readonly publish_id?: string
+} {
+  return options.isPublishId ? { topic, publish_id: id } : { topic, id }
 }

@@ -3,7 +3,8 @@ import { UsageError } from '@tsq/daemon/command'
 
 /**
  * The filter for the argument `ids`. A publisher's id may look like a message id, as a short hash
- * does. A single such id is taken as the publisher's if only that reading matches a dead letter.
+ * does. As in nsqd's job calls, a single such id is the publisher's if a dead letter has it. Those
+ * calls cannot decide this: they know neither a dead letter's own id, nor the ids of a plain topic.
  */
 export async function idsOf(
   admin: Admin,
@@ -18,11 +19,13 @@ export async function idsOf(
   if (isPublishId) return own
   const listed = { ids: ids?.split(',') }
   if (!/^[0-9a-f]{16}$/.test(ids ?? '')) return listed
-  const search = (filter: DeadLetterFilter) =>
-    admin.listDeadLetters(topic, channel, { ...filter, limit: 1, maxBytes: 1 })
   try {
-    const { ok, letters } = await search(listed)
-    return ok && letters.length === 0 && (await search(own)).letters.length > 0 ? own : listed
+    const { letters } = await admin.listDeadLetters(topic, channel, {
+      ...own,
+      limit: 1,
+      maxBytes: 1,
+    })
+    return letters.length > 0 ? own : listed
   } catch (error) {
     // The command itself reports what is wrong, and may need less than a search does.
     if (error instanceof AdminError) return listed

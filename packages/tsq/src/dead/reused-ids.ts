@@ -1,4 +1,5 @@
-import { type Admin, AdminError, type DeadLetterFilter } from '@tsq/admin/api'
+import { type Admin, AdminError, callJob, type DeadLetterFilter } from '@tsq/admin/api'
+import type { FindCall } from '@tsq/protocol'
 
 import { counted } from '../common/output.ts'
 
@@ -20,19 +21,13 @@ export async function latestOfEachId(
   const latestOf = async (publishId: string): Promise<string | undefined> => {
     const { nodes } = await admin.listDeadLetters(topic, channel, { publishId, limit: 1 })
     const count = nodes.reduce((sum, node) => sum + node.count, 0)
-    if (count === 0 || (count === 1 && !(await isSuperseded(admin, topic, channel, publishId))))
-      return undefined
-    const { ok, id, channels, warnings } = await admin
-      .findMessage(topic, { publishId }, { channel, maxBytes: 1 })
-      .catch((error: unknown) => {
-        if (!isForgotten(error)) throw error
-        return { ok: true, id: undefined, channels: [], warnings: [] }
-      })
+    if (count === 0) return undefined
+    const latest = await latestJob(admin, { op: 'find', topic, channel, publish_id: publishId })
+    // A topic that keeps no ids cannot be searched by them, and its dead letters must still be returned.
+    if (count === 1 && (latest.isUntracked || latest.deadId !== undefined)) return undefined
     const advice = 'name them by the message ids that tsq dead list shows'
-    if (!ok || id === undefined || channels[0]?.state !== 'dead') {
-      const cause = ok
-        ? 'a later message has that id'
-        : ['not every nsqd has said which is the latest', ...warnings].join('; ')
+    if (latest.deadId === undefined) {
+      const cause = latest.doubt ?? 'a later message has that id'
       throw new Error(
         `${publishId} has ${counted(count, 'dead letter')}, and ${cause}; to return some, ${advice}`,
       )
@@ -40,7 +35,7 @@ export async function latestOfEachId(
     notes.push(
       `${publishId}: ${counted(count - 1, 'earlier dead letter')} kept; to return any, ${advice}`,
     )
-    return id
+    return latest.deadId
   }
   if (filter.publishId !== undefined) {
     const id = await latestOf(filter.publishId)
@@ -56,31 +51,25 @@ export async function latestOfEachId(
   return { filter: { ids }, notes }
 }
 
-/**
- * Whether there may be a later message than the dead one with this id. A topic that keeps no ids cannot
- * be searched by them, and its dead letters must still be returned.
- */
-async function isSuperseded(
-  admin: Admin,
-  topic: string,
-  channel: string,
-  publishId: string,
-): Promise<boolean> {
-  try {
-    const { channels, departed } = await admin.findMessage(topic, { publishId }, { channel })
-    return departed !== undefined || channels.some(({ state }) => state !== 'dead')
-  } catch (error) {
-    if (isForgotten(error)) return true
-    if (error instanceof AdminError && error.code !== 'UNREACHABLE') return false
-    throw error
-  }
+interface Latest {
+  /** The message id of the latest job, if that is known to be dead. */
+  readonly deadId?: string | undefined
+  /** Why it is unknown which job is the latest. */
+  readonly doubt?: string
+  readonly isUntracked?: boolean
 }
 
-/** An id that has a dead letter is unknown only if a later message has used it, and has ended. */
-function isForgotten(error: unknown): boolean {
-  return (
-    error instanceof AdminError &&
-    error.code === 'MESSAGE_NOT_FOUND' &&
-    error.result?.absent.some(({ code }) => code === 'MESSAGE_NOT_FOUND') === true
-  )
+async function latestJob(admin: Admin, call: FindCall): Promise<Latest> {
+  try {
+    const { job } = await callJob(admin, call)
+    return { deadId: job?.state === 'dead' ? job.message_id : undefined }
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error
+    if (error.code !== 'MESSAGE_NOT_FOUND')
+      return { doubt: `not every nsqd has said which is the latest; ${error.message}` }
+    if (error.result?.absent.some(({ code }) => code === 'IDS_NOT_TRACKED'))
+      return { doubt: 'the topic does not know which is the latest', isUntracked: true }
+    // An id that has a dead letter is unknown only if a later message has used it, and has ended.
+    return {}
+  }
 }

@@ -1,4 +1,11 @@
-import { AdminError, type MessageInChannel, type MessageStatus } from '@tsq/admin/api'
+import {
+  callJob,
+  type JobInChannel,
+  jobResult,
+  type JobStatus,
+  jobStatusOf,
+  type MessageInChannel,
+} from '@tsq/admin/api'
 import { boolean, text } from '@tsq/daemon'
 import { defineVerb } from '@tsq/daemon/command'
 import { formatDuration } from '@tsq/protocol'
@@ -7,7 +14,7 @@ import { MAX_JSON_BODY_BYTES, withJsonBody } from '../common/body.ts'
 import { jobLabelsOf } from '../common/job-labels.ts'
 import { counted } from '../common/output.ts'
 import { withoutDefault } from '../common/selector.ts'
-import { byId, idArgs, idOptions } from '../common/message-id.ts'
+import { idArgs, idOptions, targetOf } from '../common/message-id.ts'
 import { clusterOptions, onCluster, topicArgs } from '../common/nodes.ts'
 
 export const find = defineVerb({
@@ -30,37 +37,25 @@ export const find = defineVerb({
   args: { ...topicArgs, ...idArgs },
   examples: ['orders 18a423ccc1669000', 'mail trial-17 --body'],
   notes: [
+    'If a replacement waits for the run of the job that it has replaced, the channel has a line for each.',
     "The exit code is 1 if no nsqd knows the message, or if no channel's filter has accepted it. See [the guide](../../guides/build/replay.md#find-a-message).",
   ],
   run(call) {
     const { channel, showsBody, json } = call.options
-    const options = { channel, maxBytes: showsBody ? MAX_JSON_BODY_BYTES : undefined }
+    const content = showsBody && { max_bytes: MAX_JSON_BODY_BYTES, headers: true }
     return onCluster(
       call,
       async (admin) => {
-        const found = await byId(admin, call, async (id) => {
-          const first = await admin.findMessage(call.args.topic, id, options)
-          if (typeof id !== 'string' || !first.channels.some(({ record }) => record)) return first
-          // The rerun of a message without a publish id has the first message id as its own.
-          const rerun = await admin
-            .findMessage(call.args.topic, { publishId: id }, options)
-            .catch(unlessUnknown)
-          return rerun !== undefined && rerun.nodes.length > 0 ? rerun : first
-        })
-        return json ? { ...withJsonBody(found), nodes: found.nodes.map(withJsonBody) } : found
+        const found = await callJob(admin, { op: 'find', ...targetOf(call), channel, ...content })
+        const result = jobResult(found, jobStatusOf(found, channel))
+        return json ? { ...withJsonBody(result), nodes: result.nodes.map(withJsonBody) } : result
       },
       ({ nodes }) => nodes.flatMap(linesOf),
     )
   },
 })
 
-/** A topic or an nsqd that supports no publish ids has no such message either. */
-function unlessUnknown(error: unknown): undefined {
-  if (error instanceof AdminError && error.code !== 'UNREACHABLE') return undefined
-  throw error
-}
-
-function linesOf(found: MessageStatus & { readonly node: string }): string[] {
+function linesOf(found: JobStatus & { readonly node: string }): string[] {
   const { node, stored, channels, body, bodyBytes = 0, headers } = found
   const rest = bodyBytes > (body?.length ?? 0) ? [`… of ${bodyBytes} bytes`] : []
   const waits = stored && channels.length === 0 ? ', and waits for a channel' : ''
@@ -68,12 +63,23 @@ function linesOf(found: MessageStatus & { readonly node: string }): string[] {
     [`${node}: ${stored ? 'stored' : 'no longer stored'}${waits}`, ...jobLabelsOf(headers)].join(
       ', ',
     ),
-    ...channels.flatMap((one) => [
-      `  ${one.channel}: ${[stateOf(one), ...runsOf(one)].join(', ')}`,
-      ...(one.error?.split(/\r?\n/).map((line) => `    ${line}`) ?? []),
-    ]),
+    ...channels.flatMap(linesOfChannel),
     ...(body?.toString().split(/\r?\n/) ?? []),
     ...rest,
+  ]
+}
+
+function linesOfChannel(job: JobInChannel): string[] {
+  const { channel, running, error } = job
+  if (running !== undefined) {
+    return [
+      `  ${channel}: ${[stateOf(running), ...runsOf(running)].join(', ')}`,
+      `  ${channel}: its replacement waits for the end of that run`,
+    ]
+  }
+  return [
+    `  ${channel}: ${[stateOf(job), ...runsOf(job)].join(', ')}`,
+    ...(error?.split(/\r?\n/).map((line) => `    ${line}`) ?? []),
   ]
 }
 

@@ -1,7 +1,8 @@
+import { callJob, jobResult } from '@tsq/admin/api'
 import { text } from '@tsq/daemon'
 import { defineVerb } from '@tsq/daemon/command'
 
-import { byId, idArgs, idOptions } from '../common/message-id.ts'
+import { idArgs, idOptions, targetOf } from '../common/message-id.ts'
 import { clusterOptions, onCluster, topicArgs } from '../common/nodes.ts'
 import { withoutDefault } from '../common/selector.ts'
 
@@ -24,11 +25,9 @@ export const promote = defineVerb({
       call,
       async (admin) => {
         const { channel } = call.options
-        const result = await byId(admin, call, (id) =>
-          admin.promote(call.args.topic, id, { channel }),
-        )
-        isPromoted = result.promoted.length > 0
-        return result
+        const answer = await callJob(admin, { op: 'promote', ...targetOf(call), channel })
+        isPromoted = answer.outcome === 'done'
+        return jobResult(answer, { promoted: answer.channels ?? [] })
       },
       ({ nodes }) =>
         nodes.map(({ node, promoted }) =>

@@ -1,6 +1,7 @@
+import { rerunJob } from '@tsq/admin/api'
 import { defineVerb } from '@tsq/daemon/command'
 
-import { byId, idArgs, idOptions } from '../common/message-id.ts'
+import { idArgs, idOptions, targetOf } from '../common/message-id.ts'
 import { channelArgs } from '../common/channel-argument.ts'
 import { clusterOptions, onCluster } from '../common/nodes.ts'
 
@@ -12,19 +13,12 @@ export const rerun = defineVerb({
     'It needs the record that `keep_finished` keeps, and only this channel receives the message. The exit code is 1 if there is no record, or a message with the same id is pending.',
   ],
   async run(call) {
-    const { topic, channel, id } = call.args
+    const { channel } = call.args
     let isAdded = false
     const isOk = await onCluster(
       call,
       async (admin) => {
-        const inChannel = { args: call.args, options: { ...call.options, channel } }
-        const found = await byId(admin, inChannel, (one) =>
-          admin.findMessage(topic, one, { channel }),
-        )
-        // A node that has not answered may have a later message with the id.
-        if (!found.ok) return { ...found, nodes: [] }
-        const node = found.id === undefined ? undefined : found.nodes[0]!.node
-        const result = await admin.rerun(topic, channel, found.id ?? id, { node })
+        const result = await rerunJob(admin, { ...targetOf(call), channel })
         isAdded = result.result === 'added'
         return result
       },

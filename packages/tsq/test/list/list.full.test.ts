@@ -196,7 +196,7 @@ test('finished jobs are listed, shown and run again', async (t) => {
     await run('list mail workers --state=finished'),
     /^0: receipt {2}finished at TIME by .+ after \S+, added at TIME, 1 attempt {2}2\ntrial {2}cancelled at TIME/,
   )
-  assert.match(await run('find mail never'), /^1: .*records of channel workers go back to TIME/)
+  assert.match(await run('find mail never'), /^1: .*the records go back to TIME/)
   assert.match(await run('rerun mail workers trial'), /^0: .*added for workers/)
   await recorded(3)
   assert.match(await run('find mail trial'), /workers: finished at TIME/)

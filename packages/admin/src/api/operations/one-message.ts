@@ -1,7 +1,5 @@
 // Finds, cancels and promotes a message, by its message id or by the id that its publisher gave it.
 
-import { filteredDetail } from '@tsq/daemon/error-codes'
-
 import { merged } from '../../merged.ts'
 import { MESSAGE_ID, type MessageInChannelBody } from '../../responses/messages.ts'
 import * as search from '../../search/index.ts'
@@ -24,6 +22,9 @@ import type {
 } from '../types.ts'
 
 type Id = string | PublishId
+
+export const UNKNOWN_PUBLISH_ID =
+  'it was cancelled or never published, or dedupe_for has passed (with track_ids, an id is kept while its message is pending)'
 
 interface InChannel {
   readonly channel?: string | undefined
@@ -49,21 +50,8 @@ export async function findMessage(
     operation.warnings.push(`${replies.length} nodes know a message ${id}`)
   else if (replies.length > 1 && search.isPending(total))
     operation.warnings.push(`${replies.length} nodes have a message ${nameOf(id)}`)
-  const detail = filteredDetail(channel)
-  if (
-    verdict.kind === 'absent' &&
-    operation.absent.some(({ message }) => message.includes(detail))
-  ) {
-    const text = `message ${nameOf(id)} is stored, but ${detail}`
-    throw new AdminError('MESSAGE_NOT_FOUND', text, operation.result([]))
-  }
   const causes = `${channel === undefined ? '' : 'the channel does not exist, '}the id is of another topic, or nsqd has forgotten it`
-  requireFound(
-    operation,
-    id,
-    verdict,
-    `no nsqd knows message ${nameOf(id)}: ${causes}${recordsHint(operation)}`,
-  )
+  requireFound(operation, id, verdict, unknownMessage(operation, id, causes))
   return merged(resultOf(operation, verdict, statusOf), statusOf(total))
 }
 
@@ -158,7 +146,8 @@ export function requireFound(
 ): void {
   if (kind === 'found' || operation.failed.length > 0) return
   if (kind === 'absent') {
-    const text = typeof id === 'string' ? absence : absenceOf(operation, id)
+    const text =
+      typeof id === 'string' ? absence : unknownMessage(operation, id, UNKNOWN_PUBLISH_ID)
     throw new AdminError('MESSAGE_NOT_FOUND', text, operation.result([]))
   }
   if (replies.length === 0 || !operation.away?.length) throw cannotTell(operation, id, gaps)
@@ -174,26 +163,18 @@ export function cannotTell(operation: Operation, id: Id, gaps: readonly string[]
   )
 }
 
-function absenceOf(operation: Operation, { publishId }: PublishId): string {
-  const hint = recordsHint(operation)
-  const reason =
-    hint !== ''
-      ? `it was never published, or has no record${hint}`
-      : 'it was cancelled or never published, or dedupe_for has passed (with track_ids, an id is kept while its message is pending)'
-  return `no nsqd knows message ${publishId}: ${reason}`
-}
-
 /**
- * A suffix for an error message, which says how far back the finished records go on the nodes that
- * did not find the message.
+ * The text of the error for an unknown id. It quotes the nodes that have given a reason, such as how far
+ * back their finished records go, and otherwise names the possible causes.
  */
-function recordsHint({ absent }: Operation): string {
-  return absent
-    .map(({ node, message }) => {
-      const [text] = /the records of channel .*Z/.exec(message) ?? []
-      return text === undefined ? '' : `; on ${node} ${text}`
-    })
-    .join('')
+function unknownMessage({ absent }: Operation, id: Id, causes: string): string {
+  const prefix = 'MESSAGE_NOT_FOUND: '
+  const reasons = absent
+    .filter(({ message }) => message.startsWith(prefix))
+    .map(({ node, message }) => `on ${node} ${message.slice(prefix.length)}`)
+  return reasons.length === 0
+    ? `no nsqd knows message ${nameOf(id)}: ${causes}`
+    : `message ${nameOf(id)} was not found: ${reasons.join('; ')}`
 }
 
 /**

@@ -1,8 +1,9 @@
-import { jobHeadersOf, AdminError, type PublishId } from '@tsq/admin/api'
-import { HttpError, type Route } from '@tsq/daemon'
+import { warningMessage } from '@tsq/admin'
+import { AdminError, callJob, cancelJob, jobHeadersOf, jobStatusOf } from '@tsq/admin/api'
+import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'
-import { messageOf, nodeResults } from '../../actions/cluster-admin.ts'
+import { nodeResults } from '../../actions/cluster-admin.ts'
 import type { ActionResult, CancelResult, FoundMessage } from '../../api.ts'
 import { changeRoute, readRoute } from '../api-route.ts'
 import { strictBody, topicIn } from '../params.ts'
@@ -10,6 +11,14 @@ import type { WriteContext } from '../context.ts'
 import { losslessReply } from './peek-routes.ts'
 
 const BODY_BYTES = 64 * 1024
+const UNSEARCHED: ReadonlySet<AdminError['code']> = new Set([
+  'UNREACHABLE',
+  'INCOMPLETE',
+  'NOT_SUPPORTED',
+])
+
+/** The field by which a call to nsqd names its message. */
+type Target = { readonly message_id: string } | { readonly publish_id: string }
 
 /** Routes for one message, by its id. `POST /api/cancel` removes it from every channel in which it is waiting or deferred. */
 export function cancelRoutes(context: WriteContext): Route[] {
@@ -19,7 +28,7 @@ export function cancelRoutes(context: WriteContext): Route[] {
       find(
         context,
         topicIn(query.get('topic')),
-        targetIn(query.get('id'), query.get('publish_id')),
+        soughtIn(query),
         query.get('body') === 'true' ? BODY_BYTES : undefined,
       ).then(losslessReply),
     ),
@@ -32,10 +41,21 @@ export function cancelRoutes(context: WriteContext): Route[] {
   ]
 }
 
-export function targetIn(id: unknown, publishId: unknown): string | PublishId {
+export function targetIn(id: unknown, publishId: unknown): Target {
   return id === undefined && publishId !== undefined
-    ? { publishId: textIn('publish_id', publishId) }
-    : idIn(id)
+    ? { publish_id: textIn('publish_id', publishId) }
+    : { message_id: idIn(id) }
+}
+
+export function nameOf(target: Target): string {
+  return 'message_id' in target ? target.message_id : target.publish_id
+}
+
+function soughtIn(query: HttpRequest['query']): Target | { readonly id: string } {
+  const [id, publishId, anyId] = ['id', 'publish_id', 'any_id'].map((name) => query.get(name))
+  return (id ?? publishId) === undefined && anyId !== undefined
+    ? { id: textIn('any_id', anyId) }
+    : targetIn(id, publishId)
 }
 
 export function textIn(name: string, value: unknown): string {
@@ -52,12 +72,8 @@ export function nodeIn(node: unknown): string | undefined {
   return node === undefined ? undefined : textIn('node', node)
 }
 
-export function isMessageId(id: string): boolean {
-  return /^[0-9a-f]{16}$/.test(id)
-}
-
 export function idIn(id: unknown, name = 'id'): string {
-  if (typeof id === 'string' && isMessageId(id)) return id
+  if (typeof id === 'string' && /^[0-9a-f]{16}$/.test(id)) return id
   const detail = `${name} must be 16 hexadecimal digits`
   throw new HttpError(400, `INVALID_ARG_${name.toUpperCase()}`, {}, detail)
 }
@@ -65,38 +81,29 @@ export function idIn(id: unknown, name = 'id'): string {
 async function find(
   { admin }: WriteContext,
   topic: string,
-  id: string | PublishId,
+  target: ReturnType<typeof soughtIn>,
   maxBytes: number | undefined,
 ): Promise<FoundMessage> {
   try {
-    const result = await admin.findMessage(topic, id, { maxBytes })
-    // NSQ's nsqd cannot be searched, and may well have the message.
-    const unsupported = result.failed.filter(({ code }) => code === 'NOT_SUPPORTED')
-    const warnings = [...result.warnings, ...unsupported.map(({ message }) => message)]
-    const message = messageOf({ ...result, warnings })
-    const { stored, channels, body, bodyBytes = 0, headers = {} } = result
+    const wanted = maxBytes !== undefined && { max_bytes: maxBytes, headers: true }
+    const found = await callJob(admin, { op: 'find', topic, ...target, ...wanted })
+    const message = warningMessage(found.warnings)
+    const { id, stored, channels, body, bodyBytes = 0, headers = {} } = jobStatusOf(found)
     const content = body && {
-      node: result.nodes[0]!.node,
-      id: typeof id === 'string' ? id : result.id!,
+      node: found.node,
+      id,
       headers,
       body_base64: body.toString('base64'),
       body_bytes: bodyBytes,
       truncated: body.length < bodyBytes,
     }
-    const hasGaps = result.failed.some(({ code }) => code !== 'INVALID_ARG_PUBLISH_ID')
-    return {
-      stored,
-      channels,
-      ...(content && { content }),
-      ...(hasGaps && { complete: false }),
-      message,
-    }
+    return { id, stored, channels, ...(content && { content }), message }
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
     return {
       stored: false,
       channels: [],
-      ...(error.code === 'UNREACHABLE' && { complete: false }),
+      ...(UNSEARCHED.has(error.code) && { complete: false }),
       message: error.message,
     }
   }
@@ -105,25 +112,24 @@ async function find(
 async function cancel({ admin, actions }: WriteContext, actor: Actor): Promise<CancelResult> {
   const given = strictBody(actor.request, ['topic', 'id', 'publish_id', 'node'])
   const topic = topicIn(given['topic'])
-  const id = targetIn(given['id'], given['publish_id'])
+  const target = targetIn(given['id'], given['publish_id'])
   const node = nodeIn(given['node'])
   const action = {
     name: 'cancel_message',
     topic,
-    detail: typeof id === 'string' ? id : id.publishId,
+    detail: nameOf(target),
     isPrivate: true,
   }
-  let outcome: Pick<CancelResult, 'cancelled' | 'late'> = { cancelled: [], late: [] }
+  let outcome: Pick<CancelResult, 'cancelled' | 'late' | 'running'> = { cancelled: [], late: [] }
   const result = await actions.run(actor, action, async () => {
-    const { cancelled, late, ...done } = await admin.cancel(topic, id, { node })
-    outcome = { cancelled, late }
+    const { cancelled, late, running, ...done } = await cancelJob(admin, { topic, ...target }, node)
+    outcome = { cancelled, late, ...(running !== undefined && { running }) }
     const warnings = late.map(
       (channel) => `too late for channel ${channel}, which has delivered it`,
     )
-    // Only one node has the message, so its absence from the others is no failure.
-    return nodeResults(
-      Promise.resolve({ ...done, absent: [], warnings: [...done.warnings, ...warnings] }),
-    )
+    if (running !== undefined)
+      warnings.push(`the job that it has replaced is still running (${running})`)
+    return nodeResults(Promise.resolve({ ...done, warnings: [...done.warnings, ...warnings] }))
   })
   return { ...result, ...outcome }
 }

@@ -1,49 +1,28 @@
 // Finds one job of a channel, and tells "it does not exist" from "not every node was searched".
 
 import { warningMessage } from '@tsq/admin'
-import { type Admin, lookUpMessage, type PublishId } from '@tsq/admin/api'
+import { type Admin, AdminError, callJob } from '@tsq/admin/api'
 
 import type { FoundJob, JobAddress, JobDetail } from '../../queue-api.ts'
 import type { QueueContext } from '../context.ts'
-import { isMessageId } from '../messages/cancel-routes.ts'
 import { jobDetailOf } from './job-views.ts'
 
 const BODY_BYTES = 64 * 1024
 
-interface Lookup {
-  /** At most one for each node. */
-  readonly jobs: readonly JobDetail[]
-  /** Which nodes or partitions were not searched, and why. */
-  readonly gaps: readonly string[]
-  readonly warnings: readonly string[]
-  /** Why no node knows the id. */
-  readonly absence?: string
-}
-
 export async function findJob({ admin }: QueueContext, address: JobAddress): Promise<FoundJob> {
-  const { id, run, node } = address
-  const first = await lookUp(admin, address, { publishId: id })
-  const [latest] = first.jobs
-  let job = latest
-  let second: Lookup | undefined
-  if (run !== undefined && run !== latest?.id) {
-    second = await lookUp(admin, address, run)
-    // Nodes with the same --node-id give one message id to different jobs. A run that has no known
-    // outcome is not worth showing: that is all that remains of a dead job after its retry.
-    const earlier = second.jobs.find(
-      (one) => (one.publish_id ?? one.id) === id && !isForgotten(one),
-    )
-    if (earlier !== undefined) job = { ...earlier, superseded: latest !== undefined }
-  } else if (latest === undefined && isMessageId(id)) {
-    // A job from a schedule or another client may have no id but nsqd's.
-    second = await lookUp(admin, address, id)
-    job = second.jobs.find((one) => one.node === node) ?? second.jobs[0]
-  }
-  const gaps = [...first.gaps, ...(second?.gaps ?? [])]
-  const complete = gaps.length === 0
-  if (job === undefined && complete) return { job: null, complete, message: first.absence ?? '' }
-  const warnings = new Set([...gaps, ...(second ?? first).warnings])
-  return { job: job ?? null, complete, message: warningMessage([...warnings]) }
+  const { id, run } = address
+  const latest = await lookUp(admin, address, { id })
+  if (run === undefined || run === latest.job?.id) return latest
+  const earlier = await lookUp(admin, address, { message_id: run })
+  const { job } = earlier
+  const complete = latest.complete && earlier.complete
+  const { message } = earlier.complete ? latest : earlier
+  // Nodes with the same --node-id give one message id to different jobs. A run that has no known
+  // outcome is not worth showing: that is all that remains of a dead job after its retry.
+  if (job === null || (job.publish_id ?? job.id) !== id || isForgotten(job))
+    return { job: latest.job, complete, message }
+  const superseded = latest.job !== null
+  return { job: { ...job, superseded }, complete, message: complete ? earlier.message : message }
 }
 
 function isForgotten({ state, outcome, finished }: JobDetail): boolean {
@@ -52,22 +31,18 @@ function isForgotten({ state, outcome, finished }: JobDetail): boolean {
 
 async function lookUp(
   admin: Admin,
-  { topic, channel }: JobAddress,
-  id: string | PublishId,
-): Promise<Lookup> {
-  const lookup = await lookUpMessage(admin, topic, id, { channel, maxBytes: BODY_BYTES })
-  if (lookup.kind === 'absent')
-    return { jobs: [], gaps: [], warnings: [], absence: lookup.error.message }
-  if (lookup.kind === 'unknown' && lookup.result === undefined)
-    return { jobs: [], gaps: [lookup.error.message], warnings: [] }
-  const { nodes, failed, warnings } = lookup.result!
-  const jobs = nodes
-    .filter(({ stored, channels }) => stored || channels.length > 0)
-    .map((one) => jobDetailOf({ ...one, id: typeof id === 'string' ? id : one.id! }))
-  // A node that refuses the id has answered: no message can be found by it there.
-  const gaps = failed
-    .filter(({ code }) => code !== 'INVALID_ARG_PUBLISH_ID')
-    .map(({ message }) => message)
-  const absence = `topic ${topic} has no such message id, and other ids need dedupe_by=id`
-  return { jobs, gaps, warnings, ...(gaps.length < failed.length && { absence }) }
+  { topic, channel, node }: JobAddress,
+  target: { readonly id: string } | { readonly message_id: string },
+): Promise<FoundJob> {
+  const content = { max_bytes: BODY_BYTES, headers: true }
+  try {
+    const found = await callJob(admin, { op: 'find', topic, channel, ...target, ...content }, node)
+    const message = warningMessage(found.warnings)
+    return { job: jobDetailOf(found, channel), complete: true, message }
+  } catch (error) {
+    if (!(error instanceof AdminError) || error.code === 'INVALID_ARGUMENT') throw error
+    // Of a topic whose nodes are all down, discovery may say that it does not exist.
+    const complete = error.code === 'MESSAGE_NOT_FOUND' || error.code === 'CHANNEL_NOT_FOUND'
+    return { job: null, complete, message: error.message }
+  }
 }

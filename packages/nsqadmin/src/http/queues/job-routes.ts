@@ -1,6 +1,6 @@
 // Lists a channel's messages in pages, shows one, and makes one run.
 
-import type { ListMessagesOptions } from '@tsq/admin/api'
+import { callJob, jobResult, type ListMessagesOptions, rerunJob } from '@tsq/admin/api'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'
@@ -10,7 +10,7 @@ import type { JobAddress, JobPage } from '../../queue-api.ts'
 import { changeRoute, readRoute } from '../api-route.ts'
 import type { QueueContext, WriteContext } from '../context.ts'
 import { channelIn, integerParam, strictBody, topicIn } from '../params.ts'
-import { idIn, nodeIn, targetIn, textIn } from '../messages/cancel-routes.ts'
+import { idIn, nameOf, nodeIn, targetIn, textIn } from '../messages/cancel-routes.ts'
 import { filterIn } from '../messages/dead-routes.ts'
 import { losslessReply } from '../messages/peek-routes.ts'
 import { checkAbsence } from './absence.ts'
@@ -75,19 +75,16 @@ function promote({ admin, actions }: WriteContext, actor: Actor): Promise<Action
   const given = strictBody(actor.request, ['topic', 'channel', 'id', 'publish_id', 'node'])
   const topic = topicIn(given['topic'])
   const channel = given['channel'] === undefined ? undefined : channelIn(given['channel'])
-  const id = targetIn(given['id'], given['publish_id'])
+  const target = targetIn(given['id'], given['publish_id'])
   const node = nodeIn(given['node'])
-  const detail = typeof id === 'string' ? id : id.publishId
+  const detail = nameOf(target)
   const action = { name: 'promote_message', topic, channel, detail, isPrivate: true }
-  return actions.run(actor, action, () =>
-    nodeResults(
-      admin.promote(topic, id, { channel, node }).then((done) => {
-        const late = done.ok && done.promoted.length === 0 ? ['it is not deferred'] : []
-        return { ...done, warnings: [...done.warnings, ...late] }
-      }),
-      ({ promoted }) => ({ count: promoted.length > 0 ? 1 : 0 }),
-    ),
-  )
+  return actions.run(actor, action, async () => {
+    const answer = await callJob(admin, { op: 'promote', topic, channel, ...target }, node)
+    const count = answer.outcome === 'done' ? 1 : 0
+    const warnings = count > 0 ? answer.warnings : [...answer.warnings, 'it is not deferred']
+    return nodeResults(Promise.resolve(jobResult({ ...answer, warnings }, {})), () => ({ count }))
+  })
 }
 
 function rerun({ admin, actions }: WriteContext, actor: Actor): Promise<ActionResult> {
@@ -98,7 +95,7 @@ function rerun({ admin, actions }: WriteContext, actor: Actor): Promise<ActionRe
   const node = nodeIn(given['node'])
   const action = { name: 'rerun_message', topic, channel, detail: id, isPrivate: true }
   return actions.run(actor, action, async () => {
-    const done = await admin.rerun(topic, channel, id, { node })
+    const done = await rerunJob(admin, { topic, channel, message_id: id }, node)
     if (done.result === 'added') return nodeResults(Promise.resolve(done))
     const detail = 'a job with this id is already waiting or running, so nothing was added'
     throw new HttpError(409, 'MESSAGE_PENDING', {}, detail)

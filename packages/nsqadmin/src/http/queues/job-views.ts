@@ -1,20 +1,16 @@
-// Converts what Admin reports of a message to a job in nsqadmin's API.
+// Converts a listed message, or nsqd's answer about a job, to a job in nsqadmin's API.
 
-import type { ListedMessage, MessageInChannel, MessageStatus } from '@tsq/admin/api'
+import { type AnswerOfNode, jobStatusOf, type ListedMessage } from '@tsq/admin/api'
 import { addedMsOf } from '@tsq/protocol'
 
 import type { JobDetail, JobFacts, ListedJob } from '../../queue-api.ts'
 
-type Headers = ListedMessage['headers']
-
 export function listedJobOf(message: ListedMessage): ListedJob {
   const { node, id, attempts, headers, due, client, body, timestampNs } = message
-  // A dead letter has its own timestamp.
-  const publishedMs = message.state === 'dead' ? undefined : Math.floor(Number(timestampNs) / 1e6)
   return {
     node,
     id,
-    ...factsOf(message, headers, publishedMs),
+    ...factsOf(message),
     attempts,
     headers,
     timestamp_ns: timestampNs,
@@ -24,48 +20,47 @@ export function listedJobOf(message: ListedMessage): ListedJob {
   }
 }
 
-/** @param status what one node reports for one channel. */
-export function jobDetailOf(
-  status: MessageStatus & { readonly node: string; readonly id: string },
-): JobDetail {
-  const { node, id, headers = {}, body, bodyBytes = 0 } = status
-  const [own] = status.channels
+/** @param answer the answer to a `find` in this channel that has found its job. */
+export function jobDetailOf(answer: AnswerOfNode, channel: string): JobDetail {
+  const job = answer.job!
+  const { id, channels, headers = {}, body, bodyBytes = 0 } = jobStatusOf(answer, channel)
+  // A message that is in no channel waits in its topic, which may be paused.
+  const { state = 'waiting', record, completed, running } = channels[0] ?? {}
   return {
-    node,
+    node: answer.node,
     id,
     superseded: false,
-    // A message that is in no channel waits in its topic, which may be paused.
-    ...factsOf(own ?? { state: 'waiting' }, headers, status.publishedMs),
-    attempts: own?.attempts,
-    due: timeOf(own?.due),
-    client: own?.client,
-    stack: own?.state === 'dead' ? textOf(headers['##dead_stack']) : undefined,
+    state,
+    publish_id: textOf(headers['##id']),
+    outcome: record?.outcome ?? (completed && 'completed'),
+    added: job.added,
+    started: job.started,
+    interruptions: job.interruptions,
+    repeat: job.repeat,
+    finished: job.finished ?? job.died,
+    why: job.why,
+    error: job.error,
+    attempts: job.attempts,
+    due: job.due,
+    client: job.worker,
+    stack: state === 'dead' ? textOf(headers['##dead_stack']) : undefined,
+    running: running && { id: running.id, client: running.client },
     content: body && { headers, ...bodyOf(body, bodyBytes) },
   }
 }
 
-/** @param publishedMs when the job's own message was published, if that is known. */
-function factsOf(
-  {
-    state,
-    completed,
-    record,
-    why,
-    error,
-    interruptions,
-    startedMs,
-  }: Partial<MessageInChannel> & Pick<JobFacts, 'state'>,
-  headers: Headers,
-  publishedMs: number | undefined,
-): JobFacts {
+function factsOf(message: ListedMessage): JobFacts {
+  const { state, record, why, error, interruptions, headers, timestampNs } = message
+  // A dead letter has its own timestamp.
+  const publishedMs = state === 'dead' ? undefined : Math.floor(Number(timestampNs) / 1e6)
   const dead = state === 'dead' ? headers : {}
   return {
     state,
     publish_id: textOf(headers['##id']),
-    outcome: record?.outcome ?? (completed && 'completed'),
+    outcome: record?.outcome,
     added:
       timeOf(record?.added ?? dead['##dead_added']) ?? addedMsOf(headers['##added'], publishedMs),
-    started: timeOf(record?.started ?? dead['##dead_started']) ?? startedMs,
+    started: timeOf(record?.started ?? dead['##dead_started']),
     interruptions,
     repeat: record?.repeat,
     finished: timeOf(record?.finished ?? dead['##dead_at']),

@@ -94,8 +94,8 @@ export type ScheduleAction = 'run' | 'pause' | 'unpause' | 'delete'
 
 const schedulePath = (name: string): string => `/schedules/${encodeURIComponent(name)}`
 
-export function findMessage(request: CancelRequest, withBody: boolean): Promise<FoundMessage> {
-  return get('/message', { ...request, body: String(withBody) })
+export function findMessage(topic: string, id: string, withBody: boolean): Promise<FoundMessage> {
+  return get('/message', { topic, any_id: id, body: String(withBody) })
 }
 
 /** With its body, for editing. */

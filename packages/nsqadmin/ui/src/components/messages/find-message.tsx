@@ -17,7 +17,8 @@ import { CancelButton } from './peek.tsx'
 
 type InChannel = FoundMessage['channels'][number]
 
-function stateOf({ state, completed, due, why }: InChannel): string {
+function stateOf({ state, completed, due, why, running }: InChannel): string {
+  if (running !== undefined) return 'waits for an earlier message with this id, which is in flight'
   if (state === 'finished') return completed ? 'finished' : 'finished or removed'
   const until = due === undefined ? '' : ` until ${formatDate(Date.parse(due))}`
   return `${state.replace('_', ' ')}${until}${why === undefined ? '' : ` (${why})`}`
@@ -27,34 +28,22 @@ const COLUMNS: readonly Column<InChannel>[] = [
   { id: 'channel', label: 'Channel', cell: ({ channel }) => channel },
   { id: 'state', label: 'State', cell: stateOf },
   { id: 'attempts', label: 'Attempts', isNumber: true, cell: ({ attempts }) => attempts ?? '–' },
-  { id: 'client', label: 'Consumer', cell: ({ client }) => client ?? '–' },
+  {
+    id: 'client',
+    label: 'Consumer',
+    cell: ({ client, running }) => running?.client ?? client ?? '–',
+  },
   { id: 'error', label: 'Last error', cell: ({ error }) => error ?? '–' },
 ]
 
-/** A publisher's id may look like a message id. */
+/** `request` names the message for an action, by the kind of id that has found it. */
 async function search(
   topic: string,
   text: string,
   withBody: boolean,
 ): Promise<{ request: CancelRequest; found: FoundMessage }> {
-  const ask = async (request: CancelRequest) => ({
-    request,
-    found: await findMessage(request, withBody),
-  })
-  const first = /^[0-9a-f]{16}$/i.test(text)
-    ? await ask({ topic, id: text.toLowerCase() })
-    : undefined
-  if (first !== undefined && isKnown(first.found)) return first
-  const second = ask({ topic, publish_id: text })
-  if (first === undefined) return second
-  return second.then(
-    (one) => (isKnown(one.found) ? one : first),
-    () => first,
-  )
-}
-
-function isKnown({ stored, channels }: FoundMessage): boolean {
-  return stored || channels.length > 0
+  const found = await findMessage(topic, text, withBody)
+  return { request: found.id === text ? { topic, id: text } : { topic, publish_id: text }, found }
 }
 
 function isWaiting({ stored, channels }: FoundMessage): boolean {

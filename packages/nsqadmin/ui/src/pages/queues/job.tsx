@@ -92,6 +92,15 @@ function Result({ address, found: { job, complete, message }, nowMs }: ResultPro
           This is an earlier run. <Link to={jobPath({ topic, channel, id })}>Show the latest</Link>
         </Notice>
       ) : undefined}
+      {job.running === undefined ? undefined : (
+        <Notice>
+          An earlier job with this id is running, and this one starts when that has ended.
+          Cancelling removes only this one.{' '}
+          <Link to={jobPath({ topic, channel, id, run: job.running.id })}>
+            Show the running job
+          </Link>
+        </Notice>
+      )}
       {run === undefined || run === job.id ? undefined : (
         <Notice>
           This is the latest run. The one that you opened was not found, as after a retry.

@@ -1,0 +1,115 @@
+// The one function by which the commands and the web UI make a call about a job. nsqd resolves the id
+// and names the job's state. See docs/reference/job-calls.md.
+
+import { randomUUID } from 'node:crypto'
+
+import { CALLS_FEATURE, type JobAnswer } from '@tsq/protocol'
+
+import { JobCaller } from '../../calls/index.ts'
+import { readAs } from '../../responses/fields.ts'
+import { INFO } from '../../responses/nodes.ts'
+import type { Admin } from '../admin.ts'
+import { AdminError } from '../error.ts'
+import { RUNNER } from '../methods/base.ts'
+import type { Operation } from '../operation.ts'
+import { type Discovered, TRANSPORT } from '../transport.ts'
+import type { NodeFailure, TotalResult } from '../types.ts'
+import { type CallById, explained, idOf, mayBeMessageId, notFound } from './errors.ts'
+
+export interface AnswerOfNode extends JobAnswer {
+  /** The HTTP address of the node that has the job. */
+  readonly node: string
+  readonly warnings: readonly string[]
+}
+
+/** The shortest of any transport. nsqd replies before it, and says what it was waiting for. */
+const REQUEST_TIMEOUT_MS = 5_000
+
+/**
+ * Makes the call on the nodes that `admin` manages, over its connections.
+ *
+ * @param preferred the node that is meant if several have the message id.
+ * @throws {AdminError} `MESSAGE_NOT_FOUND` if no job has the id, `UNREACHABLE` or `INCOMPLETE` if a node that
+ *   matters has not answered or has refused, and `NOT_SUPPORTED` if no node answers job calls.
+ */
+export async function callJob(
+  admin: Admin,
+  call: CallById,
+  preferred?: string,
+): Promise<AnswerOfNode> {
+  const given = { topic: call.topic, id: idOf(call), options: { channel: call.channel } }
+  const { answer } = await admin[RUNNER].run(given, ['channel'], async (operation) => {
+    const found = await ask(operation, call, preferred).catch((error: unknown) => {
+      throw error instanceof AdminError ? explained(error, call) : error
+    })
+    if (found.outcome === 'absent') throw notFound(call, found)
+    return { ...jobResult(found, {}), answer: found }
+  })
+  return answer
+}
+
+/** Puts what an answer says into the form of `Admin`'s results, which the commands print. */
+export function jobResult<T extends object>(
+  { node, warnings }: AnswerOfNode,
+  facts: T,
+): TotalResult<T> {
+  return { ok: true, nodes: [{ node, ...facts }], failed: [], absent: [], warnings, ...facts }
+}
+
+async function ask(
+  operation: Operation,
+  call: CallById,
+  preferred: string | undefined,
+): Promise<AnswerOfNode> {
+  const discovered = await discoverCallable(operation, call.topic)
+  const isChosen = mayBeMessageId(call) && discovered.addresses.includes(preferred ?? '')
+  const options = {
+    [TRANSPORT]: {
+      ...operation.transport,
+      discover: () => Promise.resolve(discovered),
+      close() {},
+    },
+    nsqd: isChosen ? preferred : undefined,
+    requestTimeoutMs: REQUEST_TIMEOUT_MS,
+  }
+  const answer = await new JobCaller(options).ask(
+    call.op === 'find' ? call : { ...call, token: randomUUID() },
+  )
+  // One node cannot rule out that another has the job.
+  if (isChosen && !isOwnMessage(answer, call)) return ask(operation, call, undefined)
+  return { ...answer, node: answer.job?.node ?? answer.node!, warnings: discovered.warnings }
+}
+
+/** Discovers the nodes of a topic. One that does not answer job calls counts as failed. */
+async function discoverCallable(operation: Operation, topic: string): Promise<Discovered> {
+  const having = await operation.discover(topic)
+  const discovered = operation.discovered!
+  // Any replicated node answers for a topic that only other nodes have.
+  const candidates = having.length > 0 ? having : (discovered.fleet?.replicated ?? [])
+  const nodes = await operation.read(candidates, '/info', {}, (json) => readAs(INFO, json))
+  const able = nodes.filter(({ features }) => features.includes(CALLS_FEATURE))
+  const unable = nodes.filter((one) => !able.includes(one)).map(({ node }) => unsupported(node))
+  if (able.length === 0 && unable.length > 0)
+    throw new AdminError('NOT_SUPPORTED', unable.map(({ message }) => message).join('; '))
+  const addresses = able.map(({ node }) => node)
+  const replicated = able.filter(({ peers }) => peers !== undefined).map(({ node }) => node)
+  // nsqadmin's discovery does not say which nodes replicate.
+  const fleet =
+    discovered.fleet ??
+    (replicated.length > 0 ? { asked: having, failed: [], members: [] } : undefined)
+  return {
+    ...discovered,
+    addresses,
+    failed: [...operation.failed, ...unable],
+    ...(fleet && { fleet: { ...fleet, replicated } }),
+  }
+}
+
+function unsupported(node: string): NodeFailure {
+  const message = `${node} does not answer calls about single messages; upgrade it to this release of tsq`
+  return { node, kind: 'nsqd', code: 'NOT_SUPPORTED', message }
+}
+
+function isOwnMessage({ outcome, job, late = [] }: JobAnswer, call: CallById): boolean {
+  return outcome === 'done' || late.length > 0 || job?.message_id === idOf(call)
+}

@@ -1,0 +1,96 @@
+// Shows nsqd's answer about a job in the terms of `Admin`, which the commands and the web UI print.
+
+import { parseJson } from '@tsq/daemon/json'
+import type { JobAnswer, JobState, JobView } from '@tsq/protocol'
+
+import { objectIn } from '../../shapes.ts'
+import type { FinishedRecord, MessageInChannel, MessageStatus } from '../types.ts'
+
+export interface JobInChannel extends MessageInChannel {
+  /** The earlier job with this id, for whose run this one waits. */
+  readonly running?: MessageInChannel & { readonly id: string }
+}
+
+export interface JobStatus extends MessageStatus {
+  readonly id: string
+  readonly channels: readonly JobInChannel[]
+}
+
+const STATES: Readonly<Record<JobState, MessageInChannel['state']>> = {
+  waiting: 'waiting',
+  delayed: 'deferred',
+  running: 'in_flight',
+  dead: 'dead',
+  finished: 'finished',
+  cancelled: 'finished',
+  replaced: 'finished',
+  expired: 'finished',
+  dropped: 'finished',
+}
+
+/**
+ * @param answer the answer to a `find` that has found its job.
+ * @param channel the channel that the call has named.
+ */
+export function jobStatusOf({ job, jobs = [] }: JobAnswer, channel?: string): JobStatus {
+  const { message_id: id, stored = false, published, attempts, state } = job!
+  const waitsInTopic = state === 'waiting' && attempts === undefined
+  const own = channel === undefined || waitsInTopic ? [] : [inChannel(job!, channel)]
+  const each = jobs.flatMap((one) => (one.channel === undefined ? [] : inChannel(one, one.channel)))
+  const content = [job!, ...jobs].find(({ body_bytes: bytes }) => bytes !== undefined)
+  return {
+    id,
+    ...(content && contentOf(content)),
+    ...(published !== undefined && { publishedMs: published }),
+    stored,
+    channels: channel === undefined ? each : own,
+  }
+}
+
+function contentOf(job: JobView): Pick<MessageStatus, 'body' | 'bodyBytes' | 'headers'> {
+  const { body, body_base64: base64 = '', body_bytes: bodyBytes, headers_json: headers } = job
+  return {
+    ...(bodyBytes !== undefined && {
+      body: body === undefined ? Buffer.from(base64, 'base64') : Buffer.from(body),
+      bodyBytes,
+    }),
+    ...(headers !== undefined && { headers: objectIn(parseJson(headers), 'headers_json') }),
+  }
+}
+
+function inChannel(job: JobView, channel: string): JobInChannel {
+  const { state, outcome, interruptions, started, running } = job
+  const record = recordOf(job)
+  return {
+    channel,
+    state: STATES[state],
+    ...(outcome === 'completed' && { completed: true }),
+    ...(record !== undefined && { record }),
+    attempts: job.attempts,
+    ...(interruptions !== undefined && { interruptions }),
+    ...(state === 'running' && started !== undefined && { startedMs: started }),
+    due: isoOf(job.due),
+    client: job.worker,
+    why: job.why,
+    error: job.error,
+    ...(running && { running: { id: running.message_id, ...inChannel(running, channel) } }),
+  }
+}
+
+function recordOf(job: JobView): FinishedRecord | undefined {
+  const { state, outcome = 'unknown', repeat } = job
+  const finished = isoOf(job.finished)
+  if (finished === undefined) return undefined
+  return {
+    outcome: state === 'finished' ? outcome : (state as FinishedRecord['outcome']),
+    added: isoOf(job.added) ?? finished,
+    started: isoOf(job.started),
+    finished,
+    repeat,
+  }
+}
+
+export function isoOf(ms: number | undefined): string | undefined {
+  const date = new Date(ms ?? Number.NaN)
+  return Number.isNaN(date.getTime()) ? undefined : date.toISOString()
+}
