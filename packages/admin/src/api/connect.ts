@@ -10,8 +10,7 @@ import { SourceError } from '../http/upstream-error.ts'
 import type { Getter } from '../survey.ts'
 import type { Servers } from './arguments.ts'
 import { ClusterAccess } from './cluster/cluster-access.ts'
-import { StandaloneAccess } from './cluster/standalone-access.ts'
-import { discover, listsOnly } from './discover.ts'
+import { discover } from './discover.ts'
 import type { AdminRequest, Transport } from './transport.ts'
 import type { AdminBroker, AdminOptions } from './types.ts'
 
@@ -65,19 +64,15 @@ function embeddedTransport(broker: AdminBroker): Transport {
 }
 
 function httpTransport(api: Api, servers: Servers): Transport {
-  const plain: Transport = {
+  const transport: Transport = {
     lookupds: servers.lookupds,
     discover: (topic) => discover(api, servers, topic),
     request: (address, request) => api.request(address, request),
     close: () => api.close(),
   }
-  const standalone = new StandaloneAccess(plain, (node) => listsOnly(api, servers.lookupds, node))
-  const { transport } = standalone
   const cluster = new ClusterAccess(api, transport, servers)
   return {
     ...transport,
-    inCluster: async (reach, work) =>
-      (await standalone.run(reach, work)) ??
-      (reach.isLocal === true ? work(transport) : cluster.run(reach, work)),
+    inCluster: (reach, work) => cluster.run(reach, work),
   }
 }

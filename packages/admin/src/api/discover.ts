@@ -103,18 +103,6 @@ export async function discover(
     : discovered
 }
 
-/** Whether every nsqlookupd responds, and together they list this node and nothing else. */
-export async function listsOnly(
-  api: Getter,
-  lookupds: readonly string[],
-  address: string,
-): Promise<boolean> {
-  const lists = valuesOf(await new Survey(api).registered(lookupds))
-  const nodes = lists.flatMap((list) => list.nodes)
-  if (lists.length < lookupds.length || lists.some(({ leftOut }) => leftOut > 0)) return false
-  return nodes.length > 0 && nodes.every((node) => httpAddressOf(node) === address)
-}
-
 /** The nodes that have left and are not forgotten. Undefined if no nsqlookupd keeps such a list. */
 async function rememberedNodes(
   api: Getter,

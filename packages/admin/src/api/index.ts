@@ -64,7 +64,6 @@ export { jobHeadersOf } from './job-headers.ts'
 
 // For `Queue`, the commands, nsqadmin and the outbox relay. The `tsq` package does not export these.
 export { failingDeparted, lacksOnlyDeparted } from './departed.ts'
-export { lookUpMessage } from './lookup.ts'
 export { type AnswerOfNode, callJob, jobResult } from './one-job/call.ts'
 export { cancelJob, type JobCancellation, rerunJob } from './one-job/changes.ts'
 export { type JobInChannel, type JobStatus, jobStatusOf } from './one-job/status.ts'

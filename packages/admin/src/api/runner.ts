@@ -61,7 +61,7 @@ export class Runner {
   /** A search by publish id includes a node's peers, whichever nodes were given. */
   forId(topic: string, id: string | PublishId): Reach | undefined {
     if (typeof id === 'string') return this.inTotal(topic)
-    return { topic, isPerNode: false, oneRequest: 'search' }
+    return { topic, isPerNode: false }
   }
 
   /** For an operation that coordinates the nodes itself, unless the topic is partitioned. */

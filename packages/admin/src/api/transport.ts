@@ -54,13 +54,6 @@ export interface Reach {
    * find them. With `if reachable`, its node acts for the others if their addresses cannot be reached.
    */
   readonly needsEachNode?: 'unless partitioned' | 'if reachable' | undefined
-  /** Set if the operation asks only the given nodes, and so never uses `cluster=true`. */
-  readonly isLocal?: boolean | undefined
-  /**
-   * Set if the operation is one request to a node that is alone. The reply to a `search` may decide it
-   * even if discovery lacks a node, whereas a `total` always depends on all nodes.
-   */
-  readonly oneRequest?: 'search' | 'total' | undefined
 }
 
 /** How Admin finds and reaches servers. */
@@ -68,11 +61,8 @@ export interface Transport {
   readonly lookupds: readonly string[]
   /** Whether an nsqlookupd that lacks a deleted name is listed in `absent`. NSQ's nsqadmin warns about it. */
   readonly reportsAbsentLookupds?: boolean
-  /**
-   * - `cluster`: one node answers for all, with `cluster=true`. That node itself checks that every log was searched.
-   * - `standalone`: there is one node, which refuses each request if it replicates.
-   */
-  readonly scope?: 'cluster' | 'standalone'
+  /** Set if one node answers for all, with `cluster=true`. That node itself checks that every log was searched. */
+  readonly scope?: 'cluster'
   /** What the answers of that node have lacked so far. */
   readonly gaps?: readonly string[]
   /** The nsqds that have the topic, or all of them. */

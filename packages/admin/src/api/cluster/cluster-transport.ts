@@ -1,5 +1,4 @@
 import { SourceError } from '../../http/upstream-error.ts'
-import { merged } from '../../merged.ts'
 import { readAs } from '../../responses/fields.ts'
 import { SCOPE } from '../../responses/scope.ts'
 import type { Json } from '../../shapes.ts'
@@ -57,7 +56,7 @@ export class ClusterTransport implements Transport {
     params['cluster'] = 'true'
     const isRead = request.method === 'GET' || given['dry_run'] === 'true'
     const json = await this.#transport
-      .request(this.#entry.address, merged(request, { params }))
+      .request(this.#entry.address, { ...request, params })
       .catch((error: unknown) => {
         if (!(error instanceof SourceError)) throw error
         if (error.serverCode === 'TOPIC_NOT_FOUND')

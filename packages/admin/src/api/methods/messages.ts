@@ -86,7 +86,7 @@ export abstract class MessageMethods extends SettingsMethods {
       { topic, channel },
       [],
       (op) => countMessages(op, topic, channel),
-      { topic, isPerNode: false, isLocal: !this[RUNNER].isWholeCluster, oneRequest: 'total' },
+      this[RUNNER].inTotal(topic),
     )
   }
 
@@ -164,7 +164,7 @@ export abstract class MessageMethods extends SettingsMethods {
       ],
       (op) => replace(op, topic, publishId, body, options),
       // Only with a token can it be repeated at another node, if the first is draining or cut off.
-      { topic, isPerNode: options?.token === undefined, oneRequest: 'total' },
+      { topic, isPerNode: options?.token === undefined },
       ({ result }) =>
         (result !== 'added' && result !== 'changed') || options.checkDeparted === false,
     )

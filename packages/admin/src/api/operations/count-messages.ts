@@ -38,10 +38,8 @@ async function askOneNode(
   const members = new HttpMembers(operation, await operation.topicNodes(topic), CHECKED_BY_NSQD)
   const answers = await members.ask('GET /channel/counts', { topic, channel })
   operation.expectTarget(answers.replies, topic, channel)
-  if (answers.replies.length > 0) return answers
-  if (operation.transport.scope === 'cluster') throw incomplete(operation.result([]))
-  // As node by node, the result names the node that has failed.
-  return { replies: [], gaps: () => Promise.resolve([]) }
+  if (answers.replies.length === 0) throw incomplete(operation.result([]))
+  return answers
 }
 
 /**

@@ -1,6 +1,5 @@
 // Finds, cancels and promotes a message, by its message id or by the id that its publisher gave it.
 
-import { merged } from '../../merged.ts'
 import { MESSAGE_ID, type MessageInChannelBody } from '../../responses/messages.ts'
 import * as search from '../../search/index.ts'
 import type { Status } from '../../search/members.ts'
@@ -43,7 +42,7 @@ export async function findMessage(
       : await membersOf(operation, topic)
   const verdict = await search.find(
     members,
-    given(merged(paramsOf(topic, id), { channel, max_bytes: maxBytes })),
+    given({ ...paramsOf(topic, id), channel, max_bytes: maxBytes }),
   )
   const { replies, total } = verdict
   if (replies.length > 1 && typeof id === 'string')
@@ -52,7 +51,7 @@ export async function findMessage(
     operation.warnings.push(`${replies.length} nodes have a message ${nameOf(id)}`)
   const causes = `${channel === undefined ? '' : 'the channel does not exist, '}the id is of another topic, or nsqd has forgotten it`
   requireFound(operation, id, verdict, unknownMessage(operation, id, causes))
-  return merged(resultOf(operation, verdict, statusOf), statusOf(total))
+  return { ...resultOf(operation, verdict, statusOf), ...statusOf(total) }
 }
 
 export async function cancel(
@@ -69,10 +68,8 @@ export async function cancel(
   const verdict = await search.cancel(members, dryRun ? { ...params, dry_run: 'true' } : params)
   requireFound(operation, id, verdict)
   const result = resultOf(operation, verdict, ({ cancelled, late }) => ({ cancelled, late }))
-  return merged(
-    typeof id === 'string' ? { ...result, absent: operation.result([]).absent } : result,
-    verdict.total,
-  )
+  const absent = typeof id === 'string' ? operation.result([]).absent : []
+  return { ...result, absent, ...verdict.total }
 }
 
 /**
@@ -211,7 +208,7 @@ function resultOf<B, T>(
 ): AdminResult<T> {
   const nodes = replies.map(({ node, body }) => ({ node, ...convert(body) }))
   const away = (kind === 'unknown' && operation.away) || []
-  return withFailures(merged(operation.result(nodes), { absent: [] }), away, 'message')
+  return withFailures({ ...operation.result(nodes), absent: [] }, away, 'message')
 }
 
 function paramsOf(topic: string, id: Id): Params {
