@@ -65,7 +65,7 @@ export { jobHeadersOf } from './job-headers.ts'
 // For `Queue`, the commands, nsqadmin and the outbox relay. The `tsq` package does not export these.
 export { failingDeparted, lacksOnlyDeparted } from './departed.ts'
 export { type AnswerOfNode, callJob, jobResult } from './one-job/call.ts'
-export { cancelJob, type JobCancellation, rerunJob } from './one-job/changes.ts'
+export { cancelJob, type JobCancellation } from './one-job/cancel.ts'
 export { type JobInChannel, type JobStatus, jobStatusOf } from './one-job/status.ts'
 export { type KeyReading, type KeyRules, TopicKeys, valueInBody } from './topic-keys.ts'
 export { TopicNodes } from './topic-nodes.ts'

@@ -7,7 +7,6 @@
 
 import { homeOf } from '@tsq/protocol'
 
-import { merged } from '../merged.ts'
 import { totalRecords } from '../responses/merging.ts'
 import type { Answers, Cancelled, Counts, Members, Params, Promoted, Status } from './members.ts'
 import { currentOf, isPending, wasWaiting } from './states.ts'
@@ -24,11 +23,12 @@ export async function find(members: Members, params: Params): Promise<Merged<Sta
   const verdict = await judge(answers, (body) => hasMessageId(params) || isPending(body))
   const replies =
     hasMessageId(params) && !members.hasUniqueIds ? verdict.replies : currentOf(verdict.replies)
-  const total = merged(replies[0]?.body ?? {}, {
+  const total = {
+    ...replies[0]?.body,
     stored: replies.some(({ body }) => body.stored),
     channels: replies.flatMap(({ body }) => body.channels),
-  })
-  return merged(verdict, { replies, total })
+  }
+  return { ...verdict, replies, total }
 }
 
 export async function cancel(members: Members, params: Params): Promise<Merged<Cancelled>> {
@@ -38,7 +38,7 @@ export async function cancel(members: Members, params: Params): Promise<Merged<C
     cancelled: verdict.replies.flatMap(({ body }) => body.cancelled),
     late: verdict.replies.flatMap(({ body }) => body.late),
   }
-  return merged(verdict, { total })
+  return { ...verdict, total }
 }
 
 export async function promote(members: Members, params: Params): Promise<Merged<Promoted>> {

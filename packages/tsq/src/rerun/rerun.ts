@@ -1,5 +1,6 @@
-import { rerunJob } from '@tsq/admin/api'
+import { callJob, jobResult } from '@tsq/admin/api'
 import { defineVerb } from '@tsq/daemon/command'
+import { isPendingState } from '@tsq/protocol'
 
 import { idArgs, idOptions, targetOf } from '../common/message-id.ts'
 import { channelArgs } from '../common/channel-argument.ts'
@@ -13,14 +14,18 @@ export const rerun = defineVerb({
     'It needs the record that `keep_finished` keeps, and only this channel receives the message. The exit code is 1 if there is no record, or a message with the same id is pending.',
   ],
   async run(call) {
-    const { channel } = call.args
+    const { channel, id } = call.args
     let isAdded = false
     const isOk = await onCluster(
       call,
       async (admin) => {
-        const result = await rerunJob(admin, { ...targetOf(call), channel })
-        isAdded = result.result === 'added'
-        return result
+        const answer = await callJob(admin, { op: 'rerun', ...targetOf(call), channel })
+        isAdded = answer.outcome === 'done'
+        if (isAdded || isPendingState(answer.job?.state))
+          return jobResult(answer, { result: isAdded ? 'added' : 'pending' })
+        throw new Error(
+          `no nsqd has a record of message ${id} in channel ${channel}; if it is a dead letter, retry it instead`,
+        )
       },
       ({ nodes }) =>
         nodes.map(

@@ -1,6 +1,6 @@
 // Lists a channel's messages in pages, shows one, and makes one run.
 
-import { callJob, jobResult, type ListMessagesOptions, rerunJob } from '@tsq/admin/api'
+import { callJob, jobResult, type ListMessagesOptions } from '@tsq/admin/api'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'
@@ -95,7 +95,7 @@ function rerun({ admin, actions }: WriteContext, actor: Actor): Promise<ActionRe
   const node = nodeIn(given['node'])
   const action = { name: 'rerun_message', topic, channel, detail: id, isPrivate: true }
   return actions.run(actor, action, async () => {
-    const done = await rerunJob(admin, { topic, channel, message_id: id }, node)
+    const done = await admin.rerun(topic, channel, id, { node })
     if (done.result === 'added') return nodeResults(Promise.resolve(done))
     const detail = 'a job with this id is already waiting or running, so nothing was added'
     throw new HttpError(409, 'MESSAGE_PENDING', {}, detail)
