@@ -49,6 +49,13 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
   ],
   'POST /mpub': [again(PUBLISHERS, TOPIC, { body: 'x' })],
   'POST /pub/batch': [again(PUBLISHERS, TOPIC, { body: '{"messages":[{"body":"x"}]}' })],
+  // Each call has its own permission; see calls.full.test.ts.
+  'POST /calls': [
+    again(USERS, '/calls', {
+      body: '{"calls":[{"op":"find","topic":"$topic","channel":"mine","id":"dead","max_bytes":99,"headers":true}]}',
+      reveals: (user) => (CONSUMERS.includes(user) ? DEAD_LETTER : []),
+    }),
+  ],
   'GET /peek': [
     row(CONSUMERS, MINE, { reveals: CONTENT }),
     row(['all_channels'], TOPIC, { status: 400 }),

@@ -3,7 +3,7 @@ import type { CancelCall, ChannelName, JobAnswer, JobView } from '@tsq/protocol'
 
 import type { JobHost } from '../host.ts'
 import { targetOf, tokenOf } from '../node-call.ts'
-import { find, replacedRun, settle } from './find.ts'
+import { find, replacedRun, runningJob, settle } from './find.ts'
 import { done } from './job-view.ts'
 import { checkNotMoving, messageIdsOf } from './message-ids.ts'
 import { once } from './repeats.ts'
@@ -39,7 +39,7 @@ export function cancel(host: JobHost, topic: Topic, call: CancelCall): Promise<J
     () => settle(attempt),
     (messageId) => {
       const lists = { messageId, cancelled: channel === undefined ? [] : [channel], late: [] }
-      return cancelled(lists, undefined)
+      return cancelled(lists, runningJob(host, topic, call))
     },
   )
 }

@@ -1,5 +1,5 @@
 import type { ResponseBody } from '@tsq/admin/responses'
-import { coverageOf, deadTopicName, KEPT, type Topic } from '@tsq/broker'
+import { countDead, coverageOf, deadTopicName, type Topic } from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
 
 import type { JobHost } from '../host.ts'
@@ -9,31 +9,22 @@ type Counts = ResponseBody<'Counts'>
 
 /** How many messages a channel of the topic has in each state. */
 export function countMessages(
-  host: Pick<JobHost, 'broker' | 'slicer'>,
+  host: Pick<JobHost, 'broker'>,
   topic: Topic,
   name: ChannelName,
 ): Counts {
   const channel = topic.channels.get(name)!
+  const dead = host.broker.find(deadTopicName(topic.name, name) ?? '')
   const ofChannel = channel.stats()
   return {
     // The topic itself has messages while it is paused.
     waiting: topic.stats().depth + ofChannel.depth,
     deferred: ofChannel.deferredCount,
     in_flight: ofChannel.inFlightCount,
-    dead: countDead(host, topic, name),
+    dead: dead === undefined ? 0 : countDead(dead),
     paused: topic.isPaused || channel.isPaused,
     records: recordsIn(host, topic, name),
   }
-}
-
-function countDead({ broker }: Pick<JobHost, 'broker'>, topic: Topic, name: ChannelName): number {
-  let count = 0
-  for (const { channels, returning } of broker.find(deadTopicName(topic.name, name) ?? '')?.parts ??
-    []) {
-    const kept = channels.get(KEPT)
-    if (kept !== undefined) count += kept.pendingCount - kept.inFlightCount - returning.size
-  }
-  return Math.max(count, 0)
 }
 
 /** Undefined if the channel neither writes records nor has any. */

@@ -12,7 +12,7 @@ import { done } from './job-view.ts'
 import { checkKnowsIds } from './message-ids.ts'
 
 /** Undefined until the channel has had a dead letter. */
-export function deadLettersOf(
+function deadLettersOf(
   { broker, slicer }: Pick<JobHost, 'broker' | 'slicer'>,
   topic: Topic,
   channel: ChannelName,

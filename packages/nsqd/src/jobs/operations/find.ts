@@ -55,6 +55,13 @@ export function replacedRun(host: JobHost, topic: Topic, call: Lookup): JobView 
   return undefined
 }
 
+/** The job with the call's id, if it is running. */
+export function runningJob(host: JobHost, topic: Topic, call: Lookup): JobView | undefined {
+  // A lookup that needs further steps is one for a job that has ended.
+  const job = findInSteps(host, topic, call).next().value?.job
+  return job?.state === 'running' ? job : job?.running
+}
+
 /**
  * Runs a change until its reply is true. A change that does not apply may wait for the disk, and the
  * job can meanwhile enter the state to which the change applies.
