@@ -204,6 +204,12 @@ test('the package dependencies have no cycle', () => {
   for (const name of Object.keys(ARROWS)) visit(name)
 })
 
+test("nsqd's job operations import nothing of its HTTP API", () => {
+  const imports = importsIn(path.join(at('nsqd'), 'src', 'jobs'))
+  assert.ok(imports.length > 0)
+  assert.deepEqual(imports.filter(({ from }) => from.includes('http')).map(describe), [])
+})
+
 for (const name of packages) {
   const folder = at(name)
   const manifest = manifestOf(name)

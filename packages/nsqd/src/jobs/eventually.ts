@@ -6,9 +6,9 @@ export type Eventually<T> = T | Promise<T>
 
 export function andThen<T, U>(
   value: Eventually<T>,
-  next: (value: T) => Eventually<U>,
+  map: (value: T) => Eventually<U>,
 ): Eventually<U> {
-  return value instanceof Promise ? value.then(next) : next(value)
+  return value instanceof Promise ? value.then(map) : map(value)
 }
 
 /** Takes the first step at once, and the others, if there are any, in time slices. */

@@ -66,7 +66,7 @@ export class JobCalls {
     if (id === undefined || !isMessageId(id)) return reply
     return andThen(reply, (first) => {
       const knowsNoIds = first.outcome === 'refused' && first.code === 'IDS_NOT_TRACKED'
-      if (first.outcome !== 'absent' && !knowsNoIds && !isForOtherNodes(first)) return first
+      if (first.outcome !== 'absent' && !knowsNoIds) return first
       const byMessageId = { ...(call as ByIdCall), id: undefined, message_id: id }
       return andThen(this.#ifPermitted(byMessageId, caller), (second) =>
         second.outcome === 'absent' && first.outcome === 'absent' && first.filtered
@@ -105,14 +105,4 @@ export class JobCalls {
 
 function forThisNode(reply: NodeReply): NodeReply {
   return reply.outcome === 'refused' ? reply : { ...reply, scope: 'node' }
-}
-
-/** Whether the call has failed only because of nodes that this one cannot ask. */
-function isForOtherNodes(reply: JobReply): boolean {
-  return (
-    reply.outcome === 'unknown' &&
-    reply.scope === 'node' &&
-    reply.code === 'INCOMPLETE' &&
-    !reply.may_have_changed
-  )
 }

@@ -67,7 +67,10 @@ test('the reply to a change shows a publisher neither content nor errors', async
   const stage = await Stage.start(t)
   const { topic } = await stage.scene()
   const cancel = { op: 'cancel', topic, channel: 'mine', id: 'dead', dry_run: true }
-  const calls = [{ ...cancel, op: 'promote', dry_run: undefined }, { ...cancel, max_bytes: 99 }]
+  const calls = [
+    { ...cancel, op: 'promote', dry_run: undefined },
+    { ...cancel, max_bytes: 99 },
+  ]
   const secret = `publish_only:${PASSWORD}`
   const { text } = await stage.request(secret, 'POST /calls', JSON.stringify({ calls }))
   const { replies } = JSON.parse(text) as { replies: { result?: string; code?: string }[] }

@@ -70,7 +70,7 @@ class RoutePeer {
     if (call.op === 'counts')
       return countsAnswer((await this.#ask('GET /channel/counts', { topic, channel }))!)
     if (call.op === 'find') return this.#find(call)
-    if (call.op !== 'locate') return settle(() => this.#change(call))
+    if (call.op !== 'locate') return settle(this.#host, () => this.#change(call))
     const found = await this.#find(call)
     // Only an answer about the topic has its holdings.
     const { holdings } = this

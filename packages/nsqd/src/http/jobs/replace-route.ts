@@ -1,5 +1,6 @@
 import type { ResponseBody } from '@tsq/admin/responses'
 import type { Route } from '@tsq/daemon'
+import { parseExactJson } from '@tsq/protocol'
 
 import type { JobHost } from '../../jobs/host.ts'
 import { replaceMessage, RESERVED_HEADERS } from '../../jobs/operations/replace.ts'
@@ -34,7 +35,7 @@ export function replaceRoute(host: Pick<JobHost, 'broker' | 'options' | 'flow'>)
         delayMs: params.defer(request),
       }
       checkDefer(fields.delayMs, limits.maxDeferMs(topic.name))
-      const { body, headers } = contentOf(parseBody(request.body), RESERVED_HEADERS)
+      const { body, headers } = contentOf(parseBody(request.body, parseExactJson), RESERVED_HEADERS)
       const json = encodeHeaders(headers).toString()
       return replaceMessage(host, topic, { ...fields, body, headers_json: json })
     },

@@ -1,14 +1,14 @@
 // Messages that are given as JSON objects in a request's body.
 
 import { HttpError } from '@tsq/daemon'
-import { isObject, MAX_HEADERS_BYTES } from '@tsq/protocol'
+import { isObject, MAX_HEADERS_BYTES, stringifyExactJson } from '@tsq/protocol'
 
 const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{')
 
 export function encodeHeaders(headers: object): Buffer {
   let json: Buffer
   try {
-    json = Buffer.from(JSON.stringify(headers))
+    json = Buffer.from(stringifyExactJson(headers)!)
   } catch {
     throw new HttpError(400, 'INVALID_HEADER headers nested too deeply')
   }
@@ -38,10 +38,10 @@ export function hasTooManyValues(json: Buffer): boolean {
 }
 
 /** Undefined if it is not JSON. @throws {HttpError} 400 */
-export function parseBody(json: Buffer): unknown {
+export function parseBody(json: Buffer, parse: (text: string) => unknown = JSON.parse): unknown {
   if (hasTooManyValues(json)) throw tooBig()
   try {
-    return JSON.parse(json.toString())
+    return parse(json.toString())
   } catch {
     return undefined
   }

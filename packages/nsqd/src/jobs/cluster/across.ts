@@ -26,7 +26,7 @@ import {
   unknown,
 } from '../node-call.ts'
 import type { Node, Nodes } from './nodes.ts'
-import { askAll, type Asked, placed, Survey } from './survey.ts'
+import { askAll, type Asked, placed, Survey, unlessAlone } from './survey.ts'
 
 /** A search's reply. If that is an answer, `node` has given it. */
 interface Searched {
@@ -40,6 +40,9 @@ export async function askNodes(
   nodes: Nodes,
   call: Exclude<JobCall, ListCall>,
 ): Promise<NodeReply> {
+  // Other nodes may have dead jobs with the id too, and a drop must not be made in part.
+  const refusal = call.op === 'drop' ? await unlessAlone(nodes) : undefined
+  if (refusal !== undefined) return refusal
   if (call.op === 'counts') return count(nodes, call)
   if (call.op === 'replace') return replace(broker, nodes, call)
   if (call.op === 'retry' || call.op === 'rerun') return runAgain(nodes, call)

@@ -8,7 +8,7 @@ import { type LogJobs, type NodeReply, refused } from '../node-call.ts'
 import { DEFAULT_BODY_BYTES } from '../operations/pages.ts'
 import { isMessageId, timeoutOf } from '../parse.ts'
 import type { Nodes } from './nodes.ts'
-import { askAll } from './survey.ts'
+import { askAll, unlessAlone } from './survey.ts'
 
 const DEFAULT_LIMIT = 100
 const MAX_PAGE_BYTES = 16 * 1024 * 1024
@@ -30,6 +30,8 @@ export async function listJobs(clock: Clock, nodes: Nodes, call: ListCall): Prom
     call.after === undefined ? [] : Buffer.from(call.after, 'base64url').toString().split(',')
   if (!ids.every(isMessageId))
     return refused(400, 'INVALID_CALL', 'after must be the "next" of an earlier page')
+  const refusal = await unlessAlone(nodes)
+  if (refusal !== undefined) return refusal
   /** The last id of each log. The logs of a replicated cluster have distinct ids, wherever they move. */
   const positions = new Map(ids.map((id) => [id.slice(0, LOG_DIGITS), id]))
   const advance = (id: string): void => void positions.set(id.slice(0, LOG_DIGITS), id)

@@ -47,19 +47,23 @@ export class PeerCalls {
   ask(nodeId: string | undefined, call: NodeCall): Promise<Replied | NoAnswer> {
     return new Promise((resolve) => {
       // These are large, or take long.
-      if (call.op === 'pages' || call.op === 'replace')
-        return void this.#send(nodeId, [{ call, resolve }])
-      const key = `${nodeId} ${call.topic} ${isChange(call)}`
-      const unsent = this.#unsent.get(key)
-      if (unsent !== undefined && unsent.length < MAX_CALLS_PER_REQUEST)
-        return void unsent.push({ call, resolve })
-      const batch = [{ call, resolve }]
-      this.#unsent.set(key, batch)
-      queueMicrotask(() => {
-        if (this.#unsent.get(key) === batch) this.#unsent.delete(key)
-        void this.#send(nodeId, batch)
-      })
+      if (call.op === 'pages' || call.op === 'replace') void this.#send(nodeId, [{ call, resolve }])
+      else this.#batchFor(nodeId, call).push({ call, resolve })
     })
+  }
+
+  /** The request that a call can join. It is sent once the current task has made all its calls. */
+  #batchFor(nodeId: string | undefined, call: NodeCall): Waiting[] {
+    const key = `${nodeId} ${call.topic} ${isChange(call)}`
+    const unsent = this.#unsent.get(key)
+    if (unsent !== undefined && unsent.length < MAX_CALLS_PER_REQUEST) return unsent
+    const batch: Waiting[] = []
+    this.#unsent.set(key, batch)
+    queueMicrotask(() => {
+      if (this.#unsent.get(key) === batch) this.#unsent.delete(key)
+      void this.#send(nodeId, batch)
+    })
+    return batch
   }
 
   async #send(nodeId: string | undefined, batch: readonly Waiting[]): Promise<void> {

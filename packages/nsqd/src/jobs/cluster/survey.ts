@@ -24,6 +24,13 @@ export async function askAll(nodes: Nodes, call: NodeCall, first?: Asked): Promi
   return new Survey(nodes, call, await Promise.all(all))
 }
 
+/** The reply of a node without replication, if nodes that it cannot ask may have the topic. */
+export async function unlessAlone(nodes: Nodes): Promise<JobUnknown | undefined> {
+  const outsiders = await nodes.outsiders()
+  if (outsiders.length === 0) return undefined
+  return unknown('INCOMPLETE', outsiders.slice(0, MAX_REASONS).join('; '), false, 'node')
+}
+
 /** Names the node that has a reply's jobs. */
 export function placed(answer: NodeAnswer, nodes: Nodes, { address }: Node): NodeAnswer {
   if (!nodes.isReplicated || answer.job === undefined) return answer

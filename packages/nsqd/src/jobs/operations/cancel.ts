@@ -26,8 +26,7 @@ export function cancel(host: JobHost, topic: Topic, call: CancelCall): Promise<J
   const token = isDryRun ? undefined : tokenOf(call)
   const attempt = async (): Promise<JobAnswer | undefined> => {
     const run = replacedRun(host, topic, call)
-    const own = channel ?? topic.channels.keys().next().value
-    const recorded = token === undefined || own === undefined ? undefined : { token, channel: own }
+    const recorded = token === undefined ? undefined : { token, channel }
     const result = await cancelMessages(host, topic, targetOf(call), isDryRun, recorded)
     if (result !== undefined && hasCancelled(result, channel)) return cancelled(result, run)
     return notCancelled(await find(host, topic, call), result)
@@ -36,7 +35,7 @@ export function cancel(host: JobHost, topic: Topic, call: CancelCall): Promise<J
     host,
     topic,
     token,
-    () => settle(attempt),
+    () => settle(host, attempt),
     (messageId) => {
       const lists = { messageId, cancelled: channel === undefined ? [] : [channel], late: [] }
       return cancelled(lists, runningJob(host, topic, call))
@@ -88,7 +87,7 @@ export async function cancelMessages(
   topic: Topic,
   target: KeptId,
   isDryRun: boolean,
-  recorded?: { readonly token: string; readonly channel: ChannelName },
+  recorded?: { readonly token: string; readonly channel: ChannelName | undefined },
 ): Promise<Cancellation | undefined> {
   const ids = messageIdsOf(topic, target)
   if (!isDryRun) checkNotMoving(host, topic, ids)

@@ -45,7 +45,7 @@ export function retry(host: JobHost, topic: Topic, call: NodeEndedCall): Promise
     if (result?.outcome !== 'full') return undefined
     throw channelFull(topic.name, channel)
   }
-  return confirmed(host.broker.clock, topic, settle(attempt))
+  return confirmed(host.broker.clock, topic, settle(host, attempt))
 }
 
 export function channelFull(topic: string, channel: string): CallError {
@@ -63,5 +63,5 @@ export function drop(host: JobHost, topic: Topic, call: NodeEndedCall): Promise<
     const found = await find(host, topic, call)
     return found.job?.state === 'dead' ? undefined : found
   }
-  return confirmed(host.broker.clock, topic, settle(attempt))
+  return confirmed(host.broker.clock, topic, settle(host, attempt))
 }

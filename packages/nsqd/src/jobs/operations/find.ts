@@ -11,8 +11,8 @@ import { statusOf } from './status.ts'
 
 type Lookup = Omit<FindCall, 'op'>
 
-/** How often a change is tried while its job keeps entering the state to which the change applies. */
-const MAX_ATTEMPTS = 3
+/** The pauses before a change is tried again. The longer ones wait for a dead letter to be stored. */
+const PAUSES_MS = [0, 2, 10, 50, 200]
 
 export function find(host: JobHost, topic: Topic, call: Lookup): Eventually<JobAnswer> {
   return runSteps(host.slicer, findInSteps(host, topic, call))
@@ -24,10 +24,14 @@ function* findInSteps(host: JobHost, topic: Topic, call: Lookup): Steps<JobAnswe
   const answer = typeof status === 'object' ? answerOf(status, call) : undefined
   if (answer === undefined)
     return absent(recordsSinceIn(host, topic, channel), status === 'filtered')
-  const { state } = answer.job!
-  const running =
-    state === 'waiting' || state === 'delayed' ? replacedRun(host, topic, call) : undefined
-  return running === undefined ? answer : { ...answer, job: { ...answer.job!, running } }
+  const withRun = (job: JobView): JobView => {
+    if (job.state !== 'waiting' && job.state !== 'delayed') return job
+    const running = replacedRun(host, topic, job.channel ? { ...call, channel: job.channel } : call)
+    return running === undefined ? job : { ...job, running }
+  }
+  const job = withRun(answer.job!)
+  if (job === answer.job && answer.jobs === undefined) return answer
+  return { ...answer, job, jobs: answer.jobs?.map(withRun) }
 }
 
 /** Without a channel, only the latest of the channels' times holds for all. */
@@ -64,15 +68,23 @@ export function runningJob(host: JobHost, topic: Topic, call: Lookup): JobView |
 
 /**
  * Runs a change until its reply is true. A change that does not apply may wait for the disk, and the
- * job can meanwhile enter the state to which the change applies.
+ * job can meanwhile enter the state to which the change applies. And a job is dead a moment before
+ * its dead letter can be taken.
  *
- * @param attempt resolves to undefined in that case.
+ * @param attempt resolves to undefined in those cases.
  * @throws {CallError} 503 if that keeps happening.
  */
-export async function settle(attempt: () => Promise<JobAnswer | undefined>): Promise<JobAnswer> {
-  for (let count = 0; count < MAX_ATTEMPTS; count++) {
-    const answer = await attempt()
-    if (answer !== undefined) return answer
+export async function settle(
+  { broker: { clock } }: Pick<JobHost, 'broker'>,
+  attempt: () => Promise<JobAnswer | undefined>,
+): Promise<JobAnswer> {
+  let answer = await attempt()
+  for (let count = 0; answer === undefined; count++) {
+    const pauseMs = PAUSES_MS[count]
+    if (pauseMs === undefined)
+      throw new CallError(503, 'INCOMPLETE', 'the state of the job is changing')
+    if (pauseMs > 0) await new Promise<void>((resolve) => void clock.after(pauseMs, resolve))
+    answer = await attempt()
   }
-  throw new CallError(503, 'INCOMPLETE', 'the state of the job is changing')
+  return answer
 }

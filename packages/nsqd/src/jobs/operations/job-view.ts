@@ -81,7 +81,7 @@ export function jobOf(
     error: view.error,
     name: textOf(headers['name']),
     key: textOf(headers['##key']),
-    priority: priority === undefined ? undefined : parseInteger(String(priority as string)),
+    priority: typeof priority === 'number' ? priority : parseInteger(textOf(priority) ?? ''),
     body: isText ? body.toString() : undefined,
     body_base64: isText ? undefined : body?.toString('base64'),
     body_bytes: isShown ? message.bodyBytes : undefined,

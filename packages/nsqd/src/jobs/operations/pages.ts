@@ -9,6 +9,7 @@ import {
   type Peeked,
   recordsOf,
   type Topic,
+  whenStored,
   type Where,
 } from '@tsq/broker'
 import type { ChannelName, JobView } from '@tsq/protocol'
@@ -50,6 +51,7 @@ interface PageQuery {
 
 export async function pages(host: JobHost, topic: Topic, call: PagesCall): Promise<NodeAnswer> {
   const channel = call.channel as ChannelName
+  if (call.state === 'dead') await awaitDying(host, topic, channel)
   const logs = await listMessages(host, topic, channel, {
     state: MESSAGE_STATES[call.state ?? 'pending'],
     where: call.where === undefined ? undefined : parseWhere(call.where),
@@ -60,6 +62,18 @@ export async function pages(host: JobHost, topic: Topic, call: PagesCall): Promi
   })
   const keepsRecords = call.state === 'finished' && recordsIn(host, topic, channel) !== undefined
   return pagesAnswer(logs, keepsRecords, call)
+}
+
+/** A job is dead a moment before its dead letter can be read, and a list must have what `find` has shown. */
+async function awaitDying({ broker }: JobHost, topic: Topic, channel: ChannelName): Promise<void> {
+  // Dead letters are written at the end of the turn.
+  await new Promise<void>((resolve) => broker.clock.soon(resolve))
+  const parts = broker.find(deadTopicName(topic.name, channel) ?? '')?.parts ?? []
+  const stored = parts
+    .filter(({ fanout, endSequence }) => fanout.endSequence < endSequence)
+    .map(({ intake, endSequence }) => whenStored(intake, endSequence - 1, endSequence))
+  // A dead letter that could not be written does not exist yet.
+  await Promise.allSettled(stored)
 }
 
 /** @throws {CallError} 404 if the channel does not exist, and has left nothing to list. */

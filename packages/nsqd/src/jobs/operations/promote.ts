@@ -28,7 +28,7 @@ export function promote(host: JobHost, topic: Topic, call: PromoteCall): Promise
     host,
     topic,
     token,
-    () => settle(attempt),
+    () => settle(host, attempt),
     (messageId) => promoted({ messageId, channels: channel === undefined ? [] : [channel] }),
   )
 }

@@ -15,14 +15,17 @@ export function rerun(host: JobHost, topic: Topic, call: NodeEndedCall): Promise
   const attempt = async (): Promise<JobAnswer | undefined> => {
     const found = await find(host, topic, call)
     const first = token === undefined ? undefined : repeatOf(topic, token)
-    if (first !== undefined) return first.then(() => done('added'))
+    if (first !== undefined) {
+      await first
+      return done('added')
+    }
     if (call.dry_run === true || found.job?.finished === undefined) return found
     const channel = call.channel as ChannelName
     const result = await rerunMessage(host, topic, channel, found.job.message_id, token)
     if (result === 'pending' && call.id === undefined) throw idTaken()
     return result === 'added' ? done(result) : undefined
   }
-  return confirmed(host.broker.clock, topic, settle(attempt))
+  return confirmed(host.broker.clock, topic, settle(host, attempt))
 }
 
 export function idTaken(): CallError {

@@ -48,13 +48,13 @@ async function start(partitions: number) {
   return { cluster, nodes, setup, callAll }
 }
 
+function older<T extends { readonly features: readonly string[] }>(status: T): T {
+  return { ...status, features: status.features.filter((name) => name !== 'calls') }
+}
+
 /** Makes a node take its peers for ones that answer only the routes for messages. */
 function hideFeature(t: TestContext, { coordinator }: SimulatedNode): void {
   const { peers, routes } = coordinator
-  const older = <T extends { readonly features: readonly string[] }>(status: T): T => ({
-    ...status,
-    features: status.features.filter((name) => name !== 'calls'),
-  })
   const prototype = Object.getPrototypeOf(peers) as typeof peers
   Object.defineProperty(peers, 'others', {
     get: () => Reflect.get(prototype, 'others', peers).map(older),
@@ -92,7 +92,10 @@ test('calls for pending jobs ask only their leaders, with one request to each', 
   })) {
     mock.resetCalls()
     const replies = await callAll(callsFor(op))
-    assert.deepEqual(new Set(replies.map((one) => 'result' in one && one.result)), new Set([result]))
+    assert.deepEqual(
+      new Set(replies.map((one) => 'result' in one && one.result)),
+      new Set([result]),
+    )
     assert.equal(mock.callCount(), 2)
     const sent = mock.calls.flatMap(({ arguments: [, one] }) => (one as { calls: object[] }).calls)
     assert.ok(sent.length < IDS.length)
@@ -108,7 +111,10 @@ test('a node that has failed delays only its own calls, and makes no job absent'
   const replies = await callAll(callsFor('find'))
   assert.ok(cluster.timeline.now - startMs < 1_000)
   const outcomes = new Set(replies.map(({ outcome }) => outcome))
-  assert.deepEqual([outcomes.has('unchanged'), outcomes.has('absent'), outcomes.size], [true, false, 2])
+  assert.deepEqual(
+    [outcomes.has('unchanged'), outcomes.has('absent'), outcomes.size],
+    [true, false, 2],
+  )
   const [counts] = await callAll([{ op: 'counts', topic: 'q', channel: 'c', timeout_ms: 500 }])
   assert.equal(counts!.outcome, 'unknown')
 })

@@ -63,6 +63,7 @@ test('an invalid call is refused by itself, and changes nothing', async (t) => {
 test('a topic without publish ids is searched by message id, and remembers tokens', async (t) => {
   const setup = { ...(await start(t)), topic: 'plain' }
   const client = new Client(setup)
+  await setup.send('POST /topic/create?topic=plain')
   await setup.send('POST /channel/create?topic=plain&channel=c')
   const id = await setup.send('POST /pub?topic=plain&answer=id', '\u{1F600}')
   await client.expect('find', { id: 'a' }, 'refused IDS_NOT_TRACKED')

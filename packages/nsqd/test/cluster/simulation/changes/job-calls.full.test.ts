@@ -1,6 +1,6 @@
 // A job call meets a log in some situation, and its node is destroyed at the moment of the reply. The
-// caller never gets that reply, and repeats the call with its token. It must then hear `done`, and the
-// change must have been made exactly once.
+// caller never gets that reply, and repeats the call with its token. The change must then have been made
+// exactly once, and in a partitioned topic the caller must hear `done`.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -60,7 +60,9 @@ async function run(op: Op, situation: Situation, silenceMs: number): Promise<voi
   else await world.observe()
   await send(world.cluster.listening.at(-1)!)
   assert.ok([undefined, 'unknown', 'done'].includes(replies[0]?.outcome), what())
-  assert.equal(replies[1]?.outcome, 'done', what())
+  // The tokens of a log without partitions end with its owner, so only the state is checked there.
+  const allowed = situation.isPartitioned ? ['done'] : ['done', 'unchanged', 'absent']
+  assert.ok(allowed.includes(replies[1]?.outcome ?? ''), what())
   await timeline.pass(3_000)
   await check()
   assert.deepEqual(history.violations, [], what())
