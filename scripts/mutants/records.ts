@@ -58,7 +58,7 @@ export const RECORD_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/channel/finished/recorder.js',
     text: 'this.#takeRecorded(sequence) === ending',
     replacement: 'false',
-    caughtBy: 'packages/broker/test/crash-states/calls.full.test.ts',
+    caughtBy: 'packages/broker/test/dedupe/recorded-changes.test.ts',
   },
   {
     name: 'finished records: keeps a dead letter whose drop has a record',

@@ -9,6 +9,7 @@ import { callKeyOf } from '../../src/dedupe/call-keys.ts'
 import { replacedRunOf } from '../../src/peek/publish-id.ts'
 import { promoteMessage } from '../../src/topic/promoting.ts'
 import { hasApplied, repeatOf } from '../../src/topic/repeats.ts'
+import { recordsIn } from '../finished/reading.ts'
 import { bodiesOf, DATA_PATH, drain, ManualBroker } from '../support/manual-broker.ts'
 import { assertCountsAddUp, MemoryBroker, withSettings } from '../support/memory-broker.ts'
 import { replicator } from '../support/null-replicator.ts'
@@ -229,4 +230,20 @@ test('a run is reported beside the replacement that waits for it', async () => {
   assert.equal(runOf(), run.id)
   consumer.finish(run)
   assert.equal(runOf(), undefined)
+})
+
+test('a cancellation that a crash has undone gets no second finished record', async () => {
+  const broker = withDelayed({ keep_finished: '1d' })
+  const first = cancelCall(broker, 'a', 'token')
+  // The finished record reaches the disk before the cancellation's own record does.
+  broker.c.own.recorder!.flush()
+  const next = broker.afterKill()
+  await complete(broker, first)
+  assert.equal(next.c.stats().deferredCount, 1)
+  assert.ok(await complete(next, cancelCall(next, 'a', 'token')))
+  next.pass(10)
+  assert.deepEqual(
+    recordsIn(next).map(({ ending }) => ending),
+    ['cancelled'],
+  )
 })
