@@ -239,8 +239,10 @@ async function remove(
   )
   // End the claims now, or the letters would be subtracted from the count a second time.
   for (const sequence of sequences) dead.returning.delete(sequence)
-  // The checkpoint waits for the sync of the returned message, or of the drop's finished record.
+  // The save waits for the sync of the drop's finished record, so write that first.
   kept.recorder?.flush()
-  dead.moves.hurry()
-  await confirmChannels(dead, [kept])
+  // Save the removal like a worker's response: as a frame of changes, whose sync does not block.
+  const isSaved =
+    dead.acksDurably && (await new Promise<boolean>((resolve) => dead.saveResponses(kept, resolve)))
+  if (!isSaved) await confirmChannels(dead, [kept])
 }

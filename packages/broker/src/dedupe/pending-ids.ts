@@ -73,7 +73,7 @@ export interface TrackedPart extends PartState {
   readonly isExiting: boolean
   readonly isWithholding: boolean
   readonly pins: Set<Pin>
-  readonly recorded: Pick<RecordedChanges, 'keepUntilSaved'>
+  readonly recorded: Pick<RecordedChanges, 'keepUntilSaved' | 'onceSynced'>
   readonly reusedIds: { usedElsewhere(id: JsonValue): void } | undefined
   /** Stops the channels' deliveries while a replacement from another log is pending. */
   readonly gate: DeliveryGate
@@ -356,7 +356,7 @@ export class PendingIds {
     }
     for (const channel of released.length > 0 ? channels.values() : []) {
       if (spared.includes(channel.name)) continue
-      if (channel.admin.cancel(released, how)) channel.checkpoints.onceDurable(pin())
+      if (channel.admin.cancel(released, how)) this.part.recorded.onceSynced(channel, pin())
     }
     if (released.length === all.length) return
     recordUnreleased(this.part, all.slice(released.length), how)

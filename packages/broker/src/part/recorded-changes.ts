@@ -17,6 +17,8 @@ interface RecordingPart {
   readonly moves: Moves
   readonly removals: Removals
   readonly pins: Set<Pin>
+  readonly isExiting: boolean
+  readonly saver: { syncChannel(channel: ChannelLog, done: (error: Error | null) => void): void }
   readonly intake: { readonly syncsAcks: boolean }
 }
 
@@ -77,10 +79,28 @@ export class RecordedChanges {
     const pin: Pin & { next?: number } = { from: record }
     pins.add(pin)
     this.#pins.set(channel, pin)
-    channel.checkpoints.onceDurable(() => {
+    this.onceSynced(channel, () => {
       pins.delete(pin)
       this.#pins.delete(channel)
       if (pin.next !== undefined) this.keepUntilSaved(channel, pin.next)
+    })
+  }
+
+  /**
+   * Calls back once a checkpoint that begins after this call is durable. Nobody waits for that, so
+   * unlike `Checkpoints.onceDurable` it does not make a save of responses block for its sync.
+   */
+  onceSynced(channel: ChannelLog, synced: () => void): void {
+    const { log, saver } = this.#part
+    const { saves, checkpoints } = channel
+    // From now on every other kind of save syncs what it writes.
+    saves.confirmedEnd = log.endSequence
+    checkpoints.onceSaved(() => {
+      if (!saves.hasSavedResponses || channel.isExiting) return synced()
+      saver.syncChannel(channel, (error) => {
+        if (error === null || this.#part.isExiting) synced()
+        else this.onceSynced(channel, synced)
+      })
     })
   }
 }
