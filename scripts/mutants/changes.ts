@@ -51,15 +51,15 @@ export const CHANGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'changes: forgets a token in a restart',
     file: 'broker/dist/src/dedupe/duplicates.js',
-    text: 'isOwnRecord && CALL.find(source, headers, body)',
+    text: 'CALL.find(source, headers, body)',
     replacement: 'false',
     caughtBy: CHANGES,
   },
   {
     name: "changes: takes a token from a publisher's headers",
     file: 'broker/dist/src/dedupe/duplicates.js',
-    text: 'isCancellation && !CANCEL.find(source, headers, body)',
-    replacement: 'isCancellation',
+    text: 'if (CANCEL.find(source, headers, body))',
+    replacement: 'if (false)',
     caughtBy: CHANGES,
   },
   {

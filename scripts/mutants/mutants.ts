@@ -133,8 +133,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'does not restore the dedupe window on restart',
     file: 'broker/dist/src/publishing/intake.js',
-    text: 'restoreIds(this.#duplicates,',
-    replacement: 'void (this.#duplicates,',
+    text: 'restoreIds(this.#duplicates, log, {',
+    replacement: 'void (this.#duplicates, log, {',
     caughtBy: SIMULATION,
   },
   {

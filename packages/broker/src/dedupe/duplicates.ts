@@ -261,7 +261,7 @@ export class Duplicates {
     publishedMs = this.#clock.wallMs(),
   ): void {
     if (!isRerun(source, headers, body)) return
-    const atMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
+    const atMs = this.#timeOf(publishedMs)
     if (this.#firstOf(source, headers, body, end, atMs) === 0) this.#add(sequence, atMs)
   }
 
@@ -345,6 +345,28 @@ export class Duplicates {
     this.#ids?.prefetch(staged)
   }
 
+  /**
+   * Adds the token of a record found in the log, if it has one. Returns false for a published
+   * cancellation, which has whatever headers its publisher gave it.
+   */
+  restoreCall(
+    sequence: number,
+    publishedMs: number,
+    source: Buffer,
+    headers: number,
+    body: number,
+  ): boolean {
+    if (CANCEL.find(source, headers, body)) return false
+    if (CALL.find(source, headers, body))
+      this.#addCall(source, CALL.start, CALL.end, sequence, this.#timeOf(publishedMs))
+    return true
+  }
+
+  /** Converts Unix ms in the past to the broker's clock. */
+  #timeOf(publishedMs: number): number {
+    return this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
+  }
+
   /** Adds the id of a message found in the log at startup. Its headers, if any, end where its body begins. */
   restore(
     sequence: number,
@@ -355,11 +377,8 @@ export class Duplicates {
     end: number,
     isCancellation = false,
   ): void {
-    const atMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
-    // A published cancellation has whatever headers its publisher gave it.
-    const isOwnRecord = isCancellation && !CANCEL.find(source, headers, body)
-    if (isOwnRecord && CALL.find(source, headers, body))
-      this.#addCall(source, CALL.start, CALL.end, sequence, atMs)
+    const isOwnRecord =
+      isCancellation && this.restoreCall(sequence, publishedMs, source, headers, body)
     const cancelled = isCancellation ? cancelledBy(source, headers, body) : 0
     if (cancelled > 0) {
       this.release(cancelled)
@@ -368,6 +387,7 @@ export class Duplicates {
       return
     }
     if (isOwnRecord) return
+    const atMs = this.#timeOf(publishedMs)
     // Also if it is known. It was stored again, so a new window began, although the first may not seem to have ended.
     const first = this.#firstOf(source, headers, body, end, atMs)
     const directive =

@@ -26,6 +26,8 @@ export interface WantedIds {
   readonly from: number
   /** Restricts them to the epoch of this id prefix. The node id may have changed, as when a node joins a cluster. */
   readonly prefix?: number | undefined
+  /** Only the tokens of calls are wanted, and no ids. */
+  readonly onlyCalls?: boolean
 }
 
 /**
@@ -74,6 +76,7 @@ export function restoreBatch(
 ): void {
   const { firstSequence, count, hasHeaders } = scanner.header
   if (firstSequence + count <= wanted.from || (duplicates.isDefault && !hasHeaders)) return
+  if (wanted.onlyCalls === true && scanner.header.dueMs !== CANCELLATION_MARKER) return
   const frames = scanner.frames()
   for (let i = 0, at = 0; i < count; i++, at += frameBytesAt(frames, at))
     restoreFrame(duplicates, firstSequence + i, frames, at, scanner.header, wanted)
@@ -85,7 +88,7 @@ function restoreFrame(
   frames: Buffer,
   at: number,
   { hasHeaders, dueMs }: { readonly hasHeaders: boolean; readonly dueMs: number },
-  { sinceMs, marginMs = 0, from, prefix }: WantedIds,
+  { sinceMs, marginMs = 0, from, prefix, onlyCalls = false }: WantedIds,
 ): void {
   const publishedMs = publishedMsAt(frames, at)
   const isOurs =
@@ -98,6 +101,10 @@ function restoreFrame(
   const body = hasHeaders ? begin + extensionBytesAt(frames, begin) : begin
   const latestMs = publishedMs + marginMs
   const isCancellation = dueMs === CANCELLATION_MARKER
+  if (onlyCalls) {
+    if (isCancellation) duplicates.restoreCall(sequence, latestMs, frames, headers, body)
+    return
+  }
   // Single-channel messages are exempt from deduplication, but a rerun holds its id.
   if (dueMs >= 0 || isCancellation)
     duplicates.restore(sequence, latestMs, frames, headers, body, end, isCancellation)

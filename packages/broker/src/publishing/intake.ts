@@ -267,6 +267,11 @@ export class Intake extends Appender {
     }
     if (this.#topic.traits.appliesTopicSettings)
       log.syncAgain(yield* restoreIds(this.#duplicates, log, { ...wanted, from }))
+    else if (this.tracked !== undefined) {
+      // An adopted log keeps no ids, but a call that its owner has applied may be repeated here.
+      const calls = { ...wanted, from, prefix: undefined, onlyCalls: true }
+      yield* restoreIds(this.#duplicates, log, calls)
+    }
     for (const { sequence, record } of this.#duplicates.restoredCancellations.splice(0))
       removals.completeRecorded(sequence, record)
     if (replica !== undefined) this.#duplicates.forget(replica.endAtStart, Infinity)

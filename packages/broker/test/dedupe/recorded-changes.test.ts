@@ -10,6 +10,7 @@ import { replacedRunOf } from '../../src/peek/publish-id.ts'
 import { promoteMessage } from '../../src/topic/promoting.ts'
 import { hasApplied, repeatOf } from '../../src/topic/repeats.ts'
 import { recordsIn } from '../finished/reading.ts'
+import { adopt, otherNode } from '../support/adoption.ts'
 import { bodiesOf, DATA_PATH, drain, ManualBroker } from '../support/manual-broker.ts'
 import { assertCountsAddUp, MemoryBroker, withSettings } from '../support/memory-broker.ts'
 import { replicator } from '../support/null-replicator.ts'
@@ -145,6 +146,21 @@ describe('a token', () => {
       assert.equal(messageId, first.t.intake.idOf(1))
       broker.pass(11_000)
       assert.equal(hasApplied(broker.t, 'token'), false)
+    }
+  })
+
+  test('is known to the node that adopts the log', async () => {
+    for (const call of [cancelCall, promoteCall]) {
+      const dead = otherNode()
+      dead.channel('t', 'c')
+      dead.t.changeSettings(TRACKED)
+      for (const id of 'ab') add(dead, id, id, HOUR_MS)
+      dead.pass(2_000)
+      await complete(dead, call(dead, 'a', 'token'))
+      const broker = new MemoryBroker()
+      adopt(broker, dead)
+      assert.ok(await complete(broker, call(broker, 'a', 'token')))
+      assert.deepEqual(due(broker), call === promoteCall ? ['a'] : [])
     }
   })
 
