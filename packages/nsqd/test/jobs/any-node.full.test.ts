@@ -59,7 +59,7 @@ async function start(): Promise<Cluster> {
   }
   for (const [topic, settings] of Object.entries({
     parts: { ...TRACKED, partitions: 6 },
-    plain: TRACKED,
+    plain: { ...TRACKED, partitions: 0 },
   }))
     await clientOf(cluster, topic)('PUT /channel/declare?channel=c', { settings })
   await timeline.pass(30_000)
@@ -286,7 +286,7 @@ test('a dry run counts all partitions, unless Admin asks each node for its share
 
 test('a default does not partition a topic whose messages have ids on another node', async () => {
   const { nodes } = await start()
-  await send(nodes[0]!, 'PUT /topic/settings?topic=used', { dedupe_by: 'id' })
+  await send(nodes[0]!, 'PUT /topic/settings?topic=used', { dedupe_by: 'id', partitions: 0 })
   await publish(nodes[0]!, 'topic=used&id=a')
   for (const [topic, isPartitioned] of Object.entries({ used: false, unused: true })) {
     const line = `PUT /channel/declare?topic=${topic}&channel=c&queue=true&cluster=true`

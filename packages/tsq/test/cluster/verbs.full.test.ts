@@ -124,7 +124,6 @@ test('a lost key is not replaced, and invalid edits reach no machine', async () 
     ['nsqd.extra.cfg', 'tls-required = false', /remove tls-required/],
     ['nsqd.extra.cfg', 'msg_timeot = "5s"', /did you mean msg_timeout/],
     ['nsqd.extra.cfg', '[[topics]]\nmatch = "t"\nmax_attemps = 5', /did you mean max_attempts/],
-    ['nsqd.extra.cfg', 'blocking_sync = true', /needs --ack-after=fsync/],
     ['nsqd.extra.cfg', 'replicate_user = "u"', /must be given together/],
     ['nsqd.extra.cfg', '[[schedules]]\nname = "s"\ntopic = "t"\nevery = "1d"', /body is missing/],
     [

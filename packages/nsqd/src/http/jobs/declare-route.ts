@@ -92,9 +92,11 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
   const stated = valuesOf(check, fields.settings, flags, warnings)
   const settings = withHold(stated, params.hold_for(request), host.broker.clock.wallMs())
   const asked = valuesOf(check, fields.defaults, flags, [])
+  // A queue's own defaults have partitions, unless its backlog on another node must stay where it is.
+  const mayImply = !isEphemeralName(channel) && !areOfQueue(settings)
   const defaults: Values = {
     ...asked,
-    ...(!isEphemeralName(channel) && impliedPartitions(host, topic, { ...asked, ...settings })),
+    ...(mayImply && impliedPartitions(host, topic, { ...asked, ...settings })),
     // Other nodes replicate the topic, so this node must not store it on one disk.
     ...(params.replicated(request) &&
       !isOnlyConsumer(request) &&
