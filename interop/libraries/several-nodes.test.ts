@@ -11,10 +11,7 @@ import { prepareOrSkip } from '../skip.ts'
 import { buildDriver, Caller, LANGUAGES, type TestJob } from './driver.ts'
 
 type Fate = 'delayed' | 'running' | 'completed' | 'dead' | 'cancelled' | 'absent'
-/**
- * What has become of two jobs with one id, each on its own node, and what `find` then shows.
- * `finished` stands for a job that is not known to have completed.
- */
+/** What has become of two jobs with one id, each on its own node, and what `find` then shows. */
 type Case = readonly [earlier: Fate, later: Fate, withRecords: string, without: string]
 
 const CASES: readonly Case[] = [
@@ -22,7 +19,7 @@ const CASES: readonly Case[] = [
   ['absent', 'completed', 'completed', 'completed'],
   ['completed', 'completed', 'completed', 'completed'],
   ['completed', 'dead', 'dead', 'dead'],
-  ['dead', 'completed', 'completed', 'finished'],
+  ['dead', 'completed', 'completed', 'completed'],
   ['dead', 'dead', 'dead', 'dead'],
   ['cancelled', 'completed', 'completed', 'completed'],
   ['completed', 'cancelled', 'cancelled', 'completed'],

@@ -208,6 +208,9 @@ def test_with_an_outbox_a_task_is_part_of_the_transaction(site, postgres, outbox
         with transaction.atomic():
             job_options(echo, id="undone").enqueue(1)
             assert backend.queue().find("undone").state == "outbox"
+            outcomes = [backend.queue().promote("undone"), backend.queue().update("undone", data=1)]
+            assert outcomes == ["outbox", "outbox"] and not any(outcomes)
+            assert backend.queue().promote("published") == "waiting"
             assert backend.queue().cancel("undone") == "outbox"
             assert backend.queue().cancel("ran") is False
         assert backend.queue().cancel("unknown") is False

@@ -284,7 +284,7 @@ def test_the_key_of_a_schedule_does_not_name_its_jobs(server, caplog, handler, c
 @pytest.mark.parametrize(
     ("guess", "advice"),
     [
-        (len, "tsq status"),
+        (len, "counts"),
         (lambda q: "a" in q, "find"),
         (lambda q: q.conf, "to Queue"),
         (lambda q: Queue.add(1), "instance"),

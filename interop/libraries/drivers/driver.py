@@ -43,12 +43,12 @@ is_async = language == "asyncio"
 client: Any = (tsq.AsyncClient if is_async else tsq.Client)(**connection)
 queue: Any = (tsq.AsyncQueue if is_async else tsq.Queue)(
     topic,
-    attempts=config.get("attempts"),
     retry=config.get("retry"),
     order_by=config.get("orderBy"),
     settings=config.get("settings"),
     schedules=schedules if "schedules" in config else None,
     outbox_table=config.get("outboxTable", "tsq_outbox"),
+    **({"attempts": config["attempts"]} if "attempts" in config else {}),
     **connection,
 )
 

@@ -5,7 +5,7 @@ import type { FoundJob, Queue } from 'tsq'
 import type { Calls, Fields } from '../driver.ts'
 
 function describe(job: FoundJob): Fields {
-  const { outcome, due, running } = job as FoundJob & { running?: FoundJob }
+  const { outcome, due, running } = job
   return {
     ...job,
     completed: outcome === 'completed',
