@@ -190,3 +190,20 @@ func TestCancelTxNeedsNoNsqdButAnID(t *testing.T) {
 	equal(t, s.queue.CancelTx(background, tsq.Pgx(tx), "a"), nil)
 	equal(t, len(tx.statements), 1)
 }
+
+func TestTheServerInMemoryTakesConcurrentDeclarations(t *testing.T) {
+	client := newStage(t, nil).server.Client()
+	ended := make(chan error)
+	for range 4 {
+		go func() {
+			var err error
+			for i := 0; i < 500 && err == nil; i++ {
+				err = client.Declare(background, "t", "c", tsq.Settings{"max_depth": i, "rate": "5/s"})
+			}
+			ended <- err
+		}()
+	}
+	for range 4 {
+		equal(t, <-ended, nil)
+	}
+}

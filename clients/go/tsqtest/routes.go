@@ -74,6 +74,7 @@ func (s *Server) RoundTrip(request *http.Request) (*http.Response, error) {
 	if path == "/receive" {
 		time.Sleep(pollTime)
 	}
+	// The reply is encoded without the lock, so it must share no map that changes.
 	reply, status := s.serve(path, query, given), http.StatusOK
 	if _, isRefused := reply.(refusal); isRefused {
 		status = http.StatusBadRequest
@@ -103,7 +104,7 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 		}
 		maps.Copy(t.settings, given.Defaults)
 		maps.Copy(t.settings, given.Settings)
-		return object{"settings": t.settings, "durability": "memory", "limits": object{"max_own_run_time": maxRunTime.Milliseconds()}}
+		return object{"settings": maps.Clone(t.settings), "durability": "memory", "limits": object{"max_own_run_time": maxRunTime.Milliseconds()}}
 	case "/pub":
 		if !s.add(t, given.message) {
 			return []byte("OK")
