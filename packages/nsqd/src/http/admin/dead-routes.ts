@@ -27,6 +27,14 @@ const listing = paramsOf('GET /dead/list')
 const returning = paramsOf('POST /dead/return')
 const dropping = paramsOf('POST /dead/drop')
 
+/** The outcomes of returning one dead letter by its id. */
+const RETURNED = {
+  done: { count: 1, left: 0 },
+  absent: { count: 0, left: 0 },
+  id_taken: { count: 0, left: 0, idTaken: 1 },
+  full: { count: 0, left: 1, full: true },
+} as const satisfies Record<string, Taken>
+
 type FilterParams = Omit<typeof listing, 'limit' | 'max_bytes'>
 
 /** Routes that list, return and drop dead letters. */
@@ -59,8 +67,12 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
           const { count, idTaken, ...rest } = await settle(
             request,
             returning,
-            (queue, choice, limit, limitBytes) =>
-              returnFailed(topic, name, queue, { choice, limit, limitBytes, run }),
+            async (queue, choice, limit, limitBytes) => {
+              const messageId = onlyMessageIn(choice)
+              if (messageId === undefined || queue === undefined)
+                return returnFailed(topic, name, queue, { choice, limit, limitBytes, run })
+              return RETURNED[(await queue.returnOne(topic, name, { messageId })).outcome]
+            },
             (selector) => countUnstored(topic, name, selector),
           )
           return { returned: count, id_taken: idTaken, ...rest, ...filterWarningsOf(request) }
@@ -163,6 +175,18 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       queue: dead && new DeadLetterQueue(dead, run),
     }
   }
+}
+
+/** The message id, if that is all that a selector has. An index finds its dead letter, so no other is read. */
+function onlyMessageIn({
+  ids,
+  publishIds,
+  where,
+  why,
+  after,
+}: DeadLetterSelector): string | undefined {
+  if (ids?.size !== 1 || (publishIds ?? where ?? why ?? after) !== undefined) return undefined
+  return ids.values().next().value
 }
 
 function selectorIn(request: HttpRequest, params: FilterParams, topic: Topic): DeadLetterSelector {
