@@ -88,7 +88,7 @@ export class Resizer {
   progressOf(name: TopicName): ResizeProgress | undefined {
     const layout = this.#context.catalog.get(name)?.layout
     if (layout?.resize === undefined) return undefined
-    const { count, pauseMs = PAUSE_MS.default } = layout.resize
+    const { count, untilMs = 0, pauseMs = untilMs - layout.generation } = layout.resize
     const limitMs = Math.min(Math.max(pauseMs, PAUSE_MS.minimum), PAUSE_MS.maximum)
     const pausedMs = this.#ageOf(name, layout.generation)
     return { from: layout.partitions.length, to: count, pausedMs, leftMs: limitMs - pausedMs }

@@ -105,7 +105,7 @@ const LAYOUT = object<Layout>({
   formerCounts: 'formerCounts',
   joinsNumbers: 'joinsNumbers',
   hadSplitNumbers: 'hadSplitNumbers',
-  resize: ['resize', object<Resize>({ count: 'count', pauseMs: 'pauseMs' })],
+  resize: ['resize', object<Resize>({ count: 'count', untilMs: 'untilMs', pauseMs: 'pauseMs' })],
   isRestoring: 'isRestoring',
   deleteRequests: 'deleteRequests',
 })

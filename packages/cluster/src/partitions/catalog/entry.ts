@@ -76,8 +76,10 @@ export interface Layout {
 
 export interface Resize {
   readonly count: number
-  /** The longest pause; the default if it is absent. */
+  /** The longest pause. A stored entry has either this or `untilMs`. */
   readonly pauseMs?: number | undefined
+  /** The wall time at which the pause ends. It is only read. */
+  readonly untilMs?: number | undefined
 }
 
 /** By number, the retired ones too. Empty unless the topic is partitioned. */
