@@ -17,7 +17,7 @@ export interface Difference {
 }
 
 const TOPOLOGY_KEYS = ['topology_region', 'topology_zone', 'global_msg_count']
-const LAG_KEYS = ['lag', 'node', 'flow']
+const LAG_KEYS = ['lag', 'durability', 'node', 'flow']
 
 const SELECTOR_REFUSALS = [
   'parameter "channel" is not supported here; this route takes topic, dry_run, cluster, request_id',
@@ -125,7 +125,7 @@ export const differences: readonly Difference[] = [
   {
     name: '/stats reports lag',
     reason:
-      'the age of the oldest message, the pace, and what the node takes are behind the keys of the reference',
+      'the age of the oldest message, the pace, the level of durability, and what the node takes are behind the keys of the reference',
     reconcile: ({ theirs, ours }) => ({
       theirs,
       ours: {
