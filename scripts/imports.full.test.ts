@@ -455,6 +455,7 @@ const NSQD_ORDER = [
   'declare',
   'migrations',
   'stats',
+  'jobs',
   'http',
   'gossip',
   'embedded',

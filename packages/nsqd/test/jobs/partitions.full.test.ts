@@ -142,13 +142,22 @@ for (const waitMs of [0, 3_000]) {
   })
 }
 
-test('a dead message is not called finished if its partition moves during the search', async () => {
+test('a dead message is not called finished if its partition moves during the search', async (t) => {
   const cluster = await clusterWith({ ...TRACKED, partitions: 1, max_attempts: 1 })
   subscribe(cluster, ({ respond }) => respond('REQ'))
   await send(cluster, 1, { '##id': 'a' })
   await cluster.timeline.pass(2_000)
   const leader = leaderOf(cluster)!
   const { broker } = leader
+  // A search pauses only while an index is incomplete, as in a log with many dead letters.
+  for (const { kept } of broker.list().flatMap(({ parts }) => parts)) {
+    if (kept === undefined) continue
+    const index = kept.index.bind(kept)
+    t.mock.method(kept, 'index', function* (dedupeBy: string) {
+      yield
+      return yield* index(dedupeBy)
+    })
+  }
   const find = async (beforeSearch: () => Promise<unknown>): Promise<string> => {
     const slicer = { run: (steps: Steps<unknown>) => beforeSearch().then(() => doAll(steps)) }
     const route = messageRoute({ broker, slicer: slicer as TimeSlicer, statsSource })
