@@ -8,6 +8,8 @@ import type { Nsqd } from '@tsq/nsqd'
 import { until } from '@tsq/testing'
 
 import { Admin, Queue } from '../../src/index.ts'
+import { NatsWorld } from '../matrix/nats-world.ts'
+import { PlainWorld } from '../matrix/plain-world.ts'
 import { startNsqd, tsq } from '../support/tsq.ts'
 
 function commandsOn(...nodes: Nsqd[]): (line: string) => Promise<string> {
@@ -99,3 +101,23 @@ test('a large integer in a header keeps its digits', async (t) => {
   assert.deepEqual([found.headers?.['n'], messages[0]?.headers['n']].map(String), [digits, digits])
   assert.match(await commandsOn(nsqd)('find mail a --body --json'), new RegExp(`"n": ${digits}`))
 })
+
+for (const mode of ['without NATS', 'partitioned'] as const) {
+  test(`the commands reach a job on any of several nodes, ${mode}`, async (t) => {
+    const world = await (mode === 'partitioned' ? NatsWorld.start(t, mode) : PlainWorld.start(t))
+    const partitions = mode === 'partitioned' ? ' partitions=4' : ''
+    await world.must(`topic set jobs dedupe_by=id track_ids=yes keep_finished=1d${partitions}`)
+    await world.must('channel create jobs c')
+    await world.settle()
+    for (const id of ['a', 'b', 'c', 'd']) {
+      await world.must(`replace jobs ${id} x --delay=10m`)
+      assert.match(await world.must(`find jobs ${id}`), /: stored\n {2}c: deferred until/)
+      assert.match(await world.must(`promote jobs ${id}`), /due now for c/)
+      assert.match(await world.must(`cancel jobs ${id} --dry-run`), /cancelled for c\ndry run/)
+      assert.match(await world.must(`cancel jobs ${id}`), /cancelled for c/)
+      assert.match(await world.must(`rerun jobs c ${id}`), /added for c/)
+      assert.match((await world.run(`rerun jobs c ${id}`)).text, /not added, since a message/)
+    }
+    assert.match((await world.run('find jobs e')).text, /no nsqd knows message e/)
+  })
+}
