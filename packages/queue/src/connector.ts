@@ -356,7 +356,10 @@ export class QueueConnector {
     clients: Clients,
     declaration: Declaration,
   ): Promise<AdminResult<Declared>['nodes']> {
-    const result = await clients.admin.declare(this.topic, this.channel, declaration)
+    const result = await this.#connection!.declarations.run(() => {
+      if (this.#state === 'closed') throw this.closedError()
+      return clients.admin.declare(this.topic, this.channel, declaration)
+    })
     const isRepeat = this.#declared !== undefined
     if (result.nodes.length > 0 && this.#state !== 'closed') {
       for (const text of result.warnings) this.#events.onWarning(text)

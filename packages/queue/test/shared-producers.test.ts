@@ -92,15 +92,27 @@ test('a queue that has waited for a producer keeps the order of its publishes', 
   assert.deepEqual([order, late.used, open()], [[1, 2, 3], [0, 0, 0], 8])
 })
 
-test('a queue behind a thousand stuck ones waits briefly, and idle producers are closed', async (t) => {
+test('producers stay few while nsqd is busy, grow while it is stuck, and are closed when idle', async (t) => {
   const { busy, advance, open } = setUp(t)
-  const queues = busy(1_001)
-  for (let ms = 0; ms < 160; ms += 20) await advance(20)
+  const queues = busy(200)
+  for (let ms = 0; ms < 980; ms += 20) await advance(20)
+  assert.equal(open(), 64)
+  for (let ms = 0; ms < 1_020; ms += 20) await advance(20)
   assert.equal(queues.at(-1)!.used.length, 1)
   await Promise.all(queues.map((queue) => queue.finish()))
   await advance(5_000)
   await advance(5_000)
   assert.equal(open(), 1)
+})
+
+test('refused queues do not count towards the limit on producers', async (t) => {
+  const { producers, busy, advance } = setUp(t)
+  const queues = busy(200)
+  for (let ms = 0; ms < 120; ms += 20) {
+    for (const one of producers) one.emit('disconnect', 'a:4150', new ServerError('E_UNDECLARED'))
+    await advance(20)
+  }
+  assert.equal(queues.at(-1)!.used.length, 1)
 })
 
 test('only the refused queue learns of a refusal, and every queue of a restart', async (t) => {

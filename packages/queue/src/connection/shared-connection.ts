@@ -15,6 +15,7 @@ import { warnOfUnclosed } from '../arguments/likely-mistakes.ts'
 import type { EmbeddedBroker } from '../embedded-broker.ts'
 import type { QueueConnection } from '../types.ts'
 import { WAITS_FOR_PARTITIONS } from './client-symbols.ts'
+import { DeclarationLimit } from './declaration-limit.ts'
 import { identityOf } from './identity.ts'
 import type { Servers } from './servers.ts'
 import {
@@ -49,6 +50,7 @@ export class SharedConnection {
   admin: Admin
   /** Replaced if a single node changes its TCP port. */
   clientOptions: ClientOptions
+  readonly declarations = new DeclarationLimit()
   /** Undefined with an embedded broker. */
   readonly #servers: Servers | undefined
   readonly #adminOptions: AdminOptions

@@ -20,6 +20,10 @@ const PROMPT_PRODUCERS = 8
 const GROWTH_INTERVAL_MS = 20
 /** How many are added if producers do come back, but not enough of them. */
 const GROWTH_STEP = 2
+/** Beyond this many, more producers would not make a busy nsqd faster. Those of refused queues do not count. */
+const MAX_BUSY_PRODUCERS = 64
+/** If no producer comes back for this many intervals, nsqd is not merely busy, and that limit is passed. */
+const STALL_INTERVALS = 50
 /** Every producer but the first is closed once it has been idle for one or two of these intervals. */
 const IDLE_INTERVAL_MS = 5_000
 
@@ -48,6 +52,8 @@ interface Slot {
   /** The current borrower, or else the latest. */
   borrower: Borrower | undefined
   isLent: boolean
+  /** Whether nsqd has refused a publish since the producer was lent. */
+  wasRefused: boolean
   wasUsed: boolean
 }
 
@@ -65,7 +71,8 @@ export class SharedProducers {
   #slots: Slot[] = []
   readonly #waiters = new Map<Borrower, Waiter>()
   #rounds = 0
-  #hasReturn = false
+  /** For how many intervals no producer has come back. */
+  #stalled = 0
   #stopGrowing: (() => void) | undefined
   #stopShrinking: (() => void) | undefined
 
@@ -120,7 +127,9 @@ export class SharedProducers {
 
   wait(borrower: Borrower, lend: (slot: Slot) => void): void {
     this.#waiters.set(borrower, { lend, round: this.#rounds })
-    if (this.#stopGrowing === undefined) this.#growLater()
+    if (this.#stopGrowing !== undefined) return
+    this.#stalled = 0
+    this.#growLater()
   }
 
   /** Gives a waiting queue a new producer at once. */
@@ -137,7 +146,7 @@ export class SharedProducers {
     if (slot.isLent || slot.refusedBy.size > 0) return
     const [next] = this.#waiters.keys()
     if (next === undefined) return
-    this.#hasReturn = true
+    this.#stalled = 0
     this.#serve(next, slot)
   }
 
@@ -148,18 +157,23 @@ export class SharedProducers {
   }
 
   #growLater(): void {
-    this.#hasReturn = false
+    this.#stalled++
     this.#stopGrowing = systemTimers.after(GROWTH_INTERVAL_MS, () => this.#grow())
   }
 
   /**
    * Serves the queues that have waited for a whole interval. If no producer has come back, all may
-   * be stuck. Their number then doubles, so that a queue waits little even behind many stuck ones.
+   * be stuck. Their number then doubles, so that a queue gets one even behind many stuck queues.
    */
   #grow(): void {
-    let room = this.#hasReturn ? GROWTH_STEP : this.#slots.length
+    const stalled = this.#stalled
+    let room = stalled === 0 ? GROWTH_STEP : this.#slots.length
+    if (stalled === 0 || stalled % STALL_INTERVALS !== 0) {
+      const busy = this.#slots.filter(({ wasRefused }) => !wasRefused).length
+      room = Math.min(room, MAX_BUSY_PRODUCERS - busy)
+    }
     for (const [borrower, { round }] of this.#waiters) {
-      if (round === this.#rounds || room-- === 0) break
+      if (round === this.#rounds || room-- <= 0) break
       this.hurry(borrower)
     }
     this.#rounds++
@@ -186,6 +200,7 @@ export class SharedProducers {
       refusedBy: new Set(),
       borrower: undefined,
       isLent: false,
+      wasRefused: false,
       wasUsed: false,
     }
     this.#watch(slot)
@@ -210,7 +225,9 @@ export class SharedProducers {
       if (!(error instanceof ServerError)) onFailure(error)
     })
     producer.on('disconnect', (address, error) => {
-      if (error instanceof ServerError && slot.borrower !== undefined) refusedBy.add(address)
+      if (!(error instanceof ServerError) || slot.borrower === undefined) return
+      refusedBy.add(address)
+      slot.wasRefused = true
     })
     producer.on('connect', (address) => {
       const isAgain = seen.has(address)
@@ -230,6 +247,7 @@ export class SharedProducers {
 function lent(slot: Slot, borrower: Borrower): Slot {
   slot.borrower = borrower
   slot.isLent = true
+  slot.wasRefused = false
   slot.wasUsed = true
   return slot
 }
