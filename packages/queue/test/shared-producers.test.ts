@@ -108,7 +108,7 @@ test('producers stay few while nsqd is busy, grow while it is stuck, and are clo
 test('refused queues do not count towards the limit on producers', async (t) => {
   const { producers, busy, advance } = setUp(t)
   const queues = busy(200)
-  for (let ms = 0; ms < 120; ms += 20) {
+  for (let ms = 0; ms < 140; ms += 20) {
     for (const one of producers) one.emit('disconnect', 'a:4150', new ServerError('E_UNDECLARED'))
     await advance(20)
   }

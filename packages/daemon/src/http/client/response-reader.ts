@@ -4,6 +4,7 @@ const MAX_HEAD_BYTES = 16 * 1024
 const STATUS_LINE = /^HTTP\/1\.([01]) ([1-5]\d\d)(?: |\r|$)/
 const CHUNK_SIZE = /^([0-9a-f]{1,8})[ \t]*(?:;|$)/i
 const EMPTY = Buffer.alloc(0)
+const NO_HEADERS: ReadonlyMap<string, string> = new Map()
 
 export interface RawResponse {
   readonly status: number
@@ -21,7 +22,7 @@ export class ResponseReader {
   #state: State = 'head'
   #unread: Buffer = EMPTY
   #status = 0
-  readonly #headers = new Map<string, string>()
+  #headers: ReadonlyMap<string, string> = NO_HEADERS
   #keepsAlive = false
   readonly #pieces: Buffer[] = []
   #bodyBytes = 0
@@ -102,15 +103,7 @@ export class ResponseReader {
     const status = (this.#status = Number(line[2]))
     // An interim response, which the real one follows.
     if (status < 200) return
-    const headers = this.#headers
-    const lines = text.split('\r\n')
-    for (let i = 1; i < lines.length; i++) {
-      const colon = lines[i]!.indexOf(':')
-      if (colon < 1) invalid('header')
-      const name = lines[i]!.slice(0, colon).toLowerCase()
-      const value = lines[i]!.slice(colon + 1).trim()
-      headers.set(name, headers.has(name) ? `${headers.get(name)}, ${value}` : value)
-    }
+    const headers = (this.#headers = headersIn(text))
     const connection = headers.get('connection') ?? ''
     this.#keepsAlive = line[1] === '1' ? !/close/i.test(connection) : /keep-alive/i.test(connection)
     const coding = headers.get('transfer-encoding')
@@ -127,6 +120,24 @@ export class ResponseReader {
       this.#state = 'body'
     }
   }
+}
+
+/** The latest head. A server's next one is mostly the same, and comparing costs less than parsing. */
+let latest = { text: '', headers: NO_HEADERS }
+
+function headersIn(text: string): ReadonlyMap<string, string> {
+  if (text === latest.text) return latest.headers
+  const headers = new Map<string, string>()
+  const lines = text.split('\r\n')
+  for (let i = 1; i < lines.length; i++) {
+    const colon = lines[i]!.indexOf(':')
+    if (colon < 1) invalid('header')
+    const name = lines[i]!.slice(0, colon).toLowerCase()
+    const value = lines[i]!.slice(colon + 1).trim()
+    headers.set(name, headers.has(name) ? `${headers.get(name)}, ${value}` : value)
+  }
+  latest = { text, headers }
+  return headers
 }
 
 /** The message quotes nothing from the peer. */
