@@ -26,8 +26,8 @@ import { readAs } from '../responses/fields.ts'
 import { MESSAGE_ID } from '../responses/messages.ts'
 import { INFO } from '../responses/nodes.ts'
 import { errorOf, failureIn, failureOfRequest, isAnswer, lacksQueue, resultOf } from './failures.ts'
-import type { Answer, AskOptions } from './job-caller.ts'
 import { NodePages } from './pages.ts'
+import type { Answer, AskOptions } from './types.ts'
 
 type Send = (node: string, call: JobCall) => Promise<JobReply>
 

@@ -1,3 +1,4 @@
 // The client of `POST /calls`. Internal: for `Queue`, nsqadmin and the commands.
 
-export { type Answer, type AskOptions, JobCaller } from './job-caller.ts'
+export { JobCaller } from './job-caller.ts'
+export type { Answer, AskOptions } from './types.ts'

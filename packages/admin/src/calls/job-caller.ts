@@ -1,7 +1,7 @@
 // Hot: gets the answer to a job call. That is one request to one node, unless the topic is on
 // several nodes that do not replicate. See docs/dev/job-clients.md#one-call.
 
-import { type JobAnswer, type JobCall, type JobReply, MAX_CALL_TIMEOUT_MS } from '@tsq/protocol'
+import { type JobCall, type JobReply, MAX_CALL_TIMEOUT_MS } from '@tsq/protocol'
 
 import { serversOf } from '../api/arguments.ts'
 import { AdminError } from '../api/error.ts'
@@ -11,23 +11,12 @@ import { EachNode } from './each-node.ts'
 import { errorOf, failureIn, failureOfRequest, isAnswer } from './failures.ts'
 import { spansNodes } from './pages.ts'
 import { SharedRequests } from './shared-requests.ts'
+import type { Answer, AskOptions } from './types.ts'
 
 const REQUEST_TIMEOUT_MS = 10_000
 /** nsqd must reply this much earlier, so that the caller learns what it was waiting for. */
 const REPLY_MARGIN_MS = 1_000
 const MAX_TOPICS = 100_000
-
-export interface Answer extends JobAnswer {
-  /** The HTTP address of the node that has answered. Absent if several answers were added up. */
-  readonly node?: string
-  /** Set if a replacement has gone ahead without nodes that have left discovery. It names them. */
-  readonly warning?: string
-}
-
-export interface AskOptions {
-  /** For `replace`: go ahead although a node that has left discovery may have the id. */
-  readonly ignoresDeparted?: boolean
-}
 
 interface Connected {
   readonly transport: Transport
