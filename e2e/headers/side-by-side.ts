@@ -44,15 +44,17 @@ class Reader {
     })
   }
 
-  #faultOf({ body, headers }: Message): string | undefined {
-    const text = body.toString('latin1')
+  #faultOf(message: Message): string | undefined {
+    const text = message.body.toString('latin1')
     const [number = '', batch = ''] = text.split(' ', 2)
     const at = Number(number)
     this.count += 1
     if (this.#seen[at] !== 0) return `message ${number} came twice, or was never published`
     this.#seen[at] = 1
-    const expected = this.#takesHeaders && batch !== '-' ? `{"batch":"${batch}"}` : '{}'
-    const found = JSON.stringify(headers)
+    // Headers that nobody asked for would have stood in place of the number.
+    if (!this.#takesHeaders) return undefined
+    const expected = batch === '-' ? '{}' : `{"batch":"${batch}"}`
+    const found = JSON.stringify(message.headers)
     return found === expected ? undefined : `message ${text.slice(0, 20)} had the headers ${found}`
   }
 
