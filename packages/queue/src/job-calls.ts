@@ -6,6 +6,7 @@ import type { Answer } from '@tsq/admin/calls'
 import { QueueFullError } from '@tsq/client'
 import type { JobWrite } from '@tsq/outbox'
 import { encodeHeaders, type ReplaceCall } from '@tsq/protocol'
+import { kindOf } from '@tsq/protocol/calls'
 import { whereWarnings } from '@tsq/protocol/values'
 
 import { LIST_ADVICE } from './arguments/advice.ts'
@@ -95,6 +96,11 @@ export async function listJobs(connector: QueueConnector, options: ListOptions):
   const { state = 'pending', where, name, limit, after } = options
   if (!STATES.includes(state)) refuse(`state must be one of ${STATES.join(', ')}; ${STATE_ADVICE}`)
   if (limit !== undefined && limit > MAX_PAGE) refuse(`limit must be at most ${MAX_PAGE}`)
+  if (limit !== undefined && !(Number.isInteger(limit) && limit > 0))
+    refuse('limit must be a positive integer')
+  for (const [option, value] of Object.entries({ where, after }))
+    if (value !== undefined && typeof value !== 'string')
+      refuse(`${option} must be a string, not ${kindOf(value)}`)
   if (name !== undefined && (typeof name !== 'string' || name === ''))
     refuse('name must be a string that is not empty')
   const { topic, channel, maxMessageBytes } = connector
