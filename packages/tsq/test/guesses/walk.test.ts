@@ -83,13 +83,17 @@ function apiOf(prototype: object): Api {
 }
 
 function methodsOf(instance: object, open: (scene: Scene) => unknown): Call[] {
-  return prototypesOf(instance).flatMap((prototype) => {
-    const api = apiOf(prototype)
+  const prototypes = prototypesOf(instance)
+  return prototypes.flatMap((prototype) => {
+    // The methods of a base class may be left to the guard of the instance's own class.
+    const hasGuard = Object.hasOwn(prototype, API)
+    const api = apiOf(hasGuard ? prototype : prototypes[0]!)
     const methods = api.methods as Record<string, Parameter[] | { inline: Signature } | string>
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
       if (typeof value !== 'function' || name in EventEmitter.prototype) continue
       assert.ok(name in methods, `${api.name}.${name} is not among the methods given to guard()`)
     }
+    if (!hasGuard) return []
     return Object.entries(methods).flatMap(([name, entry]): Call[] => {
       if (entry === 'internal') return []
       const parameters =
