@@ -50,7 +50,7 @@ export const CONFIRMATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'confirmations: changes a closed log',
     file: 'broker/dist/src/part/durability.js',
-    text: '!saver.isClosed && ',
+    text: 'saver.isClosed || ',
     replacement: '',
     caughtBy: RECORDS,
   },

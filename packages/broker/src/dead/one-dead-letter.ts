@@ -101,6 +101,7 @@ export class OneDeadLetter {
     return this.#withLetter(topic, last ?? id, call, async (letter): Promise<Dropped> => {
       const { messageId } = letter
       const part = new ReturnTargets(topic).partFor(letter.part, messageId)
+      part?.durability.check(call !== undefined)
       // The id is freed first. After a crash, nothing could free the id of a dead letter that is gone.
       await Promise.all([
         freeId(topic, letter),
@@ -163,7 +164,7 @@ export class OneDeadLetter {
     )
       return { outcome: 'absent' }
     const { part, sequence, frame } = entry
-    part.durability.check()
+    part.durability.check(call !== undefined)
     part.returning.add(sequence)
     try {
       const messageId = deadIdOf(frame.bytes, frame.start, frame.hasHeaders)

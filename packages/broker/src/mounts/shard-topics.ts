@@ -239,6 +239,8 @@ export class ShardTopics extends MountedDataPath {
   /** Stops serving, sends a last checkpoint of every channel to the stream unless that is lost, and closes the files. */
   async close(): Promise<void> {
     if (this.isUnmounted) return
+    // The last checkpoints have this turn's changes, so the stream must get their tokens too.
+    for (const { intake } of this.parts) intake.commitRecords()
     this.unmount()
     for (const part of this.parts) {
       part.saver.saveAll()

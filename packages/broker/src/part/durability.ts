@@ -7,6 +7,7 @@ import type { TopicReplica } from '../log/replicator.ts'
 
 interface DurablePart {
   readonly name: string
+  readonly isExiting: boolean
   readonly conversion: object | undefined
   readonly replica: TopicReplica | undefined
   readonly saver: { readonly isClosed: boolean; readonly unsaved: ReadonlyMap<string, Error> }
@@ -38,12 +39,15 @@ export class Durability {
    * it has already been copied into a shard. A deleted log refuses nothing, since none of its
    * messages can return.
    *
+   * @param hasToken whether the change must keep a call's token. A log that is closing can still
+   * save the change in its last checkpoint, but takes no record any more.
    * @throws {NotDurable}
    */
-  check(): void {
-    const { name, saver, conversion } = this.#part
-    if (!saver.isClosed && conversion === undefined) return
-    const state = saver.isClosed ? 'has been closed on this node' : 'is moving into its partitions'
+  check(hasToken = false): void {
+    const { name, saver, conversion, isExiting } = this.#part
+    const isClosed = saver.isClosed || (hasToken && isExiting)
+    if (!isClosed && conversion === undefined) return
+    const state = isClosed ? 'has been closed on this node' : 'is moving into its partitions'
     throw new NotDurable(this.#part, `the log of topic ${name} ${state}; repeat the request`)
   }
 

@@ -451,6 +451,13 @@ export class Intake extends Appender {
     if (endSequence - committedSequence > this.#uncommittedRecords) this.#topic.commit()
   }
 
+  /** Commits this turn's records, unless that would also store publishes that are about to be refused. */
+  commitRecords(): void {
+    const { endSequence, committedSequence } = this.#topic.log
+    const count = this.#uncommittedRecords
+    if (count > 0 && endSequence - committedSequence === count) this.#topic.commit()
+  }
+
   /** With `track_ids`, records the id of a message that was exempt from deduplication. */
   #remember(sequence: number, message: Buffer, hasHeaders: boolean): void {
     const headers = hasHeaders ? HEADERS_LENGTH_BYTES : 0

@@ -49,7 +49,7 @@ export async function cancelMessage(
     const sequence = checkedSequenceOf(owner, id)
     if (sequence === undefined) continue
     const { log, intake } = owner
-    if (!isDryRun) owner.durability.check()
+    if (!isDryRun) owner.durability.check(call !== undefined)
     // Commit this turn's publishes first. They precede the cancellation's record in the log, and
     // may replace the message or release it to the channels.
     if (intake.deduplicates) intake.commitPublishes()

@@ -39,7 +39,7 @@ export async function promoteMessage(
     if (sequence === undefined) continue
     if (sequence < owner.log.firstSequence || !owner.log.exists(sequence)) return undefined
     if (sequence >= owner.releasedSequence) return 'withheld'
-    owner.durability.check()
+    owner.durability.check(options.token !== undefined)
     const channels: ChannelLog[] = []
     const delays: Promotion[] = []
     for (const channel of owner.channels.values()) {

@@ -164,6 +164,16 @@ describe('a token', () => {
     }
   })
 
+  test('makes a closing log refuse the call, since the log could not store it', async () => {
+    const broker = withDelayed()
+    const closing = broker.t.own.close()
+    const refused = [cancelCall, promoteCall].map((call) =>
+      assert.rejects(call(broker, 'a', 'token'), { name: 'NotDurable' }),
+    )
+    await complete(broker, Promise.all([closing, ...refused]))
+    assert.equal(broker.afterKill().c.stats().deferredCount, 1)
+  })
+
   test('keeps a repeated cancellation from a later job with the id', async () => {
     const broker = withDelayed()
     await complete(broker, cancelCall(broker, 'a', 'token'))
