@@ -1,20 +1,14 @@
 // The nodes that a call can ask: all nodes of a replicated cluster, and otherwise this node alone.
 
-import type { Holdings, NoAnswer } from '@tsq/cluster'
+import type { NoAnswer } from '@tsq/cluster'
 import type { JobCall, TopicName } from '@tsq/protocol'
 
 import { CallError } from '../call-error.ts'
 import type { JobHost, NodeHost } from '../host.ts'
 import { runLocally } from '../local.ts'
-import type { NodeCall, NodeReply } from '../node-call.ts'
+import type { NodeCall } from '../node-call.ts'
 import { NO_NATS, outsidersOf } from './outsiders.ts'
-import { PeerCalls } from './peer-calls.ts'
-
-export interface Replied {
-  readonly reply: NodeReply
-  /** What the node has served while it worked on the call. Undefined without replication. */
-  readonly holdings?: Holdings | undefined
-}
+import { PeerCalls, type Replied } from './peer-calls.ts'
 
 export interface Node {
   /** Its HTTP address. */

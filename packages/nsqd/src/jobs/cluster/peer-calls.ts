@@ -8,14 +8,19 @@ import { MAX_CALLS_PER_REQUEST } from '@tsq/protocol'
 import { andThen, type Eventually } from '../eventually.ts'
 import type { JobHost } from '../host.ts'
 import { runLocally } from '../local.ts'
-import { isChange, type NodeCall } from '../node-call.ts'
+import { isChange, type NodeCall, type NodeReply } from '../node-call.ts'
 import { answerAll, type SharedReply } from '../shared-request.ts'
-import type { Replied } from './nodes.ts'
 
 /** The timeout of a read on another node. It is short enough for the caller to learn which node did not answer. */
 export const READ_MS = 8_000
 /** The timeout of a change on another node, which also waits for that node's disk and for NATS. */
 export const CHANGE_MS = 30_000
+
+export interface Replied {
+  readonly reply: NodeReply
+  /** What the node has served while it worked on the call. Undefined without replication. */
+  readonly holdings?: Holdings | undefined
+}
 
 interface PeerRequest {
   /** All for one topic. */

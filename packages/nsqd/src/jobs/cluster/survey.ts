@@ -4,7 +4,8 @@ import { gapsIn, type Holdings, type NoAnswer } from '@tsq/cluster'
 import type { JobRefusal, JobUnknown, JobView } from '@tsq/protocol'
 
 import { isAnswer, isChange, type NodeAnswer, type NodeCall, unknown } from '../node-call.ts'
-import type { Node, Nodes, Replied } from './nodes.ts'
+import type { Node, Nodes } from './nodes.ts'
+import type { Replied } from './peer-calls.ts'
 
 /** How many reasons a reply lists. */
 const MAX_REASONS = 10
