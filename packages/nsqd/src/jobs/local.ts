@@ -4,7 +4,7 @@ import { Switchover } from '@tsq/broker'
 import { hostPort } from '@tsq/daemon'
 import type { ChannelName, JobRefusal, JobUnknown } from '@tsq/protocol'
 
-import { CallError, queueOf } from './call-error.ts'
+import { CallError, callErrorOf, queueOf } from './call-error.ts'
 import { andThen, type Eventually } from './eventually.ts'
 import type { JobHost, NodeHost } from './host.ts'
 import {
@@ -85,10 +85,12 @@ function run(host: JobHost, call: NodeCall): Eventually<NodeAnswer> {
 }
 
 export function replyToError(
-  { logger }: Pick<JobHost, 'logger'>,
+  { broker, logger }: Pick<JobHost, 'broker' | 'logger'>,
   call: { readonly op: string; readonly topic: string },
-  error: unknown,
+  thrown: unknown,
 ): JobRefusal | JobUnknown {
+  const topic = broker.find(call.topic)
+  const error = topic === undefined ? thrown : callErrorOf(thrown, topic)
   if (!(error instanceof CallError)) {
     const stack = error instanceof Error ? error.stack : String(error)
     logger?.error(`CALLS: ${call.op} in topic ${call.topic} failed`, { err: error, stack })

@@ -120,14 +120,13 @@ export class RouteCalls {
    * itself.
    */
   send(node: string, call: RouteCall, timeoutMs: number): Promise<RouteAnswer | NoAnswer> {
-    const read = (bytes: Buffer): RouteAnswer => json.parse(ANSWER, bytes)
     return this.#send(
       node,
       'route',
       json.toBytes(CALL, call),
       timeoutMs,
       QUICK.test(call.url),
-      read,
+      (bytes) => json.parse(ANSWER, bytes),
     )
   }
 
