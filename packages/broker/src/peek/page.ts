@@ -179,7 +179,8 @@ class LogSearch {
     if (skipped > SCAN_WORK) reader.resetScanner()
     else this.#work += skipped
     this.#lastRead = sequence
-    const found = reader.find(sequence)
+    // Most pages are full after `limit` messages, so the first scan reads no further ahead.
+    const found = reader.find(sequence, scans === 0 ? sequence + this.#query.limit + 1 : Infinity)
     this.#work += FRAME_WORK + (reader.scans - scans) * SCAN_WORK
     if (found.kind === 'gap' && found.error !== undefined) throw found.error
     if (found.kind === 'gap') return found.next
