@@ -92,6 +92,6 @@ export function openDriver(language: Language, queue: Queue, address: string): D
       if (value === undefined) throw new Error(`${series.op} in ${language}: ${message}`)
       return value
     },
-    [Symbol.dispose]: () => void child.kill(),
+    [Symbol.dispose]: () => void child.stdin.end(),
   }
 }
