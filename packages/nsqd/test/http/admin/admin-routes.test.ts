@@ -229,6 +229,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'replace_existing',
       'announces_drain',
       'durability',
+      'calls',
       'watching',
       'receive',
       'unregister',
