@@ -109,9 +109,7 @@ export function countedBacklog(
   const { backlogs, peers, shards } = coordinator
   if (backlogs.isCounted(name, shard) || shards.led.get(shard)?.find(name)) return undefined
   const known = backlogs.get(name, shard)
-  const [oldest] = peers.all
-    .filter(({ startedAt }) => startedAt !== undefined)
-    .toSorted((a, b) => a.startedAt! - b.startedAt! || (a.id < b.id ? -1 : 1))
+  const [oldest] = peers.all.toSorted((a, b) => a.startedAt - b.startedAt || (a.id < b.id ? -1 : 1))
   const counter = coordinator.isCutOff ? known?.node : oldest?.id
   return counter === peers.self.id ? known : undefined
 }
