@@ -144,6 +144,7 @@ export class TrackedPublishes {
     switch (decision) {
       case 'repeated':
         if (facts.action === 'add') this.firstAttempt = facts.applied
+        else if (facts.action === 'replace') this.#completeReplacement(id, facts.applied)
         return this.#repeated(facts.applied)
       case 'duplicate of recent':
         return this.#repeated(facts.recent)
@@ -178,6 +179,11 @@ export class TrackedPublishes {
     if (decision !== 'store' && decision !== 'too late')
       this.#removeEarlier(sequence, how, decision === 'spare run')
     if (this.#others !== undefined) this.#removeOthers(this.#others, how)
+    if (facts.action !== 'add' && this.#intake.adopted.length > 0) {
+      const copies = this.#withdrawAdopted(id, sequence, how)
+      if (copies.length > 0) pending.part.log.forceWrite()
+      this.#uncommitted.push(...copies)
+    }
     if (facts.action !== 'cancel') this.#giveId(sequence, isLate(decision))
     return sequence
   }
@@ -379,6 +385,38 @@ export class TrackedPublishes {
     }
   }
 
+  /**
+   * Takes an id from each waiting message that still has it in an adopted log. A node that fails
+   * between a replacement and the removal in an adopted log leaves the id in both logs, and the
+   * repeated call must end with one message.
+   */
+  #withdrawAdopted(id: JsonValue, sequence: number, how: Removal): Successor[] {
+    const successors: Successor[] = []
+    const alone = { sequence, record: sequence, how, runs: NO_RUNS, spared: NO_CHANNELS }
+    for (const { tracked } of this.#intake.adopted) {
+      const owner = tracked?.pending
+      if (owner === undefined || owner.error !== undefined) continue
+      const earlier = owner.find(id.bytes, id.start, id.end)
+      if (earlier === 0 || owner.isRunning(earlier)) continue
+      successors.push({ ...alone, earlier, owner, hash: owner.table.hash.slice() })
+      owner.withdraw(earlier)
+    }
+    return successors
+  }
+
+  /** Makes the removals that a restart has lost, when a stored replacement is repeated. */
+  #completeReplacement(id: JsonValue, sequence: number): void {
+    if (this.#intake.adopted.length === 0) return
+    if (sequence >= this.pending.part.log.committedSequence) return
+    for (const one of this.#withdrawAdopted(id, sequence, 'replaced')) this.#awaitAck(one)
+    this.acked()
+  }
+
+  #awaitAck(successor: Successor): void {
+    successor.owner.part.gate.beginReplacement()
+    this.#unreplicated.push(successor)
+  }
+
   /** Appends the record of a removal that no directive names, and returns its sequence number. */
   #appendRecord(earlier: number, how: Removal, spared: readonly ChannelName[]): number {
     const record = encodeCancellation(earlier, 'cancelled', how === 'replaced', spared)
@@ -438,10 +476,7 @@ export class TrackedPublishes {
       }
       return
     }
-    for (const one of all.filter(({ owner }) => owner !== pending)) {
-      one.owner.part.gate.beginReplacement()
-      this.#unreplicated.push(one)
-    }
+    for (const one of all) if (one.owner !== pending) this.#awaitAck(one)
     const { log } = pending.part
     const own = all.filter(({ owner }) => owner === pending)
     const range: Range = [first, all.at(-1)!.record + 1]

@@ -20,6 +20,7 @@ for (const [route, state, silenceMs, isConfirmed] of [
   ['POST /message/cancel', ADOPTED, 20_000, true],
   ['POST /message/promote', CLOSING, 3_000, true],
   ['POST /message/replace', ADOPTED, 3_000, true],
+  ['POST /message/replace', 'the adopter stops', 3_000, false],
   ['POST /finish', 'the shard is served', 0, true],
   ['POST /reject', "the node's own log is served", 0, true],
   ['POST /reject', ADOPTED, 0, true],
