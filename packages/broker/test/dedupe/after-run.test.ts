@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 
+import { resolvePublishId } from '../../src/peek/publish-id.ts'
+import { promoteMessage } from '../../src/topic/promoting.ts'
 import { holderOf, PERIOD_MS, Worker } from '../channel/leases/worker.ts'
 import { adopt, otherNode } from '../support/adoption.ts'
 import { deadLetters, MemoryBroker, withSettings } from '../support/memory-broker.ts'
@@ -198,6 +200,19 @@ describe('promoting', () => {
       worker.req(worker.takeLeased()[0]!)
       assert.deepEqual(await promote(broker, 'a'), ['c'])
       assert.deepEqual(worker.takeRuns(), ['late#2'])
+    }
+  })
+
+  test('makes the message waiting at once, without a timer', () => {
+    for (const keys of KEYED) {
+      const broker = withSettings({ ...TRACKED, ...keys })
+      const channel = broker.channel('t', 'c')
+      add(broker, 'a', 'late', HOUR_MS, { '##key': 'k' })
+      broker.run()
+      const [id] = resolvePublishId(broker.t, 'a')
+      void promoteMessage(broker.t, id!)
+      const { depth, deferredCount } = channel.stats()
+      assert.deepEqual([depth, deferredCount], [1, 0])
     }
   })
 

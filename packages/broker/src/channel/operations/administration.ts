@@ -244,11 +244,14 @@ export class Administration {
 
   /** Makes a deferred message due now. Returns undefined if the message is not deferred. */
   promote(sequence: number): EndedDelay | undefined {
-    const { window, messages } = this.#state
+    const { window, messages, times } = this.#state
     this.scanBelow(sequence + 1)
     if (window.stateOf(sequence) !== DEFERRED) return undefined
     const delay = { epoch: this.#channel.epoch, dueMs: delayOf(this.#state, sequence) }
-    messages.defer(sequence, Math.min(window.deadlineOf(sequence), this.#context.clock.now()))
+    const now = this.#context.clock.now()
+    messages.defer(sequence, Math.min(window.deadlineOf(sequence), now))
+    // The caller's next call may come before the timer, and must not find the message deferred.
+    times.endDelays(now)
     this.#channel.checkpoints.markChanged()
     return delay
   }

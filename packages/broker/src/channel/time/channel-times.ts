@@ -139,10 +139,7 @@ export class ChannelTimes implements AlarmTarget {
       if (this.#window.stateOf(sequence) === IN_FLIGHT) this.#timeOutOrWait(sequence, now)
       if (this.#latest?.get(sequence) === time) this.#latest.delete(sequence)
     }
-    for (; left > 0 && this.#deferred.peekTime() <= now; left--) {
-      const sequence = this.#deferred.pop()
-      if (this.#isDue(sequence, now)) this.#comeDue(sequence, now)
-    }
+    this.endDelays(now, left)
     this.#wakeups.onTimer()
     const defect = this.#defect
     this.#defect = undefined
@@ -150,6 +147,14 @@ export class ChannelTimes implements AlarmTarget {
     let next = Math.min(this.#touched.peekTime(), this.#deferred.peekTime())
     for (const queue of this.#deadlines.values()) next = Math.min(next, queue.peekTime())
     return next
+  }
+
+  /** Lets at most `max` messages come due, earliest first. Their alarm stays set, and starts their delivery. */
+  endDelays(now: number, max = MAX_AT_ONCE): void {
+    for (let left = max; left > 0 && this.#deferred.peekTime() <= now; left--) {
+      const sequence = this.#deferred.pop()
+      if (this.#isDue(sequence, now)) this.#comeDue(sequence, now)
+    }
   }
 
   /** Times out at most `max` messages of the first record. Returns how many. */
