@@ -209,7 +209,7 @@ export const replayOptions = defineOptions({
     default: 1,
     min: 1,
     group: TIME,
-    doc: 'number of times to replay',
+    doc: 'number of times to replay. Each round gives messages that have an id a new one',
   }),
   skipMs: duration({
     flag: 'skip',

@@ -52,6 +52,26 @@ test('Ctrl-C waits for responses, and --state resumes from there', async () => {
   assert.match(other.stderr, /belongs to another replay/)
 })
 
+test('each round of --loop is stored, although its messages have ids', async () => {
+  using folder = new TempFolder('replay')
+  const ids = ['order-1', 'order-1', 'x'.repeat(256), 'ffffffff-1111-8111-9111-111174737100']
+  const lines = ids.map((id, i) => {
+    const messages = [{ headers: { '##id': id }, body: 'x' }]
+    return JSON.stringify({
+      t: `${i + 1}000`,
+      cmd: 'PUB_EXT',
+      topic: 'orders',
+      answer: 'OK',
+      messages,
+    })
+  })
+  writeFileSync(folder.at('lines'), lines.join('\n'))
+  const to = `--to=${nsqd.process.tcpAddress}`
+  const replay = await runVerb(['replay', to, '--loop=3', '--speed=max', folder.at('lines')])
+  assert.equal(replay.status, 0, replay.stderr)
+  assert.equal(await countOf(nsqd), 9)
+})
+
 test('a replay keeps the digits of a 64-bit id in a header', async () => {
   using folder = new TempFolder('replay')
   const message = '{"headers":{"order":9007199254740993},"body":"x"}'

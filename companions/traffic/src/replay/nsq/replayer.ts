@@ -7,6 +7,7 @@ import { systemTimers, withTimeout } from '@tsq/daemon'
 import type { RecordedConnection } from '../../record/format/recorded.ts'
 import { Account, type Tally } from './account.ts'
 import { bytesIn, messagesIn } from '../../record/messages.ts'
+import { withIdOfRound } from './round-ids.ts'
 import type { KeySampler } from '../sampling.ts'
 import type { TopicSelector } from './selection.ts'
 import { ChannelPublisher, type TargetApi } from '../target/channel-publisher.ts'
@@ -229,7 +230,8 @@ export class Replayer {
   ): void {
     const { delayDivisor, state, dropAfterMs = Infinity } = this.#options
     const { sequence, command, connection, channel } = publish
-    const { topic, messages, bytes = publish.body.length } = selection
+    const { topic, bytes = publish.body.length } = selection
+    const messages = this.#round === 0 ? selection.messages : this.#withNewIds(selection.messages)
     // A recording may have the `defer` of an HTTP batch, which nsqd ignores.
     const recordedMs = command === 'MPUB' ? undefined : publish.delayMs
     const lateMs = nowMs - dueMs
@@ -245,6 +247,11 @@ export class Replayer {
     const onAcked = settled && ((): void => settled.add(sequence))
     const isHttp = connection.server?.isHttp === true
     lane.send({ tally, topic, channel, messages, bytes, delayMs, isHttp, onAcked }, nowMs)
+  }
+
+  #withNewIds(messages: Selection['messages']): Selection['messages'] {
+    if (messages.every(({ headers }) => headers === undefined)) return messages
+    return messages.map((message) => withIdOfRound(message, this.#round + 1))
   }
 
   /** Connects before starting the clock, so that the first publishes are not late. */
