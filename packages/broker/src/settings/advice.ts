@@ -59,7 +59,7 @@ const FOREIGN_NAMES: readonly (readonly [advice: string, names: string])[] = [
     'concurrency prefetch prefetch_count max_in_flight max_ack_pending workers',
   ],
   [
-    "replication is set for a whole node, with nsqd's flag --replicate-to",
+    "write durability=replicated, which needs nsqd's flag --replicate-to",
     'replicas num_replicas replication replication_factor min_insync_replicas queue_type ha_mode',
   ],
   [
