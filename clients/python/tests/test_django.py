@@ -128,6 +128,17 @@ def test_rescheduling_a_task_that_has_run_says_what_to_write(site, request, has_
     assert output.count("replace=True") == 1, output
 
 
+def test_reuse_id_frees_the_id_of_a_task_that_has_run(site, tmp_path):
+    enqueue = f'job_options(wait_for, id="a", reuse_id=True).enqueue({str(tmp_path)!r})'
+    site.run(enqueue)
+    worker = site.worker()
+    reaches(site.queue, "a", "finished")
+    worker.terminate()
+    worker.wait()
+    site.run(enqueue)
+    assert site.queue.find("a").state == "waiting"
+
+
 def test_a_replacement_runs_after_the_task_that_has_started(site, tmp_path):
     enqueue = 'job_options(wait_for, id="a", replace=True).enqueue({!r})'.format
     site.run(enqueue(str(first := tmp_path / "first")))

@@ -211,6 +211,24 @@ def test_a_fake_server_answers_as_nsqd_does(topic, url, is_fake):
         queue.pause()
         counts = queue.counts()
         assert (counts.waiting, counts.dead, counts.paused, last.next) == (3, 0, True, None)
+        assert (
+            queue.is_paused() and queue.records_since() == queue.list("finished").jobs[-1].finished
+        )
+
+
+@pytest.mark.parametrize("is_fake", [True, False])
+def test_reuse_id_frees_the_id_of_a_job_that_has_ended(queue, is_fake):
+    with FakeServer() if is_fake else nullcontext() as server:
+        queue.add(1, id="a")
+        if is_fake:
+            server.run(queue.name, lambda job: None)
+        else:
+            with working(queue, lambda job: None):
+                reaches(queue, "a", "finished")
+        statuses = [queue.add(2, id="a", reuse_id=one).status for one in (False, True, True)]
+        assert statuses == ["duplicate", "added", "duplicate"]
+        with pytest.raises(ValueError, match="reuse_id needs an id"):
+            queue.add(3, reuse_id=True)
 
 
 def test_calls_cover_all_nodes_that_do_not_replicate(queue, url, tmp_path_factory):

@@ -8,7 +8,7 @@ import pytest
 import sqlalchemy.orm
 from psycopg.conninfo import conninfo_to_dict
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
-from support import reaches, until
+from support import reaches, until, working
 
 from tsq import AsyncQueue, NewJob, Queue
 
@@ -79,6 +79,16 @@ def test_a_job_is_added_only_if_its_transaction_commits(postgres, outbox_table, 
     assert (found.data, found.key, found.name) == (2, "k", "n")
     assert abs((found.due - row.due).total_seconds()) < 60
     until(lambda: [queue.find(id) for id in cancelled] == [None, None])
+
+
+def test_reuse_id_passes_through_the_outbox(postgres, outbox_table, topic, url):
+    queue = Queue(topic, url, lease=5, outbox_table=outbox_table)
+    queue.add("first", id="a")
+    with working(queue, lambda job: None):
+        reaches(queue, "a", "finished")
+    with psycopg.connect(postgres) as db:
+        queue.add("second", id="a", reuse_id=True, transaction=db)
+    assert reaches(queue, "a", "waiting").data == "second"
 
 
 def test_a_transaction_does_not_need_nsqd(listener_url, caplog):

@@ -43,7 +43,11 @@ REQUIRED = {
 REQUIRED |= dict.fromkeys(["dead", "delayed", "running", "waiting"], 0)
 """A valid value for each parameter without a default."""
 
-COMPANIONS = {"max_jobs_per_child": {"processes": True}, "replace": {"id": "a"}}
+COMPANIONS = {
+    "max_jobs_per_child": {"processes": True},
+    "replace": {"id": "a"},
+    "reuse_id": {"id": "a"},
+}
 """What a parameter needs beside it."""
 
 RESULTS = (tsq.Added, tsq.FoundJob, tsq.JobCounts, tsq.JobPage)

@@ -4,7 +4,12 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from ._arguments.calls import explained
-from ._arguments.durations import seconds_until, signed_seconds_of, warn_if_timestamp
+from ._arguments.durations import (
+    hold_seconds_of,
+    seconds_until,
+    signed_seconds_of,
+    warn_if_timestamp,
+)
 from ._models import Duration
 from ._runtime import running_job
 
@@ -66,6 +71,19 @@ class Postpone(Exception):
         else:
             self.seconds = max(signed_seconds_of(delay, "delay"), 0)
             warn_if_timestamp(self.seconds)
+
+
+@explained()
+class HoldQueue(Postpone):
+    """Like `Postpone`, and no worker starts any job of the queue until then. See `Queue.hold`.
+
+    Raise this when a service asks you to slow down. `delay` may be the seconds of a `Retry-After`
+    header, as text.
+    """
+
+    def __init__(self, delay: Duration | datetime) -> None:
+        hold_seconds_of(delay)
+        super().__init__(delay)
 
 
 def _note_response() -> None:

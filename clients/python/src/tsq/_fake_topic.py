@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from itertools import count
 
 from ._calls.effects import useless_key, uses_keys
+from ._calls.hold import Hold
 from ._calls.operations import change, find
 from ._calls.outgoing import Outgoing
 from ._errors import RefusedError
@@ -37,6 +38,8 @@ class Entry:
     ended: float | None = None
     earlier: "Entry | None" = None
     """The job that had its id before."""
+    has_held: bool = False
+    """Whether its last run has held the queue, so that it runs first afterwards."""
 
     @property
     def awaited_run(self) -> "Entry | None":
@@ -61,6 +64,7 @@ class FakeTopic:
 
     def __init__(self, clock: Clock, name: str) -> None:
         self.is_paused = False
+        self._held_until = 0.0
         self._clock = clock
         self._name = name
         self._settings: Json = {}
@@ -69,6 +73,13 @@ class FakeTopic:
 
     def pending(self) -> list[Entry]:
         return [entry for entry in self._entries if entry.state == "waiting"]
+
+    @property
+    def is_held(self) -> bool:
+        return self._held_until > self._clock.now
+
+    def hold_for(self, seconds: float) -> None:
+        self._held_until = max(self._held_until, self._clock.now + seconds)
 
     def configure(self, settings: Json) -> None:
         self._settings |= {name.replace("-", "_"): value for name, value in settings.items()}
@@ -102,7 +113,8 @@ class FakeTopic:
         status: AddStatus = "added"
         if (earlier := self._by_id.get(job.id)) is not None:
             is_recent = self._clock.now - earlier.added < _JOB_ID_SECONDS
-            if not job.replace and (is_recent or earlier.state in ("waiting", "running")):
+            is_kept = is_recent and "##reuse" not in job.headers
+            if not job.replace and (is_kept or earlier.state in ("waiting", "running")):
                 return "duplicate"
             if earlier.state == "running" and job.replace != "after" and transaction is None:
                 return "running"
@@ -120,9 +132,15 @@ class FakeTopic:
     async def set_paused(self, waiter: Waiter, is_paused: bool) -> None:
         self.is_paused = is_paused
 
+    async def set_hold(self, waiter: Waiter, hold: Hold | None) -> None:
+        if hold is None:
+            self._held_until = 0
+        else:
+            self.hold_for(hold.seconds)
+
     async def answer(self, waiter: Waiter, call: Json, needs: frozenset[str] = frozenset()) -> Json:
         if call["op"] == "counts":
-            return {"counts": self._counts()}
+            return {"counts": self._counts(), **self._records_since()}
         if call["op"] == "list":
             return {"page": self._page(call)}
         if (entry := self._by_id.get(call["id"])) is None:
@@ -212,6 +230,10 @@ class FakeTopic:
     def _counts(self) -> Json:
         states = [*_PENDING, "dead", *(["finished"] if self._keeps_records() else [])]
         return {state: len(self._in(state)) for state in states} | {"paused": self.is_paused}
+
+    def _records_since(self) -> Json:
+        ends = [entry.ended for entry in self._in("finished") if entry.ended is not None]
+        return {"records_since": min(ends) * 1000} if ends and self._keeps_records() else {}
 
     def _page(self, call: Json) -> Json:
         state = call["state"]

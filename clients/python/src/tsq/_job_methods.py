@@ -9,6 +9,7 @@ from ._arguments.durations import run_time_of
 from ._arguments.values import id_of
 from ._calls import fake, operations
 from ._calls.data import encode_data
+from ._calls.hold import Hold
 from ._calls.jobs import Jobs
 from ._calls.queue_channel import QueueChannel
 from ._found import JobCounts, JobPage, ListedState, Outcome
@@ -95,8 +96,27 @@ class JobMethods(_Methods, Generic[Data]):
         run_blocking(self._jobs.set_paused(Waiter(), True))
 
     def resume(self) -> None:
-        """End a pause. `counts().paused` tells whether there is one."""
+        """End a pause."""
         run_blocking(self._jobs.set_paused(Waiter(), False))
+
+    def is_paused(self) -> bool:
+        """Whether `pause` or an operator has paused the queue. A hold is not a pause."""
+        return self.counts().paused
+
+    def hold(self, delay: Duration | datetime | None) -> None:
+        """Start no job, on any worker, for this long or until this time. Running jobs continue.
+
+        An earlier hold that lasts longer stays in effect, and None ends any hold but an operator's.
+        It fails if a node stays unreachable, though the others keep the hold.
+        """
+        run_blocking(self._jobs.set_hold(Waiter(), None if delay is None else Hold.of(delay)))
+
+    def records_since(self) -> datetime | None:
+        """How far back the records of `keep_finished` go without a gap; None while there are none.
+
+        A job that `find` does not know may have ended before this time.
+        """
+        return self.counts().records_since
 
     def list(
         self,
@@ -166,6 +186,18 @@ class AsyncJobMethods(_Methods, Generic[Data]):
     async def resume(self) -> None:
         """End a pause. See `Queue.resume`."""
         await self._jobs.set_paused(AsyncWaiter(), False)
+
+    async def is_paused(self) -> bool:
+        """Whether the queue is paused. See `Queue.is_paused`."""
+        return (await self.counts()).paused
+
+    async def hold(self, delay: Duration | datetime | None) -> None:
+        """Start no job for a while. See `Queue.hold`."""
+        await self._jobs.set_hold(AsyncWaiter(), None if delay is None else Hold.of(delay))
+
+    async def records_since(self) -> datetime | None:
+        """How far back the records go. See `Queue.records_since`."""
+        return (await self.counts()).records_since
 
     async def list(
         self,

@@ -194,6 +194,7 @@ class NewJob(Generic[Data]):
     retry: Retry | None = None
     max_run_time: Duration | None = None
     replace: bool | Literal["after"] = False
+    reuse_id: bool = False
 
 
 @explained()

@@ -240,6 +240,7 @@ class Queue(_BaseQueue, Closing, JobMethods[Data]):
         retry: Retry | None = None,
         max_run_time: Duration | None = None,
         replace: bool | Literal["after"] = False,
+        reuse_id: bool = False,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
     ) -> Added:
@@ -262,6 +263,8 @@ class Queue(_BaseQueue, Closing, JobMethods[Data]):
             replace: Replace the waiting or delayed job with this id. If that is running, nothing
                 changes, but with `"after"` the new job runs after it. A `transaction` cannot be
                 told that nothing has changed, so there `True` means `"after"`.
+            reuse_id: The id is taken only while an earlier job with it is waiting, delayed or
+                running, and not for the rest of the hour.
             transaction: A PostgreSQL connection, cursor or session of psycopg, asyncpg, Django or
                 SQLAlchemy. The job is written to the outbox, and runs only if that commits.
             enqueue_timeout: How long this call may take, so that a web request can fail quickly.
@@ -285,6 +288,7 @@ class Queue(_BaseQueue, Closing, JobMethods[Data]):
             retry=retry,
             max_run_time=max_run_time,
             replace=replace,
+            reuse_id=reuse_id,
         )
         return self.add_bulk([job], transaction=transaction, enqueue_timeout=enqueue_timeout)[0]
 
@@ -346,8 +350,8 @@ class Queue(_BaseQueue, Closing, JobMethods[Data]):
         """Block and run jobs until SIGTERM or SIGINT, and return when the running ones have ended.
 
         A job is finished when its handler returns, and retried if that raises an exception other
-        than `Reject` and `Postpone`. If its lease is lost, `job.lease_lost` becomes true and a
-        coroutine is cancelled.
+        than `Reject`, `Postpone` and `HoldQueue`. If its lease is lost, `job.lease_lost` becomes
+        true and a coroutine is cancelled.
 
         Args:
             handler: A function, which runs on a thread, or a coroutine function. With a dict of
@@ -391,6 +395,7 @@ class AsyncQueue(_BaseQueue, AsyncClosing, AsyncJobMethods[Data]):
         retry: Retry | None = None,
         max_run_time: Duration | None = None,
         replace: bool | Literal["after"] = False,
+        reuse_id: bool = False,
         transaction: object = None,
         enqueue_timeout: Duration | None = None,
     ) -> Added:
@@ -409,6 +414,7 @@ class AsyncQueue(_BaseQueue, AsyncClosing, AsyncJobMethods[Data]):
             retry=retry,
             max_run_time=max_run_time,
             replace=replace,
+            reuse_id=reuse_id,
         )
         return (
             await self.add_bulk([job], transaction=transaction, enqueue_timeout=enqueue_timeout)

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from ._arguments.calls import explained
 from ._arguments.values import check_name
 from ._calls import fake
-from ._errors import Postpone, Reject
+from ._errors import HoldQueue, Postpone, Reject
 from ._fake_topic import Clock, Entry, FakeTopic
 from ._http.waiting import is_on_event_loop
 from ._models import Duration, Job, Message, Notices, read_job, read_message, seconds_of
@@ -74,11 +74,12 @@ class FakeServer:
     def run(self, queue: str, handler: Handler[Job], *, around: Around[Job] | None = None) -> None:
         """Run the jobs that are due on this thread, including those that they add.
 
-        An exception other than `Reject` and `Postpone` is raised here, and its job stays waiting.
+        An exception other than `Reject`, `Postpone` and `HoldQueue` is raised here, and its job
+        stays waiting. No job runs while the queue is paused or held.
         """
         handlers = Handlers(queue, read_job, handler, around)
         for entry in self._due(queue):
-            with self._running(entry):
+            with self._running(queue, entry):
                 context = handlers.new_context()
                 if remainder := context.run(handlers.call, entry.received(), Notices()):
                     if is_on_event_loop():
@@ -91,7 +92,7 @@ class FakeServer:
         """Like `run`, with coroutines on the caller's event loop."""
         handlers = Handlers(queue, read_job, handler, around)
         for entry in self._due(queue):
-            with self._running(entry):
+            with self._running(queue, entry):
                 context = handlers.new_context()
                 if remainder := context.run(handlers.call, entry.received(), Notices()):
                     await context.run(asyncio.create_task, _complete(remainder))
@@ -108,14 +109,14 @@ class FakeServer:
     def _due(self, queue: str) -> Iterator[Entry]:
         for _ in range(_MAX_RUNS):
             due = [one for one in self._pending(queue, "queue") if one.due <= self._clock.now]
-            if not due or self._topic(queue).is_paused:
+            if not due or (topic := self._topic(queue)).is_paused or topic.is_held:
                 return
-            yield min(due, key=lambda one: (int(one.job.headers.get("##priority", 0)), one.due))
+            yield min(due, key=_rank)
         raise RuntimeError(f"{queue} still has jobs that are due, after {_MAX_RUNS} runs")
 
     @contextmanager
-    def _running(self, entry: Entry) -> Iterator[None]:
-        entry.state = "running"
+    def _running(self, queue: str, entry: Entry) -> Iterator[None]:
+        entry.state, entry.has_held = "running", False
         entry.attempts += 1
         try:
             yield
@@ -123,6 +124,9 @@ class FakeServer:
             if isinstance(error := unwrap(raised), Postpone):
                 entry.state, entry.due = "waiting", self._clock.now + error.seconds
                 entry.attempts -= 1
+                if isinstance(error, HoldQueue):
+                    entry.has_held = True
+                    self._topic(queue).hold_for(error.seconds)
                 return
             entry.error = f"{type(error).__name__}: {error}"
             entry.state = "dead" if isinstance(error, Reject) else "waiting"
@@ -150,6 +154,10 @@ class RealServer:
 
     def __exit__(self, *_: object) -> None:
         del fake.servers[max(i for i, server in enumerate(fake.servers) if server is None)]
+
+
+def _rank(entry: Entry) -> tuple[int, bool, float]:
+    return int(entry.job.headers.get("##priority", 0)), not entry.has_held, entry.due
 
 
 async def _complete(remainder: Remainder) -> None:

@@ -89,6 +89,16 @@ def warn_if_timestamp(seconds: float) -> None:
         warn_once(f"a number for delay counts from now, and the limit is 10 years; {advice}")
 
 
+def hold_seconds_of(delay: object) -> float:
+    """A Unix time would stop the whole queue for decades, so a warning is not enough."""
+    if isinstance(delay, datetime):
+        return seconds_until(delay, "delay")
+    if (seconds := signed_seconds_of(delay, "delay")) > MAX_DELAY:
+        advice = "for a Unix time, write datetime.fromtimestamp(seconds, timezone.utc)"
+        raise ValueError(f"a hold's delay counts from now, and the limit is 10 years; {advice}")
+    return max(seconds, 0)
+
+
 def run_time_of(duration: object) -> float:
     if not 1 <= (seconds := seconds_of(duration, "max_run_time")) <= MAX_RUN_TIME:
         raise ValueError(f"max_run_time must be from 1 second to 7 days, not {duration!r}")

@@ -1,14 +1,17 @@
 """A channel of a topic, as a worker and a declaration see it."""
 
 import re
+from typing import TypeVar
 
 from .._arguments.foreign import advice_for_setting
 from .._errors import RefusedError
 from .._http.node import Node
-from .._http.transport import Transport
+from .._http.transport import Attempt, Transport
 from .._http.waiting import Waiter
 from .._models import Json
 from .._runtime import log, printable
+
+T = TypeVar("T")
 
 
 class Channel:
@@ -21,6 +24,9 @@ class Channel:
         self.names = {"topic": topic, "channel": name}
         self.confirms_at_once = False
         """Whether the last declaration has shown that a response waits for no disk or replica."""
+
+    async def call(self, waiter: Waiter, send: Attempt[T], only: Node | None = None) -> T:
+        return await self.transport.call(waiter, send, only)
 
     async def receive(self, node: Node, waiter: Waiter, fields: Json, worker: str) -> Json:
         return await node.send_json("POST", "/receive", waiter, None, self.names | fields, worker)

@@ -12,6 +12,7 @@ from typing import Any, Protocol
 from .._found import FoundJob
 from .._http.waiting import Waiter
 from .._models import Added, Json
+from .hold import Hold
 from .outgoing import Outgoing
 
 
@@ -35,6 +36,8 @@ class Topic(Protocol):
     async def answer(self, waiter: Waiter, call: Json, needs: frozenset[str] = ...) -> Json: ...
 
     async def set_paused(self, waiter: Waiter, is_paused: bool) -> None: ...
+
+    async def set_hold(self, waiter: Waiter, hold: Hold | None) -> None: ...
 
     async def cancel_in(self, waiter: Waiter, transaction: object, id: str) -> None: ...
 

@@ -12,6 +12,7 @@ from .._models import Added, Json
 from . import operations
 from .each_node import EachNode
 from .effects import warn_of_missing_key
+from .hold import Hold, set_hold
 from .outbox import Outbox
 from .outgoing import Outgoing, settings_for
 from .queue_channel import Needs, QueueChannel
@@ -164,6 +165,9 @@ class Jobs:
             await self._channel.call(
                 waiter, lambda node, waiter: node.send("POST", path, waiter, query), scope
             )
+
+    async def set_hold(self, waiter: Waiter, hold: Hold | None) -> None:
+        await set_hold(self._channel, waiter, hold)
 
 
 async def _send_batch(target: Json, node: Node, waiter: Waiter, jobs: list[Outgoing]) -> list[bool]:

@@ -30,6 +30,7 @@ _OPTION_FOR = {
     "##max_attempts": "attempts",
     "##retry": "retry",
     "##max_run_time": "max_run_time",
+    "##reuse": "reuse_id",
 }
 _WITHOUT_EFFECT = ("##id", "##once", "##due")
 _MARKS_OF_RECEIVED = frozenset(["##id", "##defer", "##trace_id"])
@@ -92,6 +93,12 @@ def outgoing(job: NewJob, body: bytes) -> Outgoing:
     if job.replace and job.id is None:
         raise ValueError("replace needs an id")
     headers = _headers_of(job)
+    if job.reuse_id is not False:
+        if job.reuse_id is not True:
+            raise TypeError(f"reuse_id must be True or False, not {describe(job.reuse_id)}")
+        if job.id is None:
+            raise ValueError("reuse_id needs an id")
+        headers["##reuse"] = "true"
     delay = run_time = None
     if isinstance(job.delay, datetime):
         if delay := seconds_until(job.delay, "delay"):

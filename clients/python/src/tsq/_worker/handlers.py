@@ -16,11 +16,11 @@ from contextvars import Context, copy_context
 from functools import partial
 from typing import Any, TypeVar
 
-from .._errors import Postpone, Reject
+from .._errors import HoldQueue, Postpone, Reject
 from .._models import Delivery, Json, Notices, format_duration
 from .._runtime import RunningJob, log, running_job
 from .context import own_copy
-from .lease import FINISH, INTERRUPTED, TOO_LONG, Response, label_of
+from .lease import FINISH, HOLD, INTERRUPTED, TOO_LONG, Response, label_of
 from .mistakes import check_handlers, warn_of_error
 from .results import check_handler_result, complete, has_pending_work
 from .run import Run
@@ -32,6 +32,8 @@ Remainder = Callable[[], Awaitable[None]]
 """The part of a run that needs an event loop."""
 _SHORTEST_POSTPONEMENT = 0.001
 """To nsqd, a delay of 0 means that the job was given back before it had started."""
+_HOLD_LEAD = 1.0
+"""A job that holds its queue is due this long before the hold ends, so that it runs first."""
 _SIGNALLED = (
     "%s: %s has failed after a stop signal to its own process, and uses no attempt;"
     " signal only the worker's main process, as systemd does with KillMode=mixed"
@@ -119,8 +121,7 @@ class Handlers:
                 self._log_failure(received, overrun)
             return TOO_LONG
         if error is not None and isinstance(error := unwrap(error), Postpone):
-            delay = max(error.seconds, _SHORTEST_POSTPONEMENT)
-            return "/postpone", {"delay": format_duration(delay)}
+            return _postponement(error)
         # A handler that was told to stop may have returned with its work half done.
         if run.has_seen_loss:
             return INTERRUPTED
@@ -152,6 +153,14 @@ class Handlers:
 
     def _log_failure(self, received: Json, error: BaseException) -> None:
         log.error("%s: %s has failed", self.topic, label_of(received), exc_info=error)
+
+
+def _postponement(error: Postpone) -> Response:
+    delay = max(error.seconds, _SHORTEST_POSTPONEMENT)
+    if not isinstance(error, HoldQueue):
+        return "/postpone", {"delay": format_duration(delay)}
+    lead = min(_HOLD_LEAD, delay / 2)
+    return "/postpone", {"delay": format_duration(delay - lead), HOLD: error.seconds}
 
 
 async def _await_within(stack: ExitStack, pending: object) -> None:

@@ -12,6 +12,9 @@ from .run import TOO_LONG_TEXT, Run
 Response = tuple[str, Json]
 """A route, with its parameters other than the token."""
 
+HOLD = "hold"
+"""A field that is for the worker, and is not sent: for how many seconds to hold the channel."""
+
 FINISH: Response = ("/finish", {})
 GIVE_BACK: Response = ("/postpone", {})
 """For a job that has not started."""

@@ -9,12 +9,15 @@ from collections.abc import Callable
 from typing import Protocol
 
 from .._calls.channel import Channel
+from .._calls.hold import Hold, set_hold
+from .._errors import TsqError
 from .._http.node import Node
+from .._http.waiting import Waiter, run
 from .._models import format_duration
 from .._runtime import PerProcess, log, start_thread
 from .backup import Backup
 from .handlers import Handlers
-from .lease import FINISH, GIVE_BACK, INTERRUPTED, TOO_LONG, Lease, Response
+from .lease import FINISH, GIVE_BACK, HOLD, INTERRUPTED, TOO_LONG, Lease, Response
 from .leases import Leases
 
 _LINGER = 0.005
@@ -84,6 +87,7 @@ class Worker:
         self._next_node: Node | None = None  # None unless that request is about to be sent.
         self._suspect: Lease | None = None
         self._reports: list[threading.Thread] = []
+        self._holds = 0  # Those on their way to nsqd. The worker asks for no job meanwhile.
         self._renew_at = 0.0
         self._deadline = math.inf
         self._has_passed_on = False
@@ -108,7 +112,9 @@ class Worker:
             return self._free_slots(), finished
 
     def _free_slots(self) -> int:
-        if self._unstarted or len(self._abandoned) >= max(_MAX_ABANDONED, self._concurrency):
+        if self._unstarted or self._holds:
+            return 0
+        if len(self._abandoned) >= max(_MAX_ABANDONED, self._concurrency):
             return 0
         responding = len(self.leases.unconfirmed) - len(self.leases.unsaved)
         if not self._channel.confirms_at_once:
@@ -183,6 +189,9 @@ class Worker:
                 self._report_overrun(lease)  # The handler has ended without learning of it.
             if lease.run.overrun is not None:
                 response = TOO_LONG
+            if HOLD in response[1]:
+                self._holds += 1
+                start_thread("hold", self._hold, response[1].pop(HOLD))
             self._abandoned.discard(lease)
             self._release(lease)
             is_open = lease.response is None and lease in self.leases.held
@@ -198,6 +207,18 @@ class Worker:
                 if "name" not in lease.received["headers"]:
                     outcome += "; give add() or Schedule() a name= that is a key of its handlers"
                 log.warning("%s: %s, %s", self._topic, reason, outcome)
+
+    def _hold(self, seconds: float) -> None:
+        """It waits only briefly for a stopped node, whose jobs will ask for a hold themselves."""
+        try:
+            waiter = Waiter(call_timeout=self._transport.request_timeout)
+            run(set_hold(self._channel, waiter, Hold.lasting(seconds)))
+        except TsqError as error:
+            log.error("%s: cannot hold the queue: %s", self._topic, str(error))
+        finally:
+            with self._changed:
+                self._holds -= 1
+                self._changed.notify_all()
 
     def report(self, lease: Lease, error: Exception) -> None:
         """Report a failure for a handler that cannot. That runs the application's code."""
@@ -234,7 +255,7 @@ class Worker:
 
     def has_ended(self, is_receiving: bool) -> bool:
         with self._changed:
-            if not (is_receiving or self._running or self.leases.unconfirmed):
+            if not (is_receiving or self._running or self.leases.unconfirmed or self._holds):
                 return True
             end = self._deadline + _GRACE + self._transport.request_timeout
             return not self._running and time.monotonic() > end

@@ -11,7 +11,17 @@ from ._tasks import Task
 
 T = TypeVar("T")
 
-NAMES = ("attempts", "enqueue_timeout", "headers", "id", "key", "max_run_time", "replace", "retry")
+NAMES = (
+    "attempts",
+    "enqueue_timeout",
+    "headers",
+    "id",
+    "key",
+    "max_run_time",
+    "replace",
+    "retry",
+    "reuse_id",
+)
 _USING = ("priority", "queue_name", "run_after", "backend")
 _DECORATOR = ("priority", "queue_name", "backend", "takes_context")
 
@@ -45,8 +55,9 @@ def job_options(**options: Any) -> Callable[[T], T]: ...
 def job_options(task: Any = None, /, **options: Any) -> Any:
     """Return a copy of a task with options of `Queue.add`. Without a task, this is a decorator.
 
-    The options are `attempts`, `retry`, `max_run_time`, `id`, `key`, `replace`, `headers` and
-    `enqueue_timeout`. With `replace=True`, a task whose id is running runs after that one.
+    The options are `attempts`, `retry`, `max_run_time`, `id`, `key`, `replace`, `reuse_id`,
+    `headers` and `enqueue_timeout`. With `replace=True`, a task whose id is running runs after that
+    one.
     """
     _refuse_unknown(options, NAMES, "job_options")
     if task is None:
