@@ -107,6 +107,8 @@ func encodeJob[T any](c *Client, data T, options AddOptions) (*outgoing, error) 
 		return nil, fmt.Errorf("tsq: Replace must be ReplaceWaiting or ReplaceAfterRun, but is %q", options.Replace)
 	case options.Replace != "" && options.ID == "":
 		return nil, errors.New("tsq: Replace needs an ID")
+	case options.ReuseID && options.ID == "":
+		return nil, errors.New("tsq: ReuseID needs an ID")
 	}
 	body, err := encodeData(c, data)
 	if err != nil {
@@ -115,6 +117,9 @@ func encodeJob[T any](c *Client, data T, options AddOptions) (*outgoing, error) 
 	job, err := c.newOutgoing(body, options)
 	if err != nil {
 		return nil, err
+	}
+	if options.ReuseID {
+		job.headers["##reuse"] = "true"
 	}
 	if job.replace != "" || options.Headers["##id"] != "" {
 		// With the token of a received job, nsqd would take a duplicate for a retry, and report it as added.

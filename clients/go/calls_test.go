@@ -165,7 +165,8 @@ func TestCountsListsAndPauses(t *testing.T) {
 	s.add(3)
 	must(s.queue.Add(background, 3, &tsq.AddOptions{Name: "late", Delay: time.Hour}))
 	equal(t, s.queue.Pause(background), nil)
-	equal(t, must(s.queue.Counts(background)), tsq.Counts{Waiting: 3, Delayed: 1, Dead: 1, Finished: 2, Paused: true})
+	counts := must(s.queue.Counts(background))
+	equal(t, counts, tsq.Counts{Waiting: 3, Delayed: 1, Dead: 1, Finished: 2, Paused: true, RecordsSince: counts.RecordsSince})
 	equal(t, s.queue.Resume(background), nil)
 	equal(t, must(s.queue.IsPaused(background)), false)
 
@@ -237,4 +238,23 @@ func TestSeparateNodesAreCountedAndListedInTurn(t *testing.T) {
 	}
 	_, err := queue.List(background, &tsq.ListOptions{After: "2@"})
 	says(t, err, "same URLs")
+}
+
+func TestReuseIDFreesTheIDOfAJobThatHasEnded(t *testing.T) {
+	s := newStage(t, nil)
+	add := func(reuses bool) tsq.AddStatus {
+		return must(s.queue.Add(background, 1, &tsq.AddOptions{ID: "a", ReuseID: reuses})).Status
+	}
+	end(s.server, "a", 1, nil)
+	equal(t, []tsq.AddStatus{add(false), add(true), add(true)}, []tsq.AddStatus{"duplicate", "added", "duplicate"})
+	says(t, s.server.Client().Publish(background, "t", []byte("1"), &tsq.PublishOptions{ID: "a", ReuseID: true}), "needs a Queue")
+}
+
+func TestRecordsSinceIsTheEndOfTheOldestRecord(t *testing.T) {
+	s := newStage(t, keepsRecords)
+	equal(t, must(s.queue.RecordsSince(background)).IsZero(), true)
+	end(s.server, "a", 1, nil)
+	s.server.Advance(time.Hour)
+	end(s.server, "b", 2, nil)
+	equal(t, time.Since(must(s.queue.RecordsSince(background))).Round(time.Hour), time.Hour)
 }

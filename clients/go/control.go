@@ -72,6 +72,13 @@ func (q *Queue[T]) IsPaused(ctx context.Context) (bool, error) {
 	return counts.Paused, err
 }
 
+// RecordsSince returns how far back the records of the setting keep_finished go without a gap, or
+// zero while there are none. A job that [Queue.Find] does not know may have ended before this time.
+func (q *Queue[T]) RecordsSince(ctx context.Context) (time.Time, error) {
+	counts, err := q.Counts(ctx)
+	return counts.RecordsSince, err
+}
+
 func (q *Queue[T]) control(ctx context.Context, path string) error {
 	if err := q.check(ctx); err != nil {
 		return err

@@ -28,6 +28,7 @@ const (
 	CodeBadCertificate  = "BAD_CERTIFICATE"  // the server's certificate is not trusted
 	CodeNotSupported    = "NOT_SUPPORTED"    // the address is not nsqd's, or that nsqd is older than the library
 	CodeKeepsChanging   = "KEEPS_CHANGING"   // other calls have changed the job each time that Update has read it
+	CodeHeldByOperator  = "HELD_BY_OPERATOR" // EndHold cannot end a hold that an operator has set
 	CodeAuthFailed      = "AUTH_FAILED"      // the secret is wrong
 	CodeUnauthorized    = "UNAUTHORIZED"     // the user lacks a permission
 	CodeMessageTooBig   = "MSG_TOO_BIG"      // see nsqd's --max-msg-size
@@ -95,6 +96,14 @@ func Reject(err error) error {
 // Postpone returns an error with which a handler has its job run again after the delay,
 // without using an attempt. With a delay of 0 or less, the job runs again at once.
 func Postpone(delay time.Duration) error { return postponement(max(delay, 0)) }
+
+// HoldQueue is like [Postpone], and also lets no worker start any job of the queue during the delay.
+// Return it when a service asks you to slow down. See [Queue.Hold].
+func HoldQueue(delay time.Duration) error { return holding{Postpone(delay)} }
+
+type holding struct{ error }
+
+func (h holding) Unwrap() error { return h.error }
 
 type rejection struct{ error }
 

@@ -44,7 +44,7 @@ func Handle[T any](handler func(context.Context, *Job[T]) error) Handler {
 // The options may be nil.
 //
 // A job is finished if its handler returns nil. It is retried after a panic, and after an error
-// that is not from [Reject] or [Postpone]. The handler's context has the values of ctx, but is
+// that is not from [Reject], [Postpone] or [HoldQueue]. The handler's context has the values of ctx, but is
 // cancelled only with [ErrLeaseLost] or [ErrShutdown]; see also [Stopping]. A handler that outlasts
 // its job's MaxRunTime, or else the setting max_run_time, has failed, and is no longer waited for.
 // Nor is one that outlasts ShutdownTimeout.
@@ -60,7 +60,7 @@ func (q *Queue[T]) Work(ctx context.Context, handler func(context.Context, *Job[
 	if err := checkDataType(reflect.TypeFor[T]()); err != nil {
 		return err
 	}
-	return q.client.work(ctx, source{q.topic, q.channel, true, q.whileDeclared, &q.confirmsAtOnce, reflect.TypeFor[T]()}, Handle(handler), orZero(options))
+	return q.client.work(ctx, q.source(reflect.TypeFor[T]()), Handle(handler), orZero(options))
 }
 
 // WorkByName is like [Queue.Work], with a handler for each job name. A job with another name is
@@ -88,7 +88,11 @@ func (q *Queue[T]) WorkByName(ctx context.Context, handlers Handlers, options *W
 		}
 		return unknownName(name)
 	}
-	return q.client.work(ctx, source{q.topic, q.channel, true, q.whileDeclared, &q.confirmsAtOnce, nil}, route, orZero(options))
+	return q.client.work(ctx, q.source(nil), route, orZero(options))
+}
+
+func (q *Queue[T]) source(dataType reflect.Type) source {
+	return source{q.topic, q.channel, true, q.whileDeclared, &q.confirmsAtOnce, dataType}
 }
 
 // warnOfOtherTypes is for a program that starts one Work for each kind of job in a queue.

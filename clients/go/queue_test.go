@@ -32,7 +32,7 @@ func TestInvalidOptionsAddNothing(t *testing.T) {
 	s := newStage(t, nil)
 	for _, options := range []tsq.AddOptions{
 		{Attempts: -1}, {Attempts: 1 << 16}, {Retry: "30"}, {Retry: "1m..1s"}, {Retry: "1ms"}, {Retry: "99999999999d"},
-		{Replace: tsq.ReplaceWaiting}, {ID: "a", Replace: "yes"}, {Delay: time.Second, At: time.Now()},
+		{ReuseID: true}, {Replace: tsq.ReplaceWaiting}, {ID: "a", Replace: "yes"}, {Delay: time.Second, At: time.Now()},
 		{Priority: 1 << 30}, {Headers: tsq.Headers{"##priority": "high"}}, {Name: "\xff"}, {Headers: tsq.Headers{"a": "\xff"}},
 	} {
 		_, err := s.queue.AddBulk(background, []tsq.NewJob[int]{{}, {Options: options}})

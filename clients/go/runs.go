@@ -127,8 +127,13 @@ func (w *worker) responseTo(l *lease, err error, stack string) response {
 		if errors.As(err, &rejection{}) {
 			w.client.warnOnce("an error has both Reject and Postpone, so its job is postponed; return only one", "id", l.id)
 		}
+		wait := time.Duration(delay)
+		if errors.As(err, &holding{}) {
+			w.beginHold(wait) // while the job still has its slot, or that would get another job
+			wait -= min(holdLead, wait/2)
+		}
 		// nsqd takes a delay of 0 for a job that no handler has seen.
-		return response{path: "/postpone", Delay: formatDuration(max(time.Duration(delay), time.Millisecond))}
+		return response{path: "/postpone", Delay: formatDuration(max(wait, time.Millisecond))}
 	case errors.As(err, &name):
 		w.nameWarning.Do(func() {
 			w.log.Warn("tsq: " + name.Error() + ", so it passes such jobs on to other workers" + name.advice())

@@ -69,6 +69,9 @@ type PublishOptions struct {
 	Retry    string
 	// Replace lets a job take the place of the pending one with its ID. Only a queue takes it.
 	Replace Replace
+	// ReuseID makes the ID taken only while an earlier job with it is waiting, delayed or running,
+	// and not for the rest of the hour. Only a queue takes it.
+	ReuseID bool
 	// MaxRunTime overrides the setting max_run_time for this job, from 1 s to 7 days. When an attempt
 	// reaches it, the handler's context ends, and the attempt has failed.
 	MaxRunTime time.Duration
@@ -116,6 +119,9 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, options
 	}
 	if message.replace != "" {
 		return errors.New("tsq: Replace needs a Queue")
+	}
+	if orZero(options).ReuseID {
+		return errors.New("tsq: ReuseID needs a Queue")
 	}
 	query := message.publishQuery(topic)
 	query.Set("durable", "true")

@@ -27,7 +27,7 @@ import (
 // entryPoints has the functions, which reflection cannot list, and a value of each type with methods.
 var entryPoints = map[string]any{
 	"NewClient": tsq.NewClient, "NewQueue": tsq.NewQueue[any], "Handle": tsq.Handle[any], "Pgx": tsq.Pgx[struct{}, pgxRow],
-	"Postpone": tsq.Postpone, "Reject": tsq.Reject, "Stopping": tsq.Stopping, "NewServer": tsqtest.NewServer,
+	"HoldQueue": tsq.HoldQueue, "Postpone": tsq.Postpone, "Reject": tsq.Reject, "Stopping": tsq.Stopping, "NewServer": tsqtest.NewServer,
 	"Client": &tsq.Client{}, "Queue": &tsq.Queue[any]{}, "Server": &tsqtest.Server{},
 	"Error": &tsq.Error{}, "Headers": &tsq.Headers{}, "Settings": tsq.Settings{}, "Message": tsq.Message{},
 }
@@ -82,6 +82,8 @@ func inputsFor(t *testing.T, place, field string, kind reflect.Type) []input {
 		return []input{{}, {pointer(-1), effect}, {pointer(1 << 30), message}}
 	case **any:
 		return []input{{}, {pointer[any](2), effect}, {pointer[any](hidden{"ann"}), message}, {pointer[any](func() {}), message}}
+	case *bool:
+		return []input{{}, {true, effect}}
 	case *[]string:
 		return []input{{}, {[]string{"other"}, effect}, {[]string{""}, message}, {[]string{"redis://other"}, message}}
 	case *[]byte:
@@ -169,10 +171,12 @@ func (w *world) stop() {
 	slog.SetDefault(w.before)
 }
 
+var tomorrow = time.Now().Add(24 * time.Hour)
+
 func (w *world) usual(t *testing.T, kind reflect.Type) any {
 	succeed := func(context.Context, *tsq.Message) error { return nil }
 	for _, value := range []any{
-		w.client, w.queue, w.server, &tsq.Error{}, &tsq.Headers{}, tsq.Settings{}, tsq.Message{}, "q", []byte("{}"), time.Hour,
+		w.client, w.queue, w.server, &tsq.Error{}, &tsq.Headers{}, tsq.Settings{}, tsq.Message{}, "q", []byte("{}"), time.Hour, tomorrow,
 		tsq.Config{Transport: w}, &tsq.AddOptions{}, &tsq.WorkOptions{}, []tsq.NewJob[any]{{Data: 1}, {Data: 2}},
 		&tsq.QueueOptions{Schedules: map[string]tsq.Schedule{"tick": {Every: time.Hour, Data: 1}}},
 		&tsq.ListOptions{}, tsq.Changes[any]{Data: pointer[any](3)},
@@ -200,6 +204,9 @@ var byChance = regexp.MustCompile(`[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[\da
 func (w *world) record(text string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if strings.Contains(text, "hold_for=") {
+		text, _, _ = strings.Cut(text, "{") // the body has the same, as a time
+	}
 	w.sent = append(w.sent, byChance.ReplaceAllString(text, "?"))
 }
 
@@ -234,7 +241,7 @@ func (w *world) QueryRow(_ context.Context, statement string, args ...any) pgxRo
 func (w *world) outcomeOf(name string, results []reflect.Value) outcome {
 	var errs []error
 	for _, result := range results {
-		if result.Type() == reflect.TypeFor[error]() && (name == "Postpone" || name == "Reject") {
+		if result.Type() == reflect.TypeFor[error]() && (name == "HoldQueue" || name == "Postpone" || name == "Reject") {
 			w.handle(func(context.Context, *tsq.Message) error { return result.Interface().(error) })
 		} else if err, ok := result.Interface().(error); ok && result.Type() == reflect.TypeFor[error]() {
 			errs = append(errs, err)
@@ -253,6 +260,9 @@ func (w *world) outcomeOf(name string, results []reflect.Value) outcome {
 	sent := slices.DeleteFunc(slices.Clone(w.sent), func(text string) bool {
 		return strings.HasSuffix(name, "Tx") && strings.Contains(text, "/channel/declare")
 	})
+	if name == "HoldQueue" {
+		slices.Sort(sent) // the hold and the postponement are sent at the same time
+	}
 	return outcome{did: strings.Join(sent, "\n"), said: said}
 }
 

@@ -86,6 +86,7 @@ type worker struct {
 	busy        int                 // the jobs that run, or whose responses are being sent
 	unsaved     int                 // how many of those are free again, since nsqd has applied the response
 	abandoned   int                 // the handlers that still run, but have no slot
+	holds       int                 // the holds on their way to nsqd
 	batch       int                 // the number of the last batch
 	batchRuns   int                 // how many of runs are from that batch
 	isLingering bool                // whether the next request is only waiting for them
@@ -137,7 +138,7 @@ func (c *Client) work(ctx context.Context, from source, handler Handler, options
 	defer context.AfterFunc(ctx, func() { w.shutDown(options.ShutdownTimeout, giveUp) })()
 
 	err := w.poll()
-	w.until(nil, func() bool { return w.busy == 0 && len(w.finished) == 0 })
+	w.until(nil, func() bool { return w.busy == 0 && w.holds == 0 && len(w.finished) == 0 })
 	return err
 }
 
@@ -216,7 +217,7 @@ func (w *worker) poll() error {
 
 // freeSlots needs the lock.
 func (w *worker) freeSlots() int {
-	if w.abandoned >= w.maxAbandoned() {
+	if w.abandoned >= w.maxAbandoned() || w.holds > 0 {
 		return 0
 	}
 	responding := w.busy - len(w.runs) - w.unsaved

@@ -46,7 +46,7 @@ func invalidCall(detail string) object {
 func (s *Server) perform(t *topic, c call) object {
 	switch c.Op {
 	case "counts":
-		return t.counts()
+		return s.counts(t)
 	case "list":
 		return s.list(t, c)
 	case "replace":
@@ -164,23 +164,25 @@ func (s *Server) replace(t *topic, c call) object {
 	return done(status)
 }
 
+// realTime turns a time on the server's clock into Unix milliseconds.
+func (s *Server) realTime(at time.Duration) int64 { return time.Now().Add(at - s.now).UnixMilli() }
+
 func (s *Server) view(j *job) object {
-	realTime := func(at time.Duration) int64 { return time.Now().Add(at - s.now).UnixMilli() }
 	headers, _ := json.Marshal(j.Headers) // strings cannot fail
 	view := object{
-		"id": j.ID, "message_id": j.messageID, "state": j.State, "attempts": j.Attempts, "error": j.Error, "added": realTime(j.added),
+		"id": j.ID, "message_id": j.messageID, "state": j.State, "attempts": j.Attempts, "error": j.Error, "added": s.realTime(j.added),
 		"name": j.Name, "key": j.Key, "priority": j.priority, "body_base64": j.Body, "headers_json": string(headers),
 	}
 	switch j.State {
 	case tsq.Delayed:
-		view["due"] = realTime(j.due)
+		view["due"] = s.realTime(j.due)
 	case tsq.Finished:
 		view["outcome"] = "completed"
 	case tsq.Dead:
-		view["died"] = realTime(j.ended)
+		view["died"] = s.realTime(j.ended)
 	}
 	if j.hasRecord() {
-		view["finished"] = realTime(j.ended)
+		view["finished"] = s.realTime(j.ended)
 	}
 	if run := j.runBefore(); run != nil {
 		view["running"] = s.view(run)

@@ -18,12 +18,17 @@ const defaultLimit = 100
 
 var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
 
-func (t *topic) counts() object {
+func (s *Server) counts(t *topic) object {
 	counts := object{"paused": t.isPaused}
 	for _, state := range []tsq.State{tsq.Waiting, tsq.Delayed, tsq.Running, tsq.Dead, tsq.Finished} {
 		counts[string(state)] = len(t.inState(state))
 	}
-	return object{"outcome": "unchanged", "counts": counts}
+	reply := object{"outcome": "unchanged", "counts": counts}
+	if records := t.inState(tsq.Finished); len(records) > 0 {
+		oldest := slices.MinFunc(records, func(a, b *job) int { return cmp.Compare(a.ended, b.ended) })
+		reply["records_since"] = s.realTime(oldest.ended)
+	}
+	return reply
 }
 
 // inState returns the jobs of a list. No state stands for the pending jobs.

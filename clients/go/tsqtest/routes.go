@@ -102,6 +102,10 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 		if count, err := strconv.Atoi(fmt.Sprint(given.Settings["max_attempts"])); err == nil {
 			t.maxAttempts = count
 		}
+		if until, isGiven := given.Settings["hold_until"]; isGiven {
+			s.hold(t, until, query.Get("hold_for"))
+			delete(given.Settings, "hold_until") // the library would compare it with the real clock
+		}
 		maps.Copy(t.settings, given.Defaults)
 		maps.Copy(t.settings, given.Settings)
 		return object{"settings": maps.Clone(t.settings), "durability": "memory", "limits": object{"max_own_run_time": maxRunTime.Milliseconds()}}
@@ -137,9 +141,23 @@ func (s *Server) serve(path string, query url.Values, given fields) any {
 	return refusal{"NOT_FOUND", "tsqtest does not have this route"}
 }
 
+// hold lets the longest hold win. A value that is not a time ends it.
+func (s *Server) hold(t *topic, until any, duration string) {
+	end, err := time.Parse(time.RFC3339, fmt.Sprint(until))
+	if err != nil {
+		t.heldUntil = 0
+		return
+	}
+	left, err := time.ParseDuration(duration)
+	if err != nil {
+		left = time.Until(end)
+	}
+	t.heldUntil = max(t.heldUntil, s.now+left)
+}
+
 // add returns false for a duplicate.
 func (s *Server) add(t *topic, m message) bool {
-	if earlier := t.latest[m.ID]; earlier != nil && s.isIDTaken(earlier) {
+	if earlier := t.latest[m.ID]; earlier != nil && s.isIDTaken(earlier, m) {
 		return false
 	}
 	headers := tsq.Headers{"##id": m.ID}
@@ -156,9 +174,9 @@ func (s *Server) add(t *topic, m message) bool {
 	return true
 }
 
-func (s *Server) isIDTaken(earlier *job) bool {
+func (s *Server) isIDTaken(earlier *job, m message) bool {
 	if earlier.topic.queueChannel != "" {
-		return true
+		return m.Headers["##reuse"] == "" || earlier.hasNotStarted() || earlier.State == tsq.Running
 	}
 	source := earlier.topic.settings["dedupe_by"]
 	return source != "off" && source != false && source != "body" && s.now-earlier.added < messageIDTime
@@ -177,7 +195,7 @@ func (s *Server) end(j *job, state tsq.State) {
 }
 
 func (s *Server) deliver(t *topic, count int) (messages []object) {
-	if t.isPaused {
+	if t.isPaused || t.heldUntil > s.now {
 		return nil
 	}
 	isRunning := map[string]bool{} // by id, for a replacement that waits for a run

@@ -1,6 +1,6 @@
 // Package tsqtest tests an application's use of tsq in memory, without nsqd.
 //
-// A [Server] has ids, delays, priorities, attempts and dead jobs, and answers every call of a queue.
+// A [Server] has ids, delays, priorities, attempts, holds and dead jobs, and answers every call of a queue.
 // With the setting keep_finished, it keeps every record. It retries a failed job at once, and a
 // lease never expires. A job's MaxRunTime passes in real time.
 // A job with a Key is refused unless its queue has declared order_by or fair_by, and a message with
@@ -50,6 +50,7 @@ type topic struct {
 	latest       map[string]*job // by id
 	queueChannel string          // empty unless it is a queue
 	isPaused     bool
+	heldUntil    time.Duration // on the server's clock
 	maxAttempts  int
 	settings     object
 	consumed     string // the name of the channel
@@ -90,7 +91,7 @@ func (s *Server) Jobs(name string) (jobs []Job) {
 	return jobs
 }
 
-// Advance moves the clock, so that delayed jobs become due.
+// Advance moves the clock, so that delayed jobs become due and holds end.
 func (s *Server) Advance(d time.Duration) {
 	if s == nil || d < 0 || d < 100*time.Millisecond && d%time.Millisecond != 0 {
 		slog.Warn("tsqtest: Advance needs a server from NewServer, and a duration such as 5 * time.Second", "duration", d)
@@ -111,7 +112,7 @@ func (s *Server) Advance(d time.Duration) {
 }
 
 // Drain calls work, which runs a worker of the named queue. It ends that call's context once no job
-// is waiting or running, and returns its error. It also fails if jobs are left.
+// is running or can start, and returns its error. It also fails if such jobs are left.
 func (s *Server) Drain(ctx context.Context, name string, work func(context.Context) error) error {
 	if s == nil || ctx == nil || work == nil {
 		return errors.New("tsqtest: Drain needs a server from NewServer, a context and a function, and one is nil")
@@ -119,20 +120,28 @@ func (s *Server) Drain(ctx context.Context, name string, work func(context.Conte
 	if len(s.Jobs(name)) == 0 {
 		slog.Warn("tsqtest: Drain has nothing to do, since no job was added under this name", "name", name)
 	}
-	isActive := func(j Job) bool { return j.State == tsq.Waiting || j.State == tsq.Running }
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
 		defer stop()
-		for ctx.Err() == nil && slices.ContainsFunc(s.Jobs(name), isActive) {
+		for ctx.Err() == nil && s.isActive(name) {
 			time.Sleep(pollTime)
 		}
 	}()
 	err := work(ctx)
-	if err == nil && slices.ContainsFunc(s.Jobs(name), isActive) {
+	if err == nil && s.isActive(name) {
 		return fmt.Errorf("tsqtest: the worker has returned, but %s still has jobs", name)
 	}
 	return err
+}
+
+func (s *Server) isActive(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.topic(name)
+	return slices.ContainsFunc(t.jobs, func(j *job) bool {
+		return j.State == tsq.Running || j.State == tsq.Waiting && t.heldUntil <= s.now
+	})
 }
 
 func (s *Server) topic(name string) *topic {
