@@ -63,6 +63,8 @@ export interface TestJob {
   readonly postponeMs?: number
   /** Whether a process postpones it only the first time. */
   readonly postponeOnce?: boolean
+  /** Whether the postponement also holds the queue. */
+  readonly holdsQueue?: boolean
 }
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -70,7 +72,7 @@ export type Fields = Readonly<Record<string, unknown>>
 export interface Added {
   readonly id: string
   readonly duplicate: boolean
-  /** Only for a replacement. */
+  /** Only with `replace` or `reuseId`. */
   readonly status?: string
 }
 
@@ -172,6 +174,8 @@ export class WorkerProcess implements Disposable {
  * - `promote`, `retry`, `rerun` and `drop` take an `id`, and return the word that Node returns.
  * - `update` also takes `data`, `delayMs`, `priority`, `attempts`, `retry` and `maxRunTimeMs`.
  * - `counts`, `list`, `pause`, `resume` and `isPaused` are as in Node. Jobs are as from `find`.
+ * - `recordsSince` returns Unix ms, or null.
+ * - `hold` takes `delayMs` or `atMs`. Without either, it ends the hold.
  * - `measure` makes a series of calls for bench/calls, which describes it.
  */
 export interface Calls {

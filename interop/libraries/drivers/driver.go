@@ -39,6 +39,7 @@ var config struct {
 type testJob struct {
 	To, Error, Reject, Panic string
 	Crash, PostponeOnce      bool
+	HoldsQueue               bool
 	Ms, BlockMs              time.Duration
 	PostponeMs               *time.Duration
 }
@@ -91,6 +92,9 @@ func runJob(ctx context.Context, job *tsq.Job[testJob]) error {
 		panic(data.Panic)
 	case data.PostponeMs != nil:
 		if _, isRepeat := postponed.Swap(data.To, true); !isRepeat || !data.PostponeOnce {
+			if data.HoldsQueue {
+				return tsq.HoldQueue(*data.PostponeMs * time.Millisecond)
+			}
 			return tsq.Postpone(*data.PostponeMs * time.Millisecond)
 		}
 	}
@@ -159,7 +163,7 @@ func (c command) changes() tsq.Changes[any] {
 
 func (c command) result(added tsq.Added) object {
 	result := object{"id": added.ID, "duplicate": added.Duplicate}
-	if c.Replace != nil {
+	if c.Replace != nil || c.ReuseID {
 		result["status"] = added.Status
 	}
 	return result
@@ -216,6 +220,14 @@ func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c c
 		return nil, queue.Resume(ctx)
 	case "isPaused":
 		return queue.IsPaused(ctx)
+	case "recordsSince":
+		since, err := queue.RecordsSince(ctx)
+		if since.IsZero() {
+			return nil, err
+		}
+		return since.UnixMilli(), err
+	case "hold":
+		return nil, hold(ctx, queue, c)
 	case "measure":
 		return c.measurement.run(ctx, queue)
 	case "declare":
@@ -230,6 +242,16 @@ func perform(ctx context.Context, client *tsq.Client, queue *tsq.Queue[any], c c
 		return nil, nil
 	}
 	return describe(job), err
+}
+
+func hold(ctx context.Context, queue *tsq.Queue[any], c command) error {
+	switch options := c.options(); {
+	case c.DelayMs != nil:
+		return queue.Hold(ctx, options.Delay)
+	case c.AtMs != 0:
+		return queue.HoldUntil(ctx, options.At)
+	}
+	return queue.EndHold(ctx)
 }
 
 func list(ctx context.Context, queue *tsq.Queue[any], options *tsq.ListOptions) (any, error) {

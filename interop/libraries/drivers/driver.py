@@ -20,6 +20,8 @@ def with_times(given: dict[str, Any]) -> dict[str, Any]:
     for field, option in ("delayMs", "delay"), ("maxRunTimeMs", "max_run_time"):
         if field in given:
             given[option] = timedelta(milliseconds=given.pop(field))
+    if "reuseId" in given:
+        given["reuse_id"] = given.pop("reuseId")
     if "atMs" in given:
         given["delay"] = datetime.fromtimestamp(given.pop("atMs") / 1000, timezone.utc)
     return given
@@ -91,7 +93,8 @@ def end(job: tsq.Job) -> None:
     if "postponeMs" in job.data and job.data["to"] not in postponed:
         if job.data.get("postponeOnce"):
             postponed.add(job.data["to"])
-        raise tsq.Postpone(job.data["postponeMs"] / 1000)
+        response = tsq.HoldQueue if job.data.get("holdsQueue") else tsq.Postpone
+        raise response(job.data["postponeMs"] / 1000)
 
 
 def run_job(job: tsq.Job) -> None:
@@ -133,7 +136,7 @@ class RecordingCursor:
 
 def describe(added: tsq.Added, given: dict[str, Any]) -> object:
     fields = {"id": added.id, "duplicate": added.duplicate}
-    return fields | ({"status": added.status} if "replace" in given else {})
+    return fields | ({"status": added.status} if given.keys() & {"replace", "reuse_id"} else {})
 
 
 def describe_job(job: tsq.FoundJob | None) -> object:
@@ -162,7 +165,12 @@ def perform(call: str, **given: Any) -> object:
     if call == "counts":
         return vars(result_of(queue.counts())) | {"records_since": None}
     if call == "isPaused":
-        return result_of(queue.counts()).paused
+        return result_of(queue.is_paused())
+    if call == "recordsSince":
+        since = result_of(queue.records_since())
+        return since and round(since.timestamp() * 1000)
+    if call == "hold":
+        return result_of(queue.hold(given.get("delay")))
     if call == "list":
         page = result_of(queue.list(**given))
         return vars(page) | {"jobs": [describe_job(job) for job in page.jobs]}

@@ -14,7 +14,17 @@ export const STATES = [
 ] as const
 export type State = (typeof STATES)[number]
 
-export const CALLS = ['cancel', 'promote', 'retry', 'rerun', 'drop', 'update', 'replace'] as const
+/** `replace` and `reuse` are adds with the options `replace` and `reuseId`. */
+export const CALLS = [
+  'cancel',
+  'promote',
+  'retry',
+  'rerun',
+  'drop',
+  'update',
+  'replace',
+  'reuse',
+] as const
 export type Call = (typeof CALLS)[number]
 
 /**
@@ -31,7 +41,8 @@ export interface Row extends Record<Call, Outcome> {
 function unchanged(find: string, result: string): Row {
   const others = { retry: [result], rerun: [result], drop: [result] } as const
   const replace = ['added', 'waiting new'] as const
-  return { find, cancel: [false], promote: [result], update: [result], replace, ...others }
+  const adds = { replace, reuse: replace }
+  return { find, cancel: [false], promote: [result], update: [result], ...adds, ...others }
 }
 
 export function tableOf(keepsRecords: boolean): Record<State, Row> {
@@ -42,6 +53,7 @@ export function tableOf(keepsRecords: boolean): Record<State, Row> {
     cancel: [true, gone('cancelled')],
     update: ['updated', `${state} new`],
     replace: ['replaced', 'waiting new'],
+    reuse: ['duplicate'],
   })
   const delayed: Row = { ...pending('delayed'), promote: ['promoted', 'waiting old'] }
   return {
@@ -49,13 +61,14 @@ export function tableOf(keepsRecords: boolean): Record<State, Row> {
     waiting: pending('waiting'),
     delayed,
     retrying: delayed,
-    running: { ...unchanged('running old', 'running'), replace: ['running'] },
+    running: { ...unchanged('running old', 'running'), replace: ['running'], reuse: ['duplicate'] },
     following: {
       ...unchanged('delayed next, running old', 'delayed'),
       cancel: [false, 'running old'],
       promote: ['promoted'],
       update: ['updated', 'delayed new, running old'],
       replace: ['replaced', 'delayed new, running old'],
+      reuse: ['duplicate'],
     },
     finished: { ...unchanged('finished old', 'finished'), ...rerun },
     dead: {

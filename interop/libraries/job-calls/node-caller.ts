@@ -44,6 +44,12 @@ async function perform(queue: Queue, call: string, fields: Fields): Promise<unkn
     case 'resume':
     case 'isPaused':
       return queue[call]()
+    case 'recordsSince':
+      return (await queue.recordsSince())?.getTime() ?? null
+    case 'hold': {
+      const atMs = fields['atMs'] as number | undefined
+      return queue.hold(atMs === undefined ? (options.delay ?? null) : new Date(atMs))
+    }
     case 'list': {
       const page = await queue.list(rest)
       return { ...page, jobs: page.jobs.map(describe) }

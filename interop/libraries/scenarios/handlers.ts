@@ -74,6 +74,18 @@ export const HANDLERS: Scenarios = {
     )
   },
 
+  async 'starts no job while a handler holds the queue, and then runs its job first'(stage) {
+    const caller = stage.caller({ attempts: 1 })
+    await caller.add({ to: 'limited', postponeMs: 2_000, postponeOnce: true, holdsQueue: true })
+    await caller.add({ to: 'next' })
+    const begun = await stage.worker().seen('begin', 3)
+    assert.deepEqual(
+      begun.map((event) => pick(event, 'subject', 'attempts').join(' ')),
+      ['limited 1', 'limited 1', 'next 1'],
+    )
+    assert.ok(begun[1]!.atMs - begun[0]!.atMs >= 1_990, 'the job is due earlier, but is held')
+  },
+
   async 'keeps the lease of a handler that blocks, and finishes only that job after SIGTERM'(
     stage,
   ) {

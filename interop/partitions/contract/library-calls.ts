@@ -21,21 +21,20 @@ export async function checkWithLibrary(
   step: Step,
   expected: Answer,
 ): Promise<boolean> {
-  const jobOf = ({ id, data, isDelayed, replace }: NewMessage) => {
+  const jobOf = ({ id, data, isDelayed, replace, reuseId }: NewMessage) => {
     const key = orderBy === 'key' ? data.key : undefined
-    return { data, id, key, replace, delayMs: isDelayed ? DELAY_MS : undefined }
+    return { data, id, key, replace, reuseId, delayMs: isDelayed ? DELAY_MS : undefined }
   }
-  if ('message' in step && step.message.reuseId === true) return false
   if (step.call === 'addBulk') {
     // Which jobs of a failed bulk are stored is not specified.
-    if (step.messages.some(({ reuseId }) => reuseId) || expected.failure !== undefined) return false
+    if (expected.failure !== undefined) return false
     assert.deepEqual((await caller.addBulk(step.messages.map(jobOf))).map(resultOf), expected.value)
   } else if (step.call === 'addInTransaction') {
     for (const statement of await caller.addInTransaction(jobOf(step.message)))
       await db.query(statement)
   } else if (step.call === 'add' || step.call === 'publish') {
     const { data, ...options } = jobOf(step.message)
-    if (step.call === 'publish' && options.replace !== undefined) return false
+    if (step.call === 'publish' && (options.replace ?? options.reuseId) !== undefined) return false
     const call =
       step.call === 'add'
         ? caller.add(data as unknown as TestJob, options)
