@@ -54,11 +54,17 @@ export async function promoteMessages(
   checkNotMoving(host, topic, ids)
   const peersReadPromotions = host.replication?.coordinator?.peers.lacking('calls').length === 0
   const options = { token, peersReadPromotions }
+  // Unlike a pause, a suspension ends by itself, so the caller should try again.
+  const isSuspended = topic.parts.some(({ fanout }) => fanout.isSuspended && !fanout.isPaused)
   const outcomes = await Promise.all(ids.map((id) => promoteMessage(topic, id, only, options)))
   const found = outcomes.filter((one) => typeof one === 'object')
   const at = outcomes.findIndex((one) => typeof one === 'object' && one.length > 0)
   if (found.length > 0) return { messageId: ids[Math.max(at, 0)], channels: found.flat() }
   if (!outcomes.includes('withheld')) return undefined
+  if (isSuspended) {
+    const detail = `topic ${topic.name} is still asking the other nodes for its channels`
+    throw new CallError(503, 'INCOMPLETE', detail)
+  }
   const detail = `no channel has the message yet, because topic ${topic.name} is paused or has no channel`
   throw new CallError(409, 'MESSAGE_WITHHELD', detail)
 }

@@ -2,14 +2,15 @@ import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 
+import type { Broker } from '@tsq/broker'
 import type { JobAnswer } from '@tsq/protocol'
 
 import { call } from '../../support/http.ts'
 import { runNsqd } from '../../support/nsqd.ts'
 import { checkOutcomes, Client, SETTINGS, type Setup } from './outcomes.ts'
 
-async function start(t: TestContext): Promise<Setup & { address: string }> {
-  const { httpAddress: address } = await runNsqd(t)
+async function start(t: TestContext): Promise<Setup & { address: string; broker: Broker }> {
+  const { httpAddress: address, broker } = await runNsqd(t)
   const send = async (line: string, body?: string): Promise<string> => {
     const [method, target] = line.split(' ') as [string, string]
     const response = await call(address, method, target, body)
@@ -18,7 +19,7 @@ async function start(t: TestContext): Promise<Setup & { address: string }> {
   }
   const declaration = JSON.stringify({ settings: SETTINGS })
   await send('PUT /channel/declare?topic=q&channel=c&queue=true', declaration)
-  return { topic: 'q', address, send, pause: () => setTimeout(10), isCurrent: true }
+  return { topic: 'q', address, broker, send, pause: () => setTimeout(10), isCurrent: true }
 }
 
 test('one node gives each outcome of each call', async (t) => {
@@ -89,4 +90,19 @@ test('a caller that asks each node gets this node as the scope', async (t) => {
   assert.equal(await scopeOf('find', { id: 'a' }), 'cluster')
   assert.equal(await scopeOf('find', { id: 'a', each_node: true }), 'node')
   assert.equal(await scopeOf('list', { each_node: true }), 'node')
+})
+
+test('a promotion is to be repeated while a new topic learns its channels, and refused in a pause', async (t) => {
+  const setup = await start(t)
+  const client = new Client(setup)
+  const topic = setup.broker.find('q')!
+  topic.suspendFanout()
+  await client.add('a', { delay_ms: 3_600_000 })
+  await client.expect('promote', { id: 'a' }, 'unknown INCOMPLETE')
+  topic.setPaused(true)
+  topic.resumeFanout()
+  await client.expect('promote', { id: 'a' }, 'refused MESSAGE_WITHHELD')
+  topic.setPaused(false)
+  await client.expect('promote', { id: 'a' }, 'done promoted')
+  await client.expect('find', { id: 'a' }, 'unchanged waiting')
 })
