@@ -11,14 +11,15 @@ const KEYS_PER_STEP = 1_000
 export class OldestRemover {
   readonly #store: Store
   readonly #limit: number
-  readonly #stamps = new Stamps()
+  readonly #stamps: Stamps
   #before: string | undefined
   #feed = ''
   /** Activities of `#feed` seen so far. */
   #count = 0
 
-  constructor(store: Store, limit: number) {
+  constructor(store: Store, limit: number, stamps = new Stamps()) {
     this.#store = store
+    this.#stamps = stamps
     this.#limit = limit
   }
 

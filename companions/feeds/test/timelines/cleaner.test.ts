@@ -51,7 +51,7 @@ test('activities beyond the feed size are removed from the feed and its follower
   await feeds.follow('timeline:1', 'user:1', 0)
   for (let second = 1; second <= 12; second++) await feeds.add('user:1', second)
   await feeds.add('user:2', 13)
-  const remover = new OldestRemover(feeds.store, 10)
+  const remover = new OldestRemover(feeds.store, 10, feeds.stamps)
   await feeds.finish(await remover.step())
   for (const feed of ['user:1', 'timeline:1']) {
     assert.deepEqual(await feeds.read(feed), [12, 11, 10, 9, 8, 7, 6, 5, 4, 3], feed)
