@@ -28,6 +28,8 @@ const OUTCOMES: ReadonlySet<unknown> = new Set<CallsResponse['replies'][number][
   'again',
 ])
 const NO_PARAMS = {}
+/** Fewer reads cost less than a second request. */
+const MIN_CALLS_TO_SPLIT = 12
 
 interface Waiting {
   /** The call, as JSON. */
@@ -86,7 +88,14 @@ export class SharedRequests {
   readonly #flush = (): void => {
     const batches = this.#batches
     this.#batches = []
-    for (const { node, kind, calls } of batches) this.#post(node, kind, calls)
+    const isAlone = this.#inFlight === 0 && batches.length === 1
+    for (const { node, kind, calls } of batches) {
+      // With one request at a time, nsqd and this process would take turns at being idle. Changes
+      // stay together, so that they share a sync.
+      if (kind === 'read' && isAlone && calls.length >= MIN_CALLS_TO_SPLIT)
+        this.#post(node, kind, calls.splice(0, calls.length >> 1))
+      this.#post(node, kind, calls)
+    }
   }
 
   #post(node: string, kind: Batch['kind'], calls: readonly Waiting[]): void {

@@ -78,3 +78,18 @@ test('a response without one reply for each call fails the calls', async () => {
     await assert.rejects(call, /invalid response from a/)
   }
 })
+
+test('many reads of an idle process leave in two requests, and changes in one', async () => {
+  for (const [op, sizes] of [
+    ['find', [8, 8]],
+    ['cancel', [16]],
+  ] as const) {
+    const { send, summaries } = setUp()
+    for (let i = 0; i < 16; i++) void send({ op, id: `${i}` })
+    await nextTurn()
+    assert.deepEqual(
+      summaries().map((one) => one.split(' ').length - 1),
+      sizes,
+    )
+  }
+})
