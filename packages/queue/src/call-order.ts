@@ -18,7 +18,7 @@ interface Ends {
 }
 
 export class CallOrder {
-  readonly #ends = new Map<string, Ends>()
+  #ends = new Map<string, Ends>()
   readonly #limit: (wait: Promise<unknown>) => Promise<unknown>
 
   /**
@@ -70,6 +70,8 @@ export class CallOrder {
 
   #forget(names: readonly string[], ends: Ends): void {
     for (const name of names) if (this.#ends.get(name) === ends) this.#ends.delete(name)
+    // A map that lived on would keep its former entries until a major garbage collection.
+    if (this.#ends.size === 0) this.#ends = new Map()
   }
 }
 

@@ -40,6 +40,7 @@ import {
   retryJob,
 } from './job-calls.ts'
 import { JOB_OPTIONS, type NewJob, newJob, settingsFor } from './new-job.ts'
+import { OpenCalls } from './open-calls.ts'
 import { checkNames, checkOptions, checkText, refuse } from './options.ts'
 import { OwnRunTimeCheck } from './own-run-time.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
@@ -104,7 +105,7 @@ export class Queue<Input = unknown, Output = Input>
   readonly #connector: QueueConnector
   readonly #outbox: OutboxJobs | undefined
   readonly #workers = new Set<Worker<Output>>()
-  readonly #calls = new Set<Promise<unknown>>()
+  readonly #calls = new OpenCalls()
   readonly #holds = new Set<Promise<void>>()
   readonly #order = new CallOrder((wait) =>
     this.#connector.limited(wait, 'an earlier call with the same id or key has not ended'),
@@ -155,7 +156,7 @@ export class Queue<Input = unknown, Output = Input>
       waitMs: CLOCK_WAIT_MS,
       pending: () => [...this.#holds],
       flush: async () => {
-        await Promise.allSettled([this.#connector.attempted, ...this.#calls])
+        await Promise.allSettled([this.#connector.attempted, this.#calls.ended()])
         for (const worker of this.#workers) await worker.started
       },
     })
@@ -508,7 +509,7 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   async #waitForCalls(): Promise<void> {
-    const ended = Promise.allSettled([this.#connector.attempted, ...this.#calls])
+    const ended = Promise.allSettled([this.#connector.attempted, this.#calls.ended()])
     await withTimeout(systemTimers, CLOSE_STEP_MS, ended, () => undefined)
   }
 
@@ -690,16 +691,14 @@ export class Queue<Input = unknown, Output = Input>
   /** Starts a call, unless the queue is closed or overloaded, and lets `close()` wait for it. */
   #track<R>(start: () => Promise<R>): Promise<R> {
     if (!this.#acceptsCalls) throw this.#connector.closedError()
-    if (this.#calls.size >= MAX_CALLS)
+    if (this.#calls.count >= MAX_CALLS)
       throw new QueueFullError(`queue ${this.name} has ${MAX_CALLS} calls in progress`)
     return this.#keep(start())
   }
 
   /** Lets `close()` wait for a call. */
   #keep<R>(call: Promise<R>): Promise<R> {
-    const forget = (): boolean => this.#calls.delete(call)
     this.#calls.add(call)
-    call.then(forget, forget)
     return call
   }
 

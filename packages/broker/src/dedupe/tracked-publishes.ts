@@ -396,10 +396,10 @@ export class TrackedPublishes {
     for (const { tracked } of this.#intake.adopted) {
       const owner = tracked?.pending
       if (owner === undefined || owner.error !== undefined) continue
-      const earlier = owner.find(id.bytes, id.start, id.end)
-      if (earlier === 0 || owner.isRunning(earlier)) continue
-      successors.push({ ...alone, earlier, owner, hash: owner.table.hash.slice() })
-      owner.withdraw(earlier)
+      const copy = owner.find(id.bytes, id.start, id.end)
+      if (copy === 0 || owner.isRunning(copy)) continue
+      successors.push({ ...alone, earlier: copy, owner, hash: owner.table.hash.slice() })
+      owner.withdraw(copy)
     }
     return successors
   }

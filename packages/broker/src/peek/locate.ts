@@ -49,9 +49,8 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
     const channels = new Map<ChannelName, Whereabouts>()
     const filtered = new Set<ChannelName>()
     for (const channel of part.channels.values()) {
-      const marker = singleChannelMarkerOf(channel.name)
-      if (isForAnother(dueMs, marker)) continue
-      const laterMs = dueMs !== marker && dueMs > wallMs ? dueMs : undefined
+      if (dueMs < 0 && isForAnother(dueMs, singleChannelMarkerOf(channel.name))) continue
+      const laterMs = dueMs > wallMs ? dueMs : undefined
       const view = channel.view()
       const found: Whereabouts = isStored
         ? withRuns(whereabouts(view, sequence, laterMs), view, sequence)
@@ -87,6 +86,7 @@ function withRuns(
 ): Whereabouts {
   if (found.state === 'finished') return found
   const interruptions = messages.interruptionsOf(sequence)
+  if (interruptions === 0 && found.state !== 'in_flight') return found
   return {
     ...found,
     ...(interruptions > 0 && { interruptions }),

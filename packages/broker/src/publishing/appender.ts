@@ -46,7 +46,7 @@ export abstract class Appender {
   /** The id prefix of new messages. */
   protected idPrefix: number
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
-  readonly #waiters = new Set<AckWaiter>()
+  #waiters = new Set<AckWaiter>()
   /**
    * Whether `max_depth` has not been checked yet in this turn, because every publish so far was
    * exempt from the limit.
@@ -274,8 +274,10 @@ export abstract class Appender {
 
   /** Tells every waiter to check the outcome of its publishes again. */
   wakeWaiters(): void {
-    const waiters = [...this.#waiters]
-    this.#waiters.clear()
+    const waiters = this.#waiters
+    if (waiters.size === 0) return
+    // `clear` would link the old table to the next, and so keep every waiter until a major garbage collection.
+    this.#waiters = new Set()
     for (const waiter of waiters) {
       try {
         waiter.acked()
@@ -296,7 +298,7 @@ export abstract class Appender {
       this.wakeWaiters()
       throw error
     }
-    if (this.#waiters.size > 0) this.wakeWaiters()
+    this.wakeWaiters()
   }
 }
 

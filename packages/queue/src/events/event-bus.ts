@@ -11,6 +11,7 @@ import { explainingFirst } from '../arguments/likely-mistakes.ts'
 import { isEmbedded } from '../connection/shared-connection.ts'
 import { CLOSE_STEP_MS, QueueConnector } from '../connector.ts'
 import { DrainWatcher } from '../draining.ts'
+import { OpenCalls } from '../open-calls.ts'
 import { QueueReporter } from '../reporter.ts'
 import type { JobHandler, QueueWorker } from '../types.ts'
 import { Worker } from '../worker.ts'
@@ -52,7 +53,7 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
     onWarning: (text: string): void => void this.#reporter.report(text, 'warning', text),
   }
   readonly #workers = new Map<Pick<Worker<unknown>, 'started' | 'close'>, QueueConnector>()
-  readonly #calls = new Set<Promise<void>>()
+  readonly #calls = new OpenCalls()
   readonly #closedAtOnce = new ClosedAtOnce()
   readonly #drains: DrainWatcher
   readonly #releaseClock: (() => void) | undefined
@@ -78,7 +79,7 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
       pending: () => [],
       flush: async () => {
         const declarations = Array.from(this.#workers.values(), ({ attempted }) => attempted)
-        await Promise.allSettled([...declarations, ...this.#calls])
+        await Promise.allSettled([...declarations, this.#calls.ended()])
         for (const worker of this.#workers.keys()) await worker.started
       },
     })
@@ -108,11 +109,11 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
     options: EventOptions = {},
   ): Promise<void> {
     if (!this.#acceptsCalls) throw closedError()
-    if (this.#calls.size >= MAX_CALLS)
+    if (this.#calls.count >= MAX_CALLS)
       throw new QueueFullError(`the event bus has ${MAX_CALLS} publishes in progress`)
     const call = this.#openPublisher().publish(topic, value, options)
     this.#calls.add(call)
-    await call.finally(() => this.#calls.delete(call))
+    await call
   }
 
   /**
@@ -203,7 +204,7 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
   }
 
   async #waitForCalls(): Promise<void> {
-    await withTimeout(systemTimers, CLOSE_STEP_MS, Promise.allSettled(this.#calls), () => undefined)
+    await withTimeout(systemTimers, CLOSE_STEP_MS, this.#calls.ended(), () => undefined)
   }
 }
 

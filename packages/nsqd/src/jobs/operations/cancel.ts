@@ -110,5 +110,7 @@ export async function cancelMessages(
     }
   } finally {
     if (works.get(key) === work) works.delete(key)
+    // A map that lived on would keep its former entries until a major garbage collection.
+    if (works.size === 0 && unconfirmed.get(topic) === works) unconfirmed.delete(topic)
   }
 }
