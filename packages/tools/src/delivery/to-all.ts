@@ -93,22 +93,27 @@ export class ToAll<M> implements Delivery<M> {
     }
   }
 
-  /** Stops waiting when the remaining destinations have used their share of the concurrent requests. */
+  /** Stops waiting once all remaining destinations are stuck. */
   async #settledOrStuck(settled: Promise<unknown>, { running }: PendingDelivery): Promise<void> {
     let timer: NodeJS.Timeout | undefined
     const stuck = new Promise<void>((resolve) => {
       timer = setInterval(() => {
-        if ([...running].every((index) => this.#destinations.isFull(index))) resolve()
+        if ([...running].every((index) => this.#isStuck(index, this.#now()))) resolve()
       }, this.#slowMs)
     })
     await Promise.race([settled, stuck])
     clearInterval(timer)
   }
 
+  /** Whether a destination is slow, and has used its share of the concurrent requests. */
+  #isStuck(index: number, nowMs: number): boolean {
+    const isSlow = this.#destinations.oldestMs(index, nowMs) > this.#slowMs
+    return isSlow && this.#destinations.isFull(index)
+  }
+
   #isOpen(index: number): boolean {
     const nowMs = this.#now()
-    const isSlow = this.#destinations.oldestMs(index, nowMs) > this.#slowMs
-    if (isSlow && this.#destinations.isFull(index)) return false
+    if (this.#isStuck(index, nowMs)) return false
     // If all of them are dead, no destination is held up by waiting.
     if (this.#health.every(({ isDead }) => isDead)) return true
     return this.#health[index]?.take(nowMs) ?? false
