@@ -7,7 +7,7 @@ import type { TestContext } from 'node:test'
 import { createLogger } from '@tsq/daemon'
 import { Nsqd, type NsqdOptions } from '@tsq/nsqd'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
-import { TempFolder, until } from '@tsq/testing'
+import { findFreePort, TempFolder, until } from '@tsq/testing'
 
 import { tsq } from '../support/tsq.ts'
 import { type Node, World } from './world.ts'
@@ -55,9 +55,10 @@ export class PlainWorld extends World {
   }
 
   async add(options: Partial<NsqdOptions> = {}): Promise<void> {
-    this.nodes.push(
-      await this.#start({ nodeId: ++this.#lastId, dataPath: this.#newPath(), ...options }),
-    )
+    // The node may restart on this port, which no other socket may take meanwhile.
+    const httpAddress = `127.0.0.1:${await findFreePort()}`
+    const own = { nodeId: ++this.#lastId, dataPath: this.#newPath(), httpAddress }
+    this.nodes.push(await this.#start({ ...own, ...options }))
     await this.settle()
   }
 
