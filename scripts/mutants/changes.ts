@@ -43,7 +43,7 @@ export const CHANGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'changes: trusts a record that emptying a paused topic can drop',
-    file: 'broker/dist/src/topic/recording.js',
+    file: 'broker/dist/src/topic/part/recording.js',
     text: 'record < part.releasedSequence && ',
     replacement: '',
     caughtBy: CHANGES,
@@ -64,7 +64,7 @@ export const CHANGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'changes: keeps the token of a cancellation that came too late for the caller',
-    file: 'broker/dist/src/topic/cancelling.js',
+    file: 'broker/dist/src/topic/part/cancellation.js',
     text: 'namesOf(cancelled).includes(call.channel)',
     replacement: 'true',
     caughtBy: CHANGES,

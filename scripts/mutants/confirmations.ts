@@ -14,14 +14,14 @@ export const CONFIRMATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'confirmations: confirms a cancellation before its record is acknowledged',
-    file: 'broker/dist/src/topic/cancelling.js',
+    file: 'broker/dist/src/topic/part/cancellation.js',
     text: 'owner.recorded.addCancellation({ sequence, record, channels });',
     replacement: 'owner.recorded.addCancellation({ sequence, record, channels }); return;',
     caughtBy: CASES,
   },
   {
     name: 'confirmations: takes a failed record for a stored one',
-    file: 'broker/dist/src/topic/recording.js',
+    file: 'broker/dist/src/topic/part/recording.js',
     text: 'return isStored && record <',
     replacement: 'return !isStored || record <',
     caughtBy: CASES,

@@ -33,8 +33,8 @@ export const HANDOVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'handover: confirms a response that a failover would undo',
     file: 'cluster/dist/src/partitions/leases/serve-call.js',
-    text: 'responseOf(call.action, confirmation)',
-    replacement: 'responseOf(call.action)',
+    text: 'call.action, listed, confirmation)',
+    replacement: 'call.action, listed)',
     caughtBy: 'packages/nsqd/test/cluster/leases/confirmed-responses.full.test.ts',
   },
   {

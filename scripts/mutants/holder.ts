@@ -69,7 +69,7 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
     'this.#connection.keepAlive()',
     'void 0',
   ),
-  mutant('never renews', HOLDER, 'leases.length > 0 ||', ''),
+  mutant('never renews', HOLDER, 'hasLeases ||', ''),
   mutant('ignores that a lease is lost', HOLDER, "why === 'elsewhere' || lease?", 'true || lease?'),
   mutant(
     'does not repeat its responses',

@@ -188,7 +188,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'acknowledges a cancellation before it is persisted',
-    file: 'broker/dist/src/topic/confirming.js',
+    file: 'broker/dist/src/topic/part/confirming.js',
     text: 'checkpoints.onceDurable(resolve)',
     replacement: 'resolve()',
     caughtBy: SIMULATION,

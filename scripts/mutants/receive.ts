@@ -49,10 +49,7 @@ export const RECEIVE_MUTANTS: readonly Mutant[] = [
   mutant(
     'a renewal does not move the end',
     RESPONSES,
-    [
-      'responseOf(action, confirmation)',
-      "action.renew ? { verb: 'check lease' } : responseOf(action, confirmation)",
-    ],
+    ['applyAction(channel, action,', 'applyAction(channel, action.renew ? {} : action,'],
     SIMULATION,
   ),
   mutant(

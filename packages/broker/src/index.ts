@@ -34,8 +34,8 @@ export { cancelMessage } from './topic/cancelling.ts'
 export { NotDurable } from './part/durability.ts'
 export { promoteMessage, type PromoteOptions } from './topic/promoting.ts'
 export { hasApplied, repeatOf } from './topic/repeats.ts'
-export { confirmChannels } from './topic/confirming.ts'
-export type { CancelCall, Cancelled } from './topic/cancelling.ts'
+export { confirmChannels } from './topic/part/confirming.ts'
+export type { CancelCall, Cancelled } from './topic/part/cancellation.ts'
 export {
   deadTopicName,
   isDeadLetterTopic,
@@ -46,7 +46,7 @@ export {
 export { discardOldestRecords } from './compaction/disk-pressure.ts'
 export { coverageOf, listRecords, recordsOf } from './finished/records.ts'
 export { rerunRecord } from './finished/rerun.ts'
-export { findKept, type KeptId, showKept } from './peek/kept.ts'
+export { findKept, type KeptId, showKept, showRecord } from './peek/kept.ts'
 export { expectedWhere, idFormsOf, parseFailure, parseWhere, WHERE } from './peek/filter.ts'
 export type { DeadLetterSelector, Where } from './peek/filter.ts'
 export { countDead, DeadLetterQueue } from './dead/dead-letter-queue.ts'
@@ -259,3 +259,8 @@ export {
   type PermitSource,
 } from './channel/rate/cluster-rate.ts'
 export { CANCELLATION_MARKER } from './dedupe/directives.ts'
+export { type Stopping, stopRuns } from './topic/stopping.ts'
+export type { Ending } from './channel/finished/format.ts'
+export type { MessageListener } from './channel/runs/watches.ts'
+export { WatchedMessage } from './topic/watching.ts'
+export type { Repeat } from './topic/repeats.ts'

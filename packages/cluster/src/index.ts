@@ -38,7 +38,8 @@ export {
   ResizeFailed,
   StillCopying,
 } from './partitions/errors.ts'
-export { responseOf } from './partitions/leases/response.ts'
+export type { CallOutcome } from './partitions/exchange/lease-formats.ts'
+export { applyAction } from './partitions/leases/response.ts'
 export type { LeaseAction } from './partitions/exchange/lease-formats.ts'
 export { missingPartitions, warnOfMissingPartitions } from './partitions/missing-partitions.ts'
 export type { KnownBacklog } from './partitions/peers/backlogs.ts'

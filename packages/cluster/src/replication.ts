@@ -73,6 +73,8 @@ export class Replication implements ReplicationView {
   answerRoute: ((call: RouteCall) => Promise<RouteAnswer>) | undefined
   /** Runs the job calls of another node. Set by nsqd, which defines their form. */
   answerJobs: ((request: object) => Promise<object>) | undefined
+  /** Likewise, for the watches of jobs. */
+  answerWatches: ((request: object) => Promise<object>) | undefined
   #cluster: Cluster | undefined
   #broker: Broker | undefined
   #adoptions: Adoptions | undefined
@@ -205,6 +207,7 @@ export class Replication implements ReplicationView {
         written: () => this.written([...(this.#adoptions?.adopted.values() ?? [])]),
         servedStreams: () => this.holdingsOf(undefined).streams,
         answerJobs: (request) => (signal.aborted ? undefined : this.answerJobs?.(request)),
+        answerWatches: (request) => (signal.aborted ? undefined : this.answerWatches?.(request)),
         answerRoute: (call) => (signal.aborted ? undefined : this.answerRoute?.(call)),
       })
     if (transport !== undefined)

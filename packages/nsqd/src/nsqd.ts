@@ -44,6 +44,7 @@ import { explainFailedStart } from './system/read-advice.ts'
 import type { Lookupds } from './lookup/lookupds.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from './options/options.ts'
 import { type NodeAddresses, replicationFor } from './load-replication.ts'
+import { Watchers } from './jobs/watching/watchers.ts'
 import { HttpConsumers } from './receive/consumers.ts'
 import { type Configured, readConfigured, ScheduleService } from './schedules/service.ts'
 import type { SharedNames } from './shared-topics/shared-names.ts'
@@ -89,6 +90,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   readonly access: Access
   readonly schedules: ScheduleService
   readonly httpConsumers: HttpConsumers
+  readonly watchers: Watchers
   readonly startedAt = new Date()
   readonly #startMs = performance.now()
   readonly versionText = VERSION_TEXT
@@ -204,6 +206,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   async #shutDown(): Promise<void> {
     // Waiting requests end first, so that their clients turn to other nodes.
     this.httpConsumers.close()
+    this.watchers.close()
     // 1. Other nodes take over the shards and plain connections finish their messages, while clients are still served.
     const coordinator = this.replication?.coordinator
     const graceEndMs = this.broker.clock.now() + this.options.shutdownGraceMs
@@ -334,6 +337,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
         transport instanceof StreamTransport && replication?.acceptNode(transport.stream) === true,
       isTlsRequired: tlsRequiredBy(options) !== 'false',
     })
+    this.watchers = new Watchers(this.broker.clock)
     this.httpConsumers = new HttpConsumers({
       broker: this.broker,
       options,

@@ -119,11 +119,16 @@ export const REQ_STACK_PREFIX = 'stack='
 export const MAX_REQ_STACK_BYTES = 4_096
 const ELLIPSIS = '…'
 
-/** Shortens text to `maxBytes`, between two characters. */
+/** Shortens text to `maxBytes` by leaving out its middle, since the cause of an error often comes last. */
 export function truncateReqError(text: string, maxBytes = MAX_REQ_ERROR_BYTES): string {
   if (Buffer.byteLength(text) <= maxBytes) return text
-  const kept = Buffer.allocUnsafe(maxBytes - Buffer.byteLength(ELLIPSIS))
-  return kept.toString('utf8', 0, kept.write(text)) + ELLIPSIS
+  const room = maxBytes - Buffer.byteLength(ELLIPSIS)
+  const head = Buffer.allocUnsafe(Math.ceil(room / 2))
+  const tail = Buffer.from(text.slice(-room))
+  let from = tail.length - Math.floor(room / 2)
+  // Skip the continuation bytes of a character that is cut.
+  while (tail[from]! >> 6 === 0b10) from += 1
+  return head.toString('utf8', 0, head.write(text)) + ELLIPSIS + tail.toString('utf8', from)
 }
 
 /** FIN id LF */

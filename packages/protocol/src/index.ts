@@ -205,3 +205,25 @@ export type {
   PromoteCall,
   ReplaceCall,
 } from './job-calls.ts'
+export {
+  encodeFinExt,
+  encodeProgress,
+  type HandlerResult,
+  MAX_PROGRESS_BYTES,
+  MAX_RESULT_BYTES,
+  RESPONSE_KEEPS_RESULTS,
+  RESPONSE_STOP,
+  RESULT_FAILED,
+  sizeProblem,
+} from './job-reports.ts'
+export {
+  type JobChange,
+  type JobFailure,
+  type JobUpdate,
+  type JobWatch,
+  MAX_WATCH_WAIT_MS,
+  MAX_WATCHES_PER_REQUEST,
+  WATCH_PATH,
+  type WatchRequest,
+  type WatchResponse,
+} from './job-watches.ts'

@@ -48,6 +48,8 @@ export interface CancelCall extends ById, Change {
   /** The channel that the reply describes. The job is removed from every channel. */
   readonly channel?: string | undefined
   readonly dry_run?: boolean | undefined
+  /** Also stops a job that is running. */
+  readonly running?: boolean | undefined
 }
 
 export interface PromoteCall extends ById, Change {
@@ -141,6 +143,14 @@ export interface JobView {
   /** How the last run of a dead job has failed. */
   readonly why?: string | undefined
   readonly error?: string | undefined
+  /** True for a running job that is cancelled, until its run ends. */
+  readonly stopping?: boolean | undefined
+  /** With `max_bytes`: what the current run has last reported. */
+  readonly progress_json?: string | undefined
+  /** With `max_bytes`: the whole result. Empty if the handler has returned nothing. */
+  readonly result_json?: string | undefined
+  /** With `max_bytes`: why the handler's result could not be stored. */
+  readonly result_error?: string | undefined
   readonly name?: string | undefined
   readonly key?: string | undefined
   readonly priority?: number | undefined
@@ -164,6 +174,7 @@ export interface JobView {
 /** The word that the libraries return for a call. */
 export type JobResult =
   | 'cancelled'
+  | 'stopping'
   | 'promoted'
   | 'retried'
   | 'dropped'

@@ -1,4 +1,6 @@
-// The client of `POST /calls`. Internal: for `Queue`, nsqadmin and the commands.
+// The client of `POST /calls` and `POST /watch`. Internal: for `Queue`, nsqadmin and the commands.
 
+export type { FollowOptions, Watched } from './following.ts'
 export { JobCaller } from './job-caller.ts'
 export type { Answer, AskOptions } from './types.ts'
+export { WatchClient } from './watch-client.ts'

@@ -1,7 +1,13 @@
 // Hot: gets the answer to a job call. That is one request to one node, unless the topic is on
 // several nodes that do not replicate. See docs/dev/job-clients.md#one-call.
 
-import { type JobCall, type JobReply, MAX_CALL_TIMEOUT_MS } from '@tsq/protocol'
+import {
+  type JobCall,
+  type JobChange,
+  type JobReply,
+  type JobUpdate,
+  MAX_CALL_TIMEOUT_MS,
+} from '@tsq/protocol'
 
 import { serversOf } from '../api/arguments.ts'
 import { AdminError } from '../api/error.ts'
@@ -9,6 +15,7 @@ import { type Transport, TRANSPORT } from '../api/transport.ts'
 import type { AdminOptions } from '../api/types.ts'
 import { EachNode } from './each-node.ts'
 import { errorOf, failureIn, failureOfRequest, isAnswer } from './failures.ts'
+import { Following, type FollowOptions, type Watched } from './following.ts'
 import { spansNodes } from './pages.ts'
 import { SharedRequests } from './shared-requests.ts'
 import type { Answer, AskOptions } from './types.ts'
@@ -21,6 +28,7 @@ const MAX_TOPICS = 100_000
 interface Connected {
   readonly transport: Transport
   readonly requests: SharedRequests
+  readonly following: Following
   /** Set if one address was given. Its node is then the only one to ask. */
   readonly onlyNode: string | undefined
 }
@@ -83,6 +91,32 @@ export class JobCaller {
     throw errorOf([failureIn(node, reply)])
   }
 
+  /**
+   * Makes one attempt to follow a job to its end, and resolves to the last update.
+   *
+   * @param watch without `each_node`.
+   * @throws {AdminError} if nsqd refuses the watch or cannot tell, or else the signal's reason.
+   */
+  async follow(watch: Watched, options: FollowOptions): Promise<JobChange> {
+    if (this.#isClosed) throw new AdminError('CLOSED', 'the connection is closed')
+    const { following, onlyNode } = this.#connected ?? (await this.#connect())
+    const { topic, channel, id } = watch
+    const entry = onlyNode ?? this.#entries.get(topic)
+    const node = entry ?? (await this.ask({ op: 'find', topic, channel, id })).node!
+    const isAlone = onlyNode !== undefined || entry === undefined
+    let update: JobUpdate
+    try {
+      update = await following.lastUpdate(node, { ...watch, each_node: isAlone }, options)
+    } catch (error) {
+      options.signal.throwIfAborted()
+      this.#entries.delete(topic)
+      throw errorOf([failureOfRequest(error)])
+    }
+    if (update.outcome !== 'unknown' && update.outcome !== 'refused') return update
+    this.#entries.delete(topic)
+    throw errorOf([failureIn(node, update)])
+  }
+
   close(): void {
     this.#isClosed = true
     this.#connecting?.then(({ transport }) => transport.close()).catch(() => undefined)
@@ -115,6 +149,12 @@ export class JobCaller {
     const transport = given ?? (await (await import('../api/connect.ts')).connect(servers, options))
     const nodes = servers && ('request' in servers ? [servers.address] : servers.nsqds)
     const onlyNode = nodes?.length === 1 ? nodes[0] : undefined
-    return (this.#connected = { transport, requests: new SharedRequests(transport), onlyNode })
+    const requests = new SharedRequests(transport)
+    return (this.#connected = {
+      transport,
+      requests,
+      following: new Following(transport),
+      onlyNode,
+    })
   }
 }

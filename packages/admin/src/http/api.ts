@@ -13,6 +13,7 @@ import {
   portOfInfo,
   secretHint,
   urlHint,
+  WATCH_PATH,
   wrongPortText,
 } from '@tsq/protocol'
 
@@ -40,6 +41,8 @@ const PORT_WITH: Readonly<Record<string, Port>> = {
   '/nodes': 'nsqlookupd HTTP',
   '/topics': 'nsqlookupd HTTP',
 }
+/** Their requests keep their connections. They may be repeated, since a call has a token and a watch a key. */
+const JOB_PATHS: ReadonlySet<string> = new Set([CALLS_PATH, WATCH_PATH])
 const BYTES = { 'Content-Type': 'application/octet-stream' }
 
 export interface ApiOptions {
@@ -173,8 +176,9 @@ export class Api {
     const url = this.#urlOf(address, path, params)
     // Every call that changes a job has a token.
     const isRepeatable =
-      path === CALLS_PATH || params['dry_run'] === 'true' || Boolean(params['token'])
-    const timeoutMs = this.#requestTimeoutMs + (this.#isTimeoutFixed ? 0 : workMs)
+      JOB_PATHS.has(path) || params['dry_run'] === 'true' || Boolean(params['token'])
+    const timeoutMs =
+      this.#requestTimeoutMs + (this.#isTimeoutFixed && path !== WATCH_PATH ? 0 : workMs)
     const query = { body, isRepeatable, timeoutMs }
     const text = await this.#request(verb, this.#writes, address, url, query)
     return this.#readJson(`${verb} "${url}"`, address, text || '{}', (json) => json)
@@ -255,7 +259,7 @@ export class Api {
     const response = await client
       .request(target, {
         method: METHODS[verb],
-        isFrequent: target.pathname === CALLS_PATH,
+        isFrequent: JOB_PATHS.has(target.pathname),
         isRepeatable,
         timeoutMs,
         ...(body === undefined ? {} : { body }),

@@ -42,6 +42,7 @@ export const RESPONSES = {
   MessageStatus: messages.MESSAGE_STATUS,
   PublishedBatch: messages.PUBLISHED_BATCH,
   CallReplies: messages.CALL_REPLIES,
+  WatchUpdates: messages.WATCH_UPDATES,
   Replaced: messages.REPLACED,
   Cancelled: messages.CANCELLED,
   Promoted: messages.PROMOTED,

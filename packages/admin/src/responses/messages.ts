@@ -47,6 +47,13 @@ export const MESSAGE = object(
     error: text(
       'In `/channel/messages`: the last error of a leased message that waits for a retry, while nsqd remembers it.',
     ),
+    progress_json: exactText(
+      'In `/channel/messages`: what the run of a message in flight has last reported.',
+    ),
+    stopping: boolean('In `/channel/messages`: true for a message in flight that is cancelled.'),
+    result_json: exactText(
+      'In `/channel/messages`: the result in a finished record. Empty if the handler has returned nothing.',
+    ),
     headers: map("The message's headers, exactly as published. Absent if it has none."),
     ...onNode,
   },
@@ -214,6 +221,11 @@ export const PUBLISHED_BATCH = object({
 
 export const CALL_REPLIES = object({
   replies: list(map('A reply.'), 'The reply to each job call, in the order given.'),
+})
+
+export const WATCH_UPDATES = object({
+  watcher: exactText('To send in the next request.'),
+  updates: list(map('An update.'), 'The latest update of each watch that has had one.'),
 })
 
 export const REPLACED = object(

@@ -32,6 +32,10 @@ export const TOKEN_RESULT = object(
   },
   {
     node: text('With `wrong_node`: the HTTP address of the nsqd that has delivered the message.'),
+    stop: boolean(
+      'From `/extend`: the job is cancelled, so its handler should stop. Any response but a finish then ends the job as cancelled.',
+    ),
+    result_error: text('From a finish: why nsqd has not stored the result.'),
     unsaved: boolean(
       'With `unavailable`: the response is applied, but a crash or a failover could still undo it. This alone does not fail a `/receive` with `X-Tsq-Worker`.',
     ),
@@ -55,6 +59,9 @@ export const RECEIVED = object(
       "The channel's `max_run_time`, if it is shorter than the lease. It is then the worker's to enforce.",
     ),
     run_limit_ms: runLimit,
+    keeps_results: boolean(
+      'True if the channel has `keep_results`, so that a finish should have a result.',
+    ),
     results: results('With `finish`: the outcome of each token, in the order given.'),
     scope: text(
       '`node` if this node is replicated and the topic is not partitioned, so other nodes may have more.',

@@ -28,6 +28,8 @@ import type {
   CompactedChannel,
 } from './interfaces.ts'
 import { Scheduling } from './order/scheduling.ts'
+import { Runs } from './runs/runs.ts'
+import { type MessageListener, Watches } from './runs/watches.ts'
 import { Settler } from './responses/settler.ts'
 import type { PartTraits } from '../storage/part-kind.ts'
 import type { RemoteConsumers } from './sources/remote.ts'
@@ -272,7 +274,9 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
 
   #dispatch(): void {
     this.#wakeups.onTurn()
+    if (this.#messages.runs !== undefined) this.#endRuns(this.#messages.runs)
     this.#messages.replacedRuns?.endRuns()
+    this.#messages.watches?.findEnded(this.admin)
     if (!this.deferral.isComplete) this.deferral.continueScan(this.#host.releasedSequence)
     this.#activeFilter()?.run()
     if (this.#expiry.passHeld()) this.#wakeups.requestTurn()
@@ -326,12 +330,14 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
       case 'touch':
         return by === undefined ? 'not in flight' : this.#responses.touch(by, source, offset)
       case 'finish lease':
-        return this.leases.finish(source, offset, response.confirmation)
+        return this.leases.finish(source, offset, response.confirmation, response.result)
       case 'requeue lease':
         return this.leases.requeue(source, offset, response)
       case 'renew lease':
         if (by === undefined) return this.leases.renewFor(source, offset, response)
-        return this.leases.renew(source, offset, by, response.confirmation)
+        return this.leases.renew(source, offset, by, response)
+      case 'report progress':
+        return this.leases.reportProgress(source, offset, response.json)
       case 'check lease':
         return this.leases.check(source, offset)
       default:
@@ -368,6 +374,46 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   /** How many of the messages in flight are leased. */
   get leasedCount(): number {
     return this.#leases?.count ?? 0
+  }
+
+  // ---- Runs and watches -----------------------------------------------------------------------------------------
+
+  /** The progress and the stops of the messages in flight. The object lasts only while it has any. */
+  get runs(): Runs {
+    this.#messages.runs ??= new Runs({
+      stateOf: (sequence) => this.#window.stateOf(sequence),
+      requestTurn: () => this.#wakeups.requestTurn(),
+      cancel: (sequence) => this.#host.cancelStopped(this, sequence),
+    })
+    return this.#messages.runs
+  }
+
+  #endRuns(runs: Runs): void {
+    runs.endRuns()
+    if (runs.isEmpty) this.#messages.runs = undefined
+  }
+
+  /** Cancels a message in flight once its run ends, unless that run finishes it. */
+  stopRun(sequence: number): void {
+    this.runs.stop(sequence)
+    this.checkpoints.markChanged()
+    this.#messages.watches?.changed(sequence)
+  }
+
+  /** Undefined unless a message is watched. */
+  get watches(): Watches | undefined {
+    return this.#messages.watches
+  }
+
+  /** Tells a listener of the changes to a message, until the returned function is called. */
+  watch(sequence: number, listener: MessageListener): () => void {
+    const messages = this.#messages
+    const watches = (messages.watches ??= new Watches(() => this.#wakeups.requestTurn()))
+    watches.add(sequence, listener)
+    return () => {
+      watches.delete(sequence, listener)
+      if (watches.isEmpty && messages.watches === watches) messages.watches = undefined
+    }
   }
 
   // ---- Time -----------------------------------------------------------------------------------------------------
@@ -532,6 +578,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#scheduling.stop()
     this.#retries.stop()
     this.recorder?.clear()
+    this.watches?.allEnded()
     for (const subscriber of this.channel.subscribers.slice()) subscriber.close()
   }
 

@@ -78,6 +78,8 @@ export interface ChannelHost<C> {
   readonly reusedIds: DeadLetterHost<C>['reusedIds']
   /** Where the channel's records go; undefined while that is being opened. @throws {PublishFailure} */
   recordLog(channel: C): RecordLog | undefined
+  /** Cancels a message whose run was told to stop and has ended, if the message is still pending. */
+  cancelStopped(channel: C, sequence: number): void
   readonly logger: Logger
 }
 

@@ -14,6 +14,7 @@ import type { Checkpoints } from './operations/checkpoints.ts'
 import type { LogUsage } from './operations/log-usage.ts'
 import type { HeldMessages } from './order/held-messages.ts'
 import type { KeyIndex } from './order/index/key-index.ts'
+import type { Runs } from './runs/runs.ts'
 import type { ChannelTimes } from './time/channel-times.ts'
 import type { Deferral } from './time/deferral.ts'
 import type { DueTimes } from './time/due-times.ts'
@@ -39,6 +40,7 @@ export interface ChannelView {
     readonly filterHistory: FilterHistory | undefined
     interruptionsOf(sequence: number): number
     subscriberIdOf(sequence: number): number
+    readonly runs: Pick<Runs, 'progressOf' | 'stopped'> | undefined
     readonly completions: { has(sequence: number): boolean } | undefined
     readonly lastErrors: { get(sequence: number, attempts: number): string | undefined } | undefined
   }

@@ -1,5 +1,7 @@
 // Hot: every delivery and every response goes through here.
 
+import type { HandlerResult } from '@tsq/protocol'
+
 import { assert } from '../base/assert.ts'
 import type { Owner, Subscriber } from './consumers/subscriber.ts'
 import type { Completions } from './leases/completions.ts'
@@ -12,6 +14,8 @@ import type { UnsavedResponses } from './leases/unsaved-responses.ts'
 import type { ChannelTimes } from './time/channel-times.ts'
 import type { FilterHistory } from './filter/filter-history.ts'
 import type { HeldMessages } from './order/held-messages.ts'
+import type { Runs } from './runs/runs.ts'
+import type { Watches } from './runs/watches.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import { isTransition, LEASED, STATE_COUNT, UNREAD } from './transitions.ts'
 import {
@@ -123,6 +127,10 @@ export class Messages {
   unsavedResponses: UnsavedResponses | undefined
   /** Undefined unless a replacement waits for a message in flight. */
   replacedRuns: RunWatcher | undefined
+  /** Undefined unless a run has reported progress, or is to stop. */
+  runs: Runs | undefined
+  /** Undefined unless a message is watched. */
+  watches: Watches | undefined
   /** Undefined until a lease is finished. */
   completions: Completions | undefined
   /** Undefined until a lease fails with an error. */
@@ -276,7 +284,7 @@ export class Messages {
   discardAhead(sequence: number, outcome: Outcome): void {
     assert(sequence >= this.#window.cursor, VALID_TRANSITION)
     this.#window.dropAhead(sequence)
-    this.countSettled(1, outcome)
+    this.#countOne(sequence, outcome)
   }
 
   /**
@@ -297,6 +305,12 @@ export class Messages {
 
   countSettled(count: number, outcome: Outcome): void {
     if (outcome !== 'recovered') this.#counts[outcome] += count
+    if (count > 0) this.watches?.someEnded()
+  }
+
+  #countOne(sequence: number, outcome: Outcome): void {
+    if (outcome !== 'recovered') this.#counts[outcome] += 1
+    this.watches?.ended(sequence, outcome === 'expired' ? outcome : undefined)
   }
 
   /**
@@ -376,8 +390,13 @@ export class Messages {
    * Settles a message if `owner` has it in flight. This is the hottest path, so it does not go
    * through {@link settle}.
    */
-  finish(sequence: number, owner: Owner, ending: Ending = 'completed'): ResponseOutcome {
-    if (this.recorder !== undefined) this.#record(sequence, owner, ending)
+  finish(
+    sequence: number,
+    owner: Owner,
+    ending: Ending = 'completed',
+    result?: HandlerResult,
+  ): ResponseOutcome {
+    if (this.recorder !== undefined) this.#record(sequence, owner, ending, result)
     const outcome = this.#window.finish(sequence, owner.id)
     if (outcome !== 'done') return outcome
     assert(owner.inFlight > 0, 'a subscriber responds only to its messages in flight')
@@ -387,13 +406,15 @@ export class Messages {
     if (this.#hasHistories()) this.handled(sequence)
     if (this.order !== undefined) this.order.settled(sequence)
     if (this.replacedRuns !== undefined) this.replacedRuns.leftFlight(sequence)
+    if (this.runs !== undefined) this.runs.leftFlight(sequence)
+    if (this.watches !== undefined) this.watches.ended(sequence)
     return outcome
   }
 
-  #record(sequence: number, owner: Owner, ending: Ending): void {
+  #record(sequence: number, owner: Owner, ending: Ending, result: HandlerResult | undefined): void {
     const window = this.#window
     if (window.stateOf(sequence) === IN_FLIGHT && window.ownerOf(sequence) === owner.id)
-      this.recorder!.add(sequence, ending, owner)
+      this.recorder!.add(sequence, ending, owner, result)
   }
 
   /**
@@ -406,6 +427,8 @@ export class Messages {
       this.order !== undefined ||
       this.replacedRuns !== undefined ||
       this.recorder !== undefined ||
+      this.runs !== undefined ||
+      this.watches !== undefined ||
       this.#hasHistories()
     ) {
       while (count < max && this.finish(first + count, owner) === 'done') count += 1
@@ -435,6 +458,8 @@ export class Messages {
     }
     this.#inState[to]! += 1
     if (to === HELD) this.#held.add(sequence)
+    if (to === DEAD_LETTERING) this.watches?.ended(sequence)
+    else this.watches?.changed(sequence)
     if (from === IN_FLIGHT) this.order?.returned(sequence)
     // A message that is dead-lettered without being in flight has expired. No restart can bring an
     // expired message back, so its key need not wait until the dead letter is stored.
@@ -451,6 +476,7 @@ export class Messages {
     if (this.#window.stateOf(sequence) !== DEFERRED) this.move(sequence, DEFERRED)
     this.#window.setDeadline(sequence, due)
     this.#times.expectDue(sequence, due)
+    this.watches?.changed(sequence)
   }
 
   settle(sequence: number, outcome: Outcome): void {
@@ -459,7 +485,7 @@ export class Messages {
     if (this.#prepare(sequence, from)) this.#leave(sequence, from, SETTLED)
     this.#window.settle(sequence)
     this.forgetHistory(sequence)
-    this.countSettled(1, outcome)
+    this.#countOne(sequence, outcome)
     this.order?.settled(sequence)
   }
 
@@ -478,7 +504,10 @@ export class Messages {
     assert(this.#inState[from]! > 0, 'each state counts its messages')
     if (from === IN_FLIGHT) this.#disown(sequence)
     else if (from === HELD) this.#held.delete(sequence)
-    if (from === IN_FLIGHT) this.replacedRuns?.leftFlight(sequence)
+    if (from === IN_FLIGHT) {
+      this.replacedRuns?.leftFlight(sequence)
+      this.runs?.leftFlight(sequence)
+    }
     this.#inState[from]! -= 1
     this.sizes?.changed(sequence, to)
   }
@@ -524,6 +553,8 @@ export class Messages {
     owner.inFlight += count
     const timeoutMs = owner.msgTimeoutMs
     this.#times.expect(timeoutMs, now + timeoutMs, first, first + count)
+    if (this.watches === undefined) return
+    for (let sequence = first; sequence < first + count; sequence++) this.watches.changed(sequence)
   }
 
   // ---- All messages ---------------------------------------------------------------------------------------------
@@ -553,6 +584,8 @@ export class Messages {
     this.#inState.fill(0)
     this.leases?.clear()
     this.replacedRuns = undefined
+    this.runs = undefined
+    this.watches?.allEnded()
     this.completions = undefined
     this.lastErrors = undefined
     this.interruptions = undefined

@@ -15,6 +15,7 @@
 //   returned <message id> <letter id>     the record directly follows the returned message
 //   dropped <message id> <letter id>
 //   rerun                                 the record directly follows the new message
+//   stopped                               the checkpoints have the change, and the record only its token
 
 import { type ChannelName, HeaderFinder, withHeaders } from '@tsq/protocol'
 
@@ -32,7 +33,7 @@ export type Change =
   | { readonly kind: 'promoted'; readonly delays: readonly Promotion[] }
   | { readonly kind: 'cancelled'; readonly spared: readonly ChannelName[] }
   | { readonly kind: 'returned' | 'dropped'; readonly messageId: string; readonly letterId: string }
-  | { readonly kind: 'rerun' }
+  | { readonly kind: 'rerun' | 'stopped' }
 
 /** Builds a record in PUB_EXT format: length(uint16) JSON body. */
 export function encodeChange(sequence: number, change: Change, call?: CallKey): Buffer {
@@ -44,7 +45,7 @@ function wordsOf(change: Change): readonly string[] {
   if (change.kind === 'promoted')
     return change.delays.map(({ channel, epoch, dueMs }) => `${channel}/${epoch}/${dueMs}`)
   if (change.kind === 'cancelled') return ['except', ...change.spared]
-  return change.kind === 'rerun' ? [] : [change.messageId, change.letterId]
+  return 'messageId' in change ? [change.messageId, change.letterId] : []
 }
 
 /**
@@ -76,7 +77,7 @@ function changeOf(kind: string | undefined, words: readonly string[]): Change | 
   if (kind === 'cancelled') return { kind, spared: words.slice(1) as ChannelName[] }
   if (kind === 'returned' || kind === 'dropped')
     return { kind, messageId: words[0] ?? '', letterId: words[1] ?? '' }
-  return kind === 'rerun' ? { kind } : undefined
+  return kind === 'rerun' || kind === 'stopped' ? { kind } : undefined
 }
 
 function promotionOf(word: string): Promotion {

@@ -4,6 +4,7 @@ import { type ChannelName, frameBytesAt } from '@tsq/protocol'
 
 import { deadTopicName, recordTopicName } from '../base/dead-letter-names.ts'
 import type { Steps } from '../base/steps.ts'
+import { splitRecord } from '../channel/finished/format.ts'
 import { sequenceOf } from '../history/positions.ts'
 import { firstKeptIn } from '../kept/kept-index.ts'
 import { EXACT_TO_MS, publishedMsAt } from '../log/reading/frame-time.ts'
@@ -11,7 +12,7 @@ import type { FoundFrame } from '../log/reading/found-frame.ts'
 import { LogReader } from '../log/reading/log-reader.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { DeadLetterFilter } from '../peek/filter.ts'
-import { showKept } from '../peek/kept.ts'
+import { showRecord } from '../peek/kept.ts'
 import { FRAME_WORK, type LogPage, MAX_PAGE_BYTES, MAX_WORK, type PageQuery } from '../peek/page.ts'
 import type { PeekedMessage } from '../peek/peek.ts'
 import type { Clock } from '../time/clock.ts'
@@ -107,13 +108,15 @@ function* listLog(part: TopicPart, query: RecordQuery, logs: number): Steps<LogP
     const matches: [sequence: number, message: PeekedMessage][] = []
     for (const { sequence, frame } of framesIn(part, from, end)) {
       work += FRAME_WORK + frameBytesAt(frame.bytes, frame.start)
-      if (filter.matches(frame)) matches.push([sequence, showKept(frame, query.maxBytes)])
+      if (filter.matchesAll || filter.matches(splitRecord(frame).frame))
+        matches.push([sequence, showRecord(frame, query.maxBytes)])
     }
     for (const [sequence, message] of matches.toReversed()) {
       if (messages.length === query.limit || bytes >= MAX_PAGE_BYTES / logs)
         return downTo(sequence + 1, true)
       messages.push(message)
       bytes += message.body_base64.length + (message.headers?.length ?? 0)
+      bytes += message.result_json?.length ?? 0
     }
     end = from
     yield

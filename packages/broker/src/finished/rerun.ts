@@ -7,7 +7,7 @@ import { publishIdFinder } from '../kept/kept-index.ts'
 import { diskFailure, whenStored } from '../log/outcomes.ts'
 import type { KeptEntry } from '../peek/kept.ts'
 import { checkRoomToReturn } from '../publishing/max-depth.ts'
-import { isSufficient, recordChange } from '../topic/recording.ts'
+import { isSufficient, recordChange } from '../topic/part/recording.ts'
 import type { Topic } from '../topic/topic.ts'
 
 /**

@@ -1,7 +1,7 @@
 import { HeaderFinder, isRecordTopic, MESSAGE_ID_BYTES } from '@tsq/protocol'
 
 import type { ChannelLog } from '../channel/channel-log.ts'
-import { RECORD_ID } from '../channel/finished/format.ts'
+import { RECORD_ID, splitRecord } from '../channel/finished/format.ts'
 import { IdTable } from '../dedupe/id-table.ts'
 import type { JsonValue } from '../json/json-value.ts'
 import { ValueFinder } from '../json/value-finder.ts'
@@ -82,8 +82,10 @@ export class KeptIndex {
     }
   }
 
-  #add(sequence: number, { bytes, start, hasHeaders }: FoundFrame, onPublishId: OnPublishId): void {
+  #add(sequence: number, found: FoundFrame, onPublishId: OnPublishId): void {
     if (!this.#kept.admin.isPending(sequence)) return
+    const isIdInRecordBody = this.#messageId === RECORD_ID && this.#dedupeBy.startsWith('json:')
+    const { bytes, start, hasHeaders } = isIdInRecordBody ? splitRecord(found).frame : found
     const id = this.#messageId
     if (hasHeaders && id.findInFrame(bytes, start)) {
       this.byMessageId.find(bytes, id.start, Math.min(id.end, id.start + MESSAGE_ID_BYTES))

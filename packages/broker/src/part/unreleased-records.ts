@@ -11,7 +11,8 @@ export function recordUnreleased(
   sequences: readonly number[],
   ending: Ending,
 ): void {
-  for (const { name, recorder, filter } of channels.values()) {
+  for (const { name, recorder, filter, watches } of channels.values()) {
+    if (watches !== undefined) for (const sequence of sequences) watches.ended(sequence, ending)
     if (recorder === undefined) continue
     for (const sequence of sequences) {
       if (filter?.excludes(sequence) === true) continue

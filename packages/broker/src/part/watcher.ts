@@ -84,6 +84,10 @@ export class Watcher implements Host {
     return this.#part.deadTopic(channel)
   }
 
+  cancelStopped(channel: ChannelLog, sequence: number): void {
+    this.#part.cancelStopped(channel, sequence)
+  }
+
   recordLog(channel: ChannelLog): ReturnType<Host['recordLog']> {
     return this.#part.recordLog(channel)
   }

@@ -3,6 +3,7 @@
 import { frameBytesAt } from '@tsq/protocol'
 
 import type { Steps } from '../base/steps.ts'
+import { splitRecord } from '../channel/finished/format.ts'
 import { sequenceOf } from '../history/positions.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
 import type { FoundFrame } from '../log/reading/found-frame.ts'
@@ -92,4 +93,11 @@ function* sequenceIn(part: TopicPart, id: KeptId, dedupeBy: string): Steps<numbe
 export function showKept(frame: FoundFrame, maxBytes: number): PeekedMessage {
   const listed = { sequence: 0, state: 'waiting', attempts: 0, dueMs: undefined, owner: 0 } as const
   return showMessage(frame, listed, undefined, maxBytes).message
+}
+
+/** Like {@link showKept}, for a finished record. Its result is never truncated. */
+export function showRecord(record: FoundFrame, maxBytes: number): PeekedMessage {
+  const { frame, resultJson } = splitRecord(record)
+  const message = showKept(frame, maxBytes)
+  return resultJson === undefined ? message : { ...message, result_json: resultJson }
 }

@@ -21,6 +21,8 @@ export interface Listed {
   readonly owner: number
   /** Why its last attempt has failed, if that is known. */
   readonly error?: string | undefined
+  readonly progress?: string | undefined
+  readonly stopping?: true | undefined
 }
 
 /** How many due times are searched without a pause. Those of removed messages stay until they pass. */

@@ -27,6 +27,10 @@ export interface Whereabouts {
   readonly owner?: number
   /** Present for a message that is dead or waits for a retry, if the error of its last attempt is known. */
   readonly error?: string
+  /** What the run of a message in flight has last reported, as JSON. */
+  readonly progress?: string
+  /** Present for a message in flight that is cancelled. */
+  readonly stopping?: true
 }
 
 export interface Located {
@@ -120,7 +124,14 @@ export function whereabouts(
   if (isDead) return { state: 'dead', attempts, ...last }
   if (code !== DEFERRED && code !== IN_FLIGHT) return { state: 'waiting', attempts, ...last }
   const dueMs = Math.round(window.deadlineOf(sequence) + dueTimes.offsetMs())
-  return code === DEFERRED
-    ? { state: 'deferred', attempts, dueMs, ...last }
-    : { state: 'in_flight', attempts, dueMs, owner: messages.subscriberIdOf(sequence) }
+  if (code === DEFERRED) return { state: 'deferred', attempts, dueMs, ...last }
+  const progress = messages.runs?.progressOf(sequence)
+  return {
+    state: 'in_flight',
+    attempts,
+    dueMs,
+    owner: messages.subscriberIdOf(sequence),
+    ...(progress !== undefined && { progress }),
+    ...(messages.runs?.stopped.has(sequence) === true && { stopping: true }),
+  }
 }

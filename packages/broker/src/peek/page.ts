@@ -202,9 +202,11 @@ class LogSearch {
       dueMs,
       owner = 0,
       error,
+      progress,
+      stopping,
     } = whereabouts(this.#view, sequence, laterMs)
     if (state === 'finished' || state === 'dead') return undefined
     if ((wanted !== 'pending' && state !== wanted) || !this.#filter.matches(frame)) return undefined
-    return { sequence, state, attempts, dueMs, owner, error }
+    return { sequence, state, attempts, dueMs, owner, error, progress, stopping }
   }
 }

@@ -39,6 +39,12 @@ export interface PeekedMessage {
   readonly client?: string
   /** Why its last attempt has failed. Only pages have it. */
   readonly error?: string
+  /** What its current run has last reported. Only pages have it. */
+  readonly progress_json?: string
+  /** Present if it is cancelled, and its run has not ended. Only pages have it. */
+  readonly stopping?: true
+  /** The result in a finished record. */
+  readonly result_json?: string
   /** JSON text, since parsing would round large numbers. Absent for a message without any. */
   readonly headers?: string
   readonly body_base64: string
@@ -230,12 +236,15 @@ export function showMessage(
     ...(listed.dueMs === undefined ? {} : { due: listed.dueMs }),
     ...(client === undefined ? {} : { client }),
     ...(listed.error === undefined ? {} : { error: listed.error }),
+    ...(listed.progress === undefined ? {} : { progress_json: listed.progress }),
+    ...(listed.stopping && { stopping: listed.stopping }),
     ...(hasHeaders ? { headers: whole.toString('utf8', HEADERS_AT, extension) } : {}),
     body_base64: shown.toString('base64'),
     body_bytes: body.length,
     truncated: shown.length < body.length,
   }
-  return { message, bytes: extension + shown.length + (listed.error?.length ?? 0) }
+  const notes = (listed.error?.length ?? 0) + (listed.progress?.length ?? 0)
+  return { message, bytes: extension + shown.length + notes }
 }
 
 function freshAt(sequence: number): Listed {

@@ -59,6 +59,11 @@ export function effectWarnings(change: SettingOverrides, scope: SettingsScope): 
       'track_ids has no effect with dedupe_by=off',
     ],
     [
+      names('keep_results', 'keep_finished') &&
+        channels.some(({ keepResults, keepFinished }) => keepResults && keepFinished === 'off'),
+      'keep_results has no effect with keep_finished=off',
+    ],
+    [
       names('keep_finished') &&
         channels.some(({ keepFinished }) => keepFinished !== 'off') &&
         isEphemeralName(name),

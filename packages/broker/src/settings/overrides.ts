@@ -212,12 +212,17 @@ export function channelValues(overrides: SettingOverrides, limits: SettingLimits
 
 /**
  * Adds the defaults that depend on other settings. Where nsqd limits the attempts, a client must not
- * discard the message first, since it would then never become a dead letter.
+ * discard the message first, since it would then never become a dead letter. And a result needs a
+ * finished record.
  */
 export function withImplied(overrides: SettingOverrides): SettingOverrides {
   const limitsAttempts =
     Number(overrides['max_attempts']) > 0 || overrides['message_retries'] === 'yes'
-  return limitsAttempts ? { max_reported_attempts: CLIENT_MAX_ATTEMPTS, ...overrides } : overrides
+  return {
+    ...(limitsAttempts && { max_reported_attempts: CLIENT_MAX_ATTEMPTS }),
+    ...(overrides['keep_results'] === 'yes' && { keep_finished: '1d' }),
+    ...overrides,
+  }
 }
 
 function valuesOf(

@@ -327,6 +327,11 @@ export const channelTable = {
     doc: 'refuse to delete or empty the channel, its topic and its dead letters, and to seek past unfinished messages',
   }),
   keepFinished,
+  keepResults: yesOrNo({
+    name: 'keep_results',
+    default: false,
+    doc: "store what a job's handler has returned in its finished record. The default of keep_finished is then 1d",
+  }),
   alertAfterMs: alertAfter,
   filter,
 }

@@ -43,6 +43,7 @@ import type { RecordLog } from '../channel/finished/recorder.ts'
 import { frozenFailure } from '../publishing/appender.ts'
 import type { ConversionMark } from '../storage/stored-state.ts'
 import { AppliedSettings } from './part/applied-settings.ts'
+import { cancelStopped } from './part/cancellation.ts'
 import { PartChannels, type PartOwner } from './part/channels.ts'
 import { flushRecords, recordLogOf } from './part/finished-records.ts'
 import { checkConversion, emptyFrozen, freeze, thaw } from './part/freezing.ts'
@@ -387,6 +388,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   recordLog(channel: ChannelLog): RecordLog | undefined {
     return recordLogOf(this, this.#host, channel, this.#applied)
+  }
+
+  cancelStopped(channel: ChannelLog, sequence: number): void {
+    cancelStopped(this, channel, sequence).catch((error: unknown) => this.#host.onDefect(error))
   }
 
   /** See {@link flushRecords}. */

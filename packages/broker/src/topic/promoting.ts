@@ -5,9 +5,9 @@ import { OWN_DELAY } from '../channel/operations/promotions.ts'
 import { callKeyOf } from '../dedupe/call-keys.ts'
 import type { Promotion } from '../dedupe/change-records.ts'
 import { checkedSequenceOf } from '../history/positions.ts'
-import { confirmChannels } from './confirming.ts'
+import { confirmChannels } from './part/confirming.ts'
 import type { TopicPart } from './part.ts'
-import { isSufficient, recordChange } from './recording.ts'
+import { isSufficient, recordChange } from './part/recording.ts'
 import type { Topic } from './topic.ts'
 
 export interface PromoteOptions {

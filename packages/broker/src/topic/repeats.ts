@@ -7,7 +7,7 @@ import { type Change, readChange } from '../dedupe/change-records.ts'
 import { cancelledBy } from '../dedupe/directives.ts'
 import { whenStored } from '../log/outcomes.ts'
 import { frameOf, messageIdOf } from '../history/stored-message.ts'
-import { confirmChannels } from './confirming.ts'
+import { confirmChannels } from './part/confirming.ts'
 import type { TopicPart } from './part.ts'
 import type { Topic } from './topic.ts'
 
@@ -21,16 +21,15 @@ export interface FirstAttempt {
   readonly change: Change | undefined
 }
 
+export type Repeat = Pick<FirstAttempt, 'messageId' | 'change'>
+
 /**
  * Returns undefined unless a cancellation, promotion or rerun with this token has changed a message
  * within `dedupe_for`. Otherwise the promise resolves once that change is durable.
  *
  * @throws {NotDurable}, {PublishFailure}, or the error of a read.
  */
-export function repeatOf(
-  topic: Topic,
-  token: string,
-): Promise<{ readonly messageId: string | undefined }> | undefined {
+export function repeatOf(topic: Topic, token: string): Promise<Repeat> | undefined {
   const first = firstAttemptOf(topic, callKeyOf(token))
   return first && confirm(first)
 }
@@ -42,16 +41,12 @@ export function hasApplied(topic: Topic, token: string): boolean {
 }
 
 /** The first attempt may be waiting for checkpoints too, which its record does not tell. */
-async function confirm({
-  part,
-  record,
-  messageId,
-}: FirstAttempt): Promise<{ messageId: string | undefined }> {
+async function confirm({ part, record, messageId, change }: FirstAttempt): Promise<Repeat> {
   await Promise.all([
     whenStored(part.intake, record, record + 1),
     confirmChannels(part, [...part.channels.values()]),
   ])
-  return { messageId }
+  return { messageId, change }
 }
 
 /** @throws {NotDurable}, or the error of a read. */
@@ -69,7 +64,7 @@ export function firstAttemptOf(topic: Topic, call: CallKey | undefined): FirstAt
   return undefined
 }
 
-function readRecord(part: TopicPart, record: number): Pick<FirstAttempt, 'messageId' | 'change'> {
+function readRecord(part: TopicPart, record: number): Repeat {
   const frame = frameOf(part, record)
   if (frame === undefined) return { messageId: undefined, change: undefined }
   const { bytes, start } = frame

@@ -34,6 +34,12 @@ import { takesRequests } from './peers/peers.ts'
 import { Resizer } from './resizer.ts'
 import { withStreams } from './shard-streams.ts'
 
+/** The settings that a node of the previous release lacks, and the feature that announces each. */
+const NEW_SETTINGS = [
+  ['durability', 'durability'],
+  ['keep_results', 'results'],
+] as const
+
 /** For a topic without partitions. Long enough for a NATS election, and shorter than the commands' request timeout. */
 const WRITE_MS = 8_000
 const SYNC_MS = 3_000
@@ -237,9 +243,13 @@ export class Operations {
 
   /** A node that lacks a setting applies no further settings of its topic. @throws {ChangeRefused} */
   #checkSupported(values: Partitioning['values']): void {
-    const nodes = values['durability'] ? this.#context.peers.lacking('durability') : []
-    if (nodes.length > 0)
-      throw new ChangeRefused(`durability: upgrade every nsqd first; too old: ${nodes.join(', ')}`)
+    for (const [setting, feature] of NEW_SETTINGS) {
+      const nodes = values[setting] ? this.#context.peers.lacking(feature) : []
+      if (nodes.length > 0)
+        throw new ChangeRefused(
+          `${setting}: upgrade every nsqd first; too old: ${nodes.join(', ')}`,
+        )
+    }
   }
 
   #newRequestId(): string {

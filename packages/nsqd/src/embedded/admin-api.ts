@@ -10,8 +10,11 @@ import { listRoute } from '../http/jobs/list-route.ts'
 import { promoteRoute } from '../http/jobs/promote-route.ts'
 import { rerunRoute } from '../http/jobs/rerun-route.ts'
 import { replaceRoute } from '../http/jobs/replace-route.ts'
+import { watchRoute } from '../http/jobs/watch-route.ts'
 import { strict } from '../http/spec/strict.ts'
 import { FEATURES, statsRoute } from '../http/status-routes.ts'
+import { JobCalls } from '../jobs/job-calls.ts'
+import type { Watchers } from '../jobs/watching/watchers.ts'
 import type { NsqdOptions } from '../options/options.ts'
 import type { ScheduleService } from '../schedules/service.ts'
 import type { Sessions } from '../session/sessions.ts'
@@ -26,6 +29,7 @@ export function embeddedRoutes(
   options: NsqdOptions,
   sessions: Sessions,
   schedules: ScheduleService,
+  watchers: Watchers,
   dataPath: string,
   startedAt: Date,
 ): Route[] {
@@ -51,11 +55,14 @@ export function embeddedRoutes(
       gossip: undefined,
     }
   }
+  const jobHost = { broker, slicer, options, statsSource, watchers }
+  const calls = new JobCalls(jobHost)
   return [
     { method: 'GET', path: '/info', handle: () => ({ features: FEATURES }) },
     statsRoute({ slicer, startedAt, statsSource, versionText: VERSION_TEXT }),
     ...adminRoutes({ broker, slicer }).map(strict),
-    callsRoute({ broker, slicer, options, statsSource }),
+    callsRoute(jobHost, calls),
+    watchRoute(jobHost, calls),
     strict(declareRoute({ broker, slicer, schedules })),
     strict(replaceRoute({ broker, options })),
     strict(messageRoute({ broker, slicer, statsSource })),

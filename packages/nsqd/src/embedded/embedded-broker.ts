@@ -16,6 +16,7 @@ import {
 import { guard, optionsOf, RULES } from '@tsq/protocol/calls'
 
 import { jobSettingsOn } from '../declare/job-settings.ts'
+import { Watchers } from '../jobs/watching/watchers.ts'
 import { reportUnfinishedRestore } from '../offline/backup/staging.ts'
 import { importAtStart } from '../offline/import/at-start.ts'
 import { lockForWriting } from '../offline/owned-data-path.ts'
@@ -61,6 +62,8 @@ export class EmbeddedBroker implements AsyncDisposable {
   readonly #broker: Broker
   readonly #sessions: Sessions
   readonly #schedules: ScheduleService
+  /** On the real clock, since advance() would otherwise wait for each of their requests. */
+  readonly #watchers = new Watchers(new SystemClock())
   readonly #lock: DataPathLock | undefined
   readonly #disk: DiskSpace | undefined
   readonly #graceMs: number
@@ -165,6 +168,7 @@ export class EmbeddedBroker implements AsyncDisposable {
       this.#options,
       this.#sessions,
       this.#schedules,
+      this.#watchers,
       dataPath,
       this.#startedAt,
     )
@@ -182,6 +186,7 @@ export class EmbeddedBroker implements AsyncDisposable {
   }
 
   async #shutDown(): Promise<void> {
+    this.#watchers.close()
     if (this.#requests.size > 0) await Promise.allSettled(this.#requests)
     await stayAlive(this.#schedules.close())
     this.#broker.isStopping = true

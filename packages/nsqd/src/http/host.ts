@@ -1,5 +1,6 @@
 import type { Logger } from '@tsq/daemon'
 
+import type { Watchers } from '../jobs/watching/watchers.ts'
 import type { Lookupds } from '../lookup/lookupds.ts'
 import type { SharedNames } from '../shared-topics/shared-names.ts'
 import type { MetricsHost } from '../stats/metrics/metrics-host.ts'
@@ -21,6 +22,7 @@ export interface HttpHost extends MetricsHost {
     | 'otherNodes'
   >
   readonly sharedNames: SharedNames
+  readonly watchers: Watchers
   readonly addresses: { readonly http: string }
   readonly versionText: string
   readonly startedAt: Date

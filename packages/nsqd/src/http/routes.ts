@@ -1,6 +1,7 @@
 import { IgnoredInput, type Route } from '@tsq/daemon'
 
 import { Cluster } from '../jobs/cluster/nodes.ts'
+import { JobCalls } from '../jobs/job-calls.ts'
 import { OFFERS_PATH, offersOf } from '../shared-topics/offers.ts'
 import { metricsRoute } from '../stats/metrics/route.ts'
 import { adminRoutes } from './admin/admin-routes.ts'
@@ -18,6 +19,7 @@ import { listRoute } from './jobs/list-route.ts'
 import { promoteRoute } from './jobs/promote-route.ts'
 import { rerunRoute } from './jobs/rerun-route.ts'
 import { replaceRoute } from './jobs/replace-route.ts'
+import { watchRoute } from './jobs/watch-route.ts'
 import { peekRoutes } from './peek-routes.ts'
 import { batchRoute } from './publish/batch-route.ts'
 import { publishRoutes } from './publish/publish-routes.ts'
@@ -61,9 +63,10 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     .map((route) => checkStandalone(route, nsqd))
     .map((route) => warnOfLocalTimes(route, nsqd.logger))
     .map((route) => strict(ignored.watch(checkGivenValues(route, nsqd.logger), inputOf(route))))
+  const calls = new JobCalls(nsqd, new Cluster(nsqd, askByRoutes(nsqd)))
   // These refuse all input that they do not read.
-  const calls = callsRoute(nsqd, new Cluster(nsqd, askByRoutes(nsqd)))
-  return [...routes, calls, ...consumerRoutes(nsqd.httpConsumers, nsqd)]
+  const ofJobs = [callsRoute(nsqd, calls), watchRoute(nsqd, calls)]
+  return [...routes, ...ofJobs, ...consumerRoutes(nsqd.httpConsumers, nsqd)]
 }
 
 function offersRoute({ broker, sharedNames }: HttpHost): Route {

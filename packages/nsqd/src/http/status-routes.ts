@@ -51,6 +51,7 @@ export const FEATURES = [
   'announces_drain',
   'durability',
   'calls',
+  'results',
   'watching',
 ]
 

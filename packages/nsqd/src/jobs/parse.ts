@@ -1,7 +1,16 @@
 // Checks the fields of a call. A field that nsqd would ignore is refused, since `dryrun` would otherwise cancel a job.
 
 import { expectedWhere, parseWhere } from '@tsq/broker'
-import { isObject, isValidName, type JobCall, MAX_CALL_TIMEOUT_MS } from '@tsq/protocol'
+import {
+  isObject,
+  isValidName,
+  type JobCall,
+  type JobWatch,
+  MAX_CALL_TIMEOUT_MS,
+  MAX_WATCH_WAIT_MS,
+  MAX_WATCHES_PER_REQUEST,
+  type WatchRequest,
+} from '@tsq/protocol'
 
 import { MESSAGE_STATES } from './operations/pages.ts'
 
@@ -76,7 +85,7 @@ const FOR_ENDED = shape({ ...BY_ID, ...TOKEN }, ['channel'], IDS)
 const SHAPES = new Map<unknown, Shape>(
   Object.entries({
     find: shape(BY_ID, [], IDS),
-    cancel: shape({ ...BY_ID, ...TOKEN, dry_run: boolean }, [], IDS),
+    cancel: shape({ ...BY_ID, ...TOKEN, dry_run: boolean, running: boolean }, [], IDS),
     promote: shape({ ...BY_ID, ...TOKEN }, [], IDS),
     retry: FOR_ENDED,
     rerun: FOR_ENDED,
@@ -114,11 +123,68 @@ const SHAPES = new Map<unknown, Shape>(
   } satisfies Record<JobCall['op'], Shape>),
 )
 
+const key = integer(0)
+const WATCH: Shape = {
+  fields: new Map(
+    Object.entries({
+      key,
+      topic: name,
+      channel: name,
+      id: someText,
+      for: string('changes or result', (text) => text === 'changes' || text === 'result'),
+      each_node: boolean,
+    }),
+  ),
+  required: ['topic', 'channel', 'id'],
+  either: undefined,
+}
+const WATCH_REQUEST: Shape = {
+  fields: new Map(
+    Object.entries({
+      watcher: someText,
+      watch: listOf('objects with an integer key', (one) => isObject(one) && !key(one['key'])),
+      forget: listOf('keys', (one) => !key(one)),
+      wait_ms: integer(0, MAX_WATCH_WAIT_MS),
+    }),
+  ),
+  required: [],
+  either: undefined,
+}
+
+function listOf(expected: string, isValid: (item: unknown) => boolean): Check {
+  return (value) =>
+    Array.isArray(value) && value.length <= MAX_WATCHES_PER_REQUEST && value.every(isValid)
+      ? undefined
+      : `a list of up to ${MAX_WATCHES_PER_REQUEST} ${expected}`
+}
+
 /** Returns the call, or else what is wrong with it. */
 export function parseCall(given: unknown): JobCall | string {
   if (!isObject(given)) return 'a call must be an object'
-  const { fields, required, either } = SHAPES.get(given['op']) ?? {}
-  if (fields === undefined) return `op must be one of ${[...SHAPES.keys()].join(', ')}`
+  const ofOp = SHAPES.get(given['op'])
+  if (ofOp === undefined) return `op must be one of ${[...SHAPES.keys()].join(', ')}`
+  const problem = problemIn(given, ofOp)
+  if (problem !== undefined) return problem
+  if (given['headers'] === true && given['max_bytes'] === undefined && given['op'] !== 'list')
+    return 'headers needs max_bytes'
+  return given as unknown as JobCall
+}
+
+/** Returns the request, or else what is wrong with it. Of its watches, only the keys are checked. */
+export function parseWatchRequest(given: unknown): WatchRequest<{ readonly key: number }> | string {
+  if (!isObject(given)) return 'expected a JSON object'
+  return problemIn(given, WATCH_REQUEST) ?? given
+}
+
+/** Returns the watch, or else what is wrong with it. */
+export function parseWatch(given: { readonly key: number }): JobWatch | string {
+  return problemIn(given, WATCH) ?? (given as JobWatch)
+}
+
+function problemIn(
+  given: Readonly<Record<string, unknown>>,
+  { fields, required, either }: Shape,
+): string | undefined {
   for (const field in given) {
     const check = fields.get(field)
     if (check === undefined)
@@ -126,12 +192,10 @@ export function parseCall(given: unknown): JobCall | string {
     const expected = check(given[field])
     if (expected !== undefined) return `${field} must be ${expected}`
   }
-  for (const field of required!) if (given[field] === undefined) return `${field} is missing`
+  for (const field of required) if (given[field] === undefined) return `${field} is missing`
   if (either !== undefined && either.filter((field) => given[field] !== undefined).length !== 1)
     return `give exactly one of ${either.join(', ')}`
-  if (given['headers'] === true && given['max_bytes'] === undefined && given['op'] !== 'list')
-    return 'headers needs max_bytes'
-  return given as unknown as JobCall
+  return undefined
 }
 
 export function timeoutOf(call: { readonly timeout_ms?: number | undefined }): number {

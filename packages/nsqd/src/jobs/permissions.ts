@@ -49,8 +49,8 @@ export function refusalOf(
 }
 
 /**
- * Whether the user may find, cancel and promote by a publish id, which does no more than a publisher
- * could with `##replace` and `##cancel`.
+ * Whether the user may find, cancel and promote by a publish id. A publisher decides anyway whether
+ * a job is to run, with `##replace` and `##cancel`.
  */
 export function publishesJobs(broker: Broker, grant: Grant, topic: string): boolean {
   return broker.find(topic)?.intake.tracked !== undefined && grant.allows('publish', topic, '')

@@ -95,8 +95,8 @@ export function answerAll<C extends SharedCall>(
 function sizeOf(reply: NodeReply): number {
   if (!isAnswer(reply)) return 0
   if (reply.page !== undefined) return MAX_RESPONSE_BYTES
-  const { body, body_base64: base64, headers_json: headers } = reply.job ?? {}
-  return (
-    (((body ?? base64)?.length ?? 0) + (headers?.length ?? 0)) * (1 + (reply.jobs?.length ?? 0))
-  )
+  const { body, body_base64: base64, headers_json: headers, result_json: result } = reply.job ?? {}
+  const characters =
+    ((body ?? base64)?.length ?? 0) + (headers?.length ?? 0) + (result?.length ?? 0)
+  return characters * (1 + (reply.jobs?.length ?? 0))
 }

@@ -1,8 +1,14 @@
 // Hot: runs for every token that a client sends back.
 
-import { Confirmation, confirmedOutcome, type LeaseOutcome } from '@tsq/broker'
-import { allPartitions, channelIn, type LeaseAction, responseOf } from '@tsq/cluster'
-import { LEASE_BYTES, readIdPrefix } from '@tsq/protocol'
+import { Confirmation, confirmedOutcome } from '@tsq/broker'
+import {
+  allPartitions,
+  applyAction,
+  type CallOutcome,
+  channelIn,
+  type LeaseAction,
+} from '@tsq/cluster'
+import { readIdPrefix } from '@tsq/protocol'
 
 import type { ReceiveHost } from './host.ts'
 import type { Origin } from './tokens.ts'
@@ -16,14 +22,18 @@ const SAVE_AT_ONCE = { limitMs: TRY_MS, delayMs: 0 }
 
 export const OUTCOMES = ['ok', 'lost', 'wrong_node', 'unavailable'] as const
 type ReportedOutcome = (typeof OUTCOMES)[number]
-/** `unsaved` means that a response is applied, but is not durable yet. */
-export type Outcome = ReportedOutcome | 'unsaved'
+/**
+ * `unsaved` means that a response is applied, but is not durable yet. `stopped` means that a lease is
+ * renewed, but that its message is cancelled.
+ */
+export type Outcome = ReportedOutcome | 'unsaved' | 'stopped'
 
 /**
  * Reports an unsaved response as `unavailable`, so that the client repeats it like a response that
  * has not reached its log.
  */
 export function reportedOutcome(outcome: Outcome): ReportedOutcome {
+  if (outcome === 'stopped') return 'ok'
   return outcome === 'unsaved' ? 'unavailable' : outcome
 }
 
@@ -48,7 +58,8 @@ export class LeaseResponses {
   async apply(origin: Origin, leases: readonly string[], action: LeaseAction): Promise<Outcome[]> {
     const { replication } = this.#host
     const confirmation = action.renew === undefined ? new Confirmation() : undefined
-    const local = this.#applyHere(origin, leases, action, confirmation)
+    const channel = this.#host.broker.find(origin.topic)?.channels.get(origin.channel)
+    const local = applyAction(channel, action, Buffer.from(leases.join(''), 'latin1'), confirmation)
     const saving =
       confirmation?.isEmpty === false &&
       new Promise<boolean>((resolve) => confirmation.wait(SAVE_AT_ONCE, resolve))
@@ -59,7 +70,7 @@ export class LeaseResponses {
     if (saving !== false) {
       const isSaved = await saving
       for (const [i, outcome] of local.entries()) {
-        const confirmed = confirmedOutcome(outcome, isSaved)
+        const confirmed = outcome === 'stopped' ? outcome : confirmedOutcome(outcome, isSaved)
         if (confirmed !== outcome) outcomes[i] = outcomeOf(confirmed, action)
       }
     }
@@ -67,26 +78,12 @@ export class LeaseResponses {
     return outcomes
   }
 
-  #applyHere(
-    origin: Origin,
-    leases: readonly string[],
-    action: LeaseAction,
-    confirmation: Confirmation | undefined,
-  ): LeaseOutcome[] {
-    const listed = Buffer.from(leases.join(''), 'latin1')
-    const channel = this.#host.broker.find(origin.topic)?.channels.get(origin.channel)
-    const response = responseOf(action, confirmation)
-    return leases.map(
-      (_, i) => channel?.respond(undefined, listed, i * LEASE_BYTES, response) ?? 'elsewhere',
-    )
-  }
-
   /** The outcome of a lease in a topic whose logs no other node can serve. */
-  #outcomeAlone(origin: Origin, lease: string, outcome: LeaseOutcome): Outcome {
+  #outcomeAlone(origin: Origin, lease: string, outcome: CallOutcome): Outcome {
     // Accept a valid lease before comparing the node's address, which may have changed in a
     // restart.
     if (outcome === 'done') return 'ok'
-    if (outcome === 'unsaved') return outcome
+    if (outcome === 'unsaved' || outcome === 'stopped') return outcome
     // Independent nodes can issue equal ids, so this node's `lost` says nothing about a lease from
     // another node.
     if (origin.node !== this.#host.address()) return 'wrong_node'
@@ -103,7 +100,7 @@ export class LeaseResponses {
     origin: Origin,
     leases: readonly string[],
     action: LeaseAction,
-    local: readonly LeaseOutcome[],
+    local: readonly CallOutcome[],
   ): Promise<Outcome[]> {
     const { broker, replication } = this.#host
     const passed = leases.filter((_, i) => local[i] === 'elsewhere')
@@ -148,7 +145,8 @@ export class LeaseResponses {
 }
 
 /** The outcome of a lease whose log has answered. */
-function outcomeOf(outcome: LeaseOutcome, { renew }: LeaseAction): Outcome {
+function outcomeOf(outcome: CallOutcome, { renew }: LeaseAction): Outcome {
+  if (outcome === 'stopped') return outcome
   if (outcome === 'done') return 'ok'
   return outcome === 'unsaved' && renew === undefined ? 'unsaved' : 'lost'
 }

@@ -12,6 +12,7 @@ import { pub } from './commands/pub.ts'
 import { pubExt } from './commands/pub-ext.ts'
 import { rdy } from './commands/rdy.ts'
 import { renew } from './commands/renew.ts'
+import { finExt, progress } from './commands/reports.ts'
 import { req } from './commands/req.ts'
 import { sub } from './commands/sub.ts'
 import { touch } from './commands/touch.ts'
@@ -32,6 +33,8 @@ export type CommandHandler = (session: CommandContext, input: Input) => number
 
 const handlers: Readonly<Record<string, CommandHandler>> = {
   FIN: fin,
+  FIN_EXT: finExt,
+  PROGRESS: progress,
   RDY: rdy,
   REQ: req,
   TOUCH: touch,

@@ -24,7 +24,7 @@ const MAX_TOKENS = 8
 export const SIZE_BYTES = 4
 
 /** The commands that have a body. */
-type BodyCommand = PublishCommand | 'IDENTIFY' | 'AUTH' | 'RENEW'
+type BodyCommand = PublishCommand | 'IDENTIFY' | 'AUTH' | 'RENEW' | 'FIN_EXT' | 'PROGRESS'
 
 /**
  * The current command: a view of the bytes read so far. One object serves all commands of a connection.

@@ -25,9 +25,12 @@ import {
   encodeResponse,
   FRAME_HEADER_BYTES,
   FRAME_SIZE_BYTES,
+  type HandlerResult,
   RESPONSE_DEAD,
+  RESPONSE_KEEPS_RESULTS,
   RESPONSE_MAX_ATTEMPTS,
   RESPONSE_RENEWED,
+  RESPONSE_STOP,
   RESPONSE_SUSPECT,
 } from '@tsq/protocol'
 
@@ -91,6 +94,8 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   #token = -1
   /** The `max_attempts` that was sent last. */
   #maxAttempts = -1
+  /** The `keep_results` that was sent last. */
+  #keepsResults: boolean | undefined
   /** Whether deliveries are stopped until the consumer sends something. */
   #isStalled = false
   /**
@@ -207,6 +212,7 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
 
   leased(token: number): void {
     if (this.#connection.identity.takesMaxAttempts) this.#announceMaxAttempts()
+    if (this.#connection.identity.takesReports) this.#announceResults()
     if (token === this.#token) return
     this.#token = token
     this.#connection.send(encodeLeaseToken(token), undefined)
@@ -217,6 +223,14 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
     if (maxAttempts === this.#maxAttempts) return
     this.#maxAttempts = maxAttempts
     this.#connection.send(encodeResponse(RESPONSE_MAX_ATTEMPTS + maxAttempts), undefined)
+  }
+
+  #announceResults(): void {
+    const keepsResults = this.#channel?.settings.keepResults ?? this.#keepsResults
+    if (keepsResults === this.#keepsResults) return
+    this.#keepsResults = keepsResults
+    const frame = encodeResponse(RESPONSE_KEEPS_RESULTS + (keepsResults ? 'yes' : 'no'))
+    this.#connection.send(frame, undefined)
   }
 
   announceSuspect(): void {
@@ -259,10 +273,10 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
    * Handles a FIN. For a lease the result is always `done`, because a refusal is reported
    * separately, through {@link refused}.
    */
-  finish(source: Buffer, offset: number): ResponseOutcome {
+  finish(source: Buffer, offset: number, result?: HandlerResult): ResponseOutcome {
     if (this.#leases !== undefined) {
       const before = totalInFlight(this)
-      this.#leases.finish(source, offset)
+      this.#leases.finish(source, offset, result)
       // Count the FIN only if it freed a slot, so that a repeated response is not counted twice.
       if (totalInFlight(this) < before) this.finishCount += 1
       return 'done'
@@ -270,6 +284,10 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
     const outcome = this.#channel!.respond(this, source, offset, FINISH)
     if (outcome === 'done') this.finishCount += 1
     return outcome
+  }
+
+  reportProgress(source: Buffer, offset: number, json: string): void {
+    this.#leases!.reportProgress(source, offset, json)
   }
 
   get takesRuns(): boolean {
@@ -312,6 +330,11 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   refused(lease: string, why: Exclude<LeaseOutcome, 'done'>): void {
     const code = why === 'lost' ? 'E_LEASE_LOST' : 'E_LEASE_ELSEWHERE'
     this.#connection.reply(encodeError(Buffer.from(`${code} ${lease}`, 'latin1')))
+  }
+
+  stopped(lease: string): void {
+    if (this.#connection.identity.takesReports)
+      this.#connection.reply(encodeResponse(RESPONSE_STOP + lease))
   }
 
   close(): void {

@@ -3,6 +3,7 @@ import { callRoute, createLogger, type HttpResponse, type Route, withDefaults } 
 
 import { embeddedRoutes } from '../../src/embedded/admin-api.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../src/options/options.ts'
+import { Watchers } from '../../src/jobs/watching/watchers.ts'
 import { ScheduleService } from '../../src/schedules/service.ts'
 import { type Sessions, sessionsFor } from '../../src/session/sessions.ts'
 import type { Transport } from '../../src/session/transport.ts'
@@ -70,6 +71,7 @@ export class MemoryNsqd {
       options,
       sessions,
       new ScheduleService(context),
+      new Watchers(broker.clock),
       DATA_PATH,
       new Date(0),
     ))

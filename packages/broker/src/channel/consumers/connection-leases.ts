@@ -1,6 +1,6 @@
 // Hot: `finish` runs for every leased message.
 
-import { LEASE_BYTES } from '@tsq/protocol'
+import { type HandlerResult, LEASE_BYTES } from '@tsq/protocol'
 
 import type { Channel } from '../channel.ts'
 import type { LeaseOutcome, RequeueKind } from '../../window/outcomes.ts'
@@ -42,7 +42,6 @@ export class ConnectionLeases {
   #route: LeaseRoute | undefined
   readonly #confirmation = new Confirmation()
   readonly #finish: LeaseResponse = { verb: 'finish lease', confirmation: this.#confirmation }
-  readonly #renewal: LeaseResponse = { verb: 'renew lease', confirmation: this.#confirmation }
   #unconfirmed = new UnconfirmedLeases()
   /**
    * The reports that are still waiting, oldest first. The list stays short, because each wait ends
@@ -76,11 +75,19 @@ export class ConnectionLeases {
     return own.leases.longestMs(settings.maxRunTimeMs > 0 ? 0 : this.#sender.msgTimeoutMs)
   }
 
-  finish(source: Buffer, offset: number): void {
-    const outcome = this.#channel.respond(this.#sender, source, offset, this.#finish)
+  finish(source: Buffer, offset: number, result?: HandlerResult): void {
+    const response = result === undefined ? this.#finish : { ...this.#finish, result }
+    const outcome = this.#channel.respond(this.#sender, source, offset, response)
     if (outcome === 'done') return this.#accepted(source, offset)
     const lease = leaseAt(source, offset)
-    this.#routeFor(lease, outcome)?.finish(lease)
+    this.#routeFor(lease, outcome)?.finish(lease, result)
+  }
+
+  /** The sender is not told of a lease that has ended, since its next renewal does that. */
+  reportProgress(source: Buffer, offset: number, json: string): void {
+    const response = { verb: 'report progress', json } as const
+    if (this.#channel.respond(this.#sender, source, offset, response) === 'elsewhere')
+      this.#openRoute()?.reportProgress(leaseAt(source, offset), json)
   }
 
   /**
@@ -119,8 +126,14 @@ export class ConnectionLeases {
    */
   renew(listed: Buffer, done: () => void): void {
     const passed: string[] = []
-    for (let at = 0; at < listed.length; at += LEASE_BYTES) {
-      const outcome = this.#channel.respond(this.#sender, listed, at, this.#renewal)
+    let at = 0
+    const renewal: LeaseResponse = {
+      verb: 'renew lease',
+      confirmation: this.#confirmation,
+      onStopped: () => this.#sender.stopped?.(leaseAt(listed, at)),
+    }
+    for (; at < listed.length; at += LEASE_BYTES) {
+      const outcome = this.#channel.respond(this.#sender, listed, at, renewal)
       if (outcome === 'done') continue
       const lease = leaseAt(listed, at)
       if (this.#routeFor(lease, outcome) !== undefined) passed.push(lease)

@@ -1,11 +1,15 @@
 // How responses to leases reach the partitions that other nodes lead.
 
+import type { HandlerResult } from '@tsq/protocol'
+
 import type { LeaseOutcome, RequeueKind } from '../../window/outcomes.ts'
 import type { LeaseHolder, Subscriber } from './subscriber.ts'
 
 /** A subscriber that holds leases, and is told of those that it cannot use. */
 export interface LeaseSender extends Subscriber {
   refused(lease: string, why: Exclude<LeaseOutcome, 'done'>): void
+  /** Called before the answer to a renewal, for each renewed lease whose message is cancelled. */
+  stopped?(lease: string): void
 }
 
 /** A sender that has asked for leases. */
@@ -13,7 +17,9 @@ export type HoldingSender = LeaseSender & { readonly holder: LeaseHolder }
 
 /** Takes one sender's leases that no log of this node serves. */
 export interface LeaseRoute {
-  finish(lease: string): void
+  finish(lease: string, result?: HandlerResult): void
+  /** May be lost, since the holder repeats it. */
+  reportProgress(lease: string, json: string): void
   requeue(lease: string, delayMs: number, kind: RequeueKind): void
   /**
    * Has each leader renew its share of the leases, and then reclaim the holder's others.

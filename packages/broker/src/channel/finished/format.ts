@@ -10,10 +10,16 @@
 //   ##finished_error     the error of the last failed attempt, if known
 //   ##finished_interruptions  how many runs ended with their worker; absent if none did
 //   ##finished_letter    for a dropped dead letter: its own id, and the epoch of the channel that kept it
+//   ##finished_result    the size of the handler's result, which follows the body as JSON; 0 for no value
+//   ##finished_result_error  why the handler's result could not be stored
+//
+// A result is no header, because all headers together have at most 64 KiB.
 
 import {
   extensionBytesAt,
+  FRAME_SIZE_BYTES,
   frameBytesAt,
+  type HandlerResult,
   HeaderFinder,
   HEADERS_AT,
   HEADERS_LENGTH_BYTES,
@@ -52,15 +58,22 @@ export interface EndDetails {
   readonly by: string | undefined
   readonly interruptions?: number
   readonly error?: string | undefined
+  readonly result?: HandlerResult | undefined
 }
 
 const PREFIX = '##finished_'
 export const RECORD_ID = new HeaderFinder(`${PREFIX}id`)
 export const RECORD_ENDING = new HeaderFinder(`${PREFIX}as`)
 export const RECORD_LETTER = new HeaderFinder(`${PREFIX}letter`)
+const RECORD_RESULT = new HeaderFinder(`${PREFIX}result`)
 const NAMES = ['id', 'as', 'attempts', 'added', 'started', 'by', 'error', 'interruptions']
 /** The headers that few messages have, so that one scan rules them all out. */
-const RARE_HEADERS = [...NAMES.map((name) => new HeaderFinder(PREFIX + name)), RECORD_LETTER, ADDED]
+const RARE_HEADERS = [
+  ...[...NAMES, 'result_error'].map((name) => new HeaderFinder(PREFIX + name)),
+  RECORD_LETTER,
+  RECORD_RESULT,
+  ADDED,
+]
 const BEFORE_ID = Buffer.from(`"${PREFIX}id":"`)
 const NO_HEADERS = Buffer.from('{}')
 const MAX_NAME_LENGTH = 512
@@ -85,7 +98,8 @@ export function encodeRecord(frame: FoundFrame, details: EndDetails): Buffer {
   if (rare !== undefined && rare !== ADDED) own = ownHeadersOf(frame)
   const suffix = suffixOf(details, addedMsAt(bytes, start, rare !== undefined))
   const maxHeaders = own.length + BEFORE_ID.length + MESSAGE_ID_BYTES + suffix.length
-  const maxBytes = HEADERS_LENGTH_BYTES + maxHeaders + end - body
+  const result = details.result?.json ?? ''
+  const maxBytes = HEADERS_LENGTH_BYTES + maxHeaders + end - body + Buffer.byteLength(result)
   const record = maxBytes <= scratch.length ? scratch : Buffer.allocUnsafeSlow(maxBytes)
 
   // Reopen the message's JSON object, which may be empty and may have white space around its end.
@@ -101,7 +115,28 @@ export function encodeRecord(frame: FoundFrame, details: EndDetails): Buffer {
   record.set(suffix, at)
   at += suffix.length
   record.writeUInt16BE(at - HEADERS_LENGTH_BYTES, 0)
-  return record.subarray(0, at + bytes.copy(record, at, body, end))
+  at += bytes.copy(record, at, body, end)
+  return record.subarray(0, result === '' ? at : at + record.write(result, at))
+}
+
+/**
+ * Separates a record's result from its message. The frame is a copy if the record has a result, and
+ * is otherwise the one that was given.
+ */
+export function splitRecord(frame: FoundFrame): { frame: FoundFrame; resultJson?: string } {
+  const { bytes, start, hasHeaders } = frame
+  if (!hasHeaders || !RECORD_RESULT.findInFrame(bytes, start)) return { frame }
+  const size = Number(bytes.toString('latin1', RECORD_RESULT.start, RECORD_RESULT.end))
+  const begin = start + MESSAGE_BODY_OFFSET
+  const end = start + frameBytesAt(bytes, start)
+  // A publisher may have given an earlier release's record a header of this name.
+  if (!(size >= 0 && size <= end - begin - extensionBytesAt(bytes, begin))) return { frame }
+  const copy = Buffer.from(bytes.subarray(start, end - size))
+  copy.writeUInt32BE(copy.length - FRAME_SIZE_BYTES)
+  return {
+    frame: { ...frame, bytes: copy, start: 0 },
+    resultJson: bytes.toString('utf8', end - size, end),
+  }
 }
 
 /** Builds the record of a dead letter that was dropped, from what the letter says of its message. */
@@ -128,7 +163,7 @@ function ownHeadersOf({ bytes, start }: FoundFrame): Buffer {
 /** The JSON that follows the message id. Consecutive records often have the same. */
 function suffixOf(details: EndDetails, addedMs: number): Buffer {
   if (lastSuffix?.details === details && lastSuffix.addedMs === addedMs) return lastSuffix.bytes
-  const { ending, epoch, attempts, startedMs, by, interruptions = 0, error } = details
+  const { ending, epoch, attempts, startedMs, by, interruptions = 0, error, result } = details
   const members = JSON.stringify({
     '##finished_as': ending,
     '##finished_attempts': String(attempts),
@@ -139,6 +174,9 @@ function suffixOf(details: EndDetails, addedMs: number): Buffer {
     '##finished_by': by?.slice(0, MAX_NAME_LENGTH),
     '##finished_error': error?.slice(0, MAX_ERROR_LENGTH),
     '##finished_interruptions': interruptions > 0 ? String(interruptions) : undefined,
+    '##finished_result':
+      result?.json === undefined ? undefined : String(Buffer.byteLength(result.json)),
+    '##finished_result_error': result?.error?.slice(0, MAX_ERROR_LENGTH),
   })
   lastSuffix = { details, addedMs, bytes: Buffer.from(`/${epoch}",${members.slice(1)}`) }
   return lastSuffix.bytes
@@ -149,7 +187,8 @@ function suffixOf(details: EndDetails, addedMs: number): Buffer {
  *
  * @param needsId whether it gets its original message id as its publish id.
  */
-export function messageOfRecord({ bytes, start }: FoundFrame, needsId: boolean): Buffer {
+export function messageOfRecord(record: FoundFrame, needsId: boolean): Buffer {
+  const { bytes, start } = splitRecord(record).frame
   const marks: Record<string, string> = { '##repeat': 'rerun' }
   if (needsId && RECORD_ID.findInFrame(bytes, start))
     marks['##id'] = bytes.toString('latin1', RECORD_ID.start, RECORD_ID.start + MESSAGE_ID_BYTES)

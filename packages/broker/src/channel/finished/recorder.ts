@@ -1,3 +1,5 @@
+import type { HandlerResult } from '@tsq/protocol'
+
 import type { Logger } from '../../base/logger.ts'
 import { PublishFailure } from '../../log/outcomes.ts'
 import type { FoundFrame } from '../../log/reading/found-frame.ts'
@@ -34,7 +36,7 @@ export interface RecorderHost {
   readonly channel: {
     readonly name: string
     readonly epoch: number
-    readonly settings: { readonly droppedTo?: string | undefined }
+    readonly settings: { readonly droppedTo?: string | undefined; readonly keepResults: boolean }
     requestTurn(): void
   }
   readonly part: {
@@ -97,8 +99,9 @@ export class Recorder {
    * Must be called before the message is settled.
    *
    * @param consumer the one that has finished it.
+   * @param given what that consumer's handler has returned.
    */
-  add(sequence: number, ending: Ending, consumer?: Owner): void {
+  add(sequence: number, ending: Ending, consumer?: Owner, given?: HandlerResult): void {
     const { channel, part, window, clock, messages } = this.#host
     // The record of an earlier job's dead letter would pass for the latest with its id. A consumer
     // of dead letters may have handled or moved them, which is no drop.
@@ -119,6 +122,7 @@ export class Recorder {
     const by = consumer ? consumer.name : failure?.run?.by
     const interruptions = messages.interruptionsOf(sequence)
     const error = failure?.text
+    const result = channel.settings.keepResults ? given : undefined
     const last = this.#details.at(-1)
     const isAlike =
       last?.ending === ending &&
@@ -127,10 +131,11 @@ export class Recorder {
       last.startedMs === startedMs &&
       last.by === by &&
       last.interruptions === interruptions &&
-      last.error === error
+      last.error === error &&
+      last.result === result
     this.#sequences.push(sequence)
     this.#details.push(
-      isAlike ? last : { ending, epoch, attempts, startedMs, by, interruptions, error },
+      isAlike ? last : { ending, epoch, attempts, startedMs, by, interruptions, error, result },
     )
   }
 

@@ -1,6 +1,12 @@
 // Hot: `finish` runs for every leased message. See docs/dev/workers.md#leases.
 
-import { MESSAGE_ID_BYTES, readIdTail, readSequence, readToken } from '@tsq/protocol'
+import {
+  type HandlerResult,
+  MESSAGE_ID_BYTES,
+  readIdTail,
+  readSequence,
+  readToken,
+} from '@tsq/protocol'
 
 import type { SavedLeases } from '../../checkpoint/format/leases.ts'
 import type { Clock } from '../../time/clock.ts'
@@ -15,6 +21,7 @@ import {
 import type { ChannelContext, ChannelLimits } from '../host.ts'
 import type { Responses } from '../responses/responses.ts'
 import type { LeaseResponse, Renewal } from '../responses/verbs.ts'
+import type { Runs } from '../runs/runs.ts'
 import type { ChannelState } from '../state.ts'
 import { isGrantId } from '../../window/cells.ts'
 import type { LeaseOutcome } from '../../window/outcomes.ts'
@@ -39,6 +46,7 @@ const PASSED_ON_WITHIN_MS = 10_000
 interface LeasingChannel {
   readonly isExiting: boolean
   readonly settings: ChannelValues
+  readonly runs: Runs
   readonly checkpoints: {
     readonly wallOffsetMs: number
     markChanged(): void
@@ -139,10 +147,15 @@ export class Leases {
 
   // ---- Responses and renewals -----------------------------------------------------------------------------------
 
-  finish(source: Buffer, offset: number, confirmation?: Confirmation): LeaseOutcome {
+  finish(
+    source: Buffer,
+    offset: number,
+    confirmation?: Confirmation,
+    result?: HandlerResult,
+  ): LeaseOutcome {
     const sequence = this.#find(source, offset, confirmation)
     if (sequence < 0) return refusal(sequence)
-    this.#responses.finishLease(sequence, this.#grantOf(sequence))
+    this.#responses.finishLease(sequence, this.#grantOf(sequence), result)
     if (confirmation !== undefined)
       this.#unsaved?.add(sequence, sequence + 1, confirmation.needOf(this.#unsaved))
     return 'done'
@@ -203,24 +216,52 @@ export class Leases {
     source: Buffer,
     offset: number,
     by?: Subscriber,
-    confirmation?: Confirmation,
+    { confirmation, onStopped }: Renewal = {},
   ): LeaseOutcome {
     const sequence = this.#find(source, offset, confirmation)
     if (sequence < 0) return refusal(sequence)
+    if (this.#isStopped(sequence)) onStopped?.()
     return this.#renew(sequence, by?.holder, (named) => this.#table.link(by!, named))
   }
 
   /** Like {@link renew}, for a holder that may be connected to another node. */
   renewFor(source: Buffer, offset: number, renewal: Renewal): LeaseOutcome {
-    const { renewer: by, isClosing, confirmation } = renewal
+    const { renewer: by, isClosing, confirmation, onStopped } = renewal
     const sequence = this.#find(source, offset, confirmation)
     if (sequence < 0) return refusal(sequence)
+    if (this.#isStopped(sequence)) onStopped?.()
     if (isClosing === true) this.#grantOf(sequence).holder.isClosing = true
     return this.#renew(sequence, by?.holder, (named) => {
       const holder = this.#table.holder(named, by!.msgTimeoutMs)
       this.#table.name(holder, by!.name)
       return holder
     })
+  }
+
+  #isStopped(sequence: number): boolean {
+    return this.#state.messages.runs?.stopped.has(sequence) === true
+  }
+
+  /** Keeps the progress of a run until that run ends. A stale run has no valid lease, and changes nothing. */
+  reportProgress(source: Buffer, offset: number, json: string): LeaseOutcome {
+    const sequence = this.#find(source, offset)
+    if (sequence < 0) return refusal(sequence)
+    const { runs } = this.#channel
+    if (runs.progressOf(sequence) === json) return 'done'
+    runs.setProgress(sequence, json)
+    this.#state.messages.watches?.changed(sequence)
+    return 'done'
+  }
+
+  /**
+   * Makes `confirmation` wait until the end of a message is saved.
+   *
+   * @param isUnsaved whether to assume that it is not, although no response to a lease has ended it.
+   */
+  awaitEnd(sequence: number, isUnsaved: boolean, confirmation: Confirmation): void {
+    const unsaved = this.#unsaved
+    if (unsaved?.has(sequence) === true) unsaved.addRepeat(sequence, confirmation.needOf(unsaved))
+    else if (isUnsaved) unsaved?.addFailure(sequence, confirmation.needOf(unsaved))
   }
 
   /** The outcome that a response would have. */
@@ -443,7 +484,9 @@ export class Leases {
   save(isExact: boolean): SavedLeases {
     const holders = saveLeases(this.#table, this.#state, this.#channel.checkpoints.wallOffsetMs)
     const interruptions = this.#state.messages.interruptions?.save()
-    return { logEnd: this.#state.log.committedSequence, isExact, holders, interruptions }
+    const { runs } = this.#state.messages
+    const stopped = runs && [...runs.stopped]
+    return { logEnd: this.#state.log.committedSequence, isExact, holders, interruptions, stopped }
   }
 
   /**

@@ -33,6 +33,7 @@ interface SavingLog {
   readonly settings: ChannelValues
   readonly leases: Leases
   readonly leasedCount: number
+  readonly runs: { stop(sequence: number): void }
 }
 
 /**
@@ -143,7 +144,8 @@ export class Checkpoints {
     const { cursor } = window
     const offsetMs = this.wallOffsetMs
     const writtenMs = Math.floor(this.#clock.now() + offsetMs)
-    const hasLeases = leasedCount > 0 || this.#state.messages.interruptions !== undefined
+    const hasStops = (messages.runs?.stopped.size ?? 0) > 0
+    const hasLeases = leasedCount > 0 || messages.interruptions !== undefined || hasStops
     const leases = hasLeases && {
       leases: this.#channelLog.leases.save(this.#savesAtOnce > 0),
     }
@@ -211,9 +213,11 @@ export class Checkpoints {
       ({ sequence }) => sequence >= firstSequence && log.exists(sequence),
     )
     if (interrupted.length > 0) messages.interruptions = Interruptions.restore(interrupted)
-    if (leases === undefined) return
-    this.#channelLog.leases.restore(leases, (sequence) => stillLeased.delete(sequence))
-    if (this.hasLocalHolders) this.#channelLog.leases.failRestored(leases)
+    if (leases !== undefined)
+      this.#channelLog.leases.restore(leases, (sequence) => stillLeased.delete(sequence))
+    for (const sequence of saved.leases?.stopped ?? [])
+      if (sequence >= firstSequence && log.exists(sequence)) this.#channelLog.runs.stop(sequence)
+    if (leases !== undefined && this.hasLocalHolders) this.#channelLog.leases.failRestored(leases)
   }
 }
 

@@ -29,6 +29,11 @@ export function dropMessages(
   ending?: Ending,
 ): number[] {
   const { window, messages, deferral, redelivery } = channel
+  const noteEnding = (sequence: number): void => {
+    if (ending === undefined) return
+    messages.recorder?.add(sequence, ending)
+    messages.watches?.ended(sequence, ending)
+  }
   const taken = sequences.filter((sequence) => {
     const state = window.stateOf(sequence)
     if (state === SETTLED) {
@@ -36,14 +41,14 @@ export function dropMessages(
       // delivered before the cursor reached it.
       if (sequence < window.cursor || deferral.ahead.has(sequence)) return false
       if (window.droppedAhead.skip(sequence) !== sequence) return false
-      if (ending !== undefined) messages.recorder?.add(sequence, ending)
+      noteEnding(sequence)
       messages.discardAhead(sequence, outcome)
       return true
     }
     // During recovery, a message in flight is dropped too: it has a dead letter, so its lease from
     // the last checkpoint has ended.
     if ((state === IN_FLIGHT && outcome !== 'recovered') || state === DEAD_LETTERING) return false
-    if (ending !== undefined) messages.recorder?.add(sequence, ending)
+    noteEnding(sequence)
     messages.settle(sequence, outcome)
     if (state === WAITING) redelivery.drop()
     return true

@@ -1,5 +1,7 @@
 // Hot: `finish` runs for every message.
 
+import type { HandlerResult } from '@tsq/protocol'
+
 import { CLIENT_MAX_ATTEMPTS } from '../../settings/overrides.ts'
 import type { Clock } from '../../time/clock.ts'
 import type { ChannelValues } from '../../settings/table.ts'
@@ -92,10 +94,10 @@ export class Responses {
   }
 
   /** Finishes a leased message. Returns false unless the message is in flight under this grant. */
-  finishLease(sequence: number, grant: Grant): boolean {
+  finishLease(sequence: number, grant: Grant, result?: HandlerResult): boolean {
     const { latency } = this.#channelLog.channel
     const publishedAt = latency === undefined ? Number.NaN : this.#window.publishedAtOf(sequence)
-    if (this.#messages.finish(sequence, grant) !== 'done') return false
+    if (this.#messages.finish(sequence, grant, 'completed', result) !== 'done') return false
     this.#messages.completions ??= new Completions()
     this.#messages.completions.add(sequence)
     if (!Number.isNaN(publishedAt)) latency!.record(publishedAt)

@@ -376,6 +376,12 @@ export class Retries<C extends RetryingLog> {
   }
 
   #deadLetter(sequence: number, why: Failure, consumer: Owner | undefined, report?: Report): void {
+    // A stopped run ends as a cancellation, also on its last attempt. The next turn removes it.
+    if (why !== 'expired' && this.#messages.runs?.stopped.has(sequence) === true) {
+      this.#keepRun(sequence, consumer)
+      this.deliverSoon(sequence)
+      return
+    }
     const interruptions = this.#messages.interruptionsOf(sequence)
     this.#messages.forgetHistory(sequence)
     if (!this.storesDeadLetters) {

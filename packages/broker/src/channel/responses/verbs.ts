@@ -1,6 +1,8 @@
 // Everything that a consumer can say about a message in flight. `Channel.respond` finds the log that
 // has the message, and `ChannelLog.respond` carries the response out.
 
+import type { HandlerResult } from '@tsq/protocol'
+
 import type { LeaseOutcome, RequeueKind, ResponseOutcome } from '../../window/outcomes.ts'
 import type { Subscriber } from '../consumers/subscriber.ts'
 import type { Confirmation } from '../leases/confirmation.ts'
@@ -30,10 +32,11 @@ export type PlainResponse =
 
 /** Names its message by the id and a token. Anyone who knows the token may send it. */
 export type LeaseResponse =
-  | ({ readonly verb: 'finish lease' } & Confirmed)
+  | ({ readonly verb: 'finish lease'; readonly result?: HandlerResult | undefined } & Confirmed)
   | ({ readonly verb: 'requeue lease' } & Requeue & Confirmed)
   /** If a subscriber sends the renewal, it takes the lease over instead of `renewer`. */
   | ({ readonly verb: 'renew lease' } & Renewal)
+  | { readonly verb: 'report progress'; readonly json: string }
   /** Changes nothing. Its outcome tells whether the lease is valid. */
   | { readonly verb: 'check lease' }
 
@@ -44,6 +47,8 @@ export interface Renewal extends Confirmed {
   readonly renewer?: Renewer | undefined
   /** Whether the lease's holder, which has no connection to send CLS on, is stopping. */
   readonly isClosing?: boolean | undefined
+  /** Called during the renewal if the lease is renewed, but its message is cancelled. */
+  readonly onStopped?: (() => void) | undefined
 }
 
 // The responses without arguments are constants, so that sending one allocates nothing.

@@ -45,6 +45,7 @@ export function respondRemotely(
     case 'requeue lease':
     case 'renew lease':
     case 'check lease':
+    case 'report progress':
       return false
     default:
       return response satisfies never

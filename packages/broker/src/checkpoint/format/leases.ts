@@ -2,13 +2,14 @@
 // releases without leases skip it. The messages are also listed as unsettled, so those releases
 // deliver them again.
 //
-// leases => version(1) log-end is-exact holder* interruption*
+// leases => version(1) log-end is-exact holder* interruption* stop*
 // holder => id-high id-low connection grace(ms, plus 1; 0 for none) period(ms) has-left count run*
 // run    => token from count attempts delivered(Unix ms)
 //
 // interruption => sequence stops is-started crash candidates 0 0
+// stop         => sequence 0 0 0 0 1 0
 //
-// An interruption has the form of a holder without leases, which is not written otherwise.
+// An interruption and a stop have the form of a holder without leases, which is not written otherwise.
 
 const VERSION = 1
 const HEAD_NUMBERS = 3
@@ -54,6 +55,8 @@ export interface SavedLeases {
   readonly isExact: boolean
   readonly holders: readonly SavedHolder[]
   readonly interruptions?: readonly SavedInterruption[] | undefined
+  /** The messages that were cancelled while they were in flight. */
+  readonly stopped?: readonly number[] | undefined
 }
 
 export function encodeLeases(leases: SavedLeases | undefined): number[] {
@@ -68,6 +71,7 @@ export function encodeLeases(leases: SavedLeases | undefined): number[] {
   }
   for (const { sequence, stops, isStarted, crash, candidates } of leases.interruptions ?? [])
     numbers.push(sequence, stops, Number(isStarted), crash, candidates, 0, 0)
+  for (const sequence of leases.stopped ?? []) numbers.push(sequence, 0, 0, 0, 0, 1, 0)
   return numbers
 }
 
@@ -79,8 +83,14 @@ export function decodeLeases(numbers: readonly number[]): SavedLeases | undefine
   const nextHex = (): string => next().toString(16).padStart(8, '0')
   const holders: SavedHolder[] = []
   const interruptions: SavedInterruption[] = []
+  const stopped: number[] = []
   while (at + HOLDER_NUMBERS <= numbers.length) {
     const end = at + HOLDER_NUMBERS
+    if (numbers[end - 1] === 0 && numbers[end - 2] === 1) {
+      stopped.push(next())
+      at = end
+      continue
+    }
     if (numbers[end - 1] === 0) {
       interruptions.push({
         sequence: next(),
@@ -112,5 +122,6 @@ export function decodeLeases(numbers: readonly number[]): SavedLeases | undefine
     isExact: numbers[2] === 1,
     holders,
     ...(interruptions.length > 0 && { interruptions }),
+    ...(stopped.length > 0 && { stopped }),
   }
 }

@@ -8,6 +8,7 @@ import type { Retention } from '../../history/retention.ts'
 import type { ReusedIds } from '../../kept/reused-ids.ts'
 import type { TopicReplica } from '../../log/replicator.ts'
 import type { DeliveryGate } from '../../part/delivery-gate.ts'
+import type { Durability } from '../../part/durability.ts'
 import type { Fanout } from '../../part/fanout.ts'
 import type { PartState } from '../../part/part-state.ts'
 import type { RecordedChanges } from '../../part/recorded-changes.ts'
@@ -29,6 +30,7 @@ export interface PartCore extends PartState {
   readonly unmatched: UnmatchedCounter
   readonly moves: Moves
   readonly recorded: RecordedChanges
+  readonly durability: Durability
   readonly pins: Set<Pin>
   readonly leadership: Leadership | undefined
   readonly isWithholding: boolean
@@ -37,6 +39,7 @@ export interface PartCore extends PartState {
   replica: TopicReplica | undefined
   reusedIds: ReusedIds | undefined
   conversion: ConversionMark | undefined
+  channelAwaitsSave(channel: ChannelLog): void
   commit(): void
   deleteUnneeded(): void
 }

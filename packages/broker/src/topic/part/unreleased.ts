@@ -7,6 +7,7 @@ export function dropAllUnreleased(part: PartCore): void {
   const { endSequence } = part.fanout
   if (part.log.countBetween(part.releasedSequence, endSequence) > 0)
     for (const { recorder } of part.channels.values()) recorder?.noteGap()
+  for (const { watches } of part.channels.values()) watches?.allEnded()
   part.fanout.hideAll()
   freeUnreleasedIds(part, part.releasedSequence, endSequence)
   part.log.holes.add(part.releasedSequence, endSequence)

@@ -309,7 +309,7 @@ describe('handing over', () => {
       record(leases)
       confirmations.push(done)
     }
-    worker.route = { finish: record, requeue: record, renew, close: record }
+    worker.route = { finish: record, requeue: record, reportProgress: record, renew, close: record }
     assert.deepEqual(
       [worker.fin({ lease: foreign }), worker.req({ lease: foreign })],
       ['done', 'done'],

@@ -2,6 +2,7 @@
 //
 // response to `route`      => id(uint32) size(uint32) first piece of the answer
 // response to `jobs`       => the same
+// response to `watches`    => the same
 // request `route_piece`    => id(uint32) offset(uint32)
 //
 // An answer may exceed NATS's payload limit. Its node then keeps it, and the sender fetches the rest.
@@ -91,6 +92,7 @@ interface RouteCallsContext {
   answer(call: RouteCall): Promise<RouteAnswer> | undefined
   /** Likewise. */
   answerJobs(request: object): Promise<object> | undefined
+  answerWatches(request: object): Promise<object> | undefined
 }
 
 export class RouteCalls {
@@ -111,6 +113,9 @@ export class RouteCalls {
     )
     context.requests.handle('jobs', (_shard, body) =>
       this.#serve(context.answerJobs(fromJson(body)), toJson),
+    )
+    context.requests.handle('watches', (_shard, body) =>
+      this.#serve(context.answerWatches(fromJson(body)), toJson),
     )
     context.requests.handle('route_piece', async (_shard, body) => this.#servePiece(body))
   }
@@ -145,9 +150,22 @@ export class RouteCalls {
     return this.#send(node, 'jobs', toJson(request), timeoutMs, isQuick, read)
   }
 
+  /**
+   * Like {@link send}, for the watches of jobs. The node must have the feature `results`. Such a request
+   * waits for seconds, so it does not use the direct connection.
+   */
+  sendWatches<Response extends object>(
+    node: string,
+    request: object,
+    timeoutMs: number,
+  ): Promise<Response | NoAnswer> {
+    const read = (bytes: Buffer): Response => fromJson(bytes) as Response
+    return this.#send(node, 'watches', toJson(request), timeoutMs, false, read)
+  }
+
   async #send<Answer>(
     node: string,
-    kind: 'route' | 'jobs',
+    kind: 'route' | 'jobs' | 'watches',
     call: Buffer,
     timeoutMs: number,
     isQuick: boolean,

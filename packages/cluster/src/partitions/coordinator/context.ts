@@ -45,6 +45,7 @@ export interface CoordinatorContext {
   readonly servedStreams: () => readonly string[]
   /** Runs an HTTP route for another node. Returns undefined while this one starts or stops. */
   readonly answerJobs: (request: object) => Promise<object> | undefined
+  readonly answerWatches: (request: object) => Promise<object> | undefined
   readonly answerRoute: (call: RouteCall) => Promise<RouteAnswer> | undefined
 }
 

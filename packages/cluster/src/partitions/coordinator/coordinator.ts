@@ -84,6 +84,7 @@ export class Coordinator {
       requests,
       answer: context.answerRoute,
       answerJobs: context.answerJobs,
+      answerWatches: context.answerWatches,
     })
     const restored = new RestoredNode(streams.files, context.dataPath, streams.logger)
     const topics = new LocalTopics(broker, catalog, restored, {

@@ -1,7 +1,7 @@
 // The bodies of the records about leases. Only nodes with the feature `leases` get them.
 
 import type { LeaseHolder, LeaseOutcome, RequeueKind } from '@tsq/broker'
-import type { ChannelName } from '@tsq/protocol'
+import type { ChannelName, HandlerResult } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
 
@@ -14,9 +14,12 @@ export interface LeaseCall {
   readonly mayWait?: boolean | undefined
 }
 
-/** Has exactly one field. Each action may be repeated. */
+/** Has exactly one field, besides the result of a finish. Each action may be repeated. */
 export interface LeaseAction {
   readonly finish?: true | undefined
+  readonly result?: HandlerResult | undefined
+  /** As JSON. */
+  readonly progress?: string | undefined
   readonly requeue?: Requeue | undefined
   readonly renew?: Renewal | undefined
   readonly disconnect?: Disconnect | undefined
@@ -34,6 +37,8 @@ interface Renewal {
   readonly reclaims: boolean
   /** Whether their holder, a worker that polls over HTTP, is stopping. */
   readonly isClosing?: boolean | undefined
+  /** Whether the caller knows the outcome `stopped`. */
+  readonly reportsStops?: boolean | undefined
 }
 
 interface Renewer {
@@ -54,8 +59,11 @@ interface Disconnect {
   readonly isClosing?: boolean | undefined
 }
 
+/** `stopped` is for a lease that is renewed, but whose message is cancelled. */
+export type CallOutcome = LeaseOutcome | 'stopped'
+
 /** The answer to a call has a byte for each of its leases, which is an index into this list. */
-export const OUTCOMES: readonly LeaseOutcome[] = ['elsewhere', 'lost', 'unsaved', 'done']
+export const OUTCOMES: readonly CallOutcome[] = ['elsewhere', 'lost', 'unsaved', 'done', 'stopped']
 
 /** The messages of one consumer that a handover has turned into leases. */
 export interface Moved {
@@ -106,6 +114,7 @@ const RENEWER = json.object<Renewer>({
 const RENEWAL = json.object<Renewal>({
   by: ['by', json.optional(RENEWER)],
   reclaims: ['reclaims', json.boolean],
+  reportsStops: ['reportsStops', json.optional(json.boolean)],
   isClosing: ['isClosing', json.optional(json.boolean)],
 })
 
@@ -117,8 +126,15 @@ const DISCONNECT = json.object<Disconnect>({
   isSilent: ['isSilent', json.boolean],
 })
 
+const RESULT = json.object<{ json?: string | undefined; error?: string | undefined }>({
+  json: ['json', json.optional(json.string)],
+  error: ['error', json.optional(json.string)],
+}) as json.Codec<HandlerResult>
+
 const ACTION = json.object<LeaseAction>({
   finish: ['finish', json.optional(json.boolean as json.Codec<true>)],
+  result: ['result', json.optional(RESULT)],
+  progress: ['progress', json.optional(json.string)],
   requeue: ['requeue', json.optional(REQUEUE)],
   renew: ['renew', json.optional(RENEWAL)],
   disconnect: ['disconnect', json.optional(DISCONNECT)],

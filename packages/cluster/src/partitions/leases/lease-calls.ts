@@ -3,14 +3,13 @@
 // A call is repeated until a node accepts or refuses each of its leases. That is safe because a
 // token is unique to its delivery: a repeated response finds its lease ended, and changes nothing.
 
-import type { LeaseOutcome } from '@tsq/broker'
 import { backoffMs } from '@tsq/daemon'
 
 import { allPartitions } from '../catalog/entry.ts'
 import { takesRequests } from '../peers/peers.ts'
 import type { RemoteContext } from '../exchange/context.ts'
 import type { QueueOf } from '../exchange/record-queue.ts'
-import { type LeaseCall, OUTCOMES } from '../exchange/lease-formats.ts'
+import { type CallOutcome, type LeaseCall, OUTCOMES } from '../exchange/lease-formats.ts'
 import { serveCall } from './serve-call.ts'
 
 /**
@@ -25,7 +24,7 @@ const BACKOFF = { firstMs: 25, maxMs: 400 }
 const PREFIX_DIGITS = 6
 
 /** The outcome of a lease, once a node that serves its log has accepted or refused the lease. */
-type FinalOutcome = Exclude<LeaseOutcome, 'elsewhere'>
+type FinalOutcome = Exclude<CallOutcome, 'elsewhere'>
 
 /** The outcome of each lease. A lease whose outcome is unknown has no entry. */
 export type FinalOutcomes = ReadonlyMap<string, FinalOutcome>
@@ -118,7 +117,7 @@ export class LeaseCalls {
           for (const [i, lease] of share.entries()) {
             const outcome = answer && OUTCOMES[answer[i]!]
             if (outcome === 'lost') lost.add(lease)
-            const isAccepted = outcome === 'done' || outcome === 'unsaved'
+            const isAccepted = outcome === 'done' || outcome === 'unsaved' || outcome === 'stopped'
             if (isAccepted && open.delete(lease)) verdicts.set(lease, outcome)
           }
           // Wait for every node, because one node may still accept a lease that another has

@@ -9,7 +9,7 @@ import {
   type RequeueKind,
   totalInFlight,
 } from '@tsq/broker'
-import { MAX_RENEWED_LEASES } from '@tsq/protocol'
+import { type HandlerResult, MAX_RENEWED_LEASES } from '@tsq/protocol'
 
 import type { HolderContext } from './context.ts'
 import type { LeaseAction } from '../exchange/lease-formats.ts'
@@ -123,8 +123,9 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
 
   // ---- The holder's commands ------------------------------------------------------------------------------------
 
-  finish(lease: string): void {
+  finish(lease: string, result?: HandlerResult): void {
     this.#release(lease)
+    if (result !== undefined) return this.#respond({ finish: true, result }, [lease])
     this.#finished.push(lease)
     // Collect the FINs of a turn into one call, which shares a batch with the next fetch.
     if (!this.isDirty) this.#context.broker.turn.addChannel(this)
@@ -141,6 +142,14 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
   requeue(lease: string, delayMs: number, how: RequeueKind): void {
     this.#release(lease)
     this.#respond({ requeue: { delayMs, how } }, [lease])
+  }
+
+  reportProgress(lease: string, progress: string): void {
+    if (this.#openCount >= MAX_OPEN) return
+    const { calls, topic, channel } = this.#context
+    const call = { topic: topic.name, channel: channel.name, action: { progress } }
+    this.#openCount += 1
+    void calls.send(call, [lease], () => false).then(() => (this.#openCount -= 1))
   }
 
   #respond(action: LeaseAction, leases: readonly string[]): void {
@@ -163,10 +172,11 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     if (leases.length > 0 || reclaims) {
       this.#openRenewals += 1
       this.#call(
-        { renew: { by: { holder, name, msgTimeoutMs }, reclaims } },
+        { renew: { by: { holder, name, msgTimeoutMs }, reclaims, reportsStops: true } },
         leases,
         (verdicts) => {
-          for (const [lease, verdict] of verdicts) if (verdict !== 'done') this.#release(lease)
+          for (const [lease, verdict] of verdicts)
+            if (verdict !== 'done' && verdict !== 'stopped') this.#release(lease)
           this.#openRenewals -= 1
           this.forgetLocal()
         },
@@ -217,7 +227,8 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
       onEnd(verdicts)
       for (const lease of this.#isClosed ? [] : leases) {
         const verdict = verdicts.get(lease) ?? 'elsewhere'
-        if (verdict !== 'done') this.#sender.refused(lease, verdict)
+        if (verdict === 'stopped') this.#sender.stopped?.(lease)
+        else if (verdict !== 'done') this.#sender.refused(lease, verdict)
       }
     }
     if (this.#openCount >= MAX_OPEN) {

@@ -1,11 +1,11 @@
 // Hot: runs for every response to a lease that comes through another node.
 
-import { type Broker, Confirmation, confirmedOutcome, type LeaseOutcome } from '@tsq/broker'
+import { type Broker, Confirmation, confirmedOutcome } from '@tsq/broker'
 import { LEASE_BYTES } from '@tsq/protocol'
 
 import { type LeaseCall, OUTCOMES } from '../exchange/lease-formats.ts'
 import { FETCH_MS } from '../exchange/records.ts'
-import { responseOf } from './response.ts'
+import { applyAction } from './response.ts'
 
 /** How long the save for a call with `mayWait` is put off. A relay sends such a call in every turn. */
 const SHARED_SAVE_MS = 20
@@ -28,10 +28,7 @@ export function serveCall(
   const channel = broker.find(call.topic)?.channels.get(call.channel)
   if (channel === undefined) return reply(answer.fill(OUTCOMES.indexOf('elsewhere')))
   const confirmation = new Confirmation()
-  const response = responseOf(call.action, confirmation)
-  const outcomes: LeaseOutcome[] = []
-  for (let at = 0; at < listed.length; at += LEASE_BYTES)
-    outcomes.push(channel.respond(undefined, listed, at, response))
+  const outcomes = applyAction(channel, call.action, listed, confirmation)
   for (const { leases } of channel.logs) {
     if (renew?.reclaims === true) leases.reclaim(renew.by!.holder)
     if (disconnect === undefined) continue
@@ -42,7 +39,7 @@ export function serveCall(
   confirmation.wait({ limitMs: FETCH_MS, delayMs }, (isSaved) => {
     for (const [i, outcome] of outcomes.entries()) {
       // A renewal that was accepted depends on no save.
-      const isRenewed = renew !== undefined && outcome === 'done'
+      const isRenewed = outcome === 'stopped' || (renew !== undefined && outcome === 'done')
       answer[i] = OUTCOMES.indexOf(isRenewed ? outcome : confirmedOutcome(outcome, isSaved))
     }
     reply(answer)

@@ -37,6 +37,7 @@ export const FEATURES = [
   'durability',
   'migrates_number_keys',
   'calls',
+  'results',
 ] as const
 
 export interface Leader extends ShardStatus {

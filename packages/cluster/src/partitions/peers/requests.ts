@@ -35,6 +35,7 @@ const METHOD = {
   open: 18,
   locate: 24,
   jobs: 25,
+  watches: 26,
 } as const
 export type Method = keyof typeof METHOD
 const DIRECT_METHODS: ReadonlySet<number> = new Set([

@@ -34,7 +34,8 @@ export function messageRoute(host: Pick<JobHost, 'broker' | 'slicer' | 'statsSou
       const channels = status.channels.map(({ channel, view }) => {
         // A handler's error may quote the message, which a mere publisher may not read.
         const mayRead = grantOf(request)?.allows('subscribe', topic.name, channel) ?? true
-        return { channel, ...view, endHeaders: undefined, ...(!mayRead && { error: undefined }) }
+        const internal = { endHeaders: undefined, reports: undefined }
+        return { channel, ...view, ...internal, ...(!mayRead && { error: undefined }) }
       })
       // The permission for one channel does not cover a message for another.
       const showsBody = maxBytes !== undefined && (only === undefined || channels.length > 0)

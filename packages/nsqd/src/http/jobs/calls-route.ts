@@ -6,18 +6,16 @@ import {
   MAX_SHARED_REQUEST_BYTES,
 } from '@tsq/protocol'
 
-import type { Cluster } from '../../jobs/cluster/nodes.ts'
 import { andThen } from '../../jobs/eventually.ts'
 import type { JobHost } from '../../jobs/host.ts'
-import { JobCalls } from '../../jobs/job-calls.ts'
+import type { JobCalls } from '../../jobs/job-calls.ts'
 import type { SharedReply } from '../../jobs/shared-request.ts'
 import { DiscardWarnings, grantOf } from '../middleware/require-auth.ts'
 import { hasTooManyValues } from '../publish/json-message.ts'
 import { ESCAPE_FACTOR } from './replace-route.ts'
 
-/** `POST /calls`. @param cluster undefined for an embedded broker. */
-export function callsRoute(host: JobHost, cluster?: Cluster): Route {
-  const calls = new JobCalls(host, cluster)
+/** `POST /calls`. */
+export function callsRoute(host: JobHost, calls: JobCalls): Route {
   const warnings = new DiscardWarnings(host.logger)
   const { maxMsgSize, maxBodySize } = host.options
   return {

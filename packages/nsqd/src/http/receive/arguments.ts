@@ -14,20 +14,27 @@ import { MESSAGE_ID } from '../spec/parameters.ts'
 const MAX_TEXT_SHOWN = 64
 const NO_TOKEN = /^[\s,]*$/
 
+/** What a worker says of one token besides its response: fields such as `result_json`, by name. */
+export type Report = Readonly<Record<string, string>>
+
 /** What a route reads. */
 export interface Accepted {
   readonly names: readonly string[]
   /** The parameter that has tokens, followed by its other names. */
   readonly tokenNames: readonly [string, ...string[]]
+  /** The fields that a listed token may have, if it is given as an object. */
+  readonly reportNames: readonly string[]
 }
 
 export function acceptedBy(
   { required, optional }: Declared,
   tokenNames: Accepted['tokenNames'],
+  reportNames: readonly string[] = [],
 ): Accepted {
   return {
     names: [...new Set([...Object.keys({ ...required, ...optional }), ...tokenNames])],
     tokenNames,
+    reportNames,
   }
 }
 
@@ -35,6 +42,8 @@ export function acceptedBy(
 export class Arguments extends HttpRequest {
   /** The tokens of a JSON list; undefined if the body has none. Others are in the query. */
   listed: string[] | undefined
+  /** The reports of the listed tokens, by token. */
+  reports: Map<string, Report> | undefined
   readonly #accepted: Accepted
   readonly #values = new Map<string, string>()
   readonly #merged = new Query(this.#values)
@@ -72,18 +81,35 @@ export class Arguments extends HttpRequest {
       else if (typeof value === 'string' || typeof value === 'number') this.#add(name, `${value}`)
       else {
         this.#checkName(name)
-        if (value !== null) refuseBody(`${name} must be a string or a number`)
+        const kind = name.endsWith('_json') ? 'JSON text in a string' : 'a string or a number'
+        if (value !== null) refuseBody(`${name} must be ${kind}`)
       }
     }
   }
 
   #addList(name: string, list: readonly unknown[]): void {
-    const other = list.find((one) => typeof one !== 'string')
-    if (other !== undefined) {
-      const advice = isObject(other) && 'token' in other ? `: send each message's "token"` : ''
-      refuseBody(`${name} must be a list of strings${advice}`)
+    const tokens = list.map((one) => (typeof one === 'string' ? one : this.#addReport(name, one)))
+    this.listed = [...(this.listed ?? []), ...tokens]
+  }
+
+  /** Returns the report's token. */
+  #addReport(name: string, entry: unknown): string {
+    const { reportNames } = this.#accepted
+    const { token, ...report } = isObject(entry) ? entry : {}
+    const fields = Object.entries(report)
+    const isReport =
+      fields.length === 1 &&
+      fields.every(([field, value]) => reportNames.includes(field) && typeof value === 'string')
+    if (typeof token !== 'string' || !isReport) {
+      const advice = token === undefined ? '' : `: send each message's "token"`
+      const objects = `; an entry may also be an object with a token and the text ${reportNames.join(' or ')}`
+      refuseBody(
+        `${name} must be a list of strings${advice}${reportNames.length > 0 ? objects : ''}`,
+      )
     }
-    this.listed = [...(this.listed ?? []), ...(list as string[])]
+    this.reports ??= new Map()
+    this.reports.set(token, report as Report)
+    return token
   }
 
   #add(given: string, value: string): void {

@@ -2,14 +2,14 @@
 
 import { maxInFlightMs } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import { type ChannelName, formatDuration, type TopicName } from '@tsq/protocol'
+import { type ChannelName, formatDuration, MAX_RESULT_BYTES, type TopicName } from '@tsq/protocol'
 
 import type { ReceiveHost } from '../../receive/host.ts'
 import { grantOf } from '../middleware/require-auth.ts'
 import { invalidArg } from '../spec/parameter.ts'
 
-/** Room for the most tokens with the longest names. */
-const MAX_BODY_BYTES = 1024 * 1024
+/** Room for the most tokens with the longest names, and for the largest result as a form or a JSON string. */
+const MAX_BODY_BYTES = 1024 * 1024 + 3 * MAX_RESULT_BYTES
 
 const WORKER_ID = /^[\w-]{1,64}$/
 

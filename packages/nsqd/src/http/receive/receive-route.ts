@@ -23,6 +23,7 @@ import {
   workerIdOf,
   workerLimitField,
 } from './checks.ts'
+import { ownActionsOf, RESULT_FIELDS } from './reports.ts'
 import { applyAll } from './results.ts'
 import { FINISH, GIVE_BACK, tokenRoutes } from './token-routes.ts'
 
@@ -47,7 +48,11 @@ export function consumerRoutes(
   consumers: HttpConsumers,
   nsqd?: { readonly flow: { readonly refusals: Refusals } },
 ): Route[] {
-  const accepted = acceptedBy(endpointOf({ method: 'POST', path: '/receive' }), ['finish'])
+  const accepted = acceptedBy(
+    endpointOf({ method: 'POST', path: '/receive' }),
+    ['finish'],
+    RESULT_FIELDS,
+  )
   const handle: Route['handle'] = (request) => receive(consumers, new Arguments(request, accepted))
   const onError: Route['onError'] = ({ remoteAddress }, status, code, detail = code) => {
     const refusals = nsqd?.flow.refusals
@@ -83,7 +88,9 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
   checkExisting(host, wanted.topic, existing)
   checkLease(host, wanted, wanted.leaseMs)
 
-  const finished = tokens && (await applyAll(consumers, tokens, FINISH, wanted.workerId !== ''))
+  const own = tokens && ownActionsOf(request, tokens)
+  const finished =
+    tokens && (await applyAll(consumers, tokens, FINISH, own, wanted.workerId !== ''))
   if (finished?.failure !== undefined) return finished.failure
 
   let opened = consumers.open(wanted)
@@ -99,7 +106,9 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
     host.replication !== undefined && host.broker.find(wanted.topic)?.router === undefined
   const scope = isPartial ? ',"scope":"node"' : ''
   const limit = wanted.workerId === '' ? '' : workerLimitField(host, wanted)
-  const end = `],"lease_ms":${wanted.leaseMs}${runLimitField(host, wanted)}${limit}${scope}${finished ? `,${finished.field}` : ''}}`
+  const settings = host.broker.find(wanted.topic)?.settings.forChannel(wanted.channel)
+  const results = settings?.keepResults === true ? ',"keeps_results":true' : ''
+  const end = `],"lease_ms":${wanted.leaseMs}${runLimitField(host, wanted)}${limit}${results}${scope}${finished ? `,${finished.field}` : ''}}`
   if (batch === undefined || batch.leases.length === 0) return replyWith('', end)
   // If this fails too, the leases time out.
   const giveBack = (): void =>

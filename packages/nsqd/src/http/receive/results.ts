@@ -5,7 +5,13 @@ import { HttpReply, JSON_TYPE } from '@tsq/daemon'
 
 import { type HttpConsumers, RETRY_SOON } from '../../receive/consumers.ts'
 import { type Outcome, reportedOutcome } from '../../receive/responses.ts'
+import type { TokenGroup } from '../../receive/tokens.ts'
 import type { Tokens } from './arguments.ts'
+
+const FLAGS: Partial<Record<Outcome, string>> = {
+  unsaved: ',"unsaved":true',
+  stopped: ',"stop":true',
+}
 
 /** What became of the tokens of a request. */
 export interface Results {
@@ -15,20 +21,30 @@ export interface Results {
   readonly failure: HttpReply | undefined
 }
 
+/** What a token's own report makes of the action of its request. */
+export interface OwnAction {
+  readonly action: LeaseAction
+  /** Why nsqd has not stored the result that was sent. */
+  readonly resultError?: string | undefined
+}
+
 /**
  * Applies an action to each token. The caller has checked the permissions.
  *
+ * @param own the actions that replace `action` for some tokens.
  * @param readsResults whether the client is known to read each outcome. A response that is applied
  *   but not durable is then no failure of the request, so that a worker can empty a full disk.
  */
 export async function applyAll(
   consumers: HttpConsumers,
-  { texts, groups }: Tokens,
+  { texts, groups: byOrigin }: Tokens,
   action: LeaseAction,
+  own: ReadonlyMap<string, OwnAction> | undefined,
   readsResults = false,
 ): Promise<Results> {
-  const calls = groups.map(({ origin, leases }) =>
-    consumers.responses.apply(origin, leases, action),
+  const groups = own === undefined ? byOrigin : byOrigin.flatMap(singlesOf)
+  const calls = groups.map(({ origin, leases, positions }) =>
+    consumers.responses.apply(origin, leases, own?.get(texts[positions[0]!]!)?.action ?? action),
   )
   const all = calls.length === 1 ? [await calls[0]!] : await Promise.all(calls)
   const items = texts.map(() => '')
@@ -40,20 +56,29 @@ export async function applyAll(
       const node = isMisdirected ? `,"node":${JSON.stringify(origin.node)}` : ''
       // A valid token needs no escapes.
       const outcome = reportedOutcome(outcomes[j]!)
-      const unsaved = outcomes[j] === 'unsaved' ? ',"unsaved":true' : ''
-      items[position] = `{"token":"${texts[position]}","outcome":"${outcome}"${node}${unsaved}}`
+      const flag = FLAGS[outcomes[j]!] ?? ''
+      const resultError = own?.get(texts[position]!)?.resultError
+      const error =
+        resultError === undefined ? '' : `,"result_error":${JSON.stringify(resultError)}`
+      items[position] =
+        `{"token":"${texts[position]}","outcome":"${outcome}"${node}${flag}${error}}`
       if (isMisdirected) rightNode ??= origin.node
     }
     const consumer = consumers.find(origin)
     if (consumer === undefined) continue
-    const count = outcomes.filter((outcome) => outcome === 'ok').length
+    const count = outcomes.filter((outcome) => reportedOutcome(outcome) === 'ok').length
     consumer.seen()
     if (action.finish === true) consumer.finishCount += count
     else if (action.requeue !== undefined) consumer.requeueCount += count
-    else if (count > 0) consumer.leasedFor(action.renew?.by?.msgTimeoutMs ?? consumer.msgTimeoutMs)
+    else if (count > 0 && action.renew !== undefined)
+      consumer.leasedFor(action.renew?.by?.msgTimeoutMs ?? consumer.msgTimeoutMs)
   }
   const field = `"results":[${items.join(',')}]`
   return { field, failure: failureOf(field, all, rightNode, readsResults) }
+}
+
+function singlesOf({ origin, leases, positions }: TokenGroup): TokenGroup[] {
+  return leases.map((lease, i) => ({ origin, leases: [lease], positions: [positions[i]!] }))
 }
 
 /** A client that checks only the status must not take an unsettled token for a success. */

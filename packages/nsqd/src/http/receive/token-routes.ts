@@ -20,6 +20,7 @@ import {
   workerIdOf,
   workerLimitField,
 } from './checks.ts'
+import { ownActionsOf, PROGRESS_FIELDS, RESULT_FIELDS, sharedActionOf } from './reports.ts'
 import { applyAll } from './results.ts'
 
 export const FINISH: LeaseAction = { finish: true }
@@ -34,16 +35,18 @@ const reject = paramsOf('POST /reject')
 
 const ACTIONS: Readonly<Record<string, (request: Arguments) => LeaseAction>> = {
   '/finish': () => FINISH,
+  // Each token has an action of its own.
+  '/progress': () => ({}),
   '/extend': (request) => {
     const leaseMs = extend.lease(request)
     const isClosing = extend.stopping(request)
-    if (leaseMs === undefined) return { renew: { reclaims: false, isClosing } }
+    if (leaseMs === undefined) return { renew: { reclaims: false, isClosing, reportsStops: true } }
     if (isClosing === true || workerIdOf(request) !== '')
       throw invalidArg('lease', 'omitted by a worker, whose leases keep the time of their /receive')
     // A lease's period is its holder's, so all leases that are given this one share a holder.
     const holder = { id: leaseMs.toString(16).padStart(16, '0'), connection: 1, graceMs: Infinity }
     const by = { holder, name: 'HTTP consumer', msgTimeoutMs: leaseMs }
-    return { renew: { by, reclaims: false } }
+    return { renew: { by, reclaims: false, reportsStops: true } }
   },
   '/requeue': (request) => {
     const givenMs = requeue.delay(request)
@@ -67,6 +70,11 @@ const ACTIONS: Readonly<Record<string, (request: Arguments) => LeaseAction>> = {
   '/reject': (request) => ({ requeue: { delayMs: 0, how: failureOf(request, reject, true) } }),
 }
 
+const REPORT_FIELDS: Readonly<Record<string, readonly string[]>> = {
+  '/finish': RESULT_FIELDS,
+  '/progress': PROGRESS_FIELDS,
+}
+
 function failureOf(request: Arguments, params: typeof reject, isRejected: boolean): RequeueKind {
   const stack = params.stack(request) ?? ''
   const error = params.error(request) ?? ''
@@ -77,7 +85,8 @@ function failureOf(request: Arguments, params: typeof reject, isRejected: boolea
 export function tokenRoutes(consumers: HttpConsumers): Route[] {
   const { host } = consumers
   return Object.entries(ACTIONS).map(([path, actionOf]) => {
-    const accepted = acceptedBy(endpointOf({ method: 'POST', path }), ['token', 'tokens'])
+    const fields = REPORT_FIELDS[path] ?? []
+    const accepted = acceptedBy(endpointOf({ method: 'POST', path }), ['token', 'tokens'], fields)
     return {
       ...CONSUMER_ROUTE,
       path,
@@ -85,7 +94,9 @@ export function tokenRoutes(consumers: HttpConsumers): Route[] {
         const request = new Arguments(given, accepted)
         finish.cluster(request)
         const action = actionOf(request)
-        const tokens = tokensOf(request, 'token', finish.token(request))
+        const inQuery = finish.token(request)
+        const forAll = sharedActionOf(request, fields)
+        const tokens = tokensOf(request, 'token', inQuery)
         if (tokens === undefined) {
           const detail = 'send {"tokens":["..."]} or token=..., with the tokens from /receive'
           throw new HttpError(400, 'MISSING_ARG_TOKEN', {}, detail)
@@ -94,10 +105,18 @@ export function tokenRoutes(consumers: HttpConsumers): Route[] {
           checkPermitted(host, request, origin)
           checkTimes(host, origin, action)
         }
+        const own = ownActionsOf(request, tokens, forAll)
+        if (path === '/progress' && tokens.texts.some((token) => !own?.has(token)))
+          throw new HttpError(
+            400,
+            'MISSING_ARG_PROGRESS_JSON',
+            {},
+            'give each token its progress, as JSON text',
+          )
         const first = tokens.groups[0]?.origin
         const isWorkerRenewal = action.renew !== undefined && workerIdOf(request) !== ''
         const limit = isWorkerRenewal && first ? workerLimitField(host, first) : ''
-        const { field, failure } = await applyAll(consumers, tokens, action)
+        const { field, failure } = await applyAll(consumers, tokens, action, own)
         return failure ?? new HttpReply({ contentType: JSON_TYPE, body: `{${field}${limit}}` })
       },
     }

@@ -11,12 +11,31 @@ const REQUESTS = {
   Calls: annotated(object({ calls: list(map('A call.'), 'Up to 256 job calls.') }), {
     examples: [{ calls: [{ op: 'counts', topic: 'orders', channel: 'billing' }] }],
   }),
+  Watches: annotated(
+    object(
+      {},
+      {
+        watcher: text('From the latest response. Without it, the request creates a watcher.'),
+        watch: list(map('A watch.'), 'Up to 1,000 watches to start.'),
+        forget: list(integer('A key.'), 'The keys of up to 1,000 watches to end.'),
+        wait_ms: integer(
+          'How long to wait for an update, up to 25,000. Without it, the request takes no updates.',
+        ),
+      },
+    ),
+    {
+      examples: [
+        { watch: [{ key: 1, topic: 'orders', channel: 'billing', id: 'order-17' }], wait_ms: 0 },
+      ],
+    },
+  ),
   Receive: annotated(object({}, { finish: list(text(), 'Tokens to finish first.') }), {
     description: 'Any parameter of the route may be a field too.',
     examples: [{ finish: [] }],
   }),
   Tokens: annotated(object({}, { tokens: list(text(), 'The tokens of received messages.') }), {
-    description: 'Any parameter of the route may be a field too.',
+    description:
+      'Any parameter of the route may be a field too. For `/finish` and `/progress`, a token may be listed as an object with `token` and its own result or progress.',
     examples: [{ tokens: [] }],
   }),
   PublishBatch: annotated(

@@ -48,12 +48,14 @@ export const SCOPES = {
   /** Any node passes these on to the leaders of a partitioned topic. */
   routed: [
     'POST /calls',
+    'POST /watch',
     'POST /topic/grow',
     'POST /pub',
     'POST /mpub',
     'POST /pub/batch',
     'POST /receive',
     'POST /finish',
+    'POST /progress',
     'POST /extend',
     'POST /requeue',
     'POST /postpone',

@@ -1,4 +1,4 @@
-import { cancelMessage, type KeptId, type Topic } from '@tsq/broker'
+import { cancelMessage, type KeptId, type Stopping, stopRuns, type Topic } from '@tsq/broker'
 import type { CancelCall, ChannelName, JobAnswer, JobView } from '@tsq/protocol'
 
 import type { JobHost } from '../host.ts'
@@ -26,8 +26,17 @@ export function cancel(host: JobHost, topic: Topic, call: CancelCall): Promise<J
   const token = isDryRun ? undefined : tokenOf(call)
   const attempt = async (): Promise<JobAnswer | undefined> => {
     const run = replacedRun(host, topic, call)
-    const recorded = token === undefined ? undefined : { token, channel }
-    const result = await cancelMessages(host, topic, targetOf(call), isDryRun, recorded)
+    const stops = call.running === true && !isDryRun ? stopAll(host, topic, call, run) : []
+    const own = stops.find(({ channels }) => channel === undefined || channels.includes(channel))
+    const job = own && runningJob(host, topic, call)
+    // The stop keeps the token, since the cancellation of a replacement may be durable before it.
+    const recorded = token === undefined || own !== undefined ? undefined : { token, channel }
+    const cancelling = cancelMessages(host, topic, targetOf(call), isDryRun, recorded)
+    const confirmations = stops.map((one) => one.confirm(one === own ? token : undefined))
+    if (stops.length > 0) await Promise.all([cancelling, ...confirmations])
+    const result = await cancelling
+    if (own !== undefined)
+      return done('stopping', { job, message_id: job?.message_id, channels: own.channels })
     if (result !== undefined && hasCancelled(result, channel)) return cancelled(result, run)
     return notCancelled(await find(host, topic, call), result)
   }
@@ -36,11 +45,25 @@ export function cancel(host: JobHost, topic: Topic, call: CancelCall): Promise<J
     topic,
     token,
     () => settle(host, attempt),
-    (messageId) => {
+    ({ messageId, change }) => {
+      if (change?.kind === 'stopped') return done('stopping', { message_id: messageId })
       const lists = { messageId, cancelled: channel === undefined ? [] : [channel], late: [] }
       return cancelled(lists, runningJob(host, topic, call))
     },
   )
+}
+
+/** Stops the runs of the job, and of the earlier job that it waits for. */
+function stopAll(
+  host: JobHost,
+  topic: Topic,
+  call: CancelCall,
+  replaced: JobView | undefined,
+): Stopping[] {
+  const ids = new Set(messageIdsOf(topic, targetOf(call)))
+  if (replaced !== undefined) ids.add(replaced.message_id)
+  checkNotMoving(host, topic, [...ids])
+  return [...ids].flatMap((id) => stopRuns(topic, id, call.token !== undefined) ?? [])
 }
 
 /** A message that no channel has yet, as in a topic without channels, is in neither list. */

@@ -9,6 +9,7 @@ import {
   isSameOrLater,
   recordsOf,
   showKept,
+  showRecord,
   type Steps,
   type Topic,
 } from '@tsq/broker'
@@ -20,6 +21,17 @@ export type Headers = Readonly<Record<string, unknown>>
 export type ChannelView = Omit<ResponseBody<'MessageStatus'>['channels'][number], 'channel'> & {
   /** The headers of its dead letter or record. */
   readonly endHeaders?: Headers | undefined
+  readonly reports?: Reports | undefined
+}
+
+/** What a job's run has reported, or has been told. Only job calls show it. */
+export interface Reports {
+  readonly stopping?: true | undefined
+  /** As JSON. */
+  readonly progress?: string | undefined
+  /** As JSON. */
+  readonly result?: string | undefined
+  readonly resultError?: string | undefined
 }
 
 export interface Message {
@@ -57,7 +69,8 @@ export function* endOf(
   for (const [state, kept] of sources) {
     const entry = kept && (yield* findKept(topic, kept, wanted))
     if (entry === undefined) continue
-    const end = endIn(state, showKept(entry.frame, maxBytes))
+    const show = state === 'finished' ? showRecord : showKept
+    const end = endIn(state, show(entry.frame, maxBytes))
     // A message id, which may be the dead letter's own, names only one message.
     if (publishId !== undefined && !isCurrent(topic, end.message.id, id)) continue
     // A crash can undo the drop of a dead letter and leave its record.
@@ -93,6 +106,7 @@ export function endIn(state: 'finished' | 'dead', entry: ReturnType<typeof showK
       error: record === undefined ? text('error') : recordedErrorIn(headers),
       ...(record === undefined ? { why: text('why') } : { record }),
       endHeaders: headers,
+      reports: record && { result: entry.result_json, resultError: text('result_error') },
     },
     message: {
       id: text('id')?.split('/')[0],

@@ -52,7 +52,7 @@ export function jobOf(
   { message, publishedMs, isStored }: Omit<Status, 'channels'>,
   { id, max_bytes: maxBytes, headers: showsHeaders }: Shown,
 ): JobView {
-  const { record } = view
+  const { record, reports } = view
   const state = stateOf(view)
   const isShown = maxBytes !== undefined
   const headers = isShown && message.headers ? (JSON.parse(message.headers) as Headers) : NO_HEADERS
@@ -79,6 +79,10 @@ export function jobOf(
     worker: view.client,
     why: view.why,
     error: view.error,
+    stopping: reports?.stopping,
+    progress_json: isShown ? reports?.progress : undefined,
+    result_json: isShown ? reports?.result : undefined,
+    result_error: isShown ? reports?.resultError : undefined,
     name: textOf(headers['name']),
     key: textOf(headers['##key']),
     priority: typeof priority === 'number' ? priority : parseInteger(textOf(priority) ?? ''),

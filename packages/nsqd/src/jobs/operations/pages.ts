@@ -134,7 +134,7 @@ function listedJob(listed: Listed, { state, max_bytes, headers }: PagesCall): Jo
     }
     return jobOf(view, kept, { id, max_bytes, headers })
   }
-  const { id: messageId, attempts, due, client, error } = listed
+  const { id: messageId, attempts, due, client, error, stopping, progress_json: progress } = listed
   const message = {
     id: messageId,
     body: Buffer.from(listed.body_base64, 'base64'),
@@ -143,6 +143,13 @@ function listedJob(listed: Listed, { state, max_bytes, headers }: PagesCall): Jo
   }
   const id = textOf((JSON.parse(listed.headers ?? '{}') as Record<string, unknown>)['##id'])
   const publishedMs = Number(BigInt(listed.timestamp_ns) / 1_000_000n)
-  const view = { state: listed.state, attempts, due, client, error }
+  const view = {
+    state: listed.state,
+    attempts,
+    due,
+    client,
+    error,
+    reports: { stopping, progress },
+  }
   return jobOf(view, { message, publishedMs, isStored: true }, { id, max_bytes, headers })
 }

@@ -29,7 +29,7 @@ export function promote(host: JobHost, topic: Topic, call: PromoteCall): Promise
     topic,
     token,
     () => settle(host, attempt),
-    (messageId) => promoted({ messageId, channels: channel === undefined ? [] : [channel] }),
+    ({ messageId }) => promoted({ messageId, channels: channel === undefined ? [] : [channel] }),
   )
 }
 

@@ -1,6 +1,6 @@
 // Recognizes a repeated cancellation or promotion by its token.
 
-import { repeatOf, type Topic } from '@tsq/broker'
+import { type Repeat, repeatOf, type Topic } from '@tsq/broker'
 import type { JobAnswer } from '@tsq/protocol'
 import { LRUCache } from 'lru-cache'
 
@@ -23,11 +23,10 @@ export function once(
   topic: Topic,
   token: string | undefined,
   change: () => Promise<JobAnswer>,
-  repeated: (messageId: string | undefined) => JobAnswer,
+  repeated: (first: Repeat) => JobAnswer,
 ): Promise<JobAnswer> {
   const first = token === undefined ? undefined : repeatOf(topic, token)
-  if (first !== undefined)
-    return confirmed(broker.clock, topic, first).then(({ messageId }) => repeated(messageId))
+  if (first !== undefined) return confirmed(broker.clock, topic, first).then(repeated)
   if (token === undefined || topic.intake.tracked !== undefined)
     return confirmed(broker.clock, topic, change())
   const answers = remembered.get(topic) ?? new LRUCache({ max: MAX_REMEMBERED })

@@ -91,11 +91,22 @@ export function* statusOf(
 
 function viewOf(
   host: Pick<JobHost, 'statsSource'>,
-  { state, completed, attempts, dueMs, owner = 0, error, interruptions, startedMs }: Whereabouts,
+  found: Whereabouts,
   publishedMs = 0,
 ): ChannelView {
+  const { state, completed, attempts, dueMs, owner = 0, error, interruptions, startedMs } = found
   // The two times come from different clocks, which can differ by a millisecond.
   const started = startedMs === undefined ? undefined : Math.max(startedMs, publishedMs)
   const client = clientName(host, owner)
-  return { state, completed, attempts, interruptions, started, due: dueMs, client, error }
+  return {
+    state,
+    completed,
+    attempts,
+    interruptions,
+    started,
+    due: dueMs,
+    client,
+    error,
+    reports: found,
+  }
 }

@@ -9,11 +9,11 @@ const REASONS: Readonly<Record<Exclude<ResponseOutcome, 'done'>, string>> = {
   'not owned': 'client does not own message',
 }
 
-/** The checks that FIN, REQ and TOUCH have in common. */
+/** The checks that the commands about one message have in common. */
 export function checkMessageCommand(
   session: CommandContext,
   input: Input,
-  command: 'FIN' | 'REQ' | 'TOUCH',
+  command: 'FIN' | 'REQ' | 'TOUCH' | 'FIN_EXT' | 'PROGRESS',
   params: number,
 ): void {
   if (session.state === 'init') {

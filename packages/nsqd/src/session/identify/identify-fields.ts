@@ -40,6 +40,7 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['lease_grace', isInt64],
   ['lease_suspects', isBoolean],
   ['lease_max_attempts', isBoolean],
+  ['lease_reports', isBoolean],
 ])
 
 /** The fields of a body. Those that are null or absent have Go's zero value. */

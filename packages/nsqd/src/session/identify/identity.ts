@@ -57,6 +57,8 @@ export interface Identity {
   readonly holder: LeaseHolder | undefined
   /** Whether it is told its channel's `max_attempts` with its leases. */
   readonly takesMaxAttempts: boolean
+  /** Whether it is told whether its channel keeps results, and which of its jobs are cancelled. */
+  readonly takesReports: boolean
 }
 
 /** The identity of a client that has not sent IDENTIFY. */
@@ -81,6 +83,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     publishesEvents: false,
     holder: undefined,
     takesMaxAttempts: false,
+    takesReports: false,
   }
 }
 
@@ -148,6 +151,7 @@ export function negotiate(
       (fields.boolean('durable') || fields.oneOf('declared_only', 'jobs') !== undefined),
     holder: isNegotiating ? holderIn(fields, options) : undefined,
     takesMaxAttempts: fields.boolean('lease_max_attempts'),
+    takesReports: fields.boolean('lease_reports'),
   }
   const wanted = {
     tls: fields.boolean('tls_v1'),

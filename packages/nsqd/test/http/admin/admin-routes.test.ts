@@ -230,6 +230,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'announces_drain',
       'durability',
       'calls',
+      'results',
       'watching',
       'receive',
       'unregister',

@@ -73,6 +73,9 @@ const VALUES: Record<string, string> = {
   events: 'false',
   if_id: '0'.repeat(16),
   if_standalone: 'true',
+  result_json: '1',
+  result_error: 'why',
+  progress_json: '1',
 }
 /** `opt` is part of the path, and the other routes are nsqlookupd's own. */
 const NOT_FROM_THE_TABLE = ['/config/:opt', '/lookup', '/channels', '/departed', '/nodes']

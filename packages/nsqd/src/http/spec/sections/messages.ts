@@ -173,6 +173,21 @@ export const MESSAGES = {
     returns: ['CallReplies'],
     errors: { 400: 'INVALID_BODY UNSUPPORTED_ARG' },
   },
+  'POST /watch': {
+    summary: 'Wait for changes to jobs, or for their results',
+    notes:
+      'Each watch has its own permission and its own updates. [Watching jobs](job-calls.md#watching-jobs) describes them.',
+    permission: 'subscribe',
+    isCheckedByHandler: true,
+    body: 'Watches',
+    returns: ['WatchUpdates'],
+    errors: {
+      400: 'INVALID_BODY UNSUPPORTED_ARG',
+      404: 'WATCHER_NOT_FOUND',
+      409: 'TOO_MANY_WATCHES',
+      503: 'EXITING',
+    },
+  },
   'GET /peek': {
     summary: 'Show messages without consuming them',
     permission: 'subscribe',

@@ -28,7 +28,7 @@ function tokens(description: string): Parameter<string[]> {
 }
 
 const error = textIfAny(
-  'What went wrong. If the message becomes a dead letter now, that keeps the first 1,024 bytes.',
+  'What went wrong. If the message becomes a dead letter now, that keeps 1,024 bytes of its beginning and its end.',
 )
 const stack = textIfAny('A stack trace, of which a dead letter keeps 4,096 bytes. Needs `error`.')
 const cluster = yesOrNo('Changes nothing, since every node serves all of a partitioned topic.')
@@ -97,7 +97,31 @@ export const RECEIVING = {
       503: `${UNSETTLED[503]} TOO_MANY_RECEIVES CHANNEL_FULL NOT_DELIVERING EXITING`,
     },
   },
-  'POST /finish': { summary: 'Report that messages were handled', ...withTokens },
+  'POST /finish': {
+    summary: 'Report that messages were handled',
+    notes:
+      'A [result](results.md#over-http) is stored if the channel has `keep_results`. One that is too large or is no JSON does not prevent the finish.',
+    ...withTokens,
+    optional: {
+      ...withTokens.optional,
+      result_json: anyText(
+        'What the handler has returned, as JSON text of up to 1 MiB. Empty for no value.',
+      ),
+      result_error: anyText("Instead of a result: why the handler's value cannot be stored."),
+    },
+  },
+  'POST /progress': {
+    summary: 'Report the progress of jobs',
+    notes: 'It is kept in memory until the run ends, and renews no lease.',
+    ...withTokens,
+    optional: {
+      ...withTokens.optional,
+      progress_json: anyText(
+        'Any JSON text of up to 4 KiB. Required unless each token is listed with its own.',
+      ),
+    },
+    errors: { 400: 'MISSING_ARG_PROGRESS_JSON', ...UNSETTLED },
+  },
   'POST /extend': {
     summary: 'Renew leases',
     notes:

@@ -1,5 +1,5 @@
-import type { ChannelLog } from '../channel/channel-log.ts'
-import type { TopicPart } from './part.ts'
+import type { ChannelLog } from '../../channel/channel-log.ts'
+import type { PartCore } from './core.ts'
 
 /**
  * Resolves once the changes so far to some channels of a log are durable.
@@ -8,7 +8,7 @@ import type { TopicPart } from './part.ts'
  * @throws {NotDurable}
  */
 export function confirmChannels(
-  part: TopicPart,
+  part: PartCore,
   channels: readonly ChannelLog[],
   isUrgent = true,
 ): Promise<void> {

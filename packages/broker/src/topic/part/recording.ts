@@ -1,7 +1,7 @@
-import type { CallKey } from '../dedupe/call-keys.ts'
-import { type Change, encodeChange } from '../dedupe/change-records.ts'
-import { PublishFailure, whenStored } from '../log/outcomes.ts'
-import type { TopicPart } from './part.ts'
+import type { CallKey } from '../../dedupe/call-keys.ts'
+import { type Change, encodeChange } from '../../dedupe/change-records.ts'
+import { PublishFailure, whenStored } from '../../log/outcomes.ts'
+import type { PartCore } from './core.ts'
 
 /**
  * With `track_ids`, appends the record of a change to the message `sequence`, and returns the
@@ -9,7 +9,7 @@ import type { TopicPart } from './part.ts'
  * because a full disk must not prevent the change.
  */
 export function recordChange(
-  { intake }: TopicPart,
+  { intake }: PartCore,
   sequence: number,
   change: Change,
   call: CallKey | undefined,
@@ -32,7 +32,7 @@ export function unlessRefused(append: () => number | undefined): number | undefi
  * Resolves to whether a record is enough to make its change durable. It is not if its write has
  * failed, or if the topic has been paused meanwhile, since emptying the topic would then drop it.
  */
-export async function isSufficient(part: TopicPart, record: number): Promise<boolean> {
+export async function isSufficient(part: PartCore, record: number): Promise<boolean> {
   const isStored = await whenStored(part.intake, record, record + 1).then(
     () => true,
     () => false,
