@@ -254,6 +254,20 @@ export class ClosedError extends NsqError {
 }
 
 /**
+ * `ERR_CANCELLED`: the reason of a signal that has aborted because its job was cancelled while it ran.
+ *
+ * @category Errors
+ */
+export class CancelledError extends NsqError {
+  override readonly name = 'CancelledError'
+
+  /** @internal */
+  constructor(address?: string) {
+    super('ERR_CANCELLED', false, 'the job was cancelled', { address })
+  }
+}
+
+/**
  * `ERR_VALIDATION`: a message does not match its schema. A producer has sent nothing.
  *
  * @category Errors

@@ -14,6 +14,7 @@ export type {
 } from './consumer/consumer-options.ts'
 export {
   ArgumentError,
+  CancelledError,
   ClosedError,
   ConnectionError,
   HandshakeError,

@@ -58,6 +58,7 @@ void test('the public names are exported', async () => {
   const client = await import('../src/index.ts')
   assert.deepEqual(Object.keys(client).toSorted(), [
     'ArgumentError',
+    'CancelledError',
     'ClosedError',
     'ConnectionError',
     'Consumer',

@@ -242,6 +242,11 @@ export class QueueConnector {
     }
   }
 
+  /** See {@link Waits.beforeRetry}. */
+  beforeRetry(error: unknown, retries: number, startMs: number): Promise<void> {
+    return this.#waits.beforeRetry(error, retries, startMs)
+  }
+
   warn(text: string): void {
     this.#events.onWarning(text)
   }

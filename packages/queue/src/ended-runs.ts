@@ -1,6 +1,7 @@
 // Lets a listener for `completed` or `failed` act on the job that has just ended.
 
 import type { Message } from '@tsq/client'
+import type { JobView } from '@tsq/protocol'
 
 import { ignoreDeparted, Unsettled } from './connection/failures.ts'
 import type { QueueConnector } from './connector.ts'
@@ -40,7 +41,15 @@ export class EndedRuns {
     return () => Promise.allSettled(runs.map((run) => this.#ended(run))).then(start)
   }
 
-  #ended(run: Message): Promise<void> {
+  /** Resolves once nsqd has ended a failed run, to whether its job is dead. */
+  async isDead({ message, isLastAttempt }: Job): Promise<boolean> {
+    const found = await this.#ended(message)
+    if (found?.state === 'dead' || found?.state === 'dropped') return true
+    // `keepDead` may have discarded the dead letter already.
+    return isLastAttempt && (found === undefined || found.outcome === 'unknown')
+  }
+
+  #ended(run: Message): Promise<JobView | undefined> {
     const { topic, channel } = this.#connector
     const call = { op: 'find', topic, channel, message_id: run.id } as const
     return this.#connector.request(async ({ caller }) => {
@@ -50,6 +59,7 @@ export class EndedRuns {
       const isDying = found?.state === 'dead' && found.why === undefined
       if (run.hasResponded && (isRunning || isDying))
         throw new Unsettled(`nsqd has not ended the run of message ${run.id}`)
+      return found
     })
   }
 }

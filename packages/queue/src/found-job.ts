@@ -2,6 +2,7 @@
 
 import { type JobView, parseExactJson, parseInteger } from '@tsq/protocol'
 
+import { reportIn } from './reports.ts'
 import type { FoundJob } from './types.ts'
 
 type Fields = { -readonly [Name in keyof FoundJob]: FoundJob[Name] }
@@ -30,6 +31,10 @@ export function foundJobOf(view: JobView): FoundJob {
     job.finished = new Date(view.finished)
     if (view.worker !== undefined) job.worker = view.worker
   }
+  if (view.progress_json !== undefined) job.progress = reportIn(view.progress_json)
+  if (view.stopping === true) job.stopping = true
+  if (view.result_json !== undefined) job.result = reportIn(view.result_json)
+  if (view.result_error !== undefined) job.resultError = view.result_error
   if (view.running !== undefined) job.running = foundJobOf(view.running)
   return job
 }

@@ -28,11 +28,20 @@ export function findJob(connector: QueueConnector, id: string): Promise<Answer> 
 
 export function changeJob(
   connector: QueueConnector,
-  op: 'cancel' | 'promote' | 'retry' | 'rerun' | 'drop',
+  op: 'promote' | 'retry' | 'rerun' | 'drop',
   id: string,
 ): Promise<Answer> {
   const { topic, channel } = connector
   return connector.call({ op, topic, channel, id, token: randomUUID() })
+}
+
+export function cancelJob(
+  connector: QueueConnector,
+  id: string,
+  running: boolean | undefined,
+): Promise<Answer> {
+  const { topic, channel } = connector
+  return connector.call({ op: 'cancel', topic, channel, id, running, token: randomUUID() })
 }
 
 export function retryJob(connector: QueueConnector, id: string): Promise<Answer> {
@@ -48,11 +57,13 @@ export function retryJob(connector: QueueConnector, id: string): Promise<Answer>
 export async function cancelBesideOutbox(
   connector: QueueConnector,
   id: string,
+  running: boolean | undefined,
 ): Promise<CancelResult> {
   const { topic, channel } = connector
-  const call = { op: 'cancel', topic, channel, id, token: randomUUID() } as const
+  const call = { op: 'cancel', topic, channel, id, running, token: randomUUID() } as const
   const answer = await connector.request(({ caller }) => caller.ask(call).catch(ignoreDeparted))
-  return answer?.result === 'running' ? 'running' : 'outbox'
+  const result = answer?.result
+  return result === 'running' || result === 'stopping' ? result : 'outbox'
 }
 
 export function replacementOf(

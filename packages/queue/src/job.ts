@@ -7,6 +7,8 @@ import { JOB_API, JOB_CALLS } from './arguments/api.ts'
 import { holdMsOf, retryAfterMsOf } from './arguments/delay.ts'
 import { warnOfUnnamedSchedule } from './arguments/likely-mistakes.ts'
 import type { QueueConnector } from './connector.ts'
+import { refuse } from './options.ts'
+import { reportText } from './reports.ts'
 import type { Duration, Job } from './types.ts'
 
 /**
@@ -16,6 +18,7 @@ import type { Duration, Job } from './types.ts'
 const HOLD_LEAD_MS = 1_000
 /** The shortest delay of a requeue, because nsqd reads a delay of 0 as the queue's `retry`. */
 const MIN_DELAY_MS = 1
+const RESOLVED = Promise.resolve()
 const INSPECT = Symbol.for('nodejs.util.inspect.custom')
 
 /** What a job needs of its worker. */
@@ -72,6 +75,8 @@ export class MessageJob<Data> implements Job<Data> {
   }
 
   get isLastAttempt(): boolean {
+    if (this.#message.deadLetterReason !== undefined) return true
+    if (this.#message.isPostponed === true) return false
     const own = Number(this.#message.headers['##max_attempts'])
     const max = own >= 0 ? own : this.#host.connector.attemptLimit.value
     return max > 0 && this.attempts >= max
@@ -120,6 +125,17 @@ export class MessageJob<Data> implements Job<Data> {
       const leadMs = Math.min(HOLD_LEAD_MS, Math.floor(delayMs / 2))
       this.#message.requeue(delayMs - leadMs, { counts: false })
       return held
+    })
+  }
+
+  get updateProgress(): (progress: unknown) => Promise<void> {
+    return checking(JOB_CALLS.updateProgress, (progress) => {
+      const json = reportText('progress', progress)
+      const { heldLease, hasResponded } = this.#message
+      if (hasResponded) return RESOLVED
+      if (heldLease === undefined) refuse('job.updateProgress needs leases; omit leases: false')
+      heldLease.reportProgress(json)
+      return RESOLVED
     })
   }
 }

@@ -33,10 +33,11 @@ export const SETTING_OF = {
   fairBy: 'fair_by',
   rate: 'rate',
   rateScope: 'rate_scope',
+  keepResults: 'keep_results',
 } as const
 const LIMITS = ['timeoutMs', 'closeTimeoutMs', 'maxMessageBytes'] as const
 const OPTIONS = [
-  ...'connection schema schemas channel keepDead keepFinished settings schedules outbox tracing leases version'.split(
+  ...'connection schema schemas resultSchema channel keepDead keepFinished settings schedules outbox tracing leases version'.split(
     ' ',
   ),
   ...Object.keys(SETTING_OF),
@@ -62,6 +63,7 @@ export function checkOptions(name: string, options: AnyOptions): void {
     ...unknownIn(options, OPTIONS, QUEUE_ADVICE),
     ...keepDeadProblems(options),
     ...keepFinishedProblems(options),
+    ...resultProblems(options),
   ]
   const expect = (isValid: boolean, text: string): unknown => isValid || problems.push(text)
   const rule = '1 to 64 letters, digits, ".", "_" and "-"'
@@ -119,6 +121,15 @@ export function checkOptions(name: string, options: AnyOptions): void {
   if (connection !== undefined) problems.push(...connectionProblems(connection))
   if (problems.length > 0) throw new OptionError(problems)
   warnOfOptions(options)
+}
+
+function resultProblems({ keepResults, resultSchema, leases }: AnyOptions): string[] {
+  if (typeof (keepResults ?? false) !== 'boolean')
+    return ["keepResults must be true or false; for how long, write keepFinished: '7d'"]
+  if (keepResults === true && leases === false)
+    return ['keepResults needs leases, since only their finishes are confirmed; omit leases: false']
+  const isSchema = resultSchema === undefined || resultSchema?.['~standard']?.version === 1
+  return isSchema ? [] : ['resultSchema is no Standard Schema']
 }
 
 export function limitProblems(options: Pick<AnyOptions, (typeof LIMITS)[number]>): string[] {

@@ -13,7 +13,7 @@ import { addJob, addJobs } from './adding.ts'
 import { ADD, checkAddArguments } from './arguments/add.ts'
 import { JOB_ADVICE, WORK_ADVICE } from './arguments/advice.ts'
 import { NEW_QUEUE, QUEUE_API } from './arguments/api.ts'
-import { holdMsOf } from './arguments/delay.ts'
+import { holdMsOf, timeoutMsOf } from './arguments/delay.ts'
 import { IdleListenerWatch } from './arguments/idle-listener.ts'
 import {
   EXPLAINED_OBJECTS,
@@ -25,7 +25,7 @@ import {
 } from './arguments/likely-mistakes.ts'
 import { KeyUseCheck } from './arguments/key-use.ts'
 import { MissingKeyCheck } from './arguments/missing-key.ts'
-import { hasSchema, schemaFor, withSchemas } from './arguments/schemas.ts'
+import { hasSchema, parseWith, schemaFor, withSchemas } from './arguments/schemas.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
 import { holdUntil, isPaused, setPaused } from './control.ts'
 import { DrainWatcher } from './draining.ts'
@@ -33,6 +33,7 @@ import { EndedRuns } from './ended-runs.ts'
 import { dataOf, foundJobOf, labelsOf } from './found-job.ts'
 import {
   cancelBesideOutbox,
+  cancelJob,
   changeJob,
   countJobs,
   findJob,
@@ -45,6 +46,7 @@ import { checkNames, checkOptions, checkText, refuse } from './options.ts'
 import { OwnRunTimeCheck } from './own-run-time.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
 import { QueueReporter } from './reporter.ts'
+import type { ResultOptions, WatchedJob, WatchOptions } from './result-types.ts'
 import type {
   DropResult,
   JobChanges,
@@ -63,6 +65,7 @@ import type {
   CheckedQueueOptions,
   Duration,
   FoundJob,
+  Job,
   JobCounts,
   JobHandler,
   JobOptions,
@@ -72,6 +75,7 @@ import type {
   WorkOptions,
 } from './types.ts'
 import { CHANGE_ADVICE, CHANGES, updateJob, updateRow } from './updating.ts'
+import { Watching } from './watching.ts'
 import { checkConcurrency, checkHandlers, handlerFinderOf, Worker } from './worker.ts'
 
 const BULK_FIELDS = [...JOB_OPTIONS, 'data']
@@ -92,7 +96,7 @@ const POOL_IS_BUSY =
  * mail.work(({ data }) => send(data.to), { concurrency: 10 })
  * ```
  */
-export class Queue<Input = unknown, Output = Input>
+export class Queue<Input = unknown, Output = Input, Result = unknown>
   extends EventEmitter<QueueEvents<Output>>
   implements AsyncDisposable
 {
@@ -101,7 +105,7 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   readonly name: string
-  readonly #options: QueueOptions<Input, Output>
+  readonly #options: QueueOptions<Input, Output, Result>
   readonly #connector: QueueConnector
   readonly #outbox: OutboxJobs | undefined
   readonly #workers = new Set<Worker<Output>>()
@@ -115,6 +119,7 @@ export class Queue<Input = unknown, Output = Input>
   readonly #closedAtOnce = new ClosedAtOnce()
   readonly #drains: DrainWatcher
   readonly #ended: EndedRuns
+  readonly #watching: Watching
   readonly #ownRunTime = new OwnRunTimeCheck()
   readonly #keyUse: KeyUseCheck
   readonly #missingKey = new MissingKeyCheck()
@@ -133,7 +138,7 @@ export class Queue<Input = unknown, Output = Input>
    * @throws {OptionError} for invalid options. An option that only nsqd can find invalid makes
    * {@link ready} and every call reject instead.
    */
-  constructor(name: string, options: CheckedQueueOptions<Input, Output> = {}) {
+  constructor(name: string, options: CheckedQueueOptions<Input, Output, Result> = {}) {
     super()
     checkOptions(name, options)
     checkCall(NEW_QUEUE, arguments, QUEUE_API.invalid)
@@ -151,6 +156,12 @@ export class Queue<Input = unknown, Output = Input>
     this.#keyUse = new KeyUseCheck(this.#connector, name, options)
     this.#drains = new DrainWatcher()
     this.#ended = new EndedRuns(this.#connector)
+    const rows = this.#outbox
+    this.#watching = new Watching({
+      connector: this.#connector,
+      afterEarlierCalls: (id) => this.#inOrder('read', [`id ${id}`], () => Promise.resolve()),
+      isInOutbox: rows && (async (id) => (await rows.read([id])).has(id)),
+    })
     this.#releaseClock = this.#connector.broker?.clock?.waitFor?.({
       name: `queue ${name}`,
       waitMs: CLOCK_WAIT_MS,
@@ -217,19 +228,20 @@ export class Queue<Input = unknown, Output = Input>
    *   passed on to other workers without using an attempt, and becomes a dead letter after a day.
    */
   work(
-    handler: JobHandler<Output> | Readonly<Record<string, JobHandler<Output>>>,
+    handler: JobHandler<Output, Result> | Readonly<Record<string, JobHandler<Output, Result>>>,
     options: WorkOptions = {},
   ): QueueWorker {
     if (this.#closing !== undefined) throw this.#connector.closedError()
     checkHandlers(handler)
-    const findHandler = handlerFinderOf(withSchemas(this.name, this.#options, handler))
+    const findHandler = handlerFinderOf(withSchemas<Output>(this.name, this.#options, handler))
     checkNames(options, ['concurrency'], WORK_ADVICE)
     const { concurrency = 1 } = options
     checkConcurrency(concurrency)
-    const { schema, closeTimeoutMs, leases = true } = this.#options
+    const { schema, resultSchema, closeTimeoutMs, leases = true } = this.#options
     const worker: Worker<Output> = new Worker(this.#connector, {
       options: { topic: this.name, schema, closeTimeoutMs, leases },
       concurrency,
+      resultSchema,
       hasUnnamedSchedule: Object.values(this.#options.schedules ?? {}).some(({ name }) => !name),
       findHandler,
       // Do not wait for a stopped node, which would block the job. Once that node returns, a job
@@ -241,11 +253,8 @@ export class Queue<Input = unknown, Output = Input>
       wantsCompleted: () => this.listenerCount('completed') > 0,
       onCompleted: (job) =>
         this.#ended.report(job, () => this.#events.report('', 'completed', job)),
-      wantsFailed: () => this.listenerCount('failed') > 0,
-      onFailed: (error, job) =>
-        this.#ended.report(job, () =>
-          this.#events.report(`a job failed: ${error.message}`, 'failed', error, job),
-        ),
+      onFailed: (error, job, isDeliberate) => this.#onFailed(error, job, isDeliberate),
+      onError: (error) => this.#onError(error),
       onWarning: (text) => void this.#events.report(text, 'warning', text),
       onClosed: () => void this.#workers.delete(worker),
     })
@@ -255,18 +264,63 @@ export class Queue<Input = unknown, Output = Input>
     return worker
   }
 
+  /** A failure without a listener is printed, unless the handler has chosen it. */
+  #onFailed(error: Error, job: Job<Output>, isDeliberate: boolean): void {
+    const events = this.#events
+    if (!isDeliberate || this.listenerCount('failed') > 0)
+      this.#ended.report(job, () =>
+        events.report(`a job failed: ${error.message}`, 'failed', error, job),
+      )
+    if (this.listenerCount('dead') > 0) void this.#reportIfDead(job, error)
+  }
+
+  async #reportIfDead(job: Job<Output>, failure: Error): Promise<void> {
+    try {
+      if (await this.#keep(this.#ended.isDead(job)))
+        await this.#events.report('', 'dead', failure, job)
+    } catch (cause) {
+      const text = `cannot tell whether job ${job.id} is dead: ${(cause as Error).message}`
+      this.#onError(new Error(text, { cause }))
+    }
+  }
+
+  /**
+   * Waits until the latest job with an id has ended, and resolves to what its handler has returned.
+   * The queue needs `keepResults`. The wait lasts through retries, restarts and failovers, and ends if
+   * nsqd stays unreachable for `timeoutMs`.
+   *
+   * @throws {JobResultError} if the job has ended without a result, is unknown, or takes too long.
+   */
+  async result(id: string, options: ResultOptions = {}): Promise<Result> {
+    checkText('id', id)
+    const { resultSchema } = this.#options
+    const result = await this.#watching.result(id, timeoutMsOf(options.timeout), options.signal)
+    return (resultSchema ? await parseWith(this.name, resultSchema, result) : result) as Result
+  }
+
+  /**
+   * Yields the latest job with an id, and again whenever its state or its progress changes, until it
+   * has ended. A slow loop skips to the latest state, and always gets the last one.
+   *
+   * @throws {JobResultError} if there is no such job.
+   */
+  watch(id: string, options: WatchOptions = {}): AsyncGenerator<WatchedJob<Result>, void> {
+    checkText('id', id)
+    return this.#watching.watch(id, options.signal) as AsyncGenerator<WatchedJob<Result>, void>
+  }
+
   /**
    * Looks up the latest job with an id. Resolves to undefined if it was never added, or has ended and
    * has no record; see `keepFinished` and {@link recordsSince}. Rejects while a node that may have
    * the job is away.
    */
-  async find(id: string): Promise<FoundJob<Input> | undefined> {
+  async find(id: string): Promise<FoundJob<Input, Result> | undefined> {
     checkText('id', id)
     const found = await this.#inOrder<JobAnswer | FoundJob>('read', [`id ${id}`], () =>
       this.#outbox === undefined ? findJob(this.#connector, id) : this.#findBesideOutbox(id),
     )
     const job = ('state' in found ? found : found.job && foundJobOf(found.job)) as
-      | FoundJob<Input>
+      | FoundJob<Input, Result>
       | undefined
     return job && this.#finds++ < EXPLAINED_OBJECTS ? explainFoundJob(job) : job
   }
@@ -293,15 +347,16 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   /**
-   * Cancels a job in every channel, unless the job has started. Its id can then be used again.
+   * Cancels a job in every channel, unless the job has started and `running` is not set. Its id can then be used again.
    * If a replacement waits for a running job, that replacement is cancelled, and the result is `running`.
    * Without `transaction`, it rejects while a node that may have the job is away.
    */
   async cancel(id: string, options: CancelOptions = {}): Promise<CancelResult> {
     checkText('id', id)
-    checkNames(options, ['transaction', 'key'])
-    const { transaction, key } = options
+    checkNames(options, ['transaction', 'key', 'running'])
+    const { transaction, key, running } = options
     if (transaction !== undefined) {
+      if (running) refuse('a transaction cannot stop a running job; cancel it after the commit')
       await this.#track(() => this.#write(transaction, [{ action: 'cancel', id, key }]))
       return 'outbox'
     }
@@ -311,9 +366,9 @@ export class Queue<Input = unknown, Output = Input>
         await this.#write(undefined, [{ action: 'cancel', id, key: row.key, body: row.body }])
         // nsqd may have an earlier job with this id. Cancel that job now, or it could start before
         // the relay applies the row.
-        return cancelBesideOutbox(this.#connector, id)
+        return cancelBesideOutbox(this.#connector, id, running)
       }
-      const { result } = await changeJob(this.#connector, 'cancel', id)
+      const { result } = await cancelJob(this.#connector, id, running)
       if (result === 'not_found' && Object.hasOwn(this.#options.schedules ?? {}, id))
         warnOfScheduleName()
       return result as CancelResult
@@ -321,8 +376,8 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   /** Lists a page of the jobs in a state. Jobs that are still in the outbox are left out. */
-  async list(options: ListOptions = {}): Promise<JobPage<Input>> {
-    return this.#track(() => listJobs(this.#connector, options) as Promise<JobPage<Input>>)
+  async list(options: ListOptions = {}): Promise<JobPage<Input, Result>> {
+    return this.#track(() => listJobs(this.#connector, options) as Promise<JobPage<Input, Result>>)
   }
 
   /**
@@ -503,6 +558,7 @@ export class Queue<Input = unknown, Output = Input>
 
   async #disconnect(): Promise<void> {
     this.#acceptsCalls = false
+    this.#watching.close()
     await this.#waitForCalls()
     this.#releaseClock?.()
     await this.#connector.close()

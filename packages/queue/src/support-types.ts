@@ -18,9 +18,9 @@ export interface ListOptions {
   readonly after?: string | undefined
 }
 
-export interface JobPage<Input = unknown> {
+export interface JobPage<Input = unknown, Result = unknown> {
   /** In the order in which they were added, or in which they died. Finished jobs come newest first. */
-  readonly jobs: FoundJob<Input>[]
+  readonly jobs: FoundJob<Input, Result>[]
   /** Pass it as `after` for the next page. Undefined on the last one. */
   readonly next: string | undefined
   /**

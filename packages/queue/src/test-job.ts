@@ -8,6 +8,7 @@ import { optionsOf, RULES, type Rule, checkCall } from '@tsq/protocol/calls'
 
 import { holdMsOf, retryAfterMsOf } from './arguments/delay.ts'
 import { invalidArgument, refuse } from './options.ts'
+import { reportText } from './reports.ts'
 import type { Job } from './types.ts'
 
 const FIELDS = optionsOf({
@@ -22,6 +23,7 @@ const FIELDS = optionsOf({
   deadLetter: RULES.function,
   postpone: RULES.function,
   holdQueue: RULES.function,
+  updateProgress: RULES.function,
 } satisfies Record<keyof Job, Rule | undefined>)
 
 /**
@@ -53,6 +55,7 @@ export function createTestJob<Data, const Name extends string | undefined = unde
     postpone: (delay) => message.requeue(retryAfterMsOf(delay, Date.now()), { counts: false }),
     holdQueue: (delay) =>
       Promise.resolve(message.requeue(holdMsOf(delay, Date.now()), { counts: false })),
+    updateProgress: (progress) => Promise.resolve(void reportText('progress', progress)),
     ...fields,
     ...values,
     message,

@@ -54,7 +54,7 @@ export interface QueueSchedule<Input = unknown>
  * The options of a queue. A setting that is omitted keeps the value that another instance has
  * declared, and `null` restores its default. A value set by an operator overrides the declared one.
  */
-export interface QueueOptions<Input = unknown, Output = Input> {
+export interface QueueOptions<Input = unknown, Output = Input, Result = unknown> {
   /** The servers to use; by default `127.0.0.1:4161`, where `tsq up` listens. */
   readonly connection?: QueueConnection | undefined
   /**
@@ -97,6 +97,16 @@ export interface QueueOptions<Input = unknown, Output = Input> {
    * and `list()`. A duration such as `7d` counts from the job's end. By default none is kept.
    */
   readonly keepFinished?: string | KeepFinished | null | undefined
+  /**
+   * Stores what each handler returns, as JSON of up to 1 MiB, for `result()`, `find()` and `list()`. A
+   * result lives in its job's record, which is kept for a day unless `keepFinished` says otherwise.
+   */
+  readonly keepResults?: boolean | null | undefined
+  /**
+   * Validates each result in its worker, and again in `result()`, which returns the schema's output.
+   * A mismatch does not make the job run again.
+   */
+  readonly resultSchema?: Schema<unknown, Result> | undefined
   /** Other settings of the topic and the channel, such as `max_per_key` or `max_run_time`. */
   readonly settings?: SettingsChange | undefined
   /**
@@ -135,10 +145,11 @@ export interface QueueOptions<Input = unknown, Output = Input> {
 }
 
 /** {@link QueueOptions} as the constructor takes them: a misspelt name in `settings` does not compile. */
-export interface CheckedQueueOptions<Input = unknown, Output = Input> extends Omit<
-  QueueOptions<Input, Output>,
-  'settings'
-> {
+export interface CheckedQueueOptions<
+  Input = unknown,
+  Output = Input,
+  Result = unknown,
+> extends Omit<QueueOptions<Input, Output, Result>, 'settings'> {
   readonly settings?: QueueSettings | undefined
 }
 
@@ -224,6 +235,11 @@ export interface AddResult {
 }
 
 export interface CancelOptions {
+  /**
+   * Also stops the job if it is running: its handler's signal aborts within a second, in whichever
+   * process it runs, and the job is never retried. It cannot be combined with `transaction`.
+   */
+  readonly running?: boolean | undefined
   /** Cancels the job only if this transaction commits. */
   readonly transaction?: OutboxTransaction | undefined
   /**
@@ -236,14 +252,22 @@ export interface CancelOptions {
 /**
  * What `cancel()` did. `outbox` means that the cancellation is in the outbox, for the relay to
  * apply. `running`, `finished` and `dead` are the state of a job that can no longer be cancelled.
- * With `running`, a replacement that was waiting for that run is cancelled.
+ * With `running`, a replacement that was waiting for that run is cancelled. `stopping` means that the
+ * job ends as cancelled, unless its handler completes first; `watch()` tells which.
  */
-export type CancelResult = 'cancelled' | 'outbox' | 'running' | 'finished' | 'dead' | 'not_found'
+export type CancelResult =
+  | 'cancelled'
+  | 'stopping'
+  | 'outbox'
+  | 'running'
+  | 'finished'
+  | 'dead'
+  | 'not_found'
 
 /** How a job with a record has ended, if no handler has finished it. A `dropped` job was dead before. */
 export type RemovedState = 'cancelled' | 'replaced' | 'expired' | 'dropped'
 
-export interface FoundJob<Input = unknown> {
+export interface FoundJob<Input = unknown, Result = unknown> {
   readonly id: string
   /**
    * `finished` also stands for a job that a limit or an operator has discarded; see `outcome`. A
@@ -281,11 +305,19 @@ export interface FoundJob<Input = unknown> {
   readonly priority?: number
   /** The last error of a dead or recorded job, or of one that waits for a retry while nsqd remembers it. */
   readonly error: string | undefined
+  /** What the handler of a running job has last passed to `updateProgress()`. */
+  readonly progress?: unknown
+  /** Present for a running job that is cancelled, until its run ends. */
+  readonly stopping?: true
+  /** With `keepResults`: what the handler of a finished job has returned. */
+  readonly result?: Result
+  /** With `keepResults`: why that value could not be stored. */
+  readonly resultError?: string
   /**
    * Present if this job was added with `replace: 'after'`, and waits for the run of the job that it
    * has replaced. This is that job.
    */
-  readonly running?: FoundJob<Input>
+  readonly running?: FoundJob<Input, Result>
 }
 
 /**
@@ -298,10 +330,10 @@ export interface Job<Data = unknown> {
   readonly data: Data
   /** How many times the job has run, including this attempt. */
   readonly attempts: number
-  /** Whether the job becomes a dead letter if this attempt fails. */
+  /** Whether the job becomes a dead letter if this attempt fails. It follows `deadLetter()` and `postpone()`. */
   readonly isLastAttempt: boolean
   readonly key: string | undefined
-  /** Aborts when this run has failed or may be repeated: at `max_run_time`, or without nsqd. */
+  /** Aborts when this run should stop: when the job is cancelled, at `max_run_time`, or without nsqd. */
   readonly signal: AbortSignal
   readonly message: Message<Data>
   /** Makes the job a dead letter at once, without further attempts. */
@@ -317,9 +349,17 @@ export interface Job<Data = unknown> {
    * Resolves when nsqd has the hold; a failure is emitted as `error`.
    */
   readonly holdQueue: (delay: Duration | Date) => Promise<void>
+  /**
+   * Reports any JSON value of up to 4 KiB to `watch()` and `find()`. Only the latest value counts, so it
+   * may be called in a tight loop. It does not wait for nsqd, and throws at once for an invalid value.
+   */
+  readonly updateProgress: (progress: unknown) => Promise<void>
 }
 
-export type JobHandler<Data = unknown> = (job: Job<Data>) => unknown
+/** A handler that postpones its job, or makes it a dead letter, returns nothing. */
+export type JobHandler<Data = unknown, Result = unknown> = (
+  job: Job<Data>,
+) => Result | void | PromiseLike<Result | void>
 
 /** How many jobs nsqd has in each state. Those in the outbox are not counted. */
 export interface JobCounts {
@@ -361,10 +401,15 @@ export type QueueEvents<Data = unknown, AnyJob = Job<Data>> = {
   /**
    * A handler has thrown, called `deadLetter()`, reached `max_run_time` or blocked the event loop
    * past its lease, or a job does not match the schema. One worker also emits it for a job whose
-   * last attempt has ended with the loss of another worker.
+   * last attempt has ended with the loss of another worker. A run that was cancelled has not failed.
    */
   failed: [error: Error, job: AnyJob]
-  /** Something failed in the background, such as a connection. The queue retries it. */
+  /**
+   * Follows `failed` once nsqd has confirmed that the job is dead, and will not run again. Nothing is
+   * printed without a listener.
+   */
+  dead: [error: Error, job: AnyJob]
+  /** Something failed in the background: a connection, which the queue retries, or the storing of a result. */
   error: [error: Error]
   /**
    * A declared setting or schedule is not in effect or has replaced an earlier one, or `close()` has

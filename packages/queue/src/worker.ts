@@ -1,6 +1,6 @@
 // A queue's worker: a `Consumer` with the options that jobs need.
 
-import { Consumer, type ConsumerOptions, type Message } from '@tsq/client'
+import { Consumer, type ConsumerOptions, type Message, type Schema } from '@tsq/client'
 import { systemTimers, withTimeout } from '@tsq/daemon'
 import { guard, handlerProblem, kindOf } from '@tsq/protocol/calls'
 
@@ -10,6 +10,7 @@ import { DrainWatcher } from './draining.ts'
 import { type JobHost, MessageJob } from './job.ts'
 import { refuse } from './options.ts'
 import type { QueueConnector } from './connector.ts'
+import { withResult } from './reports.ts'
 import type { Job, JobHandler, QueueWorker } from './types.ts'
 
 const DEFAULT_CLOSE_WAIT_MS = 30_000
@@ -22,6 +23,7 @@ type HandlerFinder<Data> = (job: Job<Data>) => JobHandler<Data> | undefined
 export interface WorkerSettings<Data> {
   readonly options: Pick<ConsumerOptions<Data>, 'topic' | 'schema' | 'closeTimeoutMs' | 'leases'>
   readonly concurrency: number
+  readonly resultSchema: Schema | undefined
   readonly hasUnnamedSchedule: boolean
   readonly findHandler: HandlerFinder<Data>
   /** Pauses the whole queue for `delayMs`. Never rejects. */
@@ -29,9 +31,9 @@ export interface WorkerSettings<Data> {
   /** Whether {@link onCompleted} has a listener. */
   wantsCompleted(): boolean
   onCompleted(job: Job<Data>): void
-  /** Whether {@link onFailed} has a listener. */
-  wantsFailed(): boolean
-  onFailed(error: Error, job: Job<Data>): void
+  /** @param isDeliberate whether the handler has called `deadLetter()` without throwing. */
+  onFailed(error: Error, job: Job<Data>, isDeliberate: boolean): void
+  onError(error: Error): void
   onWarning(text: string): void
   onClosed(): void
 }
@@ -103,7 +105,10 @@ export class Worker<Data> implements QueueWorker {
       consumer.on('handlerError', (error, message) => this.#onFailed(error, message))
       consumer.observer = {
         onSettled: (message, isFinished) => this.#onSettled(message, isFinished),
-        onLostJob: (message) => this.#onFailed(new Error(WORKER_LOST), message),
+        onLostJob: (message) => {
+          message.deadLetterReason = WORKER_LOST
+          this.#onFailed(new Error(WORKER_LOST), message)
+        },
         onMaxAttempts: (count) => connector.attemptLimit.update(count),
       }
       // A job that fails the schema is retried like any other failure, because during a deploy a
@@ -129,7 +134,9 @@ export class Worker<Data> implements QueueWorker {
         const job = new MessageJob(message, this.#host)
         if (this.#jobs++ < EXPLAINED_OBJECTS) explainJob(job, message.text())
         const handler = settings.findHandler(job)
-        return handler === undefined ? this.#passOn(job) : handler(job)
+        if (handler === undefined) return this.#passOn(job)
+        if (!message.keepsResult) return handler(job)
+        return withResult(message, handler(job), options.topic, settings.resultSchema)
       })
     })
   }
@@ -196,23 +203,29 @@ export class Worker<Data> implements QueueWorker {
     if (isHandedBack(message)) return
     const settings = this.#settings
     if (isFinished) {
+      const problem = message.result?.error
+      if (problem !== undefined) {
+        const id = message.publishId ?? message.id
+        settings.onError(new Error(`job ${id} has finished without its result: ${problem}`))
+      }
       if (settings.wantsCompleted())
         settings.onCompleted(new MessageJob(message as Message<Data>, this.#host))
     } else if (message.deadLetterReason !== undefined && message.isFailureReported !== true) {
-      // A failure without a listener would be printed. The handler has dead-lettered this job on
-      // purpose, so report it only to a listener.
-      if (!settings.wantsFailed()) return
       const reason = message.deadLetterReason || 'the handler has called deadLetter()'
-      this.#onFailed(message.handlerError ?? new Error(reason), message)
+      this.#onFailed(message.handlerError ?? new Error(reason), message, true)
     }
   }
 
-  #onFailed(error: Error, message: Message): void {
-    if (isHandedBack(message)) return
+  #onFailed(error: Error, message: Message, isDeliberate = false): void {
+    if (isHandedBack(message) || message.heldLease?.stop !== undefined) return
     if (message.deadLetterReason === undefined) warnOfUnrecoverable(error)
     // A run is reported once, even if its handler both throws and calls `deadLetter()`.
     message.isFailureReported = true
-    this.#settings.onFailed(error, new MessageJob(message as Message<Data>, this.#host))
+    this.#settings.onFailed(
+      error,
+      new MessageJob(message as Message<Data>, this.#host),
+      isDeliberate,
+    )
   }
 
   close(): Promise<void> {

@@ -2,6 +2,7 @@
 
 export {
   ArgumentError,
+  CancelledError,
   ClosedError,
   ConnectionError,
   Consumer,
@@ -68,7 +69,7 @@ export type {
   ScheduleTable,
   TopicSettings,
 } from './open-broker.ts'
-export { createTestJob, NamedQueue, Queue } from '@tsq/queue'
+export { createTestJob, JobResultError, NamedQueue, Queue } from '@tsq/queue'
 export type {
   AddOptions,
   AddResult,
@@ -93,6 +94,7 @@ export type {
   NamedData,
   NamedJob,
   NamedQueueOptions,
+  NoResultReason,
   PromoteResult,
   QueueConnection,
   QueueEvents,
@@ -101,8 +103,11 @@ export type {
   QueueSettings,
   QueueWorker,
   RerunResult,
+  ResultOptions,
   RetryResult,
   UpdateResult,
+  WatchedJob,
+  WatchOptions,
   WorkOptions,
 } from '@tsq/queue'
 export { EventBus } from '@tsq/queue'

@@ -136,6 +136,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
       lease_connection: options.holder.connection,
       lease_suspects: true,
       lease_max_attempts: true,
+      lease_reports: true,
     }),
   }
 }

@@ -3,6 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import {
   extensionBytesAt,
+  type HandlerResult,
   HEADERS_AT,
   JSON_HEADERS,
   MESSAGE_HEADER_BYTES,
@@ -35,14 +36,16 @@ export interface HeldLease extends WatchedSource {
   readonly blocked: Error | undefined
   readonly hasReachedLimit?: true
   readonly handBack?: Buffer
+  readonly stop?: Error
   wasStarted: boolean
   /**
    * Call this right before the response if `performance.now()` has just been read, which saves
    * reading the clock again.
    */
   willRespond(nowMs: number): void
-  /** @param command the REQ to send; undefined for FIN. */
+  /** @param command the REQ or FIN_EXT to send; undefined for FIN. */
   respond(command: Buffer | undefined): void
+  reportProgress(json: string): void
   /** The error for a lease that has run out of time, if a blocked event loop is the cause. */
   blockError(): Error | undefined
   /**
@@ -58,6 +61,8 @@ export interface MessageSource extends WatchedSource {
   readonly maxWaitMs: number
   /** Whether the connection's messages use the extended format, with headers. */
   readonly hasHeaders: boolean
+  /** Whether nsqd has reported that the channel has `keep_results`. */
+  readonly keepsResults?: boolean
   /** Called when the program reads headers, although the connection does not carry them. Throws unless they were requested. */
   onHeadersMissed?(): void
   /** @param idStart where the 16 bytes of the id begin in `buffer`. */
@@ -128,6 +133,18 @@ export class Message<Data = unknown> {
   declare isFailureReported?: true
   /** The reason that was passed to {@link deadLetter}, if it was called. */
   declare deadLetterReason?: string
+  /**
+   * What a job's handler has returned, to be sent with its finish.
+   *
+   * @internal
+   */
+  declare result?: HandlerResult
+  /**
+   * Whether it was requeued without using an attempt.
+   *
+   * @internal
+   */
+  declare isPostponed?: true
   /** @internal */
   declare parsed?: { readonly value: unknown }
   /**
@@ -262,7 +279,8 @@ export class Message<Data = unknown> {
    * ({@link ConnectionError}) or `close()` stops waiting for it ({@link ClosedError}). nsqd then
    * redelivers the message, so no automatic response is sent. It never aborts after a response.
    *
-   * With `leases`, a lost connection aborts it only once the lease may have ended.
+   * With `leases`, a lost connection aborts it only once the lease may have ended. It also aborts
+   * when the running message is cancelled ({@link CancelledError}), which is then not redelivered.
    */
   get signal(): AbortSignal {
     if (this.watcher === undefined) {
@@ -370,6 +388,7 @@ export class Message<Data = unknown> {
       checkCall(CALLS.requeue.inline, arguments, MESSAGE_API.invalid)
     if (this.hasResponded) return
     const { counts = true, backoff = counts } = options
+    if (!counts) this.isPostponed = true
     this.state = 'settled'
     if (
       this.owningJob === undefined ||
@@ -531,6 +550,11 @@ export class Message<Data = unknown> {
    */
   writeFin(commands: CommandBuffer): void {
     commands.finishLease(this.buffer, this.start + ID_AT, this.heldLease!.token)
+  }
+
+  /** @internal */
+  get keepsResult(): boolean {
+    return this.source.keepsResults === true
   }
 
   /** @internal */

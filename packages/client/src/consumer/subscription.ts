@@ -3,15 +3,19 @@
 import { performance } from 'node:perf_hooks'
 import {
   encodeCls,
+  encodeFinExt,
+  encodeProgress,
   encodeReq,
   encodeRdy,
   encodeRenew,
   encodeSub,
   MESSAGE_HEADER_BYTES,
   NO_RUN_TIME,
+  RESPONSE_KEEPS_RESULTS,
   RESPONSE_LEASE,
   RESPONSE_MAX_ATTEMPTS,
   RESPONSE_RENEWED,
+  RESPONSE_STOP,
   RESPONSE_STOPPING,
   RESPONSE_SUBSCRIBED,
   RESPONSE_SUSPECT,
@@ -128,6 +132,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   coversCluster = false
   /** Whether nsqd has reported that the channel lacks messages that `from` asks for. */
   hasMissedStart = false
+  keepsResults = false
   /** Set if the messages of this connection are leases. */
   link: Link<Lease> | undefined
   /** The token of the messages that arrive next. */
@@ -257,6 +262,10 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     else this.#connection.commandBuffer.bytes(command)
   }
 
+  sendProgress(key: string, json: string): void {
+    this.#connection.commandBuffer.bytes(encodeProgress(key, json))
+  }
+
   sendRenewal(keys: readonly string[]): void {
     this.#connection.commandBuffer.bytes(encodeRenew(keys))
   }
@@ -310,7 +319,9 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   finish(message: Message, buffer: Buffer, idStart: number): void {
     this.#events.onRespond('success')
     const lease = message.heldLease
-    if (lease !== undefined) lease.respond(lease.handBack)
+    const { result } = message
+    if (lease !== undefined)
+      lease.respond(lease.handBack ?? (result && encodeFinExt(lease.key, result)))
     else if (!this.isClosed) this.#connection.commandBuffer.withMessageId(FIN, buffer, idStart)
     this.#settle(message, true)
     if (lease !== undefined && this.#connection.commandBuffer.unsentBytes >= this.#flushBytes)
@@ -532,6 +543,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
       this.#token = Buffer.from(value, 'latin1')
     else if (text.startsWith(RESPONSE_MAX_ATTEMPTS) && Number(value) >= 0)
       this.#events.onMaxAttempts(Number(value))
+    else if (text.startsWith(RESPONSE_KEEPS_RESULTS)) this.keepsResults = value === 'yes'
+    else if (text.startsWith(RESPONSE_STOP)) this.#events.holder!.onStop(link, value)
     else if (text === RESPONSE_STOPPING) link.isDown = true
     else if (text === RESPONSE_SUSPECT) this.#isSuspectNext = true
     else return text.startsWith(RESPONSE_DEAD) && this.#onLostJob(data)

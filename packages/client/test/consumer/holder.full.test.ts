@@ -37,6 +37,8 @@ function setUp(t: TestContext, isShared = true) {
       sendReady: () => {},
       sendResponse: ({ key }) => sent.push(`FIN ${key[0]}`),
       sendRenewal: (keys) => sent.push(`RENEW ${keys.map((key) => key[0]).join('')}`.trim()),
+      sendProgress: (key, json) => sent.push(`PROGRESS ${key[0]} ${json}`),
+      flush: () => {},
       endWhenDrained: () => {},
       destroy: () => holder.disconnect(link),
     }

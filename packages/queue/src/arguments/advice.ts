@@ -9,6 +9,7 @@ const RETRIES: Advice = {
     "write retry: '30s' for a fixed delay, or retry: '1s..10m' for one that doubles",
 }
 const RECORDS: Advice = {
+  'storeResults results resultBackend ignoreResult': 'give the queue keepResults: true',
   'removeOnComplete keepCompleted resultExpires':
     "finished jobs are deleted unless the queue has keepFinished, as in keepFinished: '7d'",
   removeOnFail: "dead jobs are kept unless the queue has keepDead, as in keepDead: { for: '7d' }",
@@ -86,6 +87,14 @@ export const SCHEDULE_ADVICE: Advice = {
   'jobName task': 'write name',
   'jobId unique singleton noOverlap overlap':
     'write id, which skips a tick while its job is pending',
+}
+
+export const CANCEL_ADVICE: Advice = { 'force terminate abort active': 'write running: true' }
+
+export const RESULT_ADVICE: Advice = { 'timeoutMs ttl wait': "write timeout: '30s'" }
+
+export const WATCH_ADVICE: Advice = {
+  'timeout timeoutMs': 'write signal: AbortSignal.timeout(ms)',
 }
 
 export const LIST_ADVICE: Advice = {

@@ -4,12 +4,12 @@ import { ArgumentError } from '@tsq/client'
 import { expecting, optionsOf, RULES, type Signature } from '@tsq/protocol/calls'
 
 import { ADD } from './add.ts'
+import { CANCEL_ADVICE, RESULT_ADVICE, WATCH_ADVICE } from './advice.ts'
 
 const invalid = (text: string): Error => new ArgumentError('ERR_ARGUMENT', text)
 /** The methods refuse an unknown option by themselves. */
 const OPTIONS = expecting('options', RULES.object, { isOptional: true })
 const CLOSE_HINT = "the queue's option closeTimeoutMs limits its wait"
-const NO_PROGRESS = 'tsq stores no progress, log or result, so keep those in your database'
 
 export const NEW_QUEUE: Signature = {
   name: 'new Queue',
@@ -25,7 +25,15 @@ export const QUEUE_API = {
     addBulk: ['jobs', OPTIONS],
     work: ['handler', OPTIONS],
     find: ['id'],
-    cancel: ['id', optionsOf({ transaction: undefined, key: RULES.string })],
+    cancel: [
+      'id',
+      optionsOf(
+        { transaction: undefined, key: RULES.string, running: RULES.boolean },
+        CANCEL_ADVICE,
+      ),
+    ],
+    result: ['id', optionsOf({ timeout: undefined, signal: RULES.signal }, RESULT_ADVICE)],
+    watch: ['id', optionsOf({ signal: RULES.signal }, WATCH_ADVICE)],
     list: [OPTIONS],
     update: ['id', expecting('changes', RULES.object)],
     promote: ['id'],
@@ -45,30 +53,40 @@ export const QUEUE_API = {
     addBulk: 'pass the jobs as one array',
     list: 'write list({ state, limit, after })',
     update: 'write update(id, { data, delay })',
+    result: "write result(id, { timeout: '30s' })",
+    watch: 'write for await (const { state, progress } of queue.watch(id))',
     retry: 'the job runs at once, with all its attempts',
     counts: 'it counts every state',
     pause: 'it pauses all workers until resume(); see also hold(delay) and worker.pause()',
     close: CLOSE_HINT,
   },
   events: {
-    emits: { completed: ['job'], failed: ['error', 'job'], error: ['error'], warning: ['text'] },
+    emits: {
+      completed: ['job'],
+      failed: ['error', 'job'],
+      dead: ['error', 'job'],
+      error: ['error'],
+      warning: ['text'],
+    },
     sendsWith: 'add(data)',
     advice: {
       'drained drain empty idle': 'poll queue.counts() instead',
       'complete succeeded success done finished global:completed': "listen for 'completed'",
       'fail failure retrying stalled global:failed': "listen for 'failed'",
-      'dead deadLetter retries-exhausted': "listen for 'failed', and check job.isLastAttempt",
+      'deadLetter retries-exhausted': "listen for 'dead'",
       'active started job message process': 'pass a handler to queue.work(handler)',
       'waiting added delayed': 'await queue.add()',
       'ready connect connected': 'await queue.ready()',
       'close closed': 'await queue.close()',
-      progress: NO_PROGRESS,
+      progress: 'loop over queue.watch(id)',
     },
   },
   lacks: {
     'process consume subscribe run': 'call work(handler, { concurrency })',
     'enqueue push send publish createJob': 'call add(data, options)',
     'getJob getJobState': 'call find(id)',
+    'waitUntilFinished waitFor wait getResult get': 'call result(id), on a queue with keepResults',
+    'cancelJob abort revoke terminate': 'call cancel(id, { running: true })',
     'getJobs getWaiting getDelayed getActive getFailed getCompleted': 'call list({ state })',
     'getJobCounts getWaitingCount count': 'call counts()',
     'remove removeJob delete': 'call cancel(id), or drop(id) for a dead job',
@@ -103,6 +121,7 @@ export const JOB_CALLS = {
   deadLetter: { name: 'job.deadLetter', parameters: ['reason'] },
   postpone: { name: 'job.postpone', parameters: ['delay'] },
   holdQueue: { name: 'job.holdQueue', parameters: ['delay'] },
+  updateProgress: { name: 'job.updateProgress', parameters: ['progress'] },
 } as const satisfies Record<string, Signature>
 
 export const JOB_API = {
@@ -111,6 +130,7 @@ export const JOB_API = {
     deadLetter: { inline: JOB_CALLS.deadLetter },
     postpone: { inline: JOB_CALLS.postpone },
     holdQueue: { inline: JOB_CALLS.holdQueue },
+    updateProgress: { inline: JOB_CALLS.updateProgress },
     toJSON: 'internal',
   },
   lacks: {
@@ -118,7 +138,10 @@ export const JOB_API = {
     opts: 'read job.isLastAttempt, job.key or job.message.headers',
     'payload body args': 'read job.data',
     'timestamp processedOn': 'read job.message.publishedAt',
-    'updateProgress progress log returnvalue': NO_PROGRESS,
+    'progress reportProgress setProgress': 'call job.updateProgress(value)',
+    'returnvalue setResult':
+      'return the result from the handler, and give the queue keepResults: true',
+    log: 'tsq stores no log of a job; call job.updateProgress(value) for its latest step',
     updateData: "add the job again, with its id and replace: 'after'",
     moveToDelayed: 'call job.postpone(delay)',
     'discard moveToFailed reject': 'call job.deadLetter(reason), or throw to use an attempt',

@@ -1,6 +1,7 @@
 // Reads the delay of a job or a hold.
 
 import { ArgumentError } from '@tsq/client'
+import { MAX_TIMER_MS } from '@tsq/daemon'
 import { parseDuration } from '@tsq/protocol'
 import { warnOnce } from '@tsq/protocol/calls'
 
@@ -66,6 +67,18 @@ export function holdMsOf(delay: Duration | Date, nowMs: number): number {
   const ms = retryAfterMsOf(delay, nowMs)
   if (Number.isNaN(new Date(nowMs + ms).getTime())) refuseDelay(delay, 'it is too long')
   return ms
+}
+
+/** Converts the option `timeout` of a wait. Undefined for no limit. @throws {ArgumentError} */
+export function timeoutMsOf(timeout: Duration | undefined): number | undefined {
+  if (timeout === undefined || timeout === Infinity) return undefined
+  const ms = typeof timeout === 'string' ? parseDuration(timeout) : timeout
+  if (typeof ms === 'number' && ms > 0 && ms <= MAX_TIMER_MS) return Math.ceil(ms)
+  const expected = 'milliseconds above 0, or a duration such as "30s", of up to 24 days'
+  throw new ArgumentError(
+    'ERR_ARGUMENT',
+    `invalid timeout ${String(timeout)}: expected ${expected}`,
+  )
 }
 
 /** Whether it is a time in the coming month. Whole hours are a duration, as for a hold. */

@@ -160,8 +160,9 @@ const BY_ID = 'call cancel(id), retry(id), promote(id) or update(id, changes) on
 
 /** These give a result the members of other queues' results, which only print advice. */
 export const explainAddResult = lacking('the result of add', {
-  'finished waitUntilFinished getState':
-    "it is { id, status }; call queue.find(id) for the job's state",
+  'finished waitUntilFinished':
+    'it is { id, status }; call queue.result(id), on a queue with keepResults',
+  getState: "it is { id, status }; call queue.find(id) for the job's state",
   'data name opts': 'it is { id, status }; call queue.find(id) for the job',
   remove: BY_ID,
 })
@@ -177,5 +178,5 @@ export const explainFoundJob = lacking('the result of find', {
   'remove retry promote': BY_ID,
   attemptsMade: 'read attempts',
   failedReason: 'read error',
-  returnvalue: 'tsq stores no result, so keep it in your database',
+  returnvalue: 'read result, which needs the option keepResults',
 })

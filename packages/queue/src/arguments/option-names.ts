@@ -1,6 +1,7 @@
 // nsqd's errors name its own settings, fields and headers. These functions add the option of `Queue`
 // that the user has written. They keep nsqd's text, which a program may match.
 
+import { isRefusedWith } from '../connection/failures.ts'
 import { DEFAULT_ADDRESS, SETTING_OF } from '../options.ts'
 import type { QueueOptions } from '../types.ts'
 
@@ -44,6 +45,11 @@ export function withOptionNames(error: Error, options: QueueOptions): Error {
 export function withJobOptionNames(error: Error): Error {
   const isTooLate = /##defer \d+ out of range [\d-]+$/.test(error.message)
   return withNames(error, isTooLate ? ['delay', 'settings.max_delay'] : [])
+}
+
+/** Changes and returns the error with which nsqd has refused to watch a job. */
+export function withResultOption(error: unknown): unknown {
+  return isRefusedWith(error, 'RESULTS_NOT_KEPT') ? withNames(error, ['keepResults']) : error
 }
 
 function withNames(error: Error, names: readonly string[]): Error {

@@ -61,7 +61,7 @@ export function withSchemas<Data>(
     handlers.map(([name, handler]): [string, JobHandler<Data>] => {
       const schema = schemaFor(options, name)!
       const validating: JobHandler<Data> = async (job) => {
-        job.message.data = (await parse(topic, schema, job.data)) as Data
+        job.message.data = (await parseWith(topic, schema, job.data)) as Data
         return await handler.call(given, job)
       }
       return [name, validating]
@@ -70,7 +70,7 @@ export function withSchemas<Data>(
 }
 
 /** @throws {ValidationError} */
-async function parse(topic: string, schema: Schema, data: unknown): Promise<unknown> {
+export async function parseWith(topic: string, schema: Schema, data: unknown): Promise<unknown> {
   const result = await schema['~standard'].validate(data)
   if (result.issues === undefined) return result.value
   // `encodeJson` turns the issues into the same ValidationError as a producer throws.

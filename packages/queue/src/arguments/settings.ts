@@ -39,6 +39,7 @@ export const SETTING_NAMES = [
   'hold_until',
   'protected',
   'keep_finished',
+  'keep_results',
   'alert_after',
   'filter',
 ] as const

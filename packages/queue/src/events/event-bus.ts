@@ -149,14 +149,16 @@ export class EventBus extends EventEmitter<EventBusEvents> implements AsyncDispo
     const worker: Worker<Data> = new Worker(connector, {
       options: { topic: name, schema, closeTimeoutMs: this.#options.closeTimeoutMs, leases: true },
       concurrency,
+      resultSchema: undefined,
       hasUnnamedSchedule: false,
       findHandler: () => handle,
       // Only a job can ask for a hold, and a handler gets the message.
       hold: () => Promise.resolve(),
       wantsCompleted: () => false,
       onCompleted: () => {},
-      wantsFailed: () => this.listenerCount('failed') > 0,
-      onFailed: (error, { message }) => {
+      onError: this.#events.onError,
+      onFailed: (error, { message }, isDeliberate) => {
+        if (isDeliberate && this.listenerCount('failed') === 0) return
         const text = `a handler of ${name}/${channel} failed: ${error.message}`
         void this.#reporter.report(text, 'failed', error, message)
       },

@@ -57,12 +57,12 @@ test('a dead letter keeps causes that are short, have only a code, follow a long
     (a, b) => Number(a[0]) - Number(b[0]),
   )
   assert.deepEqual(
-    letters.map(([, , error]) => String(error).replace(/é{400,}/, 'é')),
+    letters.map(([, , error]) => String(error).replaceAll(/é{200,}/g, 'é')),
     [
       'Error: saving failed\ncaused by RangeError: failed',
       'Error: no socket\ncaused by ECONNRESET',
       'Error: EPIPE',
-      'Error: é…\ncaused by Error: root',
+      'Error: é…é\ncaused by Error: root',
       'Error: outer\ncaused by RangeError: inner',
       'Error: outer\ncaused by RangeError: inner',
       'declined',

@@ -242,7 +242,7 @@ test("a result names what to read instead of other queues' fields, and stays pla
   const added = await queue.add({}, { id: 'a' })
   const [found, counts] = [await queue.find('a'), await queue.counts()]
   await assertSays('warns', () => loosely(counts)['failed'], /has no failed; read dead/)
-  await assertSays('warns', () => loosely(added)['finished'], /queue\.find\(id\)/)
+  await assertSays('warns', () => loosely(added)['finished'], /queue\.result\(id\)/)
   await assertSays('warns', () => loosely(found!)['failedReason'], /read error/)
   assert.deepEqual(added, { id: 'a', status: 'added' })
   assert.deepEqual(structuredClone(counts), { waiting: 1, delayed: 0, running: 0, dead: 0 })

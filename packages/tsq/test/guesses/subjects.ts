@@ -173,6 +173,7 @@ export const SAMPLES: Readonly<Record<string, unknown>> = {
   key: KEY,
   member: 'self',
   ms: 0,
+  progress: 1,
   msg: 'a',
   msgs: 'a',
   name: 'a',

@@ -30,13 +30,14 @@ const PROMISE = Promise.resolve()
 const WRONG_ARGUMENTS = [7, 'text', true, null, new Date(), PROMISE, () => {}, [7], { a: 7 }]
 const WRONG_OPTIONS = [NaN, PROMISE, () => {}]
 /** These throw although they return a promise, because a handler need not await them. */
-const THROWING = new Set(['consumer.close', 'job.holdQueue'])
+const THROWING = new Set(['consumer.close', 'job.holdQueue', 'job.updateProgress'])
 const ANY_JSON = 'a number, a string, a boolean, null, a Date, an array, an object'
 
 /** The types that a parameter or an option takes besides that of its sample, by its name. */
 const ALSO_TAKES: Readonly<Record<string, string>> = {
   data: `${ANY_JSON}, NaN`,
   value: ANY_JSON,
+  progress: ANY_JSON,
   'outbox.publish body': ANY_JSON,
   'createTestJob data': 'a Promise, a function, NaN',
   // nsqjs ignores the data of `respond`, and so documents.
@@ -50,7 +51,7 @@ const ALSO_TAKES: Readonly<Record<string, string>> = {
   'Outbox tracing': 'NaN',
   'Consumer onGiveUp': 'NaN',
   ...Object.fromEntries(
-    'backoffStrategy deadLetter discoveryFilter holdQueue inject onGiveUp onProgress onWait postpone meta acceptsMember acceptsMerge isRestartOf ackPayload'
+    'backoffStrategy deadLetter discoveryFilter holdQueue inject onGiveUp onProgress onWait postpone updateProgress meta acceptsMember acceptsMerge isRestartOf ackPayload'
       .split(' ')
       .map((name) => [name, 'a function']),
   ),

@@ -25,9 +25,10 @@ export interface WatchedSource {
   readonly maxRunMs?: number
 }
 
-/** The holder of a lease keeps its time, and sets `loss` when the handler should stop. */
+/** The holder of a lease keeps its time, and sets `loss` or `stop` when the handler should stop. */
 interface WatchedLease {
   readonly loss: Error | undefined
+  readonly stop?: Error
 }
 
 export class MessageSignal {
@@ -66,7 +67,8 @@ export class MessageSignal {
     const { address, isAbandoned, isClosed } = this.#source
     const lease = this.#message.heldLease
     if (lease !== undefined) {
-      if (lease.loss !== undefined) this.abort(lease.loss)
+      const reason = lease.stop ?? lease.loss
+      if (reason !== undefined) this.abort(reason)
     } else if (isAbandoned) {
       this.abort(new ClosedError('consumer closed before the message was handled', address))
     } else if (isClosed) {

@@ -15,6 +15,7 @@ import { performance } from 'node:perf_hooks'
 import { encodeReq, MAX_RENEWED_LEASES } from '@tsq/protocol'
 
 import type { Address } from '../../connection/address.ts'
+import { CancelledError } from '../../errors.ts'
 import { objectArray } from '../../object-array.ts'
 import type { Message } from '../message.ts'
 import { Lease, type LeaseOwner } from './lease.ts'
@@ -30,10 +31,9 @@ import {
 } from './losses.ts'
 import { RunningTime } from './running-time.ts'
 
-const RENEW_MS = 2_000
+/** The reply to a renewal says which jobs are cancelled, and their handlers must learn that within a second. */
+const RENEW_MS = 500
 const RENEWALS_PER_PERIOD = 4
-/** The interval of renewals while no nsqd has accepted a stray or an orphan. */
-const SEARCH_MS = 500
 /**
  * After this many responses, a renewal is sent as soon as no lease is held, since a renewal that
  * lists no lease is cheapest. After twice as many, a renewal is sent in any case. The number is a
@@ -308,14 +308,9 @@ export class Holder implements LeaseOwner {
       return
     }
     const intervalMs = Math.min(RENEW_MS, link.periodMs / RENEWALS_PER_PERIOD)
-    const waitedMs = nowMs - link.renewedAtMs
-    if (waitedMs < Math.min(intervalMs, SEARCH_MS)) return
-    const leases = [...this.#held, ...this.#strays].filter((lease) => lease.belongsOn(link))
-    const isDue =
-      waitedMs >= intervalMs
-        ? leases.length > 0 || this.#time.nowMs < link.reclaimsUntilMs
-        : leases.some((one) => (!one.isUnanswered || !one.home.isOpen) && this.#isRecent(one))
-    if (isDue) this.#renew(link, nowMs)
+    if (nowMs - link.renewedAtMs < intervalMs) return
+    const hasLeases = [...this.#held, ...this.#strays].some((lease) => lease.belongsOn(link))
+    if (hasLeases || this.#time.nowMs < link.reclaimsUntilMs) this.#renew(link, nowMs)
   }
 
   #renew(link: Link<Lease>, nowMs: number): void {
@@ -328,6 +323,8 @@ export class Holder implements LeaseOwner {
       if (listed.size === MAX_RENEWED_LEASES) break
       lease.onListed(link)
       listed.set(lease.key, lease)
+      const progress = lease.isUnanswered ? lease.progress?.takeRepeat(nowMs) : undefined
+      if (progress !== undefined) link.connection.sendProgress(lease.key, progress)
     }
     link.connection.sendRenewal([...listed.keys()])
     this.#time.start()
@@ -360,6 +357,14 @@ export class Holder implements LeaseOwner {
       lease.loss ?? (this.#isOverLimit(lease) ? lease.message.runLimitError() : leaseLost(lease)),
     )
     this.#update()
+  }
+
+  /** nsqd has renewed a lease whose job is cancelled. */
+  onStop(link: Link<Lease>, key: string): void {
+    const lease = link.renewal?.listed.get(key)
+    if (lease?.isUnanswered !== true || lease.stop !== undefined) return
+    lease.stop = new CancelledError(lease.address)
+    lease.message.checkSignal()
   }
 
   /** Handles nsqd's reply to a renewal. Returns false if no renewal was outstanding. */

@@ -4,13 +4,14 @@
 import type { Clock } from '../clock.ts'
 import type { HeldLease, Message } from '../message.ts'
 import type { HolderId, Link } from './link.ts'
+import { Progress } from './progress.ts'
 import { type LeaseEvent, type LeaseState, stateAfter } from './transitions.ts'
 
 /** What a message asks of the owner of its lease. */
 export interface LeaseOwner {
   /** Notes if a blocked event loop has made a response at this time too late. */
   checkResponseTime(lease: Lease, nowMs: number): void
-  /** @param command the REQ to send; undefined for FIN. */
+  /** @param command the REQ or FIN_EXT to send; undefined for FIN. */
   respond(lease: Lease, command: Buffer | undefined): void
   /** The error for a lease that has run out of time, if a blocked event loop is the cause. */
   blockError(lease: Lease): Error | undefined
@@ -37,7 +38,7 @@ export class Lease implements HeldLease {
    * confirms the loss.
    */
   blocked: Error | undefined = undefined
-  /** The REQ of an answered lease; undefined for FIN. */
+  /** The REQ or FIN_EXT of an answered lease; undefined for FIN. */
   command: Buffer | undefined = undefined
   /**
    * Whether the time of the response has been checked already, which saves reading the clock again.
@@ -67,6 +68,9 @@ export class Lease implements HeldLease {
   declare hasReachedLimit?: true
   /** Set once `close()` has aborted the handler: the REQ that replaces the handler's result. */
   declare handBack?: Buffer
+  /** Set once nsqd has said that the job is cancelled. The lease lasts until the handler has ended. */
+  declare stop?: Error
+  declare progress?: Progress
   readonly owner: LeaseOwner
   readonly token: Buffer
   #state: LeaseState = 'held'
@@ -135,6 +139,16 @@ export class Lease implements HeldLease {
 
   respond(command: Buffer | undefined): void {
     this.owner.respond(this, command)
+  }
+
+  reportProgress(json: string): void {
+    this.progress ??= new Progress((latest) => {
+      const { isOpen, connection } = this.home
+      if (!isOpen || !this.isUnanswered) return
+      connection.sendProgress(this.key, latest)
+      connection.flush()
+    })
+    this.progress.report(json)
   }
 
   blockError(): Error | undefined {

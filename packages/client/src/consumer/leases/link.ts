@@ -33,6 +33,8 @@ export interface LeaseConnection<Lease> extends ReadyPeer {
   /** Whether it has sent CLS. */
   readonly isClosing: boolean
   sendResponse(lease: Lease): void
+  sendProgress(key: string, json: string): void
+  flush(): void
   sendRenewal(keys: readonly string[]): void
   /** Call when the holder may have stopped needing it. */
   endWhenDrained(): void
