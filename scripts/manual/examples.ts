@@ -77,6 +77,13 @@ export const GUIDE_EXAMPLES: readonly Example[] = [
   { page: guide('build/job-ids'), number: 3, isTyped: true, prints: /^$/ },
   { page: guide('build/job-ids'), number: 4, prints: /^$/ },
   { page: guide('build/past-jobs'), number: 1, prints: /^no record since .+\n$/ },
+  { page: guide('build/results'), number: 1, prints: /^\/reports\/7\.pdf\n$/ },
+  {
+    page: guide('build/results'),
+    number: 2,
+    prints: /^running { done: 2, of: 3 }\n[^]*^finished undefined\n$/m,
+  },
+  { page: guide('build/results'), number: 3, prints: /^stopping\ncancelled\n$/ },
   { page: guide('build/long-jobs'), number: 3, prints: /^[\da-f]{64}\n$/ },
   { page: guide('build/queue-settings'), number: 1, prints: /^$/ },
   { page: guide('build/queue-settings'), number: 2, prints: /^$/ },
