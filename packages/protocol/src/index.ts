@@ -137,6 +137,15 @@ export { limitHint, withLimitHint } from './limit-hint.ts'
 export { secretHint } from './secret-hint.ts'
 export { parseExactJson, stringifyExactJson } from './exact-json.ts'
 export { encodeHeaders, RawJson } from './encode-headers.ts'
+export {
+  batchIdOf,
+  isBatchId,
+  MAX_NUMBERED_MESSAGES,
+  NUMBERED_HEADER_BYTES,
+  numberedIdOf,
+  readIdIndex,
+  writeIdIndex,
+} from './batch-id.ts'
 export { FALLBACK_ID_END, fallbackIdOf, isFallbackId } from './fallback-id.ts'
 export { Histogram } from './histogram.ts'
 export { PARTITION_TAG_BYTES, readPartitionTag, withPartitionTag } from './partition-tag.ts'

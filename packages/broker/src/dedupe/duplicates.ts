@@ -1,6 +1,12 @@
 // Hot: runs for every publish to a topic with `dedupe_by`.
 
-import { type HeaderFinder, HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protocol'
+import {
+  type HeaderFinder,
+  HEADERS_LENGTH_BYTES,
+  readIdIndex,
+  readUint32,
+  writeIdIndex,
+} from '@tsq/protocol'
 
 import { SequenceSet } from '../window/sequence-set.ts'
 import type { Clock } from '../time/clock.ts'
@@ -22,11 +28,18 @@ import {
   recordKindOf,
 } from './directives.ts'
 import { KeyedIds } from './keyed-ids.ts'
+import type { StoredBatch } from './numbered-batch.ts'
 import { KEY_BYTES } from './pair-reader.ts'
 import { MAX_STAGED, PublishedIds } from './published-ids.ts'
 
 /** Size of a message's length in an MPUB. */
 const SIZE_BYTES = 4
+/**
+ * The id of a numbered batch's first message, in canonical form, which has quotes. Without the
+ * closing quote it is the key of a mark, which says that a later message of the batch has arrived alone.
+ */
+const batchKey = Buffer.alloc(38, '"')
+const MARK_BYTES = batchKey.length - 1
 
 export type DedupeSettings = Pick<
   TopicValues,
@@ -46,6 +59,8 @@ export class Duplicates {
   freed: Holes | undefined
   /** Without `track_ids`: the cancellations that {@link restore} has found. A crash may have interrupted them. */
   readonly restoredCancellations: { readonly sequence: number; readonly record: number }[] = []
+  /** The last numbered batch that a restore has met. */
+  restoredBatch: StoredBatch | undefined
   /** See {@link dedupesByDefault}. A message without an id is then nothing to report. */
   readonly isDefault: boolean
   readonly #missingThreshold = new WarningThreshold()
@@ -244,6 +259,49 @@ export class Duplicates {
   stored(sequence: number): void {
     if (!this.#hasId && !this.isDefault) this.missingCount += 1
     this.#add(sequence, this.#checkedMs)
+    // The batch itself may still arrive, on the connection that its publisher has given up.
+    if (!this.#hasId || !this.#takesBatches() || this.#readNumberedId() <= 0) return
+    const ids = this.#ids!
+    if (ids.find(batchKey, 0, MARK_BYTES, this.#checkedMs) === 0) ids.add(sequence, this.#checkedMs)
+  }
+
+  #takesBatches(): boolean {
+    return this.isDefault && !this.#isPartition
+  }
+
+  /**
+   * Whether a numbered batch may be stored whole, without a look at its messages. If so, and it is
+   * stored, {@link storedBatch} must follow.
+   */
+  admitsBatch(batchId: string): boolean {
+    if (!this.#takesBatches()) return false
+    const ids = (this.#ids ??= this.#makeIds())
+    const nowMs = (this.#checkedMs = this.#clock.now())
+    batchKey.write(batchId, 1, 'latin1')
+    if (ids.find(batchKey, 0, MARK_BYTES, nowMs) > 0) return false
+    return ids.find(batchKey, 0, batchKey.length, nowMs) === 0
+  }
+
+  storedBatch(firstSequence: number, count: number): void {
+    this.#ids!.add(firstSequence, this.#checkedMs)
+    this.#ids!.addFollowers(firstSequence, count)
+  }
+
+  /** The index of the last id checked in its numbered batch, or -1. Above 0, it also sets {@link batchKey}. */
+  #readNumberedId(): number {
+    const { bytes, start, end } = this.#id.value
+    const index = readIdIndex(bytes, start + 1, end - 1)
+    if (index <= 0) return index
+    for (let i = 1; i < MARK_BYTES; i++) batchKey[i] = bytes[start + i]!
+    writeIdIndex(batchKey, 1, 0)
+    return index
+  }
+
+  /** The message that was stored within its numbered batch, and has the last id checked; 0 if there is none. */
+  #findFollower(ids: PublishedIds, nowMs: number): number {
+    const index = this.#readNumberedId()
+    if (index <= 0 || ids.find(batchKey, 0, batchKey.length, nowMs) === 0) return 0
+    return ids.followerAt(index)
   }
 
   /** Records the id of a message that was stored unchecked, unless it is known. */
@@ -438,7 +496,9 @@ export class Duplicates {
     this.#hasId = id.find(source, headers, body, end)
     if (!this.#hasId) return 0
     this.#ids ??= this.#makeIds()
-    const latest = this.#ids.find(id.value.bytes, id.value.start, id.value.end, nowMs)
+    // The id's own lookup comes last, because an `add` continues it.
+    const follower = this.#ids.hasFollowers ? this.#findFollower(this.#ids, nowMs) : 0
+    const latest = this.#ids.find(id.value.bytes, id.value.start, id.value.end, nowMs) || follower
     const orderBy = this.#isPartition ? this.#settings.dedupeWithin : undefined
     if (orderBy === undefined) return this.#unlessReleased(latest)
     this.#keyed ??= new KeyedIds(orderBy, this.#ids, Math.floor(this.#random() * 2 ** 32))

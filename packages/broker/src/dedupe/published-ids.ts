@@ -42,6 +42,9 @@ interface Slice {
  *
  * A lookup in a large table mostly waits for memory. So the ids of a batch are first staged and prefetched, which lets the
  * processor wait for all of them at once, and then looked up one by one.
+ *
+ * The later messages of a numbered batch are **followers**. They take their places in the ring, so they are evicted and
+ * forgotten like any id, but have no entry in the table. In place of a hash, a follower has three zeros and its index.
  */
 export class PublishedIds {
   /** How long an id is remembered, in ms. */
@@ -78,6 +81,8 @@ export class PublishedIds {
   #slotDistance = 0
   /** What prefetching has read. If nothing depended on the reads, the compiler would remove them. */
   prefetched = 0
+  /** Whether {@link addFollowers} has ever been called. */
+  hasFollowers = false
 
   /**
    * @param count the maximum number of ids. Beyond it, each new id evicts the oldest.
@@ -199,6 +204,37 @@ export class PublishedIds {
     this.#nextIndex = index + 1 === this.#capacity ? 0 : index + 1
   }
 
+  /** Adds the other messages of a numbered batch of `count`, after {@link add} for its first message. */
+  addFollowers(firstSequence: number, count: number): void {
+    this.hasFollowers = true
+    for (let i = 1; i < count; i++) {
+      this.#makeRoom()
+      const index = this.#nextIndex
+      const hashes = this.#hashes
+      const to = index * HASH_WORDS
+      hashes[to] = hashes[to + 1] = hashes[to + 2] = 0
+      hashes[to + 3] = i
+      this.#sequences[index] = firstSequence + i
+      this.#next += 1
+      this.#nextIndex = index + 1 === this.#capacity ? 0 : index + 1
+    }
+    this.#lastSequence = Math.max(this.#lastSequence, firstSequence + count - 1)
+  }
+
+  /** The sequence number of the message at `index` in the batch whose first id the last lookup has found, or 0. */
+  followerAt(index: number): number {
+    const number = this.#numberOf(indexOf(this.#table[this.#slot]!)) + index
+    const at = number % this.#capacity
+    if (number >= this.#next || !this.#isFollower(at)) return 0
+    return this.#hashes[at * HASH_WORDS + 3] === index ? this.#sequenceAt(at) : 0
+  }
+
+  #isFollower(index: number): boolean {
+    const hashes = this.#hashes
+    const at = index * HASH_WORDS
+    return (hashes[at]! | hashes[at + 1]! | hashes[at + 2]!) === 0
+  }
+
   /** Stores a key with the id that was added last. */
   setLastKey(key: number): void {
     this.#keys ??= new Float64Array(this.#capacity)
@@ -233,7 +269,9 @@ export class PublishedIds {
       const index = number % this.#capacity
       const sequence = this.#sequenceAt(index)
       if (sequence < from) return
-      if (sequence < to) this.#removeFromTable(index)
+      if (sequence >= to) continue
+      if (this.#isFollower(index)) this.#hashes[index * HASH_WORDS + 3] = 0
+      else this.#removeFromTable(index)
     }
   }
 
@@ -243,16 +281,19 @@ export class PublishedIds {
       slices.shift()
       this.#expired = slices[0]?.firstNumber ?? this.#next
     }
-    if (this.#next - this.#oldest === this.#capacity) {
-      if (this.#capacity < this.#max) this.#resize(this.#max)
-      else this.#removeOldest()
-    }
+    this.#makeRoom()
     for (let i = 0; i < MAX_REMOVED && this.#oldest < this.#expired; i++) this.#removeOldest()
+  }
+
+  #makeRoom(): void {
+    if (this.#next - this.#oldest < this.#capacity) return
+    if (this.#capacity < this.#max) this.#resize(this.#max)
+    else this.#removeOldest()
   }
 
   #removeOldest(): void {
     const index = this.#oldestIndex
-    this.#removeFromTable(index)
+    if (!this.#isFollower(index)) this.#removeFromTable(index)
     this.#oldest += 1
     this.#oldestIndex = index + 1 === this.#capacity ? 0 : index + 1
   }

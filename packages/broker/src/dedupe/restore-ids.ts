@@ -2,6 +2,7 @@ import {
   extensionBytesAt,
   frameBytesAt,
   HEADERS_AT,
+  HEADERS_LENGTH_BYTES,
   EPOCH_LIMIT,
   MESSAGE_BODY_OFFSET,
   MESSAGE_ID_OFFSET,
@@ -15,6 +16,7 @@ import type { TopicLog } from '../log/topic-log.ts'
 import type { Steps } from '../base/steps.ts'
 import { CANCELLATION_MARKER } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
+import { StoredBatch } from './numbered-batch.ts'
 
 /** The messages whose ids are wanted. */
 export interface WantedIds {
@@ -65,6 +67,7 @@ export function* restoreIds(
     const kind = { hasHeaders: chunk.hasHeaders(at), dueMs }
     restoreFrame(duplicates, at, chunk.bytes, chunk.offsetOf(at), kind, wanted)
   }
+  duplicates.restoredBatch = undefined
   return oldest
 }
 
@@ -75,7 +78,11 @@ export function restoreBatch(
   wanted: WantedIds,
 ): void {
   const { firstSequence, count, hasHeaders } = scanner.header
-  if (firstSequence + count <= wanted.from || (duplicates.isDefault && !hasHeaders)) return
+  const mayHaveIds =
+    hasHeaders ||
+    !duplicates.isDefault ||
+    firstSequence < (duplicates.restoredBatch?.endSequence ?? 0)
+  if (firstSequence + count <= wanted.from || !mayHaveIds) return
   if (wanted.onlyCalls === true && scanner.header.dueMs !== CANCELLATION_MARKER) return
   const frames = scanner.frames()
   for (let i = 0, at = 0; i < count; i++, at += frameBytesAt(frames, at))
@@ -103,6 +110,15 @@ function restoreFrame(
   const isCancellation = dueMs === CANCELLATION_MARKER
   if (onlyCalls) {
     if (isCancellation) duplicates.restoreCall(sequence, latestMs, frames, headers, body)
+    return
+  }
+  if (hasHeaders) duplicates.restoredBatch = StoredBatch.at(sequence, frames, at, headers, body)
+  const batch = duplicates.restoredBatch
+  if (dueMs === 0 && batch?.has(sequence, frames, at) === true) {
+    const { messages } = batch
+    messages.set(sequence - batch.firstSequence, frames, body, end)
+    const { bytes, bodyStart } = messages
+    duplicates.restore(sequence, latestMs, bytes, HEADERS_LENGTH_BYTES, bodyStart, messages.end)
     return
   }
   // Single-channel messages are exempt from deduplication, but a rerun holds its id.

@@ -281,7 +281,7 @@ export class TrackedPublishes {
   ): number {
     const intake = this.#intake
     const { action, earlier, isAdopted } = this.#facts
-    if (decision === 'store' && action !== 'cancel') this.#checkRoom()
+    if (decision === 'store' && action !== 'cancel') this.checkRoom()
     if (action === 'add') return intake.store(source, start, end, delayMs, flags)
     // A directive must not name a run that it comes too late for, or a restart would remove that
     // message everywhere.
@@ -435,9 +435,10 @@ export class TrackedPublishes {
     return this.#intake.repeated(first)
   }
 
-  #checkRoom(): void {
-    if (!this.pending.isFull(this.maxIds)) return
-    this.#intake.refusedCount += 1
+  /** @throws {TopicFull} unless `max_tracked_ids` leaves room for `count` more ids. */
+  checkRoom(count = 1): void {
+    if (!this.pending.isFull(this.maxIds - count + 1)) return
+    this.#intake.refusedCount += count
     throw new TopicFull(
       `topic ${this.pending.part.name} is full: it has max_tracked_ids=${this.maxIds} pending ids`,
     )

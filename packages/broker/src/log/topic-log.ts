@@ -188,6 +188,19 @@ export class TopicLog extends ReadableLog {
     this.tail.appendMany(source, start, count, timestamp, prefix)
   }
 
+  /** Appends a message with headers, and then what {@link appendMany} does. It refuses all or none. */
+  appendManyAfter(
+    first: Buffer,
+    source: Buffer,
+    start: number,
+    count: number,
+    timestamp: TimestampNs,
+    prefix: number,
+  ): void {
+    this.appendWithHeaders(first, 0, first.length, timestamp, prefix, 0)
+    this.tail.appendMany(source, start, count, timestamp, prefix)
+  }
+
   /**
    * Refuses a message while the disk is failing, if the tail is full or if the message would be
    * acknowledged before the failure shows. Any other message is appended, because its own write or

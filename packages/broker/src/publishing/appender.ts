@@ -5,6 +5,7 @@ import {
   HEADERS_LENGTH_BYTES,
   MESSAGE_FRAME_HEADER_BYTES,
   MESSAGE_ID_BYTES,
+  readUint32,
   type TimestampNs,
   writeMessageId,
 } from '@tsq/protocol'
@@ -12,6 +13,7 @@ import {
 import { KEPT } from '../base/dead-letter-names.ts'
 import { type DiskReserve, FOR_DEAD_LETTERS, FOR_PUBLISH } from '../compaction/disk-reserve.ts'
 import { CANCELLATION_MARKER } from '../dedupe/directives.ts'
+import { withBatchHeader } from '../dedupe/numbered-batch.ts'
 import type { TrackedPart } from '../dedupe/pending-ids.ts'
 import { HAS_HEADERS, IS_CONTINUED } from '../dedupe/tracked-publishes.ts'
 import { dueMsOf } from './due-time.ts'
@@ -20,6 +22,9 @@ import { HEADERS_FORMAT } from '../storage/stored-state.ts'
 import type { FullFilters } from './full-filters.ts'
 import { fullFiltersOf, type LimitedPart, refuseWhenFull } from './max-depth.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome, TopicFull } from '../log/outcomes.ts'
+
+/** Size of a message's length in an MPUB. */
+export const SIZE_BYTES = 4
 
 export interface IntakePart extends LimitedPart, TrackedPart {
   readonly conversion: object | undefined
@@ -143,6 +148,24 @@ export abstract class Appender {
 
   protected appendMany(source: Buffer, start: number, count: number, bodyBytes: number): void {
     this.#topic.log.appendMany(source, start, count, this.#stamp, this.idPrefix)
+    this.messageCount += count
+    this.messageBytes += bodyBytes
+  }
+
+  /** Like {@link appendMany}, for a numbered batch. Its messages share one timestamp, by which a restart knows them. */
+  protected appendNumbered(
+    batchId: string,
+    source: Buffer,
+    start: number,
+    count: number,
+    bodyBytes: number,
+  ): void {
+    const { log, saver } = this.#topic
+    saver.raiseVersion(HEADERS_FORMAT)
+    const second = start + SIZE_BYTES + readUint32(source, start)
+    const body = source.subarray(start + SIZE_BYTES, second)
+    const first = withBatchHeader(batchId, count, log.endSequence, body)
+    log.appendManyAfter(first, source, second, count - 1, this.#stamp, this.idPrefix)
     this.messageCount += count
     this.messageBytes += bodyBytes
   }

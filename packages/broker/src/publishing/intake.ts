@@ -1,6 +1,11 @@
 // Hot: every publish goes through here.
 
-import { type ChannelName, HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protocol'
+import {
+  type ChannelName,
+  HEADERS_LENGTH_BYTES,
+  NUMBERED_HEADER_BYTES,
+  readUint32,
+} from '@tsq/protocol'
 
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { Holes } from '../log/holes.ts'
@@ -8,6 +13,7 @@ import { FOR_PUBLISH, FOR_RETURN } from '../compaction/disk-reserve.ts'
 import type { CallKey } from '../dedupe/call-keys.ts'
 import { encodeCancellation, isSet, type RecordKind, REUSE } from '../dedupe/directives.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
+import { forEachNumbered } from '../dedupe/numbered-batch.ts'
 import { PendingIds } from '../dedupe/pending-ids.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import { RefusedOriginals } from '../dedupe/refused-originals.ts'
@@ -28,11 +34,9 @@ import { HEADERS_FORMAT } from '../storage/stored-state.ts'
 import { isDefect } from '../base/assert.ts'
 import { doAll, type Steps } from '../base/steps.ts'
 import type { IntakeHost } from './host.ts'
-import { Appender, type IntakePart } from './appender.ts'
+import { Appender, type IntakePart, SIZE_BYTES } from './appender.ts'
 import { PublishFailure, type Replacement } from '../log/outcomes.ts'
 
-/** Size of a message's length in an MPUB. */
-const SIZE_BYTES = 4
 /**
  * When `dedupe_by` is turned on, nsqd blocks while it reads the ids of this many recent messages,
  * or of `dedupe_count` messages if that is more.
@@ -575,6 +579,39 @@ export class Intake extends Appender {
     // there on.
     if (first < next) this.#refusedOriginals?.check(first, next)
     return Math.min(next, this.#pendingFrom(first))
+  }
+
+  /**
+   * Like {@link publishMany}, for a batch whose messages have the ids that follow from `batchId`.
+   * The caller has checked the batch against {@link fullFilters}.
+   *
+   * @throws {PublishFailure}
+   */
+  publishNumbered(
+    batchId: string,
+    source: Buffer,
+    start: number,
+    count: number,
+    bodyBytes: number,
+  ): number {
+    this.#noteHeaders()
+    const { log } = this.#topic
+    const next = log.endSequence
+    if (this.#duplicates?.admitsBatch(batchId) !== false) {
+      this.open(count, this.#host.refusal)
+      this.takeSpace(count, bodyBytes + NUMBERED_HEADER_BYTES, false)
+      this.appendNumbered(batchId, source, start, count, bodyBytes)
+      this.#duplicates?.storedBatch(next, count)
+      return next
+    }
+    // The publisher may take a refused batch to another node, so it must not be refused halfway.
+    this.tracked?.checkRoom(count)
+    let lowest = next
+    forEachNumbered(batchId, source, start, count, (message, end) => {
+      const hasBegun = log.endSequence > next
+      lowest = Math.min(lowest, this.publishWithHeaders(message, 0, end, 0, hasBegun))
+    })
+    return lowest
   }
 
   /**

@@ -20,6 +20,7 @@ export interface Publisher {
     | 'publish'
     | 'publishWithHeaders'
     | 'publishMany'
+    | 'publishNumbered'
     | 'publishFor'
     | 'replace'
     | 'outcomeOf'

@@ -35,7 +35,7 @@ const PRODUCER_DEFAULTS = {
 }
 
 /** Headers that the source nsqd has already acted on. */
-const STRIPPED_HEADERS = new Set(['##defer', '##trace_id'])
+const STRIPPED_HEADERS = new Set(['##defer', '##trace_id', '##batch'])
 
 interface OutgoingMessage {
   readonly topic: string

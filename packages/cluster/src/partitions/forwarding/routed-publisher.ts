@@ -2,6 +2,7 @@
 
 import {
   type AckWaiter,
+  forEachNumbered,
   type Publisher,
   type PublishFailure,
   type PublishOutcome,
@@ -136,6 +137,15 @@ export class RoutedPublisher implements Publisher, QueueOwner {
       at = body + readUint32(source, at)
       this.publish(source, body, at, 0)
     }
+    return first
+  }
+
+  /** Each message is forwarded with its own id, which chooses its partition as it does for a resend. */
+  publishNumbered(batchId: string, source: Buffer, start: number, count: number): number {
+    const first = this.endSequence
+    forEachNumbered(batchId, source, start, count, (message, end) => {
+      this.publishWithHeaders(message, 0, end, 0)
+    })
     return first
   }
 

@@ -1,6 +1,12 @@
 // Hot: walks the sizes of every message published in a batch.
 
-import { ProtocolError, readUint32 } from '@tsq/protocol'
+import {
+  isBatchId,
+  MAX_NUMBERED_MESSAGES,
+  NUMBERED_HEADER_BYTES,
+  ProtocolError,
+  readUint32,
+} from '@tsq/protocol'
 
 import type { CommandContext } from '../command-context.ts'
 import { type Input, NEED_MORE, PART, SIZE_BYTES, WAIT } from '../input.ts'
@@ -12,10 +18,11 @@ import { headerError, publishError } from './publishing.ts'
 const COUNT_BYTES = 4
 
 /**
- * MPUB topic LF size(int32) count(int32) (size(int32) body)*
+ * MPUB topic [id] LF size(int32) count(int32) (size(int32) body)*
  *
  * Nothing is published until all messages have arrived and are valid. Up to 10,000 messages are
- * published in one step; a larger batch continues in later turns.
+ * published in one step; a larger batch continues in later turns. The id makes it a numbered batch,
+ * which always fits in one step.
  */
 export function mpub(session: CommandContext, input: Input): number {
   return publishBatch(session, input, 'MPUB')
@@ -42,9 +49,10 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
   const { maxBodySize, maxMsgSize } = session.options
   const count = readCount(input, command, maxBodySize)
   if (count === NEED_MORE) return NEED_MORE
+  const batchId = command === 'MPUB' ? batchIdIn(session, input, count) : undefined
   const first = input.bodyStart + COUNT_BYTES
   if (!walk.isInProgress) walk.begin(command, first - input.start, count, maxBodySize)
-  const isWhole = walk.walk(input, maxMsgSize)
+  const isWhole = walk.walk(input, maxMsgSize - (batchId === undefined ? 0 : NUMBERED_HEADER_BYTES))
   if (command === 'MPUB_EXT') checkArrived(session, input)
   if (!isWhole) {
     // The declared size is only a hint for how much to read, as in NSQ's nsqd.
@@ -62,14 +70,11 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
     if (full !== undefined)
       topic.intake.refuseIf!(full.refusalOfAny(bytes, start, count, command === 'MPUB_EXT'), count)
     let from = Infinity
-    if (command === 'MPUB') {
-      from = topic.intake.publishMany(
-        bytes,
-        start,
-        some,
-        end - start - some * SIZE_BYTES,
-        isContinued,
-      )
+    const bodyBytes = end - start - some * SIZE_BYTES
+    if (batchId !== undefined) {
+      from = topic.intake.publishNumbered(batchId, bytes, start, count, bodyBytes)
+    } else if (command === 'MPUB') {
+      from = topic.intake.publishMany(bytes, start, some, bodyBytes, isContinued)
     } else {
       const delayMs = walk.hasDelays ? undefined : 0
       forEachMessage(bytes, start, end, (message, next) => {
@@ -86,6 +91,16 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
   walk.finish()
   session.replyWhenAcked(command, walk.firstPosition)
   return end
+}
+
+/** The id of a numbered batch. Like NSQ's nsqd, ignores the parameter of a client that has not negotiated it. */
+function batchIdIn(session: CommandContext, input: Input, count: number): string | undefined {
+  if (input.params < 2 || !session.identity.numbersBatches) return undefined
+  const id = input.text(2)
+  if (!isBatchId(id)) throw new ProtocolError('E_INVALID', 'MPUB id is not that of a batch')
+  if (count <= MAX_NUMBERED_MESSAGES) return id
+  const text = `MPUB too many numbered messages ${count} > ${MAX_NUMBERED_MESSAGES}`
+  throw new ProtocolError('E_BAD_BODY', text)
 }
 
 /** Checks the headers of messages that have arrived since the last call. */

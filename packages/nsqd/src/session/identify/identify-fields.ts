@@ -29,6 +29,7 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['dead_letters', () => true],
   ['limits', () => true],
   ['partition_tags', () => true],
+  ['numbered_batches', () => true],
   ['fast_heartbeats', () => true],
   ['declared_only', () => true],
   ['durable', () => true],

@@ -47,6 +47,8 @@ export interface Identity {
   /** Whether responses to its publishes may carry a partition tag. */
   readonly takesPartitionTags: boolean
   readonly takesFastHeartbeats: boolean
+  /** Whether its MPUB may name the id of the first message. */
+  readonly numbersBatches: boolean
   /** Which of its publishes are refused for a topic that no queue has declared. */
   readonly declaredOnly: 'all' | 'jobs' | undefined
   /** The channel without which a topic refuses its publishes; empty for none. */
@@ -78,6 +80,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     takesHeaders: false,
     takesPartitionTags: false,
     takesFastHeartbeats: false,
+    numbersBatches: false,
     declaredOnly: undefined,
     declaredChannel: '',
     publishesEvents: false,
@@ -143,6 +146,7 @@ export function negotiate(
     takesPartitionTags: isNegotiating && fields.boolean('partition_tags'),
     takesFastHeartbeats:
       isNegotiating && options.replicateTo !== '' && fields.boolean('fast_heartbeats'),
+    numbersBatches: isNegotiating && fields.boolean('numbered_batches'),
     declaredOnly: isNegotiating ? fields.oneOf('declared_only', 'all', 'jobs') : undefined,
     declaredChannel: isNegotiating ? fields.text('declared_channel') : '',
     // Only the outbox asks for `jobs`.
@@ -170,6 +174,7 @@ export function negotiate(
     ...(fields.boolean('limits') ? { limits: limitsOf(options) } : {}),
     ...(identity.takesPartitionTags ? { partition_tags: true } : {}),
     ...(identity.takesFastHeartbeats ? { fast_heartbeats: true } : {}),
+    ...(identity.numbersBatches ? { numbered_batches: true } : {}),
     ...(identity.declaredOnly ? { declared_only: identity.declaredOnly } : {}),
     ...(identity.holder && { max_own_run_time: Math.floor(maxOwnRunMs(options)) }),
     ...(identity.holder && { leases: true, lease_grace: identity.holder.graceMs }),

@@ -1,0 +1,201 @@
+// A numbered batch is stored without ids, and yet each of its messages is recognized when it comes again with its id.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { batchIdOf, numberedIdOf } from '@tsq/protocol'
+import { Random, SEED, sized } from '@tsq/testing'
+
+import { ManualClock } from '../../src/in-memory/manual-clock.ts'
+import { StoredBatch, withBatchHeader } from '../../src/dedupe/numbered-batch.ts'
+import { inputOutput } from '../support/faulty-files.ts'
+import { drain, faultyBroker, type ManualBroker } from '../support/manual-broker.ts'
+import { MemoryBroker, withChannels, withSettings } from '../support/memory-broker.ts'
+import { add, TRACKED } from './jobs.ts'
+
+const idOf = (batch: number): string => batchIdOf(batch.toString(16).padStart(18, '0'))
+const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
+const bodyOf = (batch: number, index: number): string => `{"n":"${batch}.${index}"}`
+const all = (batch: number, count: number): string[] => range(count).map((i) => bodyOf(batch, i))
+const stored = (broker: ManualBroker): string[] => drain(broker, 't', 'c').map(({ body }) => body)
+const logOf = ({ files }: MemoryBroker): string =>
+  files.allFiles().find((file) => file.endsWith('.log'))!
+
+function send(broker: ManualBroker, batch: number, count: number) {
+  const topic = broker.topic('t')
+  const bodies = all(batch, count)
+  const source = Buffer.concat(bodies.map(sized))
+  const from = topic.intake.publishNumbered(
+    idOf(batch),
+    source,
+    0,
+    count,
+    source.length - 4 * count,
+  )
+  return { bodies, from, end: topic.endSequence }
+}
+
+/** Sends one message again, as a pool does. Returns whether it is stored. */
+function resend(broker: ManualBroker, batch: number, index: number): boolean {
+  return add(broker, numberedIdOf(idOf(batch), index), bodyOf(batch, index))
+}
+
+const resendAll = (broker: ManualBroker, batch: number, count: number): boolean[] =>
+  range(count).map((index) => resend(broker, batch, index))
+
+test('only the first message of a batch has a header, and every resend is a duplicate', async () => {
+  const broker = withChannels('c')
+  send(broker, 1, 3)
+  broker.pub('other')
+  const log = broker.files.readWhole(logOf(broker))!.toString('latin1')
+  assert.deepEqual(log.match(/\{"##.*?\}/g), [`{"##batch":"${idOf(1)} 3 1"}`])
+  assert.deepEqual(resendAll(broker, 1, 3), [false, false, false])
+  for (const next of [broker.afterKill(), await broker.reopen()]) {
+    assert.deepEqual(resendAll(next, 1, 4), [false, false, false, true])
+    assert.deepEqual(stored(next), [...all(1, 3), 'other', bodyOf(1, 3)])
+  }
+})
+
+test('a batch that arrives after the resend of some of its messages adds only the others', () => {
+  for (const early of [[0], [2], [0, 1, 2]]) {
+    const broker = withChannels('c')
+    for (const index of early) resend(broker, 1, index)
+    send(broker, 1, 3)
+    assert.deepEqual(stored(broker).toSorted(), all(1, 3), early.join())
+  }
+})
+
+test('a resend completes a batch whose write was cut short, also after a second kill', () => {
+  // The batch fills several chunks, and is written as one part for each.
+  const count = 10_000
+  const broker = withChannels('c')
+  send(broker, 1, count)
+  broker.run()
+  const file = logOf(broker)
+  const log = broker.files.readWhole(file)!
+  const kept = [bodyOf(1, 0), bodyOf(1, 1), bodyOf(1, count - 1)].map((body) => {
+    const files = broker.files.clone()
+    files.put(file, log.subarray(0, log.indexOf(body)))
+    const first = new MemoryBroker({}, files, new ManualClock(broker.clock.wallMs()))
+    first.pub('other')
+    const second = first.afterKill()
+    const again = resendAll(second, 1, count).filter(Boolean).length
+    assert.deepEqual(
+      stored(second).filter((one) => one !== 'other'),
+      all(1, count),
+    )
+    return count - again
+  })
+  assert.deepEqual([kept[0], kept[1], kept[2]! > 1 && kept[2]! < count], [0, 1, true])
+})
+
+/** The start of a frame with this timestamp. */
+const frameAt = (low: number): Buffer => {
+  const frame = Buffer.alloc(16)
+  frame.writeUInt32BE(low, 12)
+  return frame
+}
+
+test('a message of another time does not belong to a batch that has room for it', () => {
+  const first = Buffer.concat([frameAt(7), withBatchHeader(idOf(1), 3, 5, Buffer.alloc(0))])
+  const batch = StoredBatch.at(5, first, 0, 18, first.length)!
+  assert.deepEqual([batch.has(6, frameAt(7), 0), batch.has(6, frameAt(8), 0)], [true, false])
+})
+
+test('a header that a consumer has passed on begins no batch', () => {
+  const broker = withChannels('c')
+  broker.publish('t', 'copy', 0, { '##batch': `${idOf(1)} 2 40` })
+  broker.pub('other')
+  assert.deepEqual(resendAll(broker.afterKill(), 1, 2), [true, true])
+})
+
+for (const ackAfter of ['write', 'fsync'] as const) {
+  test(`the resend of a batch whose ${ackAfter} has failed is stored once`, () => {
+    const { broker, faulty } = faultyBroker({ ackAfter })
+    broker.channel('t', 'c')
+    faulty.fail(ackAfter === 'write' ? 'writev' : 'syncLater', inputOutput)
+    const ticket = send(broker, 1, 3)
+    broker.run()
+    assert.match(broker.outcome('t', ticket), /EIO/)
+    faulty.heal()
+    broker.pass(3_000)
+    for (const index of [2, 1, 0]) resend(broker, 1, index)
+    assert.deepEqual(stored(broker).toSorted(), all(1, 3))
+  })
+}
+
+test('the messages of a batch that are forgotten may be stored again', () => {
+  const broker = withChannels('c')
+  send(broker, 1, 4)
+  broker.run()
+  broker.t.intake.failed(3, 5)
+  assert.deepEqual(resendAll(broker, 1, 4), [false, false, true, true])
+})
+
+test('each message of a batch counts towards dedupe_count, and expires with dedupe_for', () => {
+  const broker = withSettings({ dedupe_count: 3_000, dedupe_for: '10s' })
+  for (const batch of range(7)) send(broker, batch, 700)
+  broker.run()
+  assert.deepEqual([resend(broker, 3, 699), resend(broker, 6, 699)], [false, false])
+  assert.equal(resend(broker, 1, 699), true)
+  broker.pass(11_000)
+  assert.equal(resend(broker, 6, 699), true)
+})
+
+for (const settings of [{ dedupe_by: 'id' }, { dedupe_by: 'json:/absent' }, TRACKED]) {
+  test(`a resend is a duplicate with ${JSON.stringify(settings)}, set before or after the batch`, () => {
+    const broker = withChannels('c')
+    send(broker, 1, 3)
+    broker.t.changeSettings(settings)
+    send(broker, 2, 3)
+    for (const batch of [1, 2]) resendAll(broker, batch, 3)
+    assert.deepEqual(stored(broker), [...all(1, 3), ...all(2, 3)])
+  })
+}
+
+test('an id in the body outranks that of a batch', () => {
+  const broker = withSettings({ dedupe_by: 'json:/n' })
+  broker.channel('t', 'c')
+  broker.pub(bodyOf(1, 1))
+  send(broker, 1, 3)
+  assert.deepEqual(stored(broker).toSorted(), all(1, 3))
+})
+
+test('max_tracked_ids refuses all of a batch or none', () => {
+  const broker = withSettings({ ...TRACKED, max_tracked_ids: 1_000 })
+  broker.channel('t', 'c')
+  send(broker, 1, 998)
+  assert.throws(() => send(broker, 2, 3), /max_tracked_ids/)
+  send(broker, 3, 2)
+  assert.deepEqual(stored(broker), [...all(1, 998), ...all(3, 2)])
+})
+
+test('any order of batches, resends and kills stores each message once', () => {
+  const random = new Random(SEED)
+  for (let scenario = 0; scenario < 20; scenario++) {
+    let broker = withChannels('c')
+    const counts = range(8).map(() => random.between(1, 6))
+    const unsent = new Set(range(counts.length))
+    const expected = new Set<string>()
+    for (let step = 0; step < 60; step++) {
+      const batch = random.below(counts.length)
+      const index = random.below(counts[batch]!)
+      if (random.chance(0.4) && unsent.delete(batch)) {
+        for (const body of send(broker, batch, counts[batch]!).bodies) expected.add(body)
+      } else if (random.chance(0.3)) {
+        resend(broker, batch, index)
+        expected.add(bodyOf(batch, index))
+      } else if (random.chance(0.1)) {
+        broker.run()
+        broker = broker.afterKill()
+        // A batch that has been given up cannot reach the next process.
+        for (const one of unsent)
+          if (all(one, counts[one]!).some((body) => expected.has(body))) unsent.delete(one)
+      } else {
+        broker.publish('t', `plain ${step}`)
+        expected.add(`plain ${step}`)
+      }
+    }
+    assert.deepEqual(stored(broker), [...expected])
+  }
+})
