@@ -1,4 +1,4 @@
-// Measures what the ids of a ProducerPool cost: node bench/dist/client/pool-ids.js
+// Measures what the ids of a ProducerPool cost: node bench/dist/client/pool-ids.js [<part of a load's name>]
 
 import { ProducerPool } from '@tsq/client'
 import { NsqdProcess } from '@tsq/testing'
@@ -10,19 +10,23 @@ import { layOut } from '../report.ts'
 const BODY = Buffer.alloc(200, 'x')
 const BATCH = Array.from({ length: 200 }, () => BODY)
 const RUN_MS = 1_000
-const REPEATS = 3
+const REPEATS = 5
 const LOADS = [
   { name: '1 caller', callers: 1, size: 1 },
   { name: '64 callers', callers: 64, size: 1 },
   { name: 'Batches, 2 callers', callers: 2, size: BATCH.length },
+  { name: '64 callers, a header', callers: 64, size: 1, options: { headers: { tenant: 'x' } } },
 ]
+/** Selects the loads whose names contain it. */
+const only = process.argv[2] ?? ''
 
 /** Returns the messages per second, on a fresh nsqd and after a warm-up. */
-async function measure(retryUnknown: boolean, callers: number, size: number): Promise<number> {
+async function measure(retryUnknown: boolean, load: (typeof LOADS)[number]): Promise<number> {
+  const { callers, size, options } = load
   await using nsqd = await NsqdProcess.start({ command: nsqdCommand(), killsOnDispose: true })
   await using pool = new ProducerPool({ nsqd: nsqd.tcpAddress, retryUnknown })
   const publish = (): Promise<unknown> =>
-    size === 1 ? pool.publish('events', BODY) : pool.publishMany('events', BATCH)
+    size === 1 ? pool.publish('events', BODY, options) : pool.publishMany('events', BATCH)
   const run = async (): Promise<number> => {
     const startMs = performance.now()
     let count = 0
@@ -37,10 +41,10 @@ async function measure(retryUnknown: boolean, callers: number, size: number): Pr
 }
 
 const rows = [['messages/s', 'with ids', 'retryUnknown: false']]
-for (const { name, callers, size } of LOADS) {
+for (const load of LOADS.filter(({ name }) => name.includes(only))) {
   const rates: number[][] = [[], []]
   for (let round = 0; round < REPEATS; round++)
-    for (const [i, all] of rates.entries()) all.push(await measure(i === 0, callers, size))
-  rows.push([name, ...rates.map((all) => Math.round(median(all)!).toLocaleString('en-US'))])
+    for (const [i, all] of rates.entries()) all.push(await measure(i === 0, load))
+  rows.push([load.name, ...rates.map((all) => Math.round(median(all)!).toLocaleString('en-US'))])
 }
 process.stdout.write(`${layOut(rows, true)}\n`)

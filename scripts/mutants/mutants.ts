@@ -18,6 +18,7 @@ import { LEASE_MUTANTS } from './leases.ts'
 import { LIMIT_MUTANTS } from './limits.ts'
 import { LIMPING_MUTANTS } from './limping.ts'
 import type { Mutant } from './mutant.ts'
+import { NUMBERED_BATCH_MUTANTS } from './numbered-batches.ts'
 import { OPERATION_MUTANTS } from './operations.ts'
 import { PADDING_MUTANTS } from './padding.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
@@ -66,6 +67,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...COMPACTION_MUTANTS,
   ...CHANNEL_MUTANTS,
   ...ID_MUTANTS,
+  ...NUMBERED_BATCH_MUTANTS,
   ...LEASE_MUTANTS,
   ...RECEIVE_MUTANTS,
   ...LIMIT_MUTANTS,

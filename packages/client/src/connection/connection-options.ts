@@ -127,6 +127,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     ...(options.requeueFlags ? { requeue_flags: true, dead_letters: true } : {}),
     ...(options.limits ? { limits: true } : {}),
     ...(options.partitionTags ? { partition_tags: true } : {}),
+    ...(options.numberedBatches ? { numbered_batches: true } : {}),
     ...(options.fastHeartbeats ? { fast_heartbeats: true } : {}),
     ...(options.declaredOnly ? { declared_only: options.declaredOnly } : {}),
     ...(options.declaredChannel ? { declared_channel: options.declaredChannel } : {}),
@@ -148,6 +149,7 @@ export interface Extensions {
   readonly requeueFlags?: boolean
   readonly limits?: boolean
   readonly partitionTags?: boolean
+  readonly numberedBatches?: boolean
   readonly fastHeartbeats?: boolean
   readonly declaredOnly?: 'all' | 'jobs' | undefined
   readonly declaredChannel?: string | undefined

@@ -42,6 +42,12 @@ export interface ServerInfo {
    */
   readonly fastHeartbeats?: true
   /**
+   * Whether an MPUB may name the id of its first message. Only pools request that.
+   *
+   * @internal
+   */
+  readonly numberedBatches?: true
+  /**
    * Absent unless they were requested and nsqd reports them.
    *
    * @internal
@@ -102,6 +108,7 @@ export function readServerInfo(text: string): ServerInfo | undefined {
     ...(reply['requeue_flags'] === true ? { requeueFlags: true } : {}),
     ...(reply['dead_letters'] === true ? { deadLetters: true } : {}),
     ...(reply['fast_heartbeats'] === true ? { fastHeartbeats: true } : {}),
+    ...(reply['numbered_batches'] === true ? { numberedBatches: true } : {}),
     ...(isObject(reply['limits']) ? { limits: readLimits(reply['limits']) } : {}),
     ...(reply['leases'] === true && {
       leases: {

@@ -23,7 +23,8 @@ import type { Destination, Publish } from './publish.ts'
 const RECHECK_GRACE_MS = 250
 
 export interface LinkHost {
-  readonly options: ProducerSettings & Pick<Extensions, 'partitionTags' | 'fastHeartbeats'>
+  readonly options: ProducerSettings &
+    Pick<Extensions, 'partitionTags' | 'fastHeartbeats' | 'numberedBatches'>
   readonly reporter: Reporter<ProducerEvents>
   /** Called with the result of a publish. `error` is undefined if nsqd responded `OK`. */
   onResult(link: Link, publish: Publish, error: Error | undefined): void
@@ -136,7 +137,9 @@ export class Link {
     clearTimeout(this.#retryTimer)
     this.state = 'connecting'
     const { signal } = this.#aborter
-    const limits = this.#host.options.tracing !== undefined
+    const { tracing, numberedBatches } = this.#host.options
+    // A trace context or an id is left out of a message that has no room for it.
+    const limits = tracing !== undefined || numberedBatches === true
     const options = { ...this.#host.options, headers: true, limits }
     let connection: Connection
     try {

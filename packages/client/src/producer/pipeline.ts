@@ -13,6 +13,7 @@ import {
 } from '../errors.ts'
 import { Fifo } from '../fifo.ts'
 import { Batcher } from './batcher.ts'
+import { NumberedBatches } from './numbered-batches.ts'
 import type { Form } from './own-ids.ts'
 import type { Load } from './pending.ts'
 import type { ProducerSettings } from './producer-options.ts'
@@ -65,6 +66,10 @@ export class Pipeline implements ConnectionHandler, Load {
   readonly #options: ProducerSettings
   readonly #events: PipelineEvents
   readonly #batcher: Batcher | undefined
+  /** Undefined unless nsqd takes numbered batches. */
+  #numbered: NumberedBatches | undefined
+  /** The last command, if later publishes to its topic may join it or begin a batch after it. */
+  #joinable: Command | undefined
   readonly #commands = new Fifo<Command>()
   /** How many of the last commands have not left the command buffer. */
   #unflushed = 0
@@ -110,7 +115,7 @@ export class Pipeline implements ConnectionHandler, Load {
     this.messages += publish.messages
     this.bytes += publish.bodyBytes
     if (this.#batcher !== undefined) this.#batcher.add(publish)
-    else if (this.#isWritable(publish)) this.#write(publish)
+    else if (this.#isWritable(publish) && !this.#join(publish)) this.#write(publish)
   }
 
   ping(): void {
@@ -151,11 +156,41 @@ export class Pipeline implements ConnectionHandler, Load {
     return problem === undefined
   }
 
+  #batches(): NumberedBatches | undefined {
+    const { server, commandBuffer } = this.connection
+    if (server?.numberedBatches !== true) return undefined
+    return (this.#numbered ??= new NumberedBatches(commandBuffer))
+  }
+
+  /**
+   * Writes a single publish in a numbered batch, if it directly follows an unsent one to its topic.
+   * The first of such a run stays a command of its own, so a lone publish is never a batch.
+   */
+  #join(publish: Publish): boolean {
+    const last = this.#joinable
+    if (!publish.mayJoin || last === undefined || topicOf(last) !== publish.topic) return false
+    const batches = this.#batches()
+    if (batches === undefined) return false
+    if (Array.isArray(last) && batches.add(last, publish)) return true
+    const members = [publish]
+    if (!batches.write(members)) return false
+    this.#onWritten(members, hasSignal(publish))
+    return true
+  }
+
   #write(publish: Publish): void {
-    publish.write(this.connection.commandBuffer)
-    this.#rounds?.onWrite(publish.topic, this.#unflushed === 0, hasSignal(publish))
-    this.#commands.push(publish)
+    const isMany = !(publish.bodies instanceof Uint8Array)
+    if (!isMany || this.#batches()?.write([publish]) !== true)
+      publish.write(this.connection.commandBuffer)
+    this.#onWritten(publish, hasSignal(publish))
+  }
+
+  #onWritten(command: Command, isAbortable: boolean): void {
+    const { topic, mayJoin } = firstOf(command)
+    this.#rounds?.onWrite(topic, this.#unflushed === 0, isAbortable)
+    this.#commands.push(command)
     this.#unflushed++
+    this.#joinable = mayJoin ? command : undefined
   }
 
   #writeBatch(collected: Publish[]): void {
@@ -164,6 +199,10 @@ export class Pipeline implements ConnectionHandler, Load {
     if (first === undefined) return
     if (members.length === 1) {
       this.#write(first)
+      return
+    }
+    if (this.#batches()?.write(members) === true) {
+      this.#onWritten(members, members.some(hasSignal))
       return
     }
     const { commandBuffer } = this.connection
@@ -179,15 +218,14 @@ export class Pipeline implements ConnectionHandler, Load {
       forms.map(({ bodies }) => bodies as Uint8Array),
       forms.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0),
     )
-    this.#rounds?.onWrite(first.topic, this.#unflushed === 0, members.some(hasSignal))
-    this.#commands.push(members)
-    this.#unflushed++
+    this.#onWritten(members, members.some(hasSignal))
   }
 
   mayFlush(): boolean {
     if (this.#hold !== undefined || this.#failed !== undefined) return false
     if (this.#rounds?.holds(this, this.#commands.length > this.#unflushed) === true) return false
     this.#unflushed = 0
+    this.#joinable = undefined
     return true
   }
 
@@ -262,8 +300,14 @@ export class Pipeline implements ConnectionHandler, Load {
       for (const member of command) member.isBatchable = false
       this.#handBackUnread(command, true)
     } else {
-      this.#handBack(command, error)
+      this.#handBackRefused(command, error)
     }
+  }
+
+  /** The program did not ask for joined publishes to share a result. They are sent again, each alone. */
+  #handBackRefused(command: Command, error: ServerError): void {
+    if (Array.isArray(command) && this.#batcher === undefined) this.#handBackUnread(command, true)
+    else this.#handBack(command, error)
   }
 
   onCloseWait(): void {
@@ -375,7 +419,7 @@ export class Pipeline implements ConnectionHandler, Load {
     const details = { address: this.#address, cause: error ?? this.#closeCause }
     const failed = this.#failed
     for (const [i, command] of failed?.commands.entries() ?? []) {
-      if (i === 0) this.#handBack(command, failed!.error)
+      if (i === 0) this.#handBackRefused(command, failed!.error)
       else this.#handBackUnread(command, true)
     }
     const commands = this.#commands
@@ -397,8 +441,12 @@ export class Pipeline implements ConnectionHandler, Load {
   }
 }
 
+function firstOf(command: Command): Publish {
+  return Array.isArray(command) ? command[0]! : command
+}
+
 function topicOf(command: Command): string {
-  return (Array.isArray(command) ? command[0]! : command).topic
+  return firstOf(command).topic
 }
 
 function hasSignal(publish: Publish): boolean {

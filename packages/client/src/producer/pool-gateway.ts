@@ -80,7 +80,9 @@ export class PoolGateway {
 
   /** Whether a connected node has reported the topic as partitioned. */
   isPartitioned(topic: string): boolean {
-    return [...this.#seen.values()].some((topics) => topics.has(topic))
+    if (this.#seen.size === 0) return false
+    for (const topics of this.#seen.values()) if (topics.has(topic)) return true
+    return false
   }
 
   #hasRoom({ messages, bytes }: Pipeline, publish: Publish): boolean {

@@ -32,6 +32,7 @@ const allOptions = { ...producerOptions, ...poolOptions }
 export type PoolSettings = OptionsOf<typeof allOptions> & {
   readonly partitionTags: true
   readonly fastHeartbeats: boolean
+  readonly numberedBatches: boolean
 }
 export type GivenPoolOptions = GivenOptions<typeof allOptions>
 
@@ -41,6 +42,7 @@ export function resolvePoolOptions(given: GivenPoolOptions): PoolSettings {
     ...options,
     fastHeartbeats: options.silenceTimeoutMs !== -1 && options.heartbeatIntervalMs !== -1,
     keepConnected: true,
+    numberedBatches: options.retryUnknown,
     partitionTags: true,
   }
 }

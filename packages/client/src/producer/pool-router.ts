@@ -98,6 +98,8 @@ export class PoolRouter implements Router {
       if (inFlight === undefined) this.#inFlight.set(key, { link, count: 1, isBlocking: false })
       else inFlight.count++
     }
+    // The messages of a partitioned topic go separate ways, and one must not wait for another's partition.
+    publish.mayJoin = publish.isBatchable && publish.mayBeNumbered && !this.isPartitioned(topic)
     if (publishChannel.hasSubscribers) {
       publishChannel.publish({ address: link.address, topic, messages, bytes, promise })
     }
@@ -136,7 +138,7 @@ export class PoolRouter implements Router {
   /** For a publish that `link` may have stored. Without partitions, no other node knows its ids. */
   #mayResend(publish: Publish, link: Link): boolean {
     if (!this.#options.retryUnknown || publish.lacksRoomForIds === true) return false
-    const hasIds = publish.needsIds ? publish.identified !== undefined : publish.needsHeaders
+    const hasIds = publish.needsIds ? publish.hasOwnIds : publish.needsHeaders
     if (hasIds && !this.isPartitioned(publish.topic)) publish.resendTo = link
     return true
   }

@@ -1,8 +1,10 @@
 // Hot: one object per publish, from the call to its response.
 
+import { numberedIdOf } from '@tsq/protocol'
+
 import { ArgumentError, NotSupportedError } from '../errors.ts'
 import type { CommandBuffer } from '../transport/command-buffer.ts'
-import { type Form, withOwnIds } from './own-ids.ts'
+import { type Form, randomId, withOwnIds } from './own-ids.ts'
 
 /** A link to a node, as a publish refers to it. */
 export interface Destination {
@@ -41,6 +43,11 @@ export class Publish {
   hasKey = false
   /** Whether its messages have no id, and get one because a pool may send them again. */
   needsIds = false
+  /** Whether it may share a numbered batch with the publishes before it. */
+  mayJoin = false
+  /** Set once it has been written in a numbered batch: the id of that, and its first message's index there. */
+  batchId: string | undefined = undefined
+  batchIndex = 0
   /** The delay of a DPUB. */
   declare delayMs?: number
   /** The publish with those ids, once it has been written to an nsqd that takes headers. */
@@ -83,6 +90,21 @@ export class Publish {
     return this.hasHeaders && this.fallback === undefined
   }
 
+  /** Whether it has been given the library's ids, which it then keeps. */
+  get hasOwnIds(): boolean {
+    return this.batchId !== undefined || this.identified !== undefined
+  }
+
+  /** Whether it still needs ids, and can get them from a numbered batch. */
+  get mayBeNumbered(): boolean {
+    return this.needsIds && !this.hasHeaders && this.delayMs === undefined && !this.hasOwnIds
+  }
+
+  number(batchId: string, index: number): void {
+    this.batchId = batchId
+    this.batchIndex = index
+  }
+
   /** The size of its MPUB, as nsqd's --max-body-size counts it. */
   get batchBytes(): number {
     return 4 + 4 * this.messages + this.bodyBytes
@@ -109,7 +131,10 @@ export class Publish {
     if (!this.needsIds || !commandBuffer.supportsHeaders) return undefined
     if (this.identified === undefined) {
       const form = this.#formFor(commandBuffer)
-      this.identified = withOwnIds(form, this.topic, form.hasHeaders, form.delayMs)
+      const { batchId, batchIndex } = this
+      const idAt =
+        batchId === undefined ? randomId : (i: number) => numberedIdOf(batchId, batchIndex + i)
+      this.identified = withOwnIds(form, this.topic, form.hasHeaders, form.delayMs, idAt)
     }
     if (this.identified !== undefined && fits(this.identified, commandBuffer))
       return this.identified

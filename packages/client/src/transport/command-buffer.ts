@@ -37,6 +37,9 @@ export class CommandBuffer {
   /** Where the unsent bytes of the current chunk begin. */
   #start = 0
   #end = 0
+  /** Where the size of the last MPUB is, and where that command ends; -1 once a part of it is sealed. */
+  #batchAt = -1
+  #batchEnd = -1
   #parts: Buffer[] = []
   #partBytes = 0
   #isScheduled = false
@@ -63,6 +66,7 @@ export class CommandBuffer {
   /** Drops what is buffered and everything written later. */
   close(): void {
     this.#isClosed = true
+    this.#batchAt = -1
     this.#parts = []
     this.#start = this.#end = 0
   }
@@ -100,6 +104,7 @@ export class CommandBuffer {
     this.#reserve(head.length + 8)
     this.#chunk.set(head, this.#end)
     this.#end += head.length
+    this.#batchAt = this.#end
     this.#int32(4 + 4 * bodies.length + bodyBytes)
     this.#int32(bodies.length)
     for (const body of bodies) {
@@ -107,6 +112,25 @@ export class CommandBuffer {
       this.#int32(body.length)
       this.#body(body)
     }
+    this.#batchEnd = this.#end
+  }
+
+  /**
+   * Copies one more body into the last command, if that is an MPUB that lies wholly in the unsent part of
+   * the current chunk. Returns false if it is not, or the body fits neither there nor in `maxBodyBytes`.
+   */
+  addBody(body: Uint8Array, maxBodyBytes: number): boolean {
+    const at = this.#batchAt
+    const end = this.#end + 4 + body.length
+    const size = end - at - 4
+    if (at === -1 || this.#end !== this.#batchEnd) return false
+    if (end > CHUNK_BYTES || size > maxBodyBytes) return false
+    this.#view.setInt32(at, size)
+    this.#view.setInt32(at + 4, this.#view.getInt32(at + 4) + 1)
+    this.#int32(body.length)
+    this.#chunk.set(body, this.#end)
+    this.#end = this.#batchEnd = end
+    return true
   }
 
   /**
@@ -210,6 +234,7 @@ export class CommandBuffer {
   }
 
   #seal(): void {
+    this.#batchAt = -1
     if (this.#end === this.#start) return
     this.#parts.push(this.#chunk.subarray(this.#start, this.#end))
     this.#partBytes += this.#end - this.#start

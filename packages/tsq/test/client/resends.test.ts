@@ -5,19 +5,21 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { test, type TestContext } from 'node:test'
 
-import { until } from '@tsq/testing'
+import { Random, SEED, until } from '@tsq/testing'
 
 import { Admin, Consumer, type Message, openBroker, ProducerPool } from '../../src/index.ts'
 
 /** A broker behind a port that loses the response to the first publish of `lost`. */
 async function startNode(t: TestContext, cuts: { count: number }) {
   const broker = await openBroker({ inMemory: true })
+  const commands: string[] = []
   const server = createServer((client) => {
     const inner = broker.connect().on('error', () => {})
     let losesResponse = false
     client.on('error', () => {}).on('close', () => inner.destroy())
     client.on('data', (bytes) => {
       if (bytes.includes('lost') && cuts.count === 0) losesResponse = ++cuts.count > 0
+      commands.push(...(bytes.toString('latin1').match(/M?PUB(?:_EXT)?(?= t[ \n])/g) ?? []))
       inner.write(bytes)
     })
     inner.on('data', (bytes: Buffer) => (losesResponse ? client.destroy() : client.write(bytes)))
@@ -33,7 +35,17 @@ async function startNode(t: TestContext, cuts: { count: number }) {
     const { waiting, deferred } = await admin.countMessages('t', 'c')
     return waiting + deferred
   }
-  return { broker, stored, address: `127.0.0.1:${(server.address() as AddressInfo).port}` }
+  return {
+    broker,
+    admin,
+    commands,
+    stored,
+    address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
+  }
+}
+
+function publishAll(pool: ProducerPool, bodies: readonly string[]): Promise<unknown> {
+  return Promise.all(bodies.map((body) => pool.publish('t', body)))
 }
 
 const CALLS: readonly [string, number, (pool: ProducerPool) => Promise<unknown>, object?][] = [
@@ -42,6 +54,7 @@ const CALLS: readonly [string, number, (pool: ProducerPool) => Promise<unknown>,
   ['a delayed one', 1, (pool) => pool.publishDeferred('t', 'lost', 60_000)],
   ['a batch', 2, (pool) => pool.publishMany('t', ['lost', 'lost'])],
   ['a batch with ids', 2, (pool) => pool.publishMany('t', ['lost', 'b'], { ids: ['a', 'b'] })],
+  ['the publishes of one turn', 9, (pool) => publishAll(pool, Array<string>(9).fill('lost'))],
   [
     'combined publishes',
     3,
@@ -77,4 +90,58 @@ test("a pool's own id keeps the other headers, and is not inherited with them", 
   assert.deepEqual(message.headers, { '##id': message.publishId, tenant: 'x' })
   for (const body of ['b', 'c']) await pool.publish('t', body, { headers: message.headers })
   assert.equal(await stored(), 2)
+})
+
+test('the publishes of one turn share a command, and are sent again one by one', async (t) => {
+  const { address, commands, stored } = await startNode(t, { count: 0 })
+  await using pool = new ProducerPool({ nsqd: address }).on('error', () => {})
+  await publishAll(pool, ['a', 'b', 'lost'])
+  assert.deepEqual(commands, ['PUB_EXT', 'MPUB', 'PUB_EXT', 'PUB_EXT', 'PUB_EXT'])
+  assert.equal(await stored(), 3)
+})
+
+test('publishes of any kind and size keep their topics and their order', async (t) => {
+  const { broker, address } = await startNode(t, { count: 1 })
+  await using pool = new ProducerPool({ nsqd: address })
+  const random = new Random(SEED)
+  const sent = { t: [] as string[], u: [] as string[] }
+  const publishes = Array.from({ length: 400 }, (_, i) => {
+    const topic = random.chance(0.1) ? 'u' : 't'
+    const body = String(i).padEnd(random.chance(0.05) ? 20_000 : random.pick([1, 3_000]))
+    sent[topic].push(body)
+    if (random.chance(0.05)) return pool.publishMany(topic, [body])
+    return pool.publish(topic, body, random.chance(0.05) ? { headers: { a: 1 } } : undefined)
+  })
+  await Promise.all(publishes)
+  for (const [topic, bodies] of Object.entries(sent)) {
+    const received: string[] = []
+    await using consumer = new Consumer({ nsqd: broker, topic, channel: 'c' })
+    consumer.run(({ body }) => void received.push(body.toString()))
+    await until('all have arrived', () => received.length === bodies.length)
+    assert.deepEqual(received, bodies)
+  }
+})
+
+test('a publish that is refused does not fail those that shared its command', async (t) => {
+  const { admin, address, stored } = await startNode(t, { count: 1 })
+  await admin.createChannel('t', 'full')
+  await admin.setChannelSettings('t', 'full', { filter: 'json:/kind == "x"', max_depth: 1 })
+  await using pool = new ProducerPool({ nsqd: address }).on('error', () => {})
+  await pool.publish('t', '{"kind":"x"}')
+  const results = ['a', 'b', 'x', 'c'].map((kind) =>
+    pool.publish('t', JSON.stringify({ kind })).then(
+      () => 'OK',
+      (error) => error.serverCode,
+    ),
+  )
+  assert.deepEqual(await Promise.all(results), ['OK', 'OK', 'E_PUB_FAILED', 'OK'])
+  assert.equal(await stored(), 4)
+})
+
+test('messages that leave no room for a header are still published', async (t) => {
+  const { address, stored } = await startNode(t, { count: 1 })
+  await using pool = new ProducerPool({ nsqd: address })
+  const largest = 'x'.repeat(1_048_576)
+  await Promise.all([publishAll(pool, ['a', 'b', largest]), pool.publishMany('t', [largest, 'c'])])
+  assert.deepEqual([await stored(), pool.stats.connects], [5, 1])
 })
