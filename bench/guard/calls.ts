@@ -15,6 +15,8 @@ const WARM_UP_RUNS = 3
 
 interface Started extends AsyncDisposable {
   readonly queue: Queue
+  /** The HTTP address that the queue uses. */
+  readonly address: string
   /** The nsqds and the NATS servers. */
   readonly servers: Parameters<typeof cpuMeter>[0]
 }
@@ -31,9 +33,8 @@ export async function startQueue(
     ? await startCluster(nsqd, folder)
     : await NsqdProcess.start({ command, dataPath: folder, flags: SYNCED, killsOnDispose: true })
   const isAlone = started instanceof NsqdProcess
-  const queue = new Queue('jobs', {
-    connection: (isAlone ? started : started.nodes[0]!).httpAddress,
-  })
+  const address = (isAlone ? started : started.nodes[0]!).httpAddress
+  const queue = new Queue('jobs', { connection: address })
   const stop = async (): Promise<void> => {
     await queue.close()
     await started[Symbol.asyncDispose]()
@@ -49,7 +50,7 @@ export async function startQueue(
     throw error
   }
   const servers = isAlone ? [started] : [...started.nodes, ...started.nats.servers]
-  return { queue, servers, [Symbol.asyncDispose]: stop }
+  return { queue, address, servers, [Symbol.asyncDispose]: stop }
 }
 
 /** Yields the CPU time per call of the servers and the client together. */

@@ -17,6 +17,7 @@ import { withClusterScope } from '../../src/http/cluster/cluster-routes.ts'
 import type { HttpHost } from '../../src/http/host.ts'
 import { awaitSwitchover } from '../../src/http/middleware/await-switchover.ts'
 import { nsqdRoutes } from '../../src/http/routes.ts'
+import { Watchers } from '../../src/jobs/watching/watchers.ts'
 import { nsqdOptions, nsqdRules } from '../../src/options/options.ts'
 import { HttpConsumers } from '../../src/receive/consumers.ts'
 import { Lags } from '../../src/stats/lag.ts'
@@ -34,6 +35,7 @@ type Networking = Partial<HttpHost> & { readonly sessions?: SimulatedNode['sessi
 export class SimulatedApi {
   readonly #node: ServedNode
   readonly #consumers: HttpConsumers
+  readonly #watchers: Watchers
   readonly #routes: Route[]
   #stopping: Promise<void> | undefined
 
@@ -69,8 +71,10 @@ export class SimulatedApi {
       httpConsumers,
       lags: new Lags(broker.clock),
     }
+    this.#watchers = new Watchers(broker.clock)
     const host = {
       ...shared,
+      watchers: this.#watchers,
       options,
       logger,
       slicer: new TimeSlicer(broker.clock),
@@ -119,6 +123,7 @@ export class SimulatedApi {
 
   stop(): Promise<void> {
     if (this.#stopping === undefined) this.#consumers.close()
+    this.#watchers.close()
     return (this.#stopping ??= this.#node.stop())
   }
 }

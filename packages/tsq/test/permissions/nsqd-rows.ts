@@ -56,6 +56,12 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
       reveals: (user) => (CONSUMERS.includes(user) ? DEAD_LETTER : []),
     }),
   ],
+  'POST /watch': [
+    again(USERS, '/watch', {
+      body: '{"watch":[{"key":1,"topic":"$topic","channel":"mine","id":"dead"}],"wait_ms":5000}',
+      reveals: (user) => (CONSUMERS.includes(user) ? ['key', 'error'] : []),
+    }),
+  ],
   'GET /peek': [
     row(CONSUMERS, MINE, { reveals: CONTENT }),
     row(['all_channels'], TOPIC, { status: 400 }),
@@ -100,6 +106,7 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
   ],
   'POST /finish': onToken,
   'POST /extend': [again(CONSUMERS, 'token=$token')],
+  'POST /progress': [again(CONSUMERS, 'token=$token&progress_json=1')],
   'POST /requeue': onToken.slice(0, 1),
   'POST /postpone': onToken.slice(0, 1),
   'POST /reject': onToken.slice(0, 1),

@@ -29,7 +29,7 @@ test('every method of Queue works', async (t) => {
     connection,
     channel: 'mine',
     attempts: 1,
-    keepFinished: '1h',
+    keepResults: true,
     schedules,
   } as const
   await using queue = new Queue<string>('t1', options)
@@ -59,7 +59,8 @@ test('every method of Queue works', async (t) => {
   assert.equal(await queue.retry('b'), 'retried')
   await reaches('b', 'dead')
   assert.equal(await queue.drop('b'), 'dropped')
-  await reaches('a', 'finished')
+  assert.equal(await queue.result('a'), undefined)
+  assert.equal((await queue.watch('a').next()).value!.state, 'finished')
   assert.equal(await queue.rerun('a'), 'added')
   assert.equal((await queue.counts()).dead, 0)
   assert.ok(await queue.recordsSince())
