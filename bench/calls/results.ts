@@ -19,7 +19,8 @@ Each of 1 and of 64 callers adds a job, and waits for its result of --bytes char
 Both sync each add and each finish, and keep the results. With three nodes, tsq replicates and Redis does not.
 Needs redis-server; the first run installs BullMQ into interop/.cache. The table goes to stdout, in Markdown.
 `
-const CALLERS = [1, 64]
+/** A lone caller comes last, because it makes too few calls to warm up the compilers. */
+const CALLERS = [64, 1]
 const CONCURRENCY = 64
 
 const { values } = parseArgs({

@@ -106,7 +106,7 @@ async function receive(consumers: HttpConsumers, request: Arguments): Promise<Ht
     host.replication !== undefined && host.broker.find(wanted.topic)?.router === undefined
   const scope = isPartial ? ',"scope":"node"' : ''
   const limit = wanted.workerId === '' ? '' : workerLimitField(host, wanted)
-  const settings = host.broker.find(wanted.topic)?.settings.forChannel(wanted.channel)
+  const settings = host.broker.find(wanted.topic)?.channels.get(wanted.channel)?.settings
   const results = settings?.keepResults === true ? ',"keeps_results":true' : ''
   const end = `],"lease_ms":${wanted.leaseMs}${runLimitField(host, wanted)}${limit}${results}${scope}${finished ? `,${finished.field}` : ''}}`
   if (batch === undefined || batch.leases.length === 0) return replyWith('', end)

@@ -74,7 +74,7 @@ export class FollowedJob implements MessageListener {
     const topic = host.broker.find(name)
     if (topic === undefined) return MOVED
     const message = (this.#message ??= WatchedMessage.open(topic, channel, messageId, this))
-    const { keepResults } = topic.settings.forChannel(channel)
+    const keepResults = topic.channels.get(channel)?.settings.keepResults ?? true
     if (message?.isGone === true) return MOVED
     const wasPending = message?.isPending === true
     if (wasPending && this.onlyEnd) return keepResults ? undefined : endOf(this.#watch, false)

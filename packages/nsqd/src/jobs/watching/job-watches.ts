@@ -89,7 +89,7 @@ export class JobWatches {
     const { broker, addresses } = this.#host
     const { topic, channel, id } = watch
     if (!isAnswer(found) || found.job === undefined) {
-      const settings = broker.find(topic)?.settings.forChannel(channel as ChannelName)
+      const settings = broker.find(topic)?.channels.get(channel as ChannelName)?.settings
       tell(isAnswer(found) ? endOf(watch, settings?.keepResults ?? true) : found)
       return undefined
     }
