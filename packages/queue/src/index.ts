@@ -9,7 +9,14 @@ export type {
 } from './named-queue.ts'
 export { Queue } from './queue.ts'
 export { JobResultError } from './result-types.ts'
-export type { NoResultReason, ResultOptions, WatchedJob, WatchOptions } from './result-types.ts'
+export type {
+  NoResultReason,
+  ResultOptions,
+  StopOptions,
+  StopResult,
+  WatchedJob,
+  WatchOptions,
+} from './result-types.ts'
 export { createTestJob } from './test-job.ts'
 export type {
   AddOptions,

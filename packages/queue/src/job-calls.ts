@@ -14,8 +14,9 @@ import { ignoreDeparted, isRefusedWith } from './connection/failures.ts'
 import type { QueueConnector } from './connector.ts'
 import { foundJobOf } from './found-job.ts'
 import { checkNames, refuse } from './options.ts'
+import type { StopResult } from './result-types.ts'
 import type { JobPage, ListOptions } from './support-types.ts'
-import type { AddResult, CancelResult } from './types.ts'
+import type { AddResult } from './types.ts'
 
 const MAX_PAGE = 1_000
 const STATES = ['pending', 'waiting', 'delayed', 'running', 'dead', 'finished']
@@ -58,7 +59,7 @@ export async function cancelBesideOutbox(
   connector: QueueConnector,
   id: string,
   running: boolean | undefined,
-): Promise<CancelResult> {
+): Promise<StopResult> {
   const { topic, channel } = connector
   const call = { op: 'cancel', topic, channel, id, running, token: randomUUID() } as const
   const answer = await connector.request(({ caller }) => caller.ask(call).catch(ignoreDeparted))

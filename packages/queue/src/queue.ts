@@ -46,7 +46,13 @@ import { checkNames, checkOptions, checkText, refuse } from './options.ts'
 import { OwnRunTimeCheck } from './own-run-time.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
 import { QueueReporter } from './reporter.ts'
-import type { ResultOptions, WatchedJob, WatchOptions } from './result-types.ts'
+import type {
+  ResultOptions,
+  StopOptions,
+  StopResult,
+  WatchedJob,
+  WatchOptions,
+} from './result-types.ts'
 import type {
   DropResult,
   JobChanges,
@@ -346,12 +352,18 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
     return { outcome: 'unchanged', scope, result: 'running', job: job.running }
   }
 
+  /** Cancels a job, and with `running` also one that has started. */
+  cancel(id: string, options: StopOptions): Promise<StopResult>
   /**
-   * Cancels a job in every channel, unless the job has started and `running` is not set. Its id can then be used again.
+   * Cancels a job in every channel, unless the job has started. Its id can then be used again.
    * If a replacement waits for a running job, that replacement is cancelled, and the result is `running`.
    * Without `transaction`, it rejects while a node that may have the job is away.
    */
-  async cancel(id: string, options: CancelOptions = {}): Promise<CancelResult> {
+  cancel(id: string, options?: CancelOptions): Promise<CancelResult>
+  async cancel(
+    id: string,
+    options: CancelOptions & Partial<StopOptions> = {},
+  ): Promise<StopResult> {
     checkText('id', id)
     checkNames(options, ['transaction', 'key', 'running'])
     const { transaction, key, running } = options
@@ -371,7 +383,7 @@ export class Queue<Input = unknown, Output = Input, Result = unknown>
       const { result } = await cancelJob(this.#connector, id, running)
       if (result === 'not_found' && Object.hasOwn(this.#options.schedules ?? {}, id))
         warnOfScheduleName()
-      return result as CancelResult
+      return result as StopResult
     })
   }
 

@@ -1,6 +1,6 @@
 // The public types of results, progress and watching.
 
-import type { Duration, FoundJob } from './types.ts'
+import type { CancelResult, Duration, FoundJob } from './types.ts'
 
 export interface WatchOptions {
   /** Ends the wait, which then rejects with the signal's reason. The job goes on. */
@@ -11,6 +11,17 @@ export interface ResultOptions extends WatchOptions {
   /** How long to wait; without a limit by default. The job goes on after it. */
   readonly timeout?: Duration | undefined
 }
+
+export interface StopOptions {
+  /**
+   * Also stops the job if it is running: its handler's signal aborts within a second, in whichever
+   * process it runs, and the job is never retried.
+   */
+  readonly running: boolean
+}
+
+/** With `stopping` the job ends as cancelled, unless its handler completes first. `result()` and `watch()` tell which. */
+export type StopResult = CancelResult | 'stopping'
 
 /** A job as `watch()` shows it: without its data, which does not change. */
 export type WatchedJob<Result = unknown> = Omit<FoundJob<unknown, Result>, 'data' | 'running'>

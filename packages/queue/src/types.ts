@@ -235,11 +235,6 @@ export interface AddResult {
 }
 
 export interface CancelOptions {
-  /**
-   * Also stops the job if it is running: its handler's signal aborts within a second, in whichever
-   * process it runs, and the job is never retried. It cannot be combined with `transaction`.
-   */
-  readonly running?: boolean | undefined
   /** Cancels the job only if this transaction commits. */
   readonly transaction?: OutboxTransaction | undefined
   /**
@@ -252,17 +247,9 @@ export interface CancelOptions {
 /**
  * What `cancel()` did. `outbox` means that the cancellation is in the outbox, for the relay to
  * apply. `running`, `finished` and `dead` are the state of a job that can no longer be cancelled.
- * With `running`, a replacement that was waiting for that run is cancelled. `stopping` means that the
- * job ends as cancelled, unless its handler completes first; `watch()` tells which.
+ * With `running`, a replacement that was waiting for that run is cancelled.
  */
-export type CancelResult =
-  | 'cancelled'
-  | 'stopping'
-  | 'outbox'
-  | 'running'
-  | 'finished'
-  | 'dead'
-  | 'not_found'
+export type CancelResult = 'cancelled' | 'outbox' | 'running' | 'finished' | 'dead' | 'not_found'
 
 /** How a job with a record has ended, if no handler has finished it. A `dropped` job was dead before. */
 export type RemovedState = 'cancelled' | 'replaced' | 'expired' | 'dropped'

@@ -105,6 +105,8 @@ export type {
   RerunResult,
   ResultOptions,
   RetryResult,
+  StopOptions,
+  StopResult,
   UpdateResult,
   WatchedJob,
   WatchOptions,

@@ -311,7 +311,10 @@ test('a job in the outbox is waited for until the relay has taken it', async (t)
   const table = new MemoryTable()
   const queue = open({ ...KEPT, outbox: { db: table } })
   await queue.add(1, { id: 'a', transaction: table })
-  await assert.rejects(queue.cancel('a', { transaction: table, running: true }), /after the commit/)
+  await assert.rejects(
+    queue.cancel('a', { transaction: table, running: true } as never),
+    /after the commit/,
+  )
   const changes = queue.watch('a')
   assert.equal((await changes.next()).value!.state, 'outbox')
   const result = queue.result('a')
