@@ -1,4 +1,11 @@
-import type { Admin, AdminResult, Declaration, Declared, TotalResult } from '@tsq/admin/api'
+import {
+  type Admin,
+  type AdminResult,
+  type Declaration,
+  type Declared,
+  isTemporary,
+  type TotalResult,
+} from '@tsq/admin/api'
 import type { Answer, JobCaller } from '@tsq/admin/calls'
 import type { Consumer, ConsumerOptions } from '@tsq/client'
 import { backoffMs } from '@tsq/daemon'
@@ -7,7 +14,7 @@ import { asError, isEphemeralName, type JobCall } from '@tsq/protocol'
 import { withOptionNames } from './arguments/option-names.ts'
 import { AttemptLimit } from './attempt-limit.ts'
 import { watchConsumer } from './connection/consumer-watch.ts'
-import { failureOf, hasReachedAll, isTemporary, isUndeclared } from './connection/failures.ts'
+import { failureOf, hasReachedAll, isUndeclared } from './connection/failures.ts'
 import { isEmbedded, SharedConnection } from './connection/shared-connection.ts'
 import type { Borrower, ProducerLoan } from './connection/shared-producers.ts'
 import { BACKOFF, Waits } from './connection/waits.ts'

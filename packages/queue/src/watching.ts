@@ -2,12 +2,12 @@
 
 import { addAbortListener } from 'node:events'
 
-import type { Watched } from '@tsq/admin/calls'
+import { type FollowSteps, followToEnd, type Watched } from '@tsq/admin/calls'
 import { systemTimers } from '@tsq/daemon'
 import { formatDuration, isPendingState, type JobChange, type JobView } from '@tsq/protocol'
 
 import { withResultOption } from './arguments/option-names.ts'
-import { isTemporary, isUndeclared, Unsettled } from './connection/failures.ts'
+import { isUndeclared, Unsettled } from './connection/failures.ts'
 import type { QueueConnector } from './connector.ts'
 import { foundJobOf } from './found-job.ts'
 import { reportIn } from './reports.ts'
@@ -111,30 +111,29 @@ export class Watching {
     }
   }
 
-  /** Watches again after each failure, for as long as nsqd shows the job as pending. */
   async #follow(wait: Wait): Promise<JobChange> {
     const { connector } = this.#host
     const { topic, channel } = connector
-    const { id, signal } = wait
-    const onChange = wait.onChange && onlyChanges(wait.onChange)
+    const { id, signal, onChange } = wait
     await this.#host.afterEarlierCalls(id)
     if (this.#host.isInOutbox !== undefined) await this.#outlastOutbox(wait)
-    let failingSinceMs: number | undefined
-    for (let retries = 0; ; retries++) {
-      try {
+    const steps: FollowSteps = {
+      async follow(options) {
         const { caller } = connector.clients ?? (await connector.ready())
-        return await caller.follow({ topic, channel, id, for: wait.for }, { signal, onChange })
-      } catch (thrown) {
+        return caller.follow({ topic, channel, id, for: wait.for }, options)
+      },
+      beforeRetry(thrown, retries, sinceMs) {
         const error = isUndeclared(thrown) ? new Unsettled((thrown as Error).message) : thrown
-        if (!(error instanceof Unsettled) && !isTemporary(error)) throw withResultOption(error)
-        failingSinceMs ??= performance.now()
-        await connector.beforeRetry(error, retries, failingSinceMs)
-        signal.throwIfAborted()
-        // This call waits for a failover, and declares a deleted queue again.
-        const { job } = await connector.call({ op: 'find', topic, channel, id })
-        if (isPendingState(job?.state)) failingSinceMs = undefined
-      }
+        return connector.beforeRetry(withResultOption(error), retries, sinceMs)
+      },
+      // This call waits for a failover, and declares a deleted queue again.
+      isPending: async () =>
+        isPendingState((await connector.call({ op: 'find', topic, channel, id })).job?.state),
     }
+    return followToEnd(steps, {
+      signal,
+      onChange: onChange && (({ job }) => onChange(watchedJobOf(job!))),
+    })
   }
 
   /** nsqd cannot tell of a job that it has not received, so the outbox is read until the relay has taken the job. */
@@ -151,17 +150,6 @@ export class Watching {
   #error(id: string, reason: JobResultError['reason'], text: string, job?: JobView): Error {
     const message = `job ${id} of queue ${this.#host.connector.topic}: ${text}`
     return new JobResultError(id, reason, message, job && watchedJobOf(job))
-  }
-}
-
-/** A new watch begins with the job's state, which the caller may know already. */
-function onlyChanges(tell: (job: WatchedJob) => void): (change: JobChange) => void {
-  let told: string | undefined
-  return ({ job }) => {
-    const { state, attempts, progress_json: progress, stopping, due } = job!
-    const text = JSON.stringify([state, attempts, progress, stopping, due])
-    if (text !== told) tell(watchedJobOf(job!))
-    told = text
   }
 }
 

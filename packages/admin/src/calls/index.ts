@@ -1,5 +1,6 @@
 // The client of `POST /calls` and `POST /watch`. Internal: for `Queue`, nsqadmin and the commands.
 
+export { type FollowSteps, followToEnd } from './follow-to-end.ts'
 export type { FollowOptions, Watched } from './following.ts'
 export { JobCaller } from './job-caller.ts'
 export type { Answer, AskOptions } from './types.ts'

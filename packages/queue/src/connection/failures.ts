@@ -1,7 +1,7 @@
 // What a queue makes of a request that has failed.
 
 import { AdminError, type AdminResult, lacksOnlyDeparted } from '@tsq/admin/api'
-import { canRetryHelp, type HttpErrorCode } from '@tsq/daemon/error-codes'
+import type { HttpErrorCode } from '@tsq/daemon/error-codes'
 
 /** The codes with which nsqd refuses a request for a topic that lacks the queue's settings. */
 const UNDECLARED: ReadonlySet<string> = new Set<HttpErrorCode>(['IDS_NOT_TRACKED', 'INVALID_DEFER'])
@@ -47,16 +47,6 @@ export function isUndeclared(error: unknown): boolean {
   if (!(error instanceof AdminError)) return false
   if (error.code === 'TOPIC_NOT_FOUND' || error.code === 'CHANNEL_NOT_FOUND') return true
   return error.result?.failed.some(({ code }) => UNDECLARED.has(code)) === true
-}
-
-/**
- * Whether the queue retries after this error. A full topic may have room later, but is reported at
- * once, so that the application can slow down.
- */
-export function isTemporary(error: unknown): boolean {
-  if (!(error instanceof AdminError)) return false
-  const causes = error.code === 'INCOMPLETE' ? error.result!.failed : [error]
-  return causes.every(({ code }) => canRetryHelp(code) && code !== 'TOPIC_FULL')
 }
 
 /**

@@ -2,10 +2,11 @@
 
 import { setMaxListeners } from 'node:events'
 
+import { isTemporary } from '@tsq/admin/api'
 import { ClosedError, QueueTimeoutError } from '@tsq/client'
 import { backoffMs, systemTimers, withTimeout } from '@tsq/daemon'
 
-import { hasStayedAway, isTemporary, Unsettled } from './failures.ts'
+import { hasStayedAway, Unsettled } from './failures.ts'
 
 export const BACKOFF = { firstMs: 100, maxMs: 2_000 }
 
