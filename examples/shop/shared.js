@@ -24,9 +24,10 @@ export const reports = new Queue('reports', {
   connection,
   schedules: { nightly: { cron: '0 2 * * *', zone: 'Europe/Berlin', data: { due: '{{due}}' } } },
 })
+export const orderExports = new Queue('exports', { connection, keepResults: true })
 
 export async function close() {
-  await Promise.all([mail.close(), reports.close()])
+  await Promise.all([mail.close(), reports.close(), orderExports.close()])
   await Promise.all([db.end(), outboxDb.end()])
 }
 
