@@ -1,6 +1,7 @@
 // Support work on a queue's jobs, by the ids that the application gave them.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { describe } from 'node:test'
 
 import { skipEach, startDaemon, until } from '@tsq/testing'
@@ -311,6 +312,30 @@ describe('jobs in a browser', () => {
     await text('signed up').waitFor()
     await view.open('/topics/events/workers/job?id=untracked')
     await page.getByText('other ids need dedupe_by=id').waitFor()
+  })
+
+  it('show their progress, that they are stopping, and their result, as text', async () => {
+    const connection = cluster.lookupd.httpAddress
+    await using videos = new Queue('videos', { connection, keepResults: true })
+    const gate = new AbortController()
+    using _ = { [Symbol.dispose]: () => gate.abort() }
+    videos.work(async (run) => {
+      if (run.id === 'short') return { title: MARKUP }
+      await run.updateProgress({ step: MARKUP })
+      return once(gate.signal, 'abort')
+    })
+    await videos.add(1, { id: 'short' })
+    await videos.result('short')
+    await view.open('/topics/videos/workers/job?id=short')
+    await text(JSON.stringify({ title: MARKUP })).waitFor()
+
+    await videos.add(2, { id: 'long' })
+    for await (const { progress } of videos.watch('long')) if (progress !== undefined) break
+    assert.equal(await videos.cancel('long', { running: true }), 'stopping')
+    await view.open('/topics/videos/workers/job?id=long')
+    await text(JSON.stringify({ step: MARKUP })).waitFor()
+    await page.getByText('It is stopping').waitFor()
+    await view.shoot('job-stopping')
   })
 
   it('are unknown only if every node has answered, and never counted as 0 otherwise', async () => {

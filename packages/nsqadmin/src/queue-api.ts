@@ -103,6 +103,14 @@ export interface JobDetail extends JobFacts {
   /** The worker that runs it, or that ran it last. */
   readonly client?: string | undefined
   readonly stack?: string | undefined
+  /** True for a running job that is cancelled. */
+  readonly stopping?: boolean | undefined
+  /** What the current run has last reported, as JSON text. */
+  readonly progress_json?: string | undefined
+  /** JSON text. Empty if the handler has returned nothing. */
+  readonly result_json?: string | undefined
+  /** Why the handler's result could not be stored. */
+  readonly result_error?: string | undefined
   /** The earlier job with this id, for whose run this one waits. `id` is its message id. */
   readonly running?: { readonly id: string; readonly client?: string | undefined } | undefined
   /** Absent if nsqd no longer has the data. */

@@ -22,6 +22,7 @@ const dead = from(() => import('./dead/verbs.ts'))
 const schedule = from(() => import('./schedule/verbs.ts'))
 const find = from(() => import('./find/find.ts'))
 const list = from(() => import('./list/list.ts'))
+const result = from(() => import('./result/verbs.ts'))
 const promote = from(() => import('./promote/promote.ts'))
 const rerun = from(() => import('./rerun/rerun.ts'))
 const cancel = from(() => import('./cancel/cancel.ts'))
@@ -51,9 +52,11 @@ export const commands: readonly CommandEntry[] = [
     row('tsq tail', 'print the messages published to topics', tools('tail')),
     row('tsq find', 'show what has become of a message', find('find')),
     row('tsq list', 'list the messages of a channel by state', list('list')),
+    row('tsq result', 'wait for the result of a job, and print it', result('result')),
+    row('tsq watch', 'show the state and the progress of a job until it ends', result('watch')),
     row('tsq promote', 'deliver a deferred message now', promote('promote')),
     row('tsq rerun', 'deliver a finished message again', rerun('rerun')),
-    row('tsq cancel', 'cancel a message that has not been delivered yet', cancel('cancel')),
+    row('tsq cancel', 'cancel a waiting message, or stop a running job', cancel('cancel')),
     row('tsq replace', 'replace a message that has not been delivered yet', replace('replace')),
     row('tsq dead', 'manage the dead letters of a channel'),
     row('tsq dead list', 'list dead letters', dead('list')),

@@ -156,6 +156,7 @@ export type {
   Growth,
   KeyBacklog,
   ListDeadLettersOptions,
+  JobReports,
   ListedMessage,
   ListMessagesOptions,
   MessageCounts,

@@ -7,6 +7,7 @@ import { test } from 'node:test'
 
 import { TempFolder } from '@tsq/testing'
 
+import { Queue } from '../src/index.ts'
 import { commands, loadCommands } from '../src/manual.ts'
 import { spawnTsq, startNsqd, tsq, tsqIntoClosedPipe, wordsOf } from './support/tsq.ts'
 
@@ -44,6 +45,12 @@ for (const { name, command } of await loadCommands(commands)) {
           const body = target === 'pub?id' ? 'm' : null
           assert.equal((await fetch(request, { method: 'POST', body })).status, 200)
         }
+      }
+      if (['result', 'watch'].includes(path[0]!)) {
+        await using queue = new Queue('reports', { connection: httpAddress, keepResults: true })
+        queue.work(() => 'done')
+        await queue.add(1, { id: 'report-7' })
+        await queue.result('report-7')
       }
       const example = command.examples[0]!.replace(/--lookupd\S+/, '')
         .replace(/\w{16}/, id)

@@ -7,6 +7,7 @@ export type { AdminErrorCode } from './error.ts'
 export type {
   Declaration,
   Declared,
+  JobReports,
   ListedMessage,
   ListMessagesOptions,
   MessageCounts,

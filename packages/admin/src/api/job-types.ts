@@ -118,7 +118,19 @@ export interface ListMessagesOptions {
   readonly timeLimitMs?: number | undefined
 }
 
-export interface ListedMessage {
+/** What a job's handler has reported, and whether it is told to stop. */
+export interface JobReports {
+  /** Present for a job in flight that is cancelled. */
+  readonly stopping?: boolean | undefined
+  /** What the current run has last reported, as JSON text. */
+  readonly progressJson?: string | undefined
+  /** The result in a finished record, as JSON text. Empty if the handler has returned nothing. */
+  readonly resultJson?: string | undefined
+  /** Why the handler's result could not be stored. */
+  readonly resultError?: string | undefined
+}
+
+export interface ListedMessage extends JobReports {
   readonly node: string
   /** The message id. A dead letter or a record has that of its message. */
   readonly id: string

@@ -1,72 +1,109 @@
-import { type Admin, AdminError, callJob, cancelJob, type JobCancellation } from '@tsq/admin/api'
+import {
+  type Admin,
+  AdminError,
+  callJob,
+  cancelJob,
+  type JobCancellation,
+  type TotalResult,
+} from '@tsq/admin/api'
+import { boolean } from '@tsq/daemon'
 import { defineVerb } from '@tsq/daemon/command'
+import type { JobView } from '@tsq/protocol'
 
 import { idArgs, idOptions, targetOf } from '../common/message-id.ts'
 import { destroyOnCluster, destructiveOptions, topicArgs } from '../common/nodes.ts'
+import { channelsOf, isRunning, type Stopped, stopRuns } from './stop.ts'
 
 export const cancel = defineVerb({
-  options: { ...idOptions, ...destructiveOptions },
+  options: {
+    stopsRun: boolean({
+      flag: 'running',
+      default: false,
+      doc: 'also stop the job if it is running; it is then never retried',
+    }),
+    ...idOptions,
+    ...destructiveOptions,
+  },
   args: { ...topicArgs, ...idArgs },
   isDestructive: true,
-  examples: ['orders 18a423ccc1669000', 'mail trial-17'],
+  examples: ['orders 18a423ccc1669000', 'mail trial-17', 'reports report-7 --running'],
   notes: [
     'The message is removed from every channel in which it is waiting or deferred, and stays removed after a crash. A seek or a new channel that starts before it delivers it again. Channels that have it in flight or have finished it are reported as too late. To delete a dead letter, use `tsq dead drop`. The exit code is 1 if no nsqd has the message.',
-    'If a replacement waits for the run of the job that it has replaced, only the replacement is cancelled. The command then names the message that is still running.',
+    'With `--running`, the channels that have it in flight are reported as stopping. The command does not wait for the handler, which may still complete. `tsq watch` shows how the job ends. See [stopping a running job](../results.md#stopping-a-running-job).',
+    'If a replacement waits for the run of the job that it has replaced, only the replacement is cancelled, unless you give `--running`. The command then names the message that is still running.',
   ],
   run(call) {
     const { topic, id } = call.args
+    const { stopsRun, isPublishId } = call.options
     const target = targetOf(call)
     let advice: string[] = []
-    const adviceOf = async (admin: Admin): Promise<string[]> => {
-      const flag = call.options.isPublishId || id.includes(',') ? ' --publish-id' : ''
-      return (await deadChannelsOf(admin, target)).map(
+    const adviceOn = (jobs: readonly JobView[]): string[] => {
+      const flag = isPublishId || id.includes(',') ? ' --publish-id' : ''
+      const dead = channelsOf(jobs, ({ state }) => state === 'dead').map(
         (channel) =>
           `it is dead in ${channel}; to delete it, run: tsq dead drop ${[topic, channel, id].map(shellWord).join(' ')}${flag}`,
       )
+      return stopsRun ? dead : [...dead, ...adviceOnRuns(jobs)]
     }
     return destroyOnCluster(call, {
-      async operation(admin, dryRun) {
-        const result = await cancelJob(admin, { ...target, dry_run: dryRun }).catch(
+      async operation(admin: Admin, dryRun: boolean): Promise<TotalResult<Stopped>> {
+        const first = await cancelJob(admin, { ...target, dry_run: dryRun }).catch(
           async (error) => {
             // A dead letter outlasts its message and its id.
             const isGone = error instanceof AdminError && error.code === 'MESSAGE_NOT_FOUND'
-            const lines = isGone ? await adviceOf(admin) : []
+            const lines = isGone ? adviceOn(await jobsOf(admin, target)) : []
             if (lines.length > 0) error.message += `; ${lines.join('; ')}`
             throw error
           },
         )
-        advice = result.late.length > 0 ? await adviceOf(admin) : []
+        const result =
+          stopsRun && hasRest(first) ? await stopRuns(admin, target, first, dryRun) : first
+        advice = hasRest(result) ? adviceOn(await jobsOf(admin, target)) : []
         return result
       },
-      question: ({ cancelled, late }) =>
-        (cancelled.length > 0 || late.length === 0) && `Cancel 1 message${forChannels(cancelled)}`,
+      question: ({ cancelled, late, stopping = [] }) =>
+        stopping.length > 0
+          ? `Stop 1 running job${forChannels([...stopping, ...cancelled])}`
+          : (cancelled.length > 0 || late.length === 0) &&
+            `Cancel 1 message${forChannels(cancelled)}`,
       describe: (node) => describe(node),
       summary: () => advice,
     })
   },
 })
 
+function hasRest({ late, running }: JobCancellation): boolean {
+  return late.length > 0 || running !== undefined
+}
+
 /** Empty also if the search fails, which must not hide the result of the cancellation. */
-async function deadChannelsOf(
+async function jobsOf(
   admin: Admin,
   target: ReturnType<typeof targetOf>,
-): Promise<string[]> {
+): Promise<readonly JobView[]> {
   try {
-    const { jobs = [] } = await callJob(admin, { op: 'find', ...target })
-    return jobs.filter(({ state }) => state === 'dead').flatMap(({ channel }) => channel ?? [])
+    return (await callJob(admin, { op: 'find', ...target })).jobs ?? []
   } catch (error) {
     if (error instanceof AdminError) return []
     throw error
   }
 }
 
-function describe({ cancelled, late, running }: JobCancellation): string {
-  const done = `cancelled${forChannels(cancelled)}`
-  const tooLate = `too late${forChannels(late)}`
-  if (cancelled.length === 0 && late.length > 0) return tooLate
+function adviceOnRuns(jobs: readonly JobView[]): string[] {
+  const stopping = channelsOf(jobs, (job) => (job.running ?? job).stopping === true)
+  const running = channelsOf(jobs, isRunning).filter((one) => !stopping.includes(one))
   return [
-    done,
-    ...(late.length > 0 ? [tooLate] : []),
+    ...running.map((channel) => `it is running in ${channel}; to stop it, add --running`),
+    ...stopping.map((channel) => `it is already stopping in ${channel}`),
+  ]
+}
+
+function describe({ cancelled, late, running, stopping = [] }: Stopped): string {
+  const isCancelled = cancelled.length > 0 || late.length + stopping.length === 0
+  return [
+    ...(isCancelled ? [`cancelled${forChannels(cancelled)}`] : []),
+    ...(stopping.length > 0 ? [`stopping${forChannels(stopping)}`] : []),
+    ...(late.length > 0 ? [`too late${forChannels(late)}`] : []),
     ...(running === undefined
       ? []
       : [`the job that it has replaced is still running (${running})`]),
@@ -74,7 +111,7 @@ function describe({ cancelled, late, running }: JobCancellation): string {
 }
 
 function forChannels(names: readonly string[]): string {
-  return names.length === 0 ? '' : ` for ${names.join(', ')}`
+  return names.length === 0 ? '' : ` for ${[...new Set(names)].join(', ')}`
 }
 
 function shellWord(text: string): string {

@@ -59,26 +59,38 @@ export const topicArgs = { topic: argument('the name of the topic') }
 export type ClusterCall = Invocation<typeof clusterOptions>
 
 /** Runs an operation and prints its result, as lines or as JSON. Returns whether every node succeeded. */
-export async function onCluster<R extends AdminResult>(
+export function onCluster<R extends AdminResult>(
   call: ClusterCall,
   operation: (admin: Admin, options: AdminOptions) => Promise<R>,
   describe: (result: R) => readonly string[] = (result) => perNode(result, () => 'OK'),
   requestTimeoutMs?: number,
 ): Promise<boolean> {
+  return withCluster(call, async (adminOptions) => {
+    const admin = new Admin({ ...adminOptions, requestTimeoutMs })
+    try {
+      const result = await operation(admin, adminOptions)
+      if (call.options.json) print(stringifyJson(result, 2))
+      else if (result.nodes.length > 0) print(...describe(result).map(printable))
+      problemsOf(result).forEach(call.warn)
+      return result.ok
+    } finally {
+      admin.close()
+    }
+  })
+}
+
+/** Gives `work` the cluster that the flags name, and words its errors for the command line. */
+export async function withCluster<T>(
+  call: ClusterCall,
+  work: (options: AdminOptions) => Promise<T>,
+): Promise<T> {
   const { options, warn } = call
   // A command that was meant for one node must not act on the whole cluster.
   if (options.lookupds.length > 0 && call.isGiven('nsqds'))
     throw new UsageError('--nsqd-http-address has no effect with --lookupd-http-address')
-  let admin: Admin | undefined
   try {
     const onWait = (reason: string): void => warn(printable(`waiting: ${reason}`))
-    const adminOptions = { ...adminOptionsOf(options), onWait }
-    admin = new Admin({ ...adminOptions, requestTimeoutMs })
-    const result = await operation(admin, adminOptions)
-    if (options.json) print(stringifyJson(result, 2))
-    else if (result.nodes.length > 0) print(...describe(result).map(printable))
-    problemsOf(result).forEach(warn)
-    return result.ok
+    return await work({ ...adminOptionsOf(options), onWait })
   } catch (error) {
     if (error instanceof AdminError && error.code === 'INVALID_ARGUMENT')
       throw new UsageError(error.message)
@@ -86,8 +98,6 @@ export async function onCluster<R extends AdminResult>(
       'NO_CLUSTER',
       'use --lookupd-http-address or --nsqd-http-address, or start a cluster with "tsq up"',
     )(error)
-  } finally {
-    admin?.close()
   }
 }
 

@@ -8,6 +8,7 @@ import { chosenIdOf, jobLabelsOf } from '../common/job-labels.ts'
 import { channelArgs } from '../common/channel-argument.ts'
 import { clusterOptions, onCluster } from '../common/nodes.ts'
 import { counted } from '../common/output.ts'
+import { reportLines, withJsonReports } from '../common/reports.ts'
 import { withoutDefault } from '../common/selector.ts'
 import { stateOf } from '../find/find.ts'
 
@@ -76,7 +77,7 @@ export const list = defineVerb({
   examples: ['mail workers --state=delayed', 'mail workers --where=json:/customer=c7 --json'],
   notes: [
     'Messages are listed oldest first, or newest first if they are finished, by the id that they were published with if they have one. The exit code is 1 if the page is incomplete, because the search ran out of time or could not reach all messages.',
-    'With `--json` each body is a string of up to 1 MiB: `body`, or `bodyBase64` if it is not UTF-8.',
+    'With `--json` each body is a string of up to 1 MiB: `body`, or `bodyBase64` if it is not UTF-8. A job may also have `progress`, `stopping`, and its whole `result` or a `resultError`.',
   ],
   async run(call) {
     const { topic, channel } = call.args
@@ -92,7 +93,7 @@ export const list = defineVerb({
         const rest = page.next === undefined ? '' : `; for more, add --after=${page.next}`
         isComplete = page.complete
         lines = [...page.messages.flatMap(linesOf), counted(page.messages.length, 'message') + rest]
-        return { ...page, messages: page.messages.map(withJsonBody) }
+        return { ...page, messages: page.messages.map((one) => withJsonReports(withJsonBody(one))) }
       },
       () => lines,
     )
@@ -116,5 +117,6 @@ function linesOf(message: ListedMessage): string[] {
   return [
     `${chosenIdOf(publishId) ?? id}  ${facts.join(', ')}  ${previewOf(body)}`,
     ...(error?.split(/\r?\n/).map((line) => `    ${line}`) ?? []),
+    ...reportLines(message),
   ]
 }

@@ -129,8 +129,9 @@ test('tsq cancel removes a message, and reports the channels for which it is too
   using client = await Client.open(nsqd.tcpAddress)
   await client.subscribe('orders', 'mail', 1)
   await client.next()
-  const response = [0, 'cancelled for billing; too late for mail']
-  assert.match((await run(nsqd, 'cancel', 'orders', id, '--dry-run'))[1], /billing.*\ndry run/)
+  const advice = 'it is running in mail; to stop it, add --running'
+  const response = [0, `cancelled for billing; too late for mail\n${advice}`]
+  assert.match((await run(nsqd, 'cancel', 'orders', id, '--dry-run'))[1], /billing.*\n.*\ndry run/)
   assert.deepEqual(await run(nsqd, 'cancel', 'orders', id), response)
   assert.deepEqual(await run(nsqd, 'cancel', 'orders', '0123456789abcdef'), [
     1,

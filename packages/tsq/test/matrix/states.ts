@@ -31,6 +31,10 @@ interface Received {
   readonly messages: readonly { readonly token: string }[]
 }
 
+interface Listed {
+  readonly messages: readonly { readonly result_json?: string }[]
+}
+
 interface Stats {
   readonly topics: readonly { readonly duplicate_count?: number }[] | null
 }
@@ -39,6 +43,7 @@ interface Stats {
 type NodeView = EffectiveSettings & { readonly topics: readonly TopicSummary[] }
 
 const MESSAGE = '{"id":1}'
+const RESULT = '42'
 
 export const STATES = {
   'waiting messages': {
@@ -77,7 +82,7 @@ export const STATES = {
   },
   records: {
     topic: 'recorded',
-    needs: 'keep_finished=1d',
+    needs: 'keep_finished=1d keep_results=yes',
     stage: (world, topic) => handle(world, topic, 'finish'),
     async probe(world, topic) {
       // Not with `tsq list`, which follows a node's peers. Simulated ones have no real address.
@@ -86,8 +91,10 @@ export const STATES = {
       for (const node of world.running) {
         await world.http(node, 'POST', `/topic/create?topic=${topic}`)
         await world.http(node, 'POST', `/channel/create?topic=${topic}&channel=c`)
-        const { logs } = await world.http<{ logs: Received[] }>(node, 'GET', target)
-        count += logs.flatMap(({ messages }) => messages).length
+        const { logs } = await world.http<{ logs: Listed[] }>(node, 'GET', target)
+        const records = logs.flatMap(({ messages }) => messages)
+        for (const record of records) assert.equal(record.result_json, RESULT)
+        count += records.length
       }
       return exactlyOne(count)
     },
@@ -188,8 +195,9 @@ async function handle(world: World, topic: string, response?: 'finish' | 'reject
   const target = `/receive?topic=${topic}&channel=c&wait=10s&lease=15m`
   const { messages } = await world.http<Received>(world.first, 'POST', target)
   assert.equal(messages.length, 1)
+  const result = response === 'finish' ? `&result_json=${RESULT}` : ''
   if (response !== undefined)
-    await world.http(world.first, 'POST', `/${response}?token=${messages[0]!.token}`)
+    await world.http(world.first, 'POST', `/${response}?token=${messages[0]!.token}${result}`)
 }
 
 async function isDelivered(world: World, topic: string): Promise<Presence> {

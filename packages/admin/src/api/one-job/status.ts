@@ -4,11 +4,12 @@ import { parseJson } from '@tsq/daemon/json'
 import type { JobAnswer, JobState, JobView } from '@tsq/protocol'
 
 import { objectIn } from '../../shapes.ts'
+import type { JobReports } from '../job-types.ts'
 import type { FinishedRecord, MessageInChannel, MessageStatus } from '../types.ts'
 
-export interface JobInChannel extends MessageInChannel {
+export interface JobInChannel extends MessageInChannel, JobReports {
   /** The earlier job with this id, for whose run this one waits. */
-  readonly running?: MessageInChannel & { readonly id: string }
+  readonly running?: MessageInChannel & JobReports & { readonly id: string }
 }
 
 export interface JobStatus extends MessageStatus {
@@ -73,6 +74,10 @@ function inChannel(job: JobView, channel: string): JobInChannel {
     client: job.worker,
     why: job.why,
     error: job.error,
+    stopping: job.stopping,
+    progressJson: job.progress_json,
+    resultJson: job.result_json,
+    resultError: job.result_error,
     ...(running && { running: { id: running.message_id, ...inChannel(running, channel) } }),
   }
 }

@@ -165,6 +165,7 @@ function messageOf(
     typeof headers[name] === 'string' ? headers[name] : undefined
   const ofEnd = (name: string): string | undefined =>
     hasEnded ? text(`##${state}_${name}`) : undefined
+  const resultError = ofEnd('result_error')
   const interruptions = Number(ofEnd('interruptions'))
   const due = new Date(message.due || Number.NaN)
   return {
@@ -183,6 +184,10 @@ function messageOf(
       state === 'finished'
         ? recordedErrorIn(headers)
         : (ofEnd('error') ?? (message.error || undefined)),
+    ...(message.stopping === true && { stopping: true }),
+    ...(message.progress_json !== undefined && { progressJson: message.progress_json }),
+    ...(message.result_json !== undefined && { resultJson: message.result_json }),
+    ...(resultError !== undefined && { resultError }),
     headers,
     body: Buffer.from(message.body_base64, 'base64'),
     bodyBytes: message.body_bytes,

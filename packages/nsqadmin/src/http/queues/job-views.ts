@@ -44,6 +44,10 @@ export function jobDetailOf(answer: AnswerOfNode, channel: string): JobDetail {
     due: job.due,
     client: job.worker,
     stack: state === 'dead' ? textOf(headers['##dead_stack']) : undefined,
+    stopping: job.stopping,
+    progress_json: job.progress_json,
+    result_json: job.result_json,
+    result_error: job.result_error,
     running: running && { id: running.id, client: running.client },
     content: body && { headers, ...bodyOf(body, bodyBytes) },
   }

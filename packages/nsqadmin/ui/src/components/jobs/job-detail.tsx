@@ -46,6 +46,7 @@ export function JobDetails({ topic, channel, job, nowMs }: JobDetailsProps) {
         )}
       </div>
       <div>
+        <Reports job={job} />
         <Failure job={job} />
         <Data content={content} />
         {mayReplace && publishId !== undefined ? (
@@ -95,6 +96,37 @@ function Facts({ facts }: { readonly facts: readonly Fact[] }) {
         ),
       )}
     </dl>
+  )
+}
+
+/** The JSON is shown as the worker has sent it, so that its numbers keep their digits. */
+function Reports({ job }: { readonly job: JobDetail }) {
+  const { stopping, progress_json: progress, result_json: result, result_error: problem } = job
+  return (
+    <>
+      {stopping === true ? (
+        <Notice>It is stopping: it was cancelled, and its handler has not ended yet.</Notice>
+      ) : undefined}
+      {progress ? (
+        <Panel title="Progress">
+          <pre className={styles['code']}>{progress}</pre>
+        </Panel>
+      ) : undefined}
+      {result === undefined ? undefined : (
+        <Panel title="Result">
+          {result === '' ? (
+            <p className={styles['soft']}>Its handler has returned nothing.</p>
+          ) : (
+            <pre className={styles['code']}>{result}</pre>
+          )}
+        </Panel>
+      )}
+      {problem === undefined ? undefined : (
+        <Panel title="Result">
+          <Notice tone="bad">It was not stored: {problem}</Notice>
+        </Panel>
+      )}
+    </>
   )
 }
 
