@@ -78,7 +78,6 @@ export class SimulatedApi {
       options,
       logger,
       slicer: new TimeSlicer(broker.clock),
-      watchers: new Watchers(broker.clock),
       lookupds: {
         registrationsOf: async () => ({ registrations: [], doubts: [] }),
         forget: async () => ({ found: false, failed: [] }),

@@ -58,7 +58,7 @@ test('tsq dead shows the error text of a consumer, without max_attempts too', as
     '    no "customer" é',
     '    ·[2J',
     'rejected at delivery 1  body',
-    `    ${'é'.repeat(510)}…`,
+    `    ${'é'.repeat(255)}…${'é'.repeat(255)}`,
     'rejected at delivery 1  body',
   ])
 })
