@@ -222,7 +222,9 @@ export interface JobAnswer {
   readonly message_id?: string | undefined
   /** The channels in which `cancel` or `promote` has made its change. */
   readonly channels?: readonly string[] | undefined
-  /** For `cancel`: the channels that have the job in flight, or have finished it. */
+  /** For `cancel` with `running`: the channels in which the job's handler is told to stop. */
+  readonly stopping?: readonly string[] | undefined
+  /** For `cancel`: the other channels that have the job in flight, or have finished it. */
   readonly late?: readonly string[] | undefined
   /** For an absent job: the topic has its message, but the channel's filter rejects it. */
   readonly filtered?: boolean | undefined

@@ -8,6 +8,11 @@ import { confirmChannels } from './part/confirming.ts'
 import { isSufficient, recordChange } from './part/recording.ts'
 import type { Topic } from './topic.ts'
 
+interface StopOptions {
+  readonly hasToken: boolean
+  readonly isDryRun: boolean
+}
+
 export interface Stopping {
   /** The channels that have the message in flight. */
   readonly channels: readonly ChannelName[]
@@ -26,7 +31,11 @@ export interface Stopping {
  *
  * @throws {NotDurable}, or the error of a read, in which case nothing has changed.
  */
-export function stopRuns(topic: Topic, id: string, hasToken: boolean): Stopping | undefined {
+export function stopRuns(
+  topic: Topic,
+  id: string,
+  { hasToken, isDryRun }: StopOptions,
+): Stopping | undefined {
   for (const owner of topic.parts) {
     const sequence = checkedSequenceOf(owner, id)
     if (sequence === undefined) continue
@@ -34,10 +43,12 @@ export function stopRuns(topic: Topic, id: string, hasToken: boolean): Stopping 
       ({ admin }) => admin.isRunning(sequence) && !admin.isDying(sequence),
     )
     if (running.length === 0) return undefined
+    const channels = running.map(({ name }) => name)
+    if (isDryRun) return { channels, confirm: () => Promise.resolve() }
     owner.durability.check(hasToken)
     for (const channel of running) channel.stopRun(sequence)
     return {
-      channels: running.map(({ name }) => name),
+      channels,
       confirm: async (token) => {
         // The checkpoints come first, because a token must never be durable without its change.
         await confirmChannels(owner, running)

@@ -12,7 +12,6 @@ import type { JobView } from '@tsq/protocol'
 
 import { idArgs, idOptions, targetOf } from '../common/message-id.ts'
 import { destroyOnCluster, destructiveOptions, topicArgs } from '../common/nodes.ts'
-import { channelsOf, isRunning, type Stopped, stopRuns } from './stop.ts'
 
 export const cancel = defineVerb({
   options: {
@@ -46,18 +45,18 @@ export const cancel = defineVerb({
       return stopsRun ? dead : [...dead, ...adviceOnRuns(jobs)]
     }
     return destroyOnCluster(call, {
-      async operation(admin: Admin, dryRun: boolean): Promise<TotalResult<Stopped>> {
-        const first = await cancelJob(admin, { ...target, dry_run: dryRun }).catch(
-          async (error) => {
-            // A dead letter outlasts its message and its id.
-            const isGone = error instanceof AdminError && error.code === 'MESSAGE_NOT_FOUND'
-            const lines = isGone ? adviceOn(await jobsOf(admin, target)) : []
-            if (lines.length > 0) error.message += `; ${lines.join('; ')}`
-            throw error
-          },
-        )
-        const result =
-          stopsRun && hasRest(first) ? await stopRuns(admin, target, first, dryRun) : first
+      async operation(admin: Admin, dryRun: boolean): Promise<TotalResult<JobCancellation>> {
+        const result = await cancelJob(admin, {
+          ...target,
+          dry_run: dryRun,
+          running: stopsRun || undefined,
+        }).catch(async (error) => {
+          // A dead letter outlasts its message and its id.
+          const isGone = error instanceof AdminError && error.code === 'MESSAGE_NOT_FOUND'
+          const lines = isGone ? adviceOn(await jobsOf(admin, target)) : []
+          if (lines.length > 0) error.message += `; ${lines.join('; ')}`
+          throw error
+        })
         advice = hasRest(result) ? adviceOn(await jobsOf(admin, target)) : []
         return result
       },
@@ -91,18 +90,25 @@ async function jobsOf(
 
 function adviceOnRuns(jobs: readonly JobView[]): string[] {
   const stopping = channelsOf(jobs, (job) => (job.running ?? job).stopping === true)
-  const running = channelsOf(jobs, isRunning).filter((one) => !stopping.includes(one))
+  const running = channelsOf(jobs, (job) => (job.running ?? job).state === 'running').filter(
+    (one) => !stopping.includes(one),
+  )
   return [
     ...running.map((channel) => `it is running in ${channel}; to stop it, add --running`),
     ...stopping.map((channel) => `it is already stopping in ${channel}`),
   ]
 }
 
-function describe({ cancelled, late, running, stopping = [] }: Stopped): string {
-  const isCancelled = cancelled.length > 0 || late.length + stopping.length === 0
+function channelsOf(jobs: readonly JobView[], test: (job: JobView) => boolean): string[] {
+  return jobs.filter(test).flatMap(({ channel }) => channel ?? [])
+}
+
+/** The reply to a repeated call names no channels. */
+function describe({ cancelled, late, running, stopping }: JobCancellation): string {
+  const isCancelled = cancelled.length > 0 || (late.length === 0 && stopping === undefined)
   return [
     ...(isCancelled ? [`cancelled${forChannels(cancelled)}`] : []),
-    ...(stopping.length > 0 ? [`stopping${forChannels(stopping)}`] : []),
+    ...(stopping === undefined ? [] : [`stopping${forChannels(stopping)}`]),
     ...(late.length > 0 ? [`too late${forChannels(late)}`] : []),
     ...(running === undefined
       ? []

@@ -249,6 +249,8 @@ for (const [name, react] of Object.entries(REACTIONS)) {
     mayEnd.open()
     await assert.rejects(caller.result('a'), because('cancelled'))
     assert.equal(await caller.result('b'), 'next')
+    const { attempts, interruptions } = (await caller.find('a'))!
+    assert.deepEqual([attempts, interruptions], [name === 'postpones' ? 0 : 1, undefined])
     assert.deepEqual([runs, reports, (await caller.counts()).dead], [['a', 'b'], [], 0])
   })
 }

@@ -10,6 +10,8 @@ import { notFound } from './errors.ts'
 export interface JobCancellation extends Cancellation {
   /** The message id of the job for whose run the cancelled one was waiting. That run goes on. */
   readonly running?: string
+  /** With `running` in the call: the channels in which the job's handler is told to stop. */
+  readonly stopping?: readonly string[]
 }
 
 /** @throws {AdminError} as {@link callJob}. */
@@ -24,5 +26,6 @@ export async function cancelJob(
   // A dead letter or a record outlasts its message.
   if (outcome !== 'done' && cancelled.length + late.length === 0) throw notFound(call, answer)
   const running = outcome === 'done' && result === 'running' ? job?.message_id : undefined
-  return jobResult(answer, { cancelled, late, ...(running !== undefined && { running }) })
+  const stops = result === 'stopping' && { stopping: answer.stopping ?? [] }
+  return jobResult(answer, { cancelled, late, ...stops, ...(running !== undefined && { running }) })
 }

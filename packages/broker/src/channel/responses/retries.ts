@@ -195,6 +195,11 @@ export class Retries<C extends RetryingLog> {
     crash: Crash | undefined,
     silence: string | undefined,
   ): void {
+    // A run that was told to stop is its job's last attempt, and no interruption.
+    if (this.#messages.runs?.stopped.has(sequence) === true) {
+      this.#keepRun(sequence, consumer)
+      return this.deliverSoon(sequence)
+    }
     let fatalCount = 0
     if (maxAttempts > 0) {
       const interruptions = (this.#messages.interruptions ??= new Interruptions())

@@ -26,7 +26,7 @@ export function cancel(host: JobHost, topic: Topic, call: CancelCall): Promise<J
   const token = isDryRun ? undefined : tokenOf(call)
   const attempt = async (): Promise<JobAnswer | undefined> => {
     const run = replacedRun(host, topic, call)
-    const stops = call.running === true && !isDryRun ? stopAll(host, topic, call, run) : []
+    const stops = call.running === true ? stopAll(host, topic, call, run) : []
     const own = stops.find(({ channels }) => channel === undefined || channels.includes(channel))
     const job = own && runningJob(host, topic, call)
     // The stop keeps the token, since the cancellation of a replacement may be durable before it.
@@ -35,10 +35,14 @@ export function cancel(host: JobHost, topic: Topic, call: CancelCall): Promise<J
     const confirmations = stops.map((one) => one.confirm(one === own ? token : undefined))
     if (stops.length > 0) await Promise.all([cancelling, ...confirmations])
     const result = await cancelling
-    if (own !== undefined)
-      return done('stopping', { job, message_id: job?.message_id, channels: own.channels })
-    if (result !== undefined && hasCancelled(result, channel)) return cancelled(result, run)
-    return notCancelled(await find(host, topic, call), result)
+    if (own !== undefined) {
+      const fields = { job, message_id: job?.message_id, channels: result?.cancelled ?? [] }
+      return withStops(done('stopping', { ...fields, late: result?.late }), stops)
+    }
+    if (result !== undefined && hasCancelled(result, channel))
+      return withStops(cancelled(result, run), stops)
+    const answer = notCancelled(await find(host, topic, call), result)
+    return answer && withStops(answer, stops)
   }
   return once(
     host,
@@ -63,7 +67,15 @@ function stopAll(
   const ids = new Set(messageIdsOf(topic, targetOf(call)))
   if (replaced !== undefined) ids.add(replaced.message_id)
   checkNotMoving(host, topic, [...ids])
-  return [...ids].flatMap((id) => stopRuns(topic, id, call.token !== undefined) ?? [])
+  const options = { hasToken: call.token !== undefined, isDryRun: call.dry_run === true }
+  return [...ids].flatMap((id) => stopRuns(topic, id, options) ?? [])
+}
+
+/** A channel whose run is told to stop is not late. */
+function withStops(answer: JobAnswer, stops: readonly Stopping[]): JobAnswer {
+  if (stops.length === 0) return answer
+  const stopping: string[] = [...new Set(stops.flatMap(({ channels }) => channels))]
+  return { ...answer, stopping, late: (answer.late ?? []).filter((one) => !stopping.includes(one)) }
 }
 
 /** A message that no channel has yet, as in a topic without channels, is in neither list. */
